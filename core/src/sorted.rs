@@ -14,7 +14,7 @@ use core::ops::Index;
 use core::slice;
 
 /// A map ordered by its keys.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub struct SortedMap<K, V>(Vec<(K, V)>);
 
 /// Entries of a [`SortedMap`] in order.
@@ -86,6 +86,7 @@ impl<K, V> SortedMap<K, V> {
 
 impl<K: Ord, V> SortedMap<K, V> {
     /// Where `key` is, or where it would go.
+    #[inline]
     fn find<Q: Ord + ?Sized>(&self, key: &Q) -> Result<usize, usize>
     where
         K: Borrow<Q>,
@@ -95,6 +96,7 @@ impl<K: Ord, V> SortedMap<K, V> {
 
     /// The value of `key`.
     #[must_use]
+    #[inline]
     pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
@@ -103,6 +105,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     }
 
     /// The value of `key`, to be changed.
+    #[inline]
     pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
@@ -139,6 +142,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     }
 
     /// The place of `key`, with or without a value.
+    #[inline]
     pub fn entry(&mut self, key: K) -> Entry<'_, K, V> {
         Entry { at: self.find(&key), key, map: self }
     }

@@ -3,12 +3,12 @@
 #[path = "relative/contacts.rs"]
 mod relative;
 
-use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 
 use super::Member;
 use super::members::Members;
 use super::message::{Lists, Report};
+use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 
 /// How long the leader's word on shunned nodes counts.
@@ -26,7 +26,7 @@ struct Contact {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Contacts {
-    members: BTreeMap<Member, Contact>,
+    members: SortedMap<Member, Contact>,
     /// The nodes that the leader has all others shun, and until when that counts.
     shuns: (Members, Instant),
 }

@@ -3,10 +3,11 @@
 #[path = "relative/granted.rs"]
 mod relative;
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 
 use super::Member;
 use super::timing::{FREE, with_drift};
+use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -25,7 +26,7 @@ struct Grant {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Granted {
-    members: BTreeMap<Member, Grant>,
+    members: SortedMap<Member, Grant>,
     /// Lives of which a majority has said that their lease ended.
     ended: BTreeSet<(Member, u64)>,
 }

@@ -50,14 +50,9 @@ impl Leases {
         self.beat = (self.beat.0 + 1, now);
         let (number, asks) = (self.beat.0, if self.free { FREE } else { self.timing.asked() });
         self.own.sent(number, now);
-        self.heartbeat_at = now + self.timing.retry;
         let mut report = self.report(now);
-        // A node that is not heard may hear this one all the same.
-        let knows = |other: Member| {
-            self.contacts.silence(now, other).is_some_and(|silence| silence < self.timing.lease)
-                && self.contacts.has_lists(other, report.digest)
-        };
-        if self.others().all(knows) {
+        self.heartbeat_at = now + self.timing.retry;
+        if self.others().all(|other| self.knows_lists(now, other, report.digest)) {
             report.lists = None;
         }
         let shuns = self.leader.as_ref().map(Leader::shuns).unwrap_or_default();
@@ -67,6 +62,13 @@ impl Leases {
             leader.tell_gone(now, out);
         }
         self.lead(now, out);
+    }
+
+    /// Whether another node surely has this node's lists of that digest. One that is not heard may have started anew.
+    #[must_use]
+    pub fn knows_lists(&self, now: Instant, other: Member, digest: u64) -> bool {
+        self.contacts.silence(now, other).is_some_and(|silence| silence < self.timing.lease)
+            && self.contacts.has_lists(other, digest)
     }
 
     /// A majority may have answered a newer heartbeat.

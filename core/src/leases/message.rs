@@ -290,6 +290,17 @@ impl Message {
         }
     }
 
+    /// Of a heartbeat that has lists: their digest, and the same heartbeat for a node that knows them.
+    #[must_use]
+    pub fn without_lists(&self) -> Option<(u64, Self)> {
+        let &Self::Heartbeat { number, asks, term, ref report, shuns } = self else { return None };
+        report.lists.as_ref()?;
+        Some((
+            report.digest,
+            Self::Heartbeat { number, asks, term, report: Report { lists: None, ..*report }, shuns },
+        ))
+    }
+
     /// Reads a datagram of either version.
     ///
     /// # Errors

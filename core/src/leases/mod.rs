@@ -514,7 +514,7 @@ impl Leases {
 
     /// How many other voters make a majority with this node.
     fn others_needed(&self, now: Instant) -> usize {
-        if self.voters.binary_search(&self.me).is_err() {
+        if !self.voters.contains(&self.me) {
             return usize::MAX;
         }
         let others = self.majority() - 1;

@@ -3,10 +3,11 @@
 #[path = "relative/own_lease.rs"]
 mod relative;
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use super::Member;
+use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 
 /// Heartbeats that may be answered; older ones would renew nothing.
@@ -17,7 +18,7 @@ pub(super) struct OwnLease {
     /// When each heartbeat was sent, the newest last.
     sent: VecDeque<(u64, Instant)>,
     /// Of each other voter: when the newest heartbeat that it has answered was sent.
-    answered: BTreeMap<Member, Instant>,
+    answered: SortedMap<Member, Instant>,
     /// The same moments, the earliest first.
     moments: Vec<Instant>,
     /// The end of the lease that a former list of voters has granted.
@@ -35,7 +36,7 @@ impl OwnLease {
 
     /// Takes an answer in: it counts from when the heartbeat was sent, not from now.
     pub(super) fn answered(&mut self, from: Member, number: u64) {
-        let Some(&(_, at)) = self.sent.iter().find(|(sent, _)| *sent == number) else { return };
+        let Some(&(_, at)) = self.sent.iter().rfind(|(sent, _)| *sent == number) else { return };
         self.count(from, at);
     }
 

@@ -377,10 +377,10 @@ impl Outgoing {
     fn seal(&mut self, mut bytes: Vec<u8>) -> Vec<u8> {
         let counter = self.counter;
         self.counter += 1;
-        let mut all = header(self.label, DATA);
-        all.reserve(16 + bytes.len() + TAG);
-        all.extend_from_slice(&self.ticket.to_be_bytes());
-        all.extend_from_slice(&counter.to_be_bytes());
+        let mut all = Vec::with_capacity(HEADER + 16 + bytes.len() + TAG);
+        for part in [&MAGIC[..], &self.label, &[DATA], &self.ticket.to_be_bytes(), &counter.to_be_bytes()] {
+            all.extend_from_slice(part);
+        }
         let tag = self.key.seal_in_place_separate_tag(nonce(counter), Aad::from(&all), &mut bytes);
         let tag = tag.expect("a datagram is short enough");
         all.extend_from_slice(&bytes);

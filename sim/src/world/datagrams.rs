@@ -23,7 +23,6 @@ pub(super) struct InFlight {
 
 impl<M: Machine> World<M> {
     /// Sends what the host's daemon has asked for, each by the way there is now.
-    #[cold]
     pub(super) fn send_datagrams(&mut self, host: HostId) {
         let machine = self.hosts[host.index()].machine();
         let socket = machine.and_then(Machine::datagrams_at);

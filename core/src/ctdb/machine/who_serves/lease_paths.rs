@@ -1,8 +1,6 @@
 //! How what leases say reaches the other nodes: as datagrams, and where those do not pass by CTDB's own connections
 //! too, on which one lost packet holds up all that follow.
 
-use alloc::collections::BTreeMap;
-use alloc::vec::Vec;
 use core::cell::OnceCell;
 use core::net::SocketAddr;
 
@@ -12,7 +10,9 @@ use super::super::super::state::State;
 use super::super::super::types::{Pnn, SrvId};
 use super::super::super::wire::MessageData;
 use super::super::{Ctdb, Daemon, Out};
+use crate::leases::Member;
 use crate::leases::message::{Message, Said, VERSION};
+use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 
 /// For so long counts what a node has said of the datagrams that it misses.
@@ -22,11 +22,11 @@ const WORD: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct LeasePaths {
     /// Since when none has come from nodes that are connected, and whether that was logged.
-    silent: BTreeMap<Pnn, (Instant, bool)>,
+    silent: SortedMap<Pnn, (Instant, bool)>,
     /// When each node last said that it misses ours.
-    missed: BTreeMap<Pnn, Instant>,
+    missed: SortedMap<Pnn, Instant>,
     /// Nodes that know version 2 of what leases say, and the life that has said so; none of one that speaks version 1.
-    versions: BTreeMap<Pnn, Option<u64>>,
+    versions: SortedMap<Pnn, Option<u64>>,
 }
 
 impl LeasePaths {
@@ -98,23 +98,30 @@ impl Ctdb {
         let soon = Duration(timing.lease.0 / 2);
         let me = daemon.state.own();
         // Lists may be long, and old nodes are rare.
-        let (new, old) = (OnceCell::new(), OnceCell::new());
+        let (whole, old) = (OnceCell::new(), OnceCell::new());
+        let short = message.without_lists();
         for pnn in daemon.state.all().filter(|pnn| to(*pnn)) {
             let Some(peer) = daemon.lease_peer(pnn) else { continue };
-            let both: [Option<&Vec<u8>>; 2] = [
-                (!daemon.config.leases_version_1).then(|| new.get_or_init(|| quorum.datagram(me, message))),
+            let new = || match &short {
+                None => quorum.datagram(me, message),
+                Some((digest, short)) if quorum.leases.knows_lists(now, Member(pnn.0), *digest) => {
+                    quorum.datagram(me, short)
+                }
+                Some(_) => whole.get_or_init(|| quorum.datagram(me, message)).clone(),
+            };
+            let both = [
+                (!daemon.config.leases_version_1).then(new),
                 (!quorum.paths.knows_version_2(pnn) && message.has_version_1())
-                    .then(|| old.get_or_init(|| quorum.old_datagram(me, message))),
+                    .then(|| old.get_or_init(|| quorum.old_datagram(me, message)).clone()),
             ];
-            let both = || both.into_iter().flatten();
-            both().for_each(|bytes| out.send_datagram(peer, bytes.clone()));
             let misses = quorum.paths.silent.get(&pnn).is_some_and(|(since, _)| now.since(*since) >= soon);
             let is_missed = quorum.paths.missed.get(&pnn).is_some_and(|at| now.since(*at) < WORD);
-            if misses || is_missed {
-                for bytes in both() {
-                    let data = [&[u8::from(misses)], &**bytes].concat();
+            for bytes in both.into_iter().flatten() {
+                if misses || is_missed {
+                    let data = [&[u8::from(misses)], &*bytes].concat();
                     daemon.tell(out, pnn, &MessageData::Raw { srvid: SrvId::LEASES, data });
                 }
+                out.send_datagram(peer, bytes);
             }
         }
     }

@@ -27,7 +27,6 @@ use crate::leases::message::{Addresses, Lists, Message, Report, Said, Term, VERS
 use crate::leases::node_list::NodeList;
 use crate::leases::timing::{FREE, LONGEST, Timing};
 use crate::leases::{Config, Effect, Input, Leases, Member};
-use crate::machine::Datagram;
 use crate::time::{Duration, Instant};
 
 /// This node's part in the leases.
@@ -61,6 +60,9 @@ pub(in super::super) struct Quorum {
 /// So often it does at least.
 const TENDED_EVERY: Duration = Duration::from_millis(200);
 
+/// Room for a heartbeat with short lists.
+const USUAL_BYTES: usize = 320;
+
 impl Quorum {
     /// Goes one step towards the nodes file, and says what is worth knowing of it: an even number of nodes, and
     /// several changes at once.
@@ -88,14 +90,14 @@ impl Quorum {
 
     /// What this node says, as it travels to nodes that know version 2.
     pub(in super::super) fn datagram(&self, me: Pnn, message: &Message) -> Vec<u8> {
-        let mut bytes = Vec::new();
+        let mut bytes = Vec::with_capacity(USUAL_BYTES);
         message.encode(member(me), self.voters, &mut bytes);
         bytes
     }
 
     /// The same to those that may not.
     pub(in super::super) fn old_datagram(&self, me: Pnn, message: &Message) -> Vec<u8> {
-        let mut old = Vec::new();
+        let mut old = Vec::with_capacity(USUAL_BYTES);
         if let Message::Heartbeat { number, asks, term, report, shuns } = message
             && report.lists.is_none()
         {
@@ -201,49 +203,29 @@ impl Ctdb {
         by_ctdb
     }
 
-    /// A datagram of another node.
-    pub(super) fn lease_heard(&mut self, now: Instant, out: Out<'_>, datagram: &Datagram) {
-        let from = self.daemon.state.find(datagram.peer.ip());
-        if let (Some(quorum), Some(from)) = (&mut self.quorum, from) {
-            quorum.paths.heard(from);
-        }
-        self.leases_heard(now, out, from, datagram);
-    }
-
-    /// The same by the connection of a node, behind a word whether it misses the datagrams of this one.
-    pub(super) fn lease_told(&mut self, now: Instant, out: Out<'_>, from: Pnn, data: &[u8]) {
-        let [misses, datagram @ ..] = data else { return };
-        if let Some(quorum) = &mut self.quorum {
-            quorum.paths.told(now, from, *misses != 0);
-        }
-        if let Some(peer) = self.daemon.lease_peer(from) {
-            self.leases_heard(now, out, Some(from), &Datagram { peer, bytes: datagram.to_vec() });
-        }
-    }
-
     /// What a node says of leases, by whichever way.
-    fn leases_heard(&mut self, now: Instant, out: Out<'_>, from: Option<Pnn>, datagram: &Datagram) {
+    pub(super) fn leases_heard(
+        &mut self,
+        now: Instant,
+        out: Out<'_>,
+        from: Option<Pnn>,
+        peer: SocketAddr,
+        said: Said,
+    ) {
         if self.quorum.is_none() {
-            return self.leases_heard_by_two(now, out, datagram);
+            return self.leases_heard_by_two(now, out, peer, &said.message);
         }
         if let Some(from) = from {
             self.daemon.heartbeat_heard(from);
         }
-        let Ok(said) = Message::decode(&datagram.bytes) else { return };
         let Some(quorum) = &self.quorum else { return };
         let voters = if said.version == VERSION { quorum.voters } else { quorum.voters_1 };
         let equal = (from.map(member), voters) == (Some(said.from), said.voters);
         let Some(from) = from.filter(|_| equal) else {
             if self.is_of_two() {
-                return self.leases_heard_by_two(now, out, datagram);
+                return self.leases_heard_by_two(now, out, peer, &said.message);
             }
-            return self.leases_heard_by_other_list(
-                now,
-                out,
-                from,
-                datagram.peer,
-                (said.voters, &said.message),
-            );
+            return self.leases_heard_by_other_list(now, out, from, peer, (said.voters, &said.message));
         };
         let is_old = self.daemon.config.leases_version_1 && said.version == VERSION;
         if is_old || !self.quorum.as_mut().is_some_and(|quorum| quorum.paths.takes(from, &said)) {
@@ -259,23 +241,22 @@ impl Ctdb {
     }
 
     /// Nodes with a longer nodes file wait while two serve by CTDB's rules.
-    fn leases_heard_by_two(&mut self, now: Instant, out: Out<'_>, datagram: &Datagram) {
-        let Ok(Said { message, .. }) = Message::decode(&datagram.bytes) else { return };
-        let Message::Heartbeat { report, asks, .. } = &message else { return };
+    fn leases_heard_by_two(&mut self, now: Instant, out: Out<'_>, peer: SocketAddr, message: &Message) {
+        let Message::Heartbeat { report, asks, .. } = message else { return };
         let lists = report.lists();
         let known = |address: &IpAddr| self.daemon.addresses.get(*address).is_some();
         let is_ours = |all: &Addresses| all.is_empty() || all.iter().any(known);
         if !self.is_of_two() || *asks >= FREE || !is_ours(&lists.holds) || !is_ours(&lists.offers) {
             return;
         }
-        self.yield_to_leases(now, out, datagram.peer.ip(), &message);
+        self.yield_to_leases(now, out, peer.ip(), message);
         let Daemon { addresses, state, .. } = &self.daemon;
         let takes = addresses.could_serve(self.daemon.offers()).next().is_some();
         if addresses.iter().any(|entry| entry.is_held() || takes && entry.holder().is_some()) {
             let mut bytes = Vec::new();
             let said = Message::ServedElsewhere { by_sender: true };
             said.encode_version_1(member(state.own()), 0, &mut bytes);
-            out.send_datagram(datagram.peer, bytes);
+            out.send_datagram(peer, bytes);
         }
     }
 

@@ -18,7 +18,7 @@ use super::one_leader::FILE_SHIFT;
 use super::which_rules::LeaseWords;
 use crate::host::{FileError, Job};
 use crate::leases::Effect;
-use crate::leases::message::{Message, VERSION};
+use crate::leases::message::{Message, Said, VERSION};
 use crate::leases::node_list::NodeList;
 use crate::machine::Datagram;
 use crate::time::Instant;
@@ -60,30 +60,40 @@ impl Daemon {
 impl Ctdb {
     /// A datagram of another node.
     pub(in super::super) fn lease_datagram(&mut self, now: Instant, out: Out<'_>, datagram: &Datagram) {
-        if !self.is_of_membership(now, out, datagram.peer.ip(), &datagram.bytes) {
-            self.lease_heard(now, out, datagram);
+        if let Ok(said) = Message::decode(&datagram.bytes)
+            && !self.is_of_membership(now, out, datagram.peer.ip(), &said)
+        {
+            let from = self.daemon.state.find(datagram.peer.ip());
+            if let (Some(quorum), Some(from)) = (&mut self.quorum, from) {
+                quorum.paths.heard(from);
+            }
+            self.leases_heard(now, out, from, datagram.peer, said);
         }
         self.tend_membership(now, out);
     }
 
     /// The same by the connection of a node, behind a word whether it misses the datagrams of this one.
     pub(in super::super) fn lease_message(&mut self, now: Instant, out: Out<'_>, from: Pnn, data: &[u8]) {
-        let (Some(peer), [_, datagram @ ..]) = (self.daemon.lease_peer(from), data) else { return };
-        if !self.is_of_membership(now, out, peer.ip(), datagram) {
-            self.lease_told(now, out, from, data);
+        let (Some(peer), [misses, datagram @ ..]) = (self.daemon.lease_peer(from), data) else { return };
+        if let Ok(said) = Message::decode(datagram)
+            && !self.is_of_membership(now, out, peer.ip(), &said)
+        {
+            if let Some(quorum) = &mut self.quorum {
+                quorum.paths.told(now, from, *misses != 0);
+            }
+            self.leases_heard(now, out, Some(from), peer, said);
         }
     }
 
     /// Takes in what a node says of who belongs to the cluster. True if it says nothing else.
-    fn is_of_membership(&mut self, now: Instant, out: Out<'_>, from: IpAddr, datagram: &[u8]) -> bool {
+    fn is_of_membership(&mut self, now: Instant, out: Out<'_>, from: IpAddr, said: &Said) -> bool {
         let Some(Quorum { leases, membership: Some(membership), voters, .. }) = &mut self.quorum else {
             return false;
         };
-        let Ok(said) = Message::decode(datagram) else { return true };
         let mut effects = Vec::new();
         let is_all = !said.message.has_version_1();
         if is_all {
-            membership.handle(now, from, said.message, leases, &mut effects);
+            membership.handle(now, from, said.message.clone(), leases, &mut effects);
         } else {
             let asks = if let Message::Heartbeat { report, .. } = &said.message {
                 membership.heard_from(now, from, (report.word >> FILE_SHIFT) as u32);
