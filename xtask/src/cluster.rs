@@ -102,7 +102,7 @@ pub(crate) struct Shape {
     #[arg(long, default_value_t = 3)]
     nodes: usize,
     #[command(flatten)]
-    daemons: Daemons,
+    pub(crate) daemons: Daemons,
     /// How many public addresses; two a node unless said.
     #[arg(long, value_name = "COUNT")]
     public: Option<usize>,
@@ -131,7 +131,7 @@ pub(crate) struct Daemons {
     ctdbd: Vec<usize>,
     /// The standind to run; without it, this tree's is built.
     #[arg(long, value_name = "FILE")]
-    path: Option<PathBuf>,
+    pub(crate) path: Option<PathBuf>,
     /// Let standind behave as ctdbd in everything, its faults included.
     #[arg(long)]
     strict: bool,

@@ -9,9 +9,14 @@ use crate::{Result, files};
 /// Its file in a node's `etc`, and as the node sees it.
 pub(crate) const FILE: &str = "keepalived.conf";
 pub(crate) const CONFIGURATION: &str = "/etc/ctdb/keepalived.conf";
+/// Where a node has this file in its `etc`, keepalived goes by it.
+pub(crate) const GIVEN: &str = "keepalived.given";
 
 /// Writes its file, from those that CTDB reads. Adverts go over the private network, as CTDB's packets do.
 pub(crate) fn configure(etc: &Path, node: usize, advert_ms: u32) -> Result<()> {
+    if let Ok(given) = files::read(&etc.join(GIVEN)) {
+        return files::put(&etc.join(FILE), &given);
+    }
     let nodes = files::read(&etc.join("nodes"))?.lines().count();
     let addresses = files::read(&etc.join("public_addresses"))?;
     files::put(&etc.join(FILE), &configuration(node, nodes, &addresses, advert_ms))

@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use cpu_time::ProcessTime;
-use standin_testbed::{Client, Error, Network, Options, Program, Testbed, has_keepalived};
+use standin_testbed::{Client, Error, Options, Program, Testbed, has_keepalived};
 
 use super::Args;
 use super::address_table::{Daemon, Figure, Row, address_table};
@@ -32,10 +32,6 @@ const READ: Duration = Duration::from_millis(20);
 /// How long a cluster settles before it is measured further, and is looked on after a fault.
 const SETTLE: Duration = Duration::from_secs(5);
 const AFTER: Duration = Duration::from_secs(2);
-
-/// The cluster's file, as a node sees it and below its folder.
-const FILE: &str = "/etc/ctdb/standin.toml";
-const FILE_KEPT: &str = "etc/standin.toml";
 
 /// Measures and prints a table; 1 if a cluster does not come up or does not recover.
 pub(super) fn run(args: &Args, options: &Options) -> i32 {
@@ -92,7 +88,7 @@ impl Bench<'_> {
         daemons.extend(self.against.is_some().then_some(Daemon::Against));
         daemons.extend((self.args.shape.timing.as_deref() == Some("fast")).then_some(Daemon::Fast));
         if count == COMPARED {
-            daemons.extend([Daemon::Ctdbd, Daemon::Keepalived, Daemon::KeepalivedFast]);
+            daemons.extend([Daemon::Key, Daemon::Ctdbd, Daemon::Keepalived, Daemon::KeepalivedFast]);
         }
         daemons
     }
@@ -101,7 +97,7 @@ impl Bench<'_> {
     fn cluster(&self, name: &str, count: usize, daemon: Daemon) -> Result<Testbed, Error> {
         let change = |program: &Program| match (daemon, &self.against) {
             (Daemon::Against, Some(path)) => Program::Standind { path: path.clone(), strict: false },
-            (Daemon::Standind | Daemon::Fast | Daemon::Against, _) => program.clone(),
+            (Daemon::Standind | Daemon::Fast | Daemon::Key | Daemon::Against, _) => program.clone(),
             (Daemon::Ctdbd, _) => Program::Ctdbd,
             (Daemon::Keepalived, _) => Program::Keepalived { advert_ms: 1_000 },
             (Daemon::KeepalivedFast, _) => Program::Keepalived { advert_ms: 100 },
@@ -109,12 +105,9 @@ impl Bench<'_> {
         let programs = self.options.programs.iter().map(change).collect();
         let mut bed = Testbed::up(name, &Options { programs, public: count, ..self.options.clone() })?;
         if matches!(bed.program(0), Program::Standind { .. }) {
-            let text = cluster_file(&bed, if daemon == Daemon::Fast { "fast" } else { "normal" });
-            for node in 0..bed.len() {
-                let path = bed.folder(node).join(FILE_KEPT);
-                fs::write(&path, &text).map_err(|why| Error::new(format!("{}: {why}", path.display())))?;
-            }
-            bed.set_arguments(&["--config", FILE])?;
+            let timing = if daemon == Daemon::Fast { "timing = \"fast\"" } else { "" };
+            let options = if daemon == Daemon::Key { bed.make_key()? } else { timing };
+            bed.go_by(&bed.cluster_file(options))?;
         }
         Ok(bed)
     }
@@ -192,17 +185,6 @@ impl Bench<'_> {
     fn client(&self, bed: &Testbed) -> Result<Client, Error> {
         Client::asking(bed, &drawn(bed.addresses(), self.args.seed))
     }
-}
-
-/// The file of a new user: nodes and addresses.
-fn cluster_file(bed: &Testbed, timing: &str) -> String {
-    let private = |node| Network::Private.address(node).replace("/24", "");
-    let nodes: Vec<String> = (0..bed.len()).map(private).collect();
-    let interface = Network::Public.interface();
-    let address =
-        |one: &Ipv4Addr| format!("[[address]]\naddress = \"{one}/16\"\ninterface = \"{interface}\"\n");
-    let addresses: String = bed.addresses().iter().map(address).collect();
-    format!("nodes = {nodes:?}\ntiming = \"{timing}\"\n{addresses}")
 }
 
 /// The addresses that the client asks, in order: the same for the same seed.

@@ -1,7 +1,7 @@
 //! `bench failover`: how long clients wait when a real daemon's node is lost, either daemon alike.
 //!
 //! Reading order: `situations` (what happens, and what is measured of it), `tables`; `address_counts` (the same few
-//! figures for clusters of ten to thousands of addresses), `address_table`; `imported` (a cluster by keepalived's files).
+//! figures for clusters of ten to thousands of addresses), `address_table`; `by_file` (published and rehearsed files).
 
 use std::path::{Path, PathBuf};
 use std::thread;
@@ -17,7 +17,7 @@ use crate::{bench, build};
 
 mod address_counts;
 mod address_table;
-mod imported;
+mod by_file;
 mod situations;
 mod tables;
 
@@ -46,8 +46,15 @@ pub(crate) struct Args {
     /// cluster of its own, all at once.
     #[arg(long, conflicts_with_all = ["program", "strict", "ctdbd"])]
     beside: bool,
+    /// With --beside: a row for each of twelve published configurations instead, keepalived with its own files beside
+    /// standind with what is imported from them.
+    #[arg(long, requires = "beside", conflicts_with_all = ["situation", "runs"])]
+    published: bool,
+    /// Hold what `standin rehearse` says of a file beside what real hosts do with it.
+    #[arg(long, conflicts_with_all = ["beside", "addresses", "situation", "program", "strict", "ctdbd"])]
+    rehearsed: bool,
     /// Measure clusters by standin.toml with so many addresses, 1 to 5000 each: their start, a host's loss of power,
-    /// and what they cost. With 10 addresses ctdbd and keepalived are measured too, each cluster in its turn. `--timing
+    /// and what they cost. With 10 addresses a key, ctdbd and keepalived are measured too, each cluster in its turn. `--timing
     /// fast` adds a cluster with that timing.
     ///
     /// Each run makes a new cluster. The client asks 100 of the addresses; the others count as served once a host's
@@ -71,6 +78,14 @@ pub(crate) fn run(root: &Path, args: &Args) -> i32 {
         Ok(options) => options,
         Err(status) => return status,
     };
+    // They lie beside the daemon.
+    let needed = [("standin-node", "standin"), ("standin-sim", "standin-sim")];
+    let count = if args.rehearsed { 2 } else { usize::from(args.beside || !args.addresses.is_empty()) };
+    for (package, program) in &needed[..if args.shape.daemons.path.is_some() { 0 } else { count }] {
+        if let Err(why) = build::program(root, package, program, "release") {
+            return complain(&why);
+        }
+    }
     let _busy = match Busy::start(args.busy) {
         Ok(busy) => busy,
         Err(why) => return complain(&format!("sh: {why}")),
@@ -78,18 +93,26 @@ pub(crate) fn run(root: &Path, args: &Args) -> i32 {
     if !args.addresses.is_empty() {
         return address_counts::run(args, &options);
     }
+    if args.published || args.rehearsed {
+        let table = if args.published {
+            by_file::published(args, &options.programs[0])
+        } else {
+            by_file::rehearsed(args, &options)
+        };
+        return table.inspect(|table| print!("{table}")).map_or_else(|why| complain(&why), |_| 0);
+    }
     if args.beside {
-        return beside(root, args, &options);
+        return beside(args, &options);
     }
     let mut rows = Vec::new();
     let arguments = args.shape.arguments();
-    let measured = measure(args, &args.name, &options, &arguments, None, &mut rows);
+    let measured = measure(args, &args.name, &options, &arguments, false, &mut rows);
     print!("{}", table(&options, &arguments, &rows));
     measured.map_or_else(|why| complain(&why), |()| 0)
 }
 
 /// The same of all programs at once; 1 if one of them could not be measured to the end.
-fn beside(root: &Path, args: &Args, options: &Options) -> i32 {
+fn beside(args: &Args, options: &Options) -> i32 {
     let all = |change: &dyn Fn(&Program) -> Program| {
         let programs = options.programs.iter().map(change).collect();
         Options { programs, ..options.clone() }
@@ -106,23 +129,18 @@ fn beside(root: &Path, args: &Args, options: &Options) -> i32 {
         ("quorum", all(&Program::clone), args.shape.quorum_arguments()),
         ("vrrp", keepalived(1_000), vec![]),
         ("vrrp-fast", keepalived(100), vec![]),
-        ("imported", all(&Program::clone), imported::ARGUMENTS.to_vec()),
+        ("imported", all(&Program::clone), vec![]),
     ];
     if let Err(why) = standin_testbed::has_keepalived() {
         return complain(&why);
     }
-    let standin = match build::program(root, "standin-node", "standin", "release") {
-        Ok(standin) => standin,
-        Err(why) => return complain(&why),
-    };
-    let standin = &standin;
     let measured: Vec<_> = thread::scope(|scope| {
         let runs: Vec<_> = programs
             .iter()
             .map(|(label, options, arguments)| {
                 scope.spawn(move || {
                     let mut rows = Vec::new();
-                    let by_file = (*label == "imported").then_some(standin.as_path());
+                    let by_file = *label == "imported";
                     let name = format!("{}-{label}", args.name);
                     let done = measure(args, &name, options, arguments, by_file, &mut rows);
                     (done, rows)

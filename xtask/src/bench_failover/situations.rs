@@ -1,7 +1,6 @@
 //! What can happen to a cluster, and how long clients then wait.
 
 use std::net::Ipv4Addr;
-use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
@@ -9,7 +8,6 @@ use clap::ValueEnum;
 use standin_testbed::{Client, Error, Monitor, Network, Observer, Options, Program, Testbed};
 
 use super::Args;
-use super::imported;
 use super::tables::seconds;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -122,14 +120,17 @@ pub(super) fn measure(
     bed: &str,
     options: &Options,
     arguments: &[&str],
-    importer: Option<&Path>,
+    imports: bool,
     rows: &mut Vec<Row>,
 ) -> Result<(), Error> {
     let situations = if args.situation.is_empty() { Situation::value_variants() } else { &args.situation };
     let mut bed = Testbed::up(bed, options)?;
     bed.set_arguments(arguments)?;
-    if let Some(standin) = importer {
-        imported::write(&bed, standin)?;
+    if imports {
+        let files: Result<Vec<_>, _> =
+            (0..bed.len()).map(|node| bed.write_keepalived_file(node, 1_000)).collect();
+        let nodes = (0..bed.len()).flat_map(|node| Network::Private.address(node).replace("/24", "").parse());
+        bed.import(&files?, &nodes.collect::<Vec<_>>())?;
     }
     let (client, observer) = (Client::start(&bed)?, Observer::start(&bed)?);
     let started = Instant::now();
@@ -140,7 +141,7 @@ pub(super) fn measure(
     for &situation in situations {
         // A cluster by its own file has no counterpart that runs ctdbd, and does not tell ctdb's tool who leads.
         let by_ctdb = situation == Situation::ToCtdbd || situation.hits_leader();
-        if !situation.suits(bed.program(0)) || (importer.is_some() && by_ctdb) {
+        if !situation.suits(bed.program(0)) || (imports && by_ctdb) {
             continue;
         }
         for run in 1..=args.runs {

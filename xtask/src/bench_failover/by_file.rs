@@ -1,0 +1,145 @@
+//! Clusters by a file under the same few faults: `--published` beside keepalived, `--rehearsed` beside the simulator.
+
+use std::net::Ipv4Addr;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use standin_testbed::{Client, Error, Network, Options, Program, Published, Testbed};
+
+use super::Args;
+use super::situations::phase;
+use super::tables::{seconds, spread};
+
+/// How long a cluster may take to serve all, and is left alone before a fault.
+const SERVE: Duration = Duration::from_secs(30);
+const SETTLE: Duration = Duration::from_secs(6);
+
+/// What happens to the host that serves the first address.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Fault {
+    Cable,
+    Split,
+    Restarts,
+    Power,
+}
+
+impl Fault {
+    /// As `standin rehearse` calls it.
+    const fn words(self) -> &'static str {
+        match self {
+            Self::Cable => "a cable to the clients is pulled",
+            Self::Split => "the nodes' network splits",
+            Self::Restarts => "all daemons are restarted in turn",
+            Self::Power => "a host loses power",
+        }
+    }
+}
+
+/// Starts a cluster, and measures the worst outage of each fault. A host without power stays so.
+fn outages<const N: usize>(
+    bed: &mut Testbed,
+    addresses: &[Ipv4Addr],
+    faults: [Fault; N],
+) -> Result<[f64; N], Error> {
+    let client = Client::asking(bed, addresses)?;
+    let served_without = |lost| {
+        client.wait(Instant::now(), SERVE, |all| all.iter().all(|(_, who)| who.is_some() && *who != lost))
+    };
+    bed.start_all()?;
+    let mut outages = [f64::INFINITY; N];
+    if served_without(None).is_err() {
+        return Ok(outages);
+    }
+    for (fault, outage) in faults.into_iter().zip(&mut outages) {
+        served_without(None)?;
+        thread::sleep(SETTLE + phase() / 5);
+        served_without(None)?;
+        let (node, begun) = (client.answers(addresses[0]).unwrap_or(0), Instant::now());
+        match fault {
+            Fault::Cable => bed.cable(node, Network::Public, false)?,
+            Fault::Split => bed.partition(Network::Private, &[&[], &[node]])?,
+            Fault::Power => bed.power_off(node)?,
+            Fault::Restarts => {
+                for node in 0..bed.len() {
+                    bed.stop(node)?;
+                    bed.start(node)?;
+                    thread::sleep(SETTLE);
+                }
+            }
+        }
+        let served = served_without((fault != Fault::Restarts).then_some(node));
+        let gap = client.worst_gap(addresses, begun, Instant::now()).filter(|_| served.is_ok());
+        *outage = gap.map_or(f64::INFINITY, |(_, gap)| gap.length().as_secs_f64());
+        match fault {
+            Fault::Cable => bed.cable(node, Network::Public, true)?,
+            Fault::Split => bed.heal(Network::Private)?,
+            Fault::Restarts | Fault::Power => {}
+        }
+    }
+    Ok(outages)
+}
+
+/// So many measurements side by side, each begun a second after the last.
+fn side_by_side<T: Send>(
+    count: usize,
+    measure: impl Fn(usize) -> Result<T, Error> + Sync,
+) -> Result<Vec<T>, Error> {
+    let measure = &measure;
+    thread::scope(|scope| {
+        let begin = |place| {
+            thread::sleep(Duration::from_secs(1));
+            scope.spawn(move || measure(place))
+        };
+        let all: Vec<_> = (0..count).map(begin).collect();
+        all.into_iter().map(|one| one.join().expect("a measurement does not panic")).collect()
+    })
+}
+
+/// A row for each published configuration: keepalived with it, and `standind` with what is imported from it.
+pub(super) fn published(args: &Args, standind: &Program) -> Result<String, Error> {
+    const FAULTS: [Fault; 3] = [Fault::Restarts, Fault::Cable, Fault::Power];
+    let programs = [&Program::Keepalived { advert_ms: 1_000 }, standind];
+    let measured = side_by_side(2 * Published::ALL.len(), |place| {
+        let (published, program) = (Published::ALL[place / 2], programs[place % 2]);
+        let bed = published.up(&format!("{}-{place}", args.name), program);
+        bed.and_then(|mut bed| outages(&mut bed, &published.addresses(), FAULTS))
+            .map_err(|why| Error::new(format!("{}, {}: {why}", published.name, program.name())))
+    })?;
+    let titles = FAULTS.map(Fault::words).join(" | ");
+    let mut text = format!(
+        "\nworst outage in seconds: keepalived; standind\n\n| configuration | {titles} |\n|---|---|---|---|\n"
+    );
+    for (published, [theirs, ours]) in Published::ALL.iter().zip(measured.as_chunks().0) {
+        let cells = theirs
+            .iter()
+            .zip(ours)
+            .map(|(theirs, ours)| format!(" {}; {} |", seconds(*theirs), seconds(*ours)));
+        text += &format!("| {} |{}\n", published.name, cells.collect::<String>());
+    }
+    Ok(text)
+}
+
+/// What `standin rehearse` says of a file, beside what real hosts do with it.
+pub(super) fn rehearsed(args: &Args, options: &Options) -> Result<String, Error> {
+    const FAULTS: [Fault; 4] = [Fault::Restarts, Fault::Cable, Fault::Split, Fault::Power];
+    let up = |run: usize| {
+        let mut bed = Testbed::up(&format!("{}-{run}", args.name), options)?;
+        bed.go_by(&bed.cluster_file("")).map(|()| bed)
+    };
+    let real = side_by_side(args.runs, |run| outages(&mut up(run)?, &options.addresses(), FAULTS))?;
+    let bed = up(0)?;
+    let said =
+        bed.standin()?.args(["rehearse", "--json"]).arg(bed.folder(0).join("etc/standin.toml")).output();
+    let said = said.map_err(|why| Error::new(format!("standin: {why}")))?;
+    let answer: serde_json::Value = serde_json::from_slice(&said.stdout)
+        .map_err(|_| Error::new(String::from_utf8_lossy(&said.stderr)))?;
+    let mut text =
+        "\n| what happens | rehearsed, worst | real: least, median, worst |\n|---|---|---|\n".to_owned();
+    for (at, fault) in FAULTS.map(Fault::words).into_iter().enumerate() {
+        let row = answer["faults"].as_array().into_iter().flatten().find(|row| row["fault"] == fault);
+        let rehearsed = row.and_then(|row| row["out"]["us"].as_f64()).map_or(f64::INFINITY, |us| us / 1e6);
+        let real: [f64; 3] = spread(&real.iter().map(|run| run[at]).collect::<Vec<_>>()).into();
+        text += &format!("| {fault} | {} | {} |\n", seconds(rehearsed), real.map(seconds).join(", "));
+    }
+    Ok(text)
+}
