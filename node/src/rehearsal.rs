@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use standin_core::ctdb::files::public_addresses::{PublicAddress, PublicAddresses};
 use standin_core::ctdb::files::{ctdb_conf, nodes::Nodes, tunables};
-use standin_core::ctdb::tunables::Tunables;
+use standin_core::text::decode;
 
-use crate::cluster_file::{ClusterFile, Profile};
+use crate::cluster_file::{ClusterFile, IfDown, Profile};
 use crate::jobs::files::{read_if_there, read_now, tunables_files};
 
 /// So many addresses tell what all do; with thousands a rehearsal would take hours.
@@ -43,6 +43,12 @@ impl Rehearsal {
             [] => new.set("public", 0),
             listed => new.set("public-addresses", listed.join(",")),
         }
+        if !some.is_empty() && some.iter().all(|one| one.interfaces.len() > 1) {
+            new.set("public-interfaces", 2);
+        }
+        if some.iter().any(|one| one.interfaces != some[0].interfaces) {
+            new.assumed.push("a host's cables to the clients' networks fail together".into());
+        }
         new
     }
 
@@ -63,7 +69,16 @@ impl Rehearsal {
         new.set("scripts", "builtin");
         new.set("MonitorInterval", 1);
         new.set("NoIPFailback", u8::from(!file.return_home));
-        new.set("return-home-after", file.return_home_after.as_secs());
+        new.set("return-home-after", file.return_home_after.as_secs().min(3_600));
+        match file.fence {
+            Some(fence) => new.set("fence", fence.name()),
+            None => new
+                .assumed
+                .push("the hosts' kernels can drop packets when a lease ends (`standin check` says)".into()),
+        }
+        if file.checks.iter().any(|check| check.if_down == IfDown::ServeLast) {
+            new.assumed.push("an address is out while its service is, also with `serve-last`".into());
+        }
         if !file.witnesses.is_empty() {
             new.set("publicless", joined(&numbers(&file.witnesses), ","));
         }
@@ -98,7 +113,13 @@ impl Rehearsal {
     /// # Errors
     /// What is wrong with a file.
     pub fn of_folder(folder: &Path, quorum: bool) -> Result<Self, String> {
-        let path = folder.join("nodes");
+        let path = folder.join("ctdb.conf");
+        let shown = path.display().to_string();
+        let bytes = read_if_there(&path).map_err(|error| format!("{shown}: {error}"))?.unwrap_or_default();
+        let conf = ctdb_conf::read(&bytes).into_conf().map_err(|problems| problems.render(&shown, &bytes))?;
+        // A command that prints the nodes is not run.
+        let path =
+            folder.join(conf.nodes_list.as_deref().filter(|list| !list.starts_with('!')).unwrap_or("nodes"));
         let shown = path.display().to_string();
         let bytes = read_now(&path).map_err(|error| format!("{shown}: {error}"))?;
         let nodes = Nodes::parse(&bytes).map_err(|problems| problems.render(&shown, &bytes))?;
@@ -114,18 +135,22 @@ impl Rehearsal {
             nodes.iter().filter_map(|(number, address)| Some((number, address?))).collect(),
             public.entries(),
         );
-        let mut tuned = Tunables::default();
-        for path in tunables_files(folder) {
-            if let Ok(Some(bytes)) = read_if_there(&path) {
-                tuned = tunables::parse_again(&bytes, &tuned).0;
-            }
-        }
+        let files = tunables_files(folder).into_iter().filter_map(|path| read_if_there(&path).ok()?);
+        let all: Vec<String> = files.map(|bytes| decode(&bytes).into_owned()).collect();
+        let (tuned, _) = tunables::parse_lenient(all.join("\n").as_bytes());
         for (name, value) in tuned.changed() {
             new.set(name, value);
         }
-        let conf = read_if_there(&folder.join("ctdb.conf")).ok().flatten().unwrap_or_default();
-        if ctdb_conf::read(&conf).conf.lock().is_some() {
+        if let Some(seconds) = conf.leader_timeout_s {
+            new.set("leader-timeout", seconds);
+        }
+        if conf.failover_disabled == Some(true) {
+            new.set("failover", "off");
+        }
+        if conf.lock().is_some() {
             new.set("lock", 1);
+            new.assumed
+                .push("a host that is cut off keeps the cluster lock, one without power does not".into());
         }
         let every = Duration::from_secs(tuned.get("MonitorInterval").unwrap_or_default().into());
         new.checks = vec![("monitor".to_owned(), every)];
@@ -154,6 +179,7 @@ mod tests {
     #[test]
     fn a_file_becomes_the_head_of_a_scenario() {
         let file = "nodes = [\"10.0.0.1\", \"10.0.0.2\", \"10.0.0.3\"]\nwitnesses = [\"10.0.0.3\"]\ntiming = \"fast\"\n\
+                    fence = \"guard\"\n\
                     [[address]]\naddress = \"10.1.0.1/24\"\ninterface = \"eth0\"\nprefer = [\"10.0.0.2\", \"10.0.0.1\"]\n\
                     group = \"web\"\n[[address]]\naddress = \"10.1.0.2/24\"\ninterface = \"eth0\"\ngroup = \"web\"\n\
                     [[check]]\nname = \"web\"\ncommand = \"true\"\nevery = \"2s\"\n";
@@ -164,6 +190,7 @@ mod tests {
             "set addresses 10.0.0.1,10.0.0.2,10.0.0.3",
             "set public-addresses 10.1.0.1/24,10.1.0.2/24",
             "set quorum fast",
+            "set fence guard",
             "set publicless 2",
             "set prefer 10.1.0.1@1+0",
             "set groups 10.1.0.1+10.1.0.2",

@@ -169,6 +169,10 @@ fn fill(root: &Path, tree: &Path, programs: &[PathBuf], version: &str, architect
         let page = page?;
         put(&fs::read(page.path())?, &docs.join("docs").join(page.file_name()), 0o644)?;
     }
+    let language = fs::read_to_string(root.join("scenarios/README.md"))?;
+    for linked in language.split(['(', ')']).filter(|part| part.ends_with(".scn")) {
+        put(&fs::read(root.join("scenarios").join(linked))?, &docs.join("scenarios").join(linked), 0o644)?;
+    }
     for name in ["README.md", "CHANGELOG.md", "scenarios/README.md"] {
         put(&fs::read(root.join(name))?, &docs.join(name), 0o644)?;
     }

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io;
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -13,6 +14,9 @@ use crate::jobs::files::read_now;
 use crate::toml_value::text_of;
 
 const NAME: &str = "reload.json";
+
+/// Below [`RUN`]: a copy of the file in force, for root alone, since commands may hold secrets.
+pub const IN_FORCE: &str = "in-force.toml";
 
 /// The file below [`RUN`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,6 +47,15 @@ impl LastReload {
     /// The daemon goes by what the file says now.
     pub(super) fn note_sections(&mut self) {
         let bytes = read_now(&self.file).unwrap_or_default();
+        let copy = fs::File::options()
+            .write(true)
+            .create(true)
+            .truncate(true)
+            .mode(0o600)
+            .open(Path::new(RUN).join(IN_FORCE));
+        if let Err(error) = copy.and_then(|mut copy| copy.write_all(&bytes)) {
+            tracing::debug!("{RUN}/{IN_FORCE} cannot be written: {error}");
+        }
         self.sections = text_of(&bytes).map(|text| sections(&text)).unwrap_or_default();
     }
 

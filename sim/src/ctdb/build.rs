@@ -7,7 +7,7 @@ use standin_core::ctdb::Ctdb;
 use standin_core::ctdb::config::{ClusterConfig, Config, Databases, Fixes, Preference};
 use standin_core::ctdb::files::public_addresses::{PublicAddress, PublicAddresses};
 use standin_core::ctdb::files::{self, nodes::Nodes};
-use standin_core::ctdb::tunables::Tunables;
+use standin_core::ctdb::tunables::{TUNABLES, Tunables};
 use standin_core::ctdb::types::{Capabilities, Pnn};
 use standin_core::host::ScriptEnd;
 use standin_core::text::{Piece, Problems, decode, lines};
@@ -427,12 +427,16 @@ pub(super) fn tunables_file(text: &[u8]) -> Result<Configured, Problems> {
     let (tuned, warnings) = files::tunables::parse_lenient(text);
     let mut problems = Problems::new();
     let source = decode(text);
-    for (name, value) in tuned.changed() {
+    let mut settings = Vec::new();
+    for name in TUNABLES.iter().filter(|tunable| !tunable.obsolete).map(|tunable| tunable.name) {
+        let value = tuned.get(name).unwrap_or_default();
         let range = tunable_range(name);
         let is_it = |line: &Piece<'_>| {
             line.split_once('=').is_some_and(|(word, _)| word.trim().text.eq_ignore_ascii_case(name))
         };
         let at = lines(&source).map(Piece::trim).filter(is_it).last();
+        // Also where it is the default: a seed would draw another value.
+        settings.extend(at.map(|_| (name.to_owned(), value.to_string())));
         if let (false, Some((_, said))) = (range.contains(&value), at.and_then(|line| line.split_once('='))) {
             let what = format!("{name} cannot be {value} in a rehearsal");
             problems.push(
@@ -440,7 +444,5 @@ pub(super) fn tunables_file(text: &[u8]) -> Result<Configured, Problems> {
             );
         }
     }
-    let tuned = problems.into_result(tuned)?;
-    let settings = tuned.changed().map(|(name, value)| (name.to_owned(), value.to_string())).collect();
-    Ok(Configured { nodes: None, settings, warnings })
+    problems.into_result(Configured { nodes: None, settings, warnings })
 }

@@ -208,8 +208,12 @@ mod tests {
         }
         assert!(!told.contains("t:4:") && !told.contains("t:5:"), "{told}");
         // A daemon goes on without such a line.
-        let read = crate::ctdb::build::tunables_file(b"foo=1\nKeepaliveLimit=3\n").unwrap();
-        assert_eq!(read.settings, [("KeepaliveLimit".to_owned(), "3".to_owned())]);
+        let read = crate::ctdb::build::tunables_file(b"foo=1\nKeepaliveLimit=5\n").unwrap();
+        assert_eq!(
+            read.settings,
+            [("KeepaliveLimit".to_owned(), "5".to_owned())],
+            "though it is the default"
+        );
         assert_eq!(read.warnings.len(), 1);
     }
 }

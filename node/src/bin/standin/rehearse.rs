@@ -12,6 +12,8 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use standin_node::cluster_file;
+use standin_node::cluster_file::last_reload::IN_FORCE;
+use standin_node::ctdb::paths::Paths;
 use standin_node::rehearsal::Rehearsal;
 
 use crate::client::Client;
@@ -29,7 +31,7 @@ pub(crate) struct Rehearse {
     /// With --base: the daemons run with --quorum
     #[arg(long, requires = "base")]
     quorum: bool,
-    /// Begin as the cluster is now: nodes that are lost or drained are so in the rehearsal
+    /// Begin as the cluster is now: the file in force, and nodes that are lost, ill or drained
     #[arg(long)]
     live: bool,
     /// Ask one question: this node loses power
@@ -58,15 +60,22 @@ const AT: u64 = 60;
 /// Writes the scenario and has the simulator play it.
 pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) -> Outcome {
     let refuse = |what| Failure { status: CONFIG, what };
-    let mut cluster = match &args.base {
-        Some(folder) => Rehearsal::of_folder(folder, args.quorum).map_err(refuse)?,
-        None => {
-            let path = args.file.as_deref().unwrap_or(Path::new(cluster_file::PATH));
-            Rehearsal::of(&cluster_file::read(path).map_err(refuse)?)
+    let mut daemon = args.live.then(|| Client::open(socket)).transpose()?;
+    let now = daemon.as_mut().map(Cluster::read).transpose()?;
+    let quorum = args.quorum || now.as_ref().is_some_and(|now| now.majority.is_some());
+    let of_file = |path: &Path| cluster_file::read(path).map(|file| Rehearsal::of(&file));
+    let cluster = match (&args.base, &args.file, &daemon) {
+        (Some(folder), ..) => Rehearsal::of_folder(folder, quorum),
+        (_, Some(file), _) => of_file(file),
+        (.., Some(daemon)) if daemon.socket.starts_with(cluster_file::RUN) => {
+            of_file(&daemon.socket.with_file_name(IN_FORCE))
         }
+        (.., Some(_)) => Rehearsal::of_folder(&Paths::find(None).base, quorum),
+        (.., None) => of_file(Path::new(cluster_file::PATH)),
     };
-    if args.live {
-        cluster.head += &as_it_is(&cluster, &Cluster::read(&mut Client::open(socket)?)?);
+    let mut cluster = cluster.map_err(refuse)?;
+    if let Some(now) = &now {
+        as_it_is(&mut cluster, now);
     }
     let asked = question(args, &cluster)?;
     let mut options: Vec<OsString> = Vec::new();
@@ -84,27 +93,24 @@ pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) ->
         options.push("--json".into());
     }
     // Not among what another program reads.
+    let status = simulate(&format!("{}{asked}", cluster.head), &options)?;
     cluster.assumed.iter().for_each(|assumed| eprintln!("Assumed: {assumed}."));
-    simulate(&format!("{}{asked}", cluster.head), &options)
+    Ok(status)
 }
 
-/// What is out of order now, as it would be said in a scenario.
-fn as_it_is(rehearsal: &Rehearsal, now: &Cluster) -> String {
-    let mut steps = String::new();
-    for node in &now.nodes {
-        let number = rehearsal.nodes.iter().position(|(_, address)| *address == node.address);
-        let verb = if !node.up {
-            "power-off"
-        } else if node.drained {
-            "disable"
-        } else {
+/// What is out of order now is so before anything else breaks.
+fn as_it_is(rehearsal: &mut Rehearsal, now: &Cluster) {
+    for node in now.nodes.iter().filter(|node| !node.is_well()) {
+        let Some(host) = rehearsal.nodes.iter().position(|(_, address)| *address == node.address) else {
             continue;
         };
-        if let Some(number) = number {
-            let _ = writeln!(steps, "at 30s {verb} n{number}");
+        let steps: &[&str] =
+            if node.up { &["disable n#", "start-as n# disabled"] } else { &["power-off n#"] };
+        for step in steps {
+            let _ = writeln!(rehearsal.head, "at 10s {}", step.replace('#', &host.to_string()));
         }
+        rehearsal.assumed.push(format!("node {} stays as it is ({})", node.name(), node.problems.join("; ")));
     }
-    steps
 }
 
 /// The steps of the one thing that was asked; none if all is to be tried.

@@ -85,7 +85,11 @@ pub(crate) fn run(args: &Rehearse) -> Result<u8, Refusal> {
         json["sampled"] = report.1.into();
         json["helps"] = helps
             .iter()
-            .map(|[what, out, twice]| serde_json::json!({ "change": what, "out": out, "twice": twice }))
+            .map(|(what, gain, then)| {
+                let out = then.worst().map(|row| in_words(row.worst.out));
+                let twice = if then.twice() == Duration::ZERO { "never".into() } else { rounded(then.twice()) };
+                serde_json::json!({ "change": what, "fault": gain.when, "gain": gain.how, "out": out, "twice": twice })
+            })
             .collect();
         print(&format!("{json}\n"));
     } else {
@@ -127,38 +131,29 @@ fn played(cluster: &Cluster, all: &[troubles::Trouble], noticed_after: Option<Du
     report
 }
 
-/// Each change that shortens the worst outage under a single fault, or the time on two hosts. With many hosts it
-/// is tried on the kinds of faults that cost most, and the others are taken to cost what they did.
-fn what_helps(cluster: &Cluster, (now, _): &(Report, bool), args: &Rehearse) -> Vec<[String; 3]> {
-    let Some(worst) = now.worst().map(|row| row.worst.out) else { return Vec::new() };
+/// A change that was tried, what it does best, and all that came of it.
+type Help = (&'static str, advice::Gain, Report);
+
+/// Each change that makes a single fault cost less, the best first. With many hosts it is tried on the faults that it is
+/// meant for, and on the worst.
+fn what_helps(cluster: &Cluster, (now, _): &(Report, bool), args: &Rehearse) -> Vec<Help> {
+    let Some(worst) = now.worst().map(|row| row.kind) else { return Vec::new() };
     let few = cluster.setup.nodes <= troubles::ALL_HOSTS;
-    let (costly, rest): (Vec<_>, Vec<_>) = (now.rows.iter().filter(|row| row.kind.single))
-        .partition(|row| few || row.worst.out == worst || row.twice > Duration::ZERO);
-    let rest = rest.iter().map(|row| row.worst.out).max().unwrap_or(Outage::For(Duration::ZERO));
-    let mut helps = Vec::new();
-    for change in advice::changes(cluster) {
-        let (mut all, _) = troubles::all(&change.cluster, args.service_noticed_after.is_some());
-        all.retain(|trouble| costly.iter().any(|row| row.kind == trouble.kind));
-        let then = played(&change.cluster, &all, args.service_noticed_after);
-        let out = then.worst().map_or(rest, |row| row.worst.out.max(rest));
-        if then.twice() < now.twice()
-            || (then.twice() == now.twice() && out < worst && in_words(out) != in_words(worst))
-        {
-            let twice = if then.twice() == Duration::ZERO { "never".into() } else { rounded(then.twice()) };
-            helps.push((then.twice(), out, [change.what.to_owned(), in_words(out), twice]));
-        }
-    }
-    helps.sort_by_key(|(twice, out, _)| (*twice, *out));
-    helps.into_iter().map(|(.., row)| row).collect()
+    let tried = advice::changes(cluster, args.service_noticed_after).into_iter().filter_map(|change| {
+        let (mut all, _) = troubles::all(&change.cluster, change.noticed_after.is_some());
+        all.retain(|one| {
+            one.kind.single && (few || one.kind == worst || change.against.contains(&one.kind.name))
+        });
+        let then = played(&change.cluster, &all, change.noticed_after);
+        Some((change.what, advice::gain(now, &then, change.against)?, then))
+    });
+    let mut helps: Vec<_> = tried.collect();
+    helps.sort_by(|one, other| other.1.cmp(&one.1));
+    helps
 }
 
-fn told(
-    cluster: &Cluster,
-    (report, sampled): &(Report, bool),
-    helps: &[[String; 3]],
-    args: &Rehearse,
-) -> String {
-    let mut text = format!("{}\n{}", report.summary(cluster), report.table(cluster));
+fn told(cluster: &Cluster, (report, sampled): &(Report, bool), helps: &[Help], args: &Rehearse) -> String {
+    let mut text = [report.summary(cluster), aligned(&report.cells(cluster)), report.by_address()].join("\n");
     let runs: usize = report.rows.iter().map(|row| row.runs).sum();
     text += &format!("\n{runs} faults were simulated, each on every host or link that it can meet");
     text += if *sampled { "; of links, partitions and pairs of faults a part.\n" } else { ".\n" };
@@ -169,11 +164,11 @@ fn told(
         text += "Most of the worst outage is the time that a check needs to notice (`every` times `down-after`).\n";
     }
     if !helps.is_empty() {
-        let heading =
-            ["what would help (tried)", "worst single fault: out", "on two hosts"].map(str::to_owned);
-        text += &format!("\n{}", aligned(&[&[heading], helps].concat()));
+        let heading = ["what would help most (tried)", "if this happens", "an address"].map(str::to_owned);
+        let rows = helps.iter().map(|(what, gain, _)| [*what, gain.when, &gain.how].map(str::to_owned));
+        text += &format!("\n{}", aligned(&[heading].into_iter().chain(rows).collect::<Vec<_>>()));
     } else if !args.no_advice {
-        text += "Neither another node nor shorter timing makes the worst of it better.\n";
+        text += "No change that was tried helps.\n";
     }
     for bug in &report.bugs {
         text += &format!("\nPlease report this, it is a mistake of Standin's: {}\n", cluster.name_hosts(bug));
@@ -220,21 +215,23 @@ fn write_page(file: &Path, title: &str, outcome: &Outcome) -> Result<(), Refusal
 /// A page for the worst run of each row, and one that leads to them.
 fn write_pages(folder: &Path, cluster: &Cluster, (report, _): &(Report, bool)) -> Result<(), Refusal> {
     fs::create_dir_all(folder).map_err(|why| Refusal::file(folder, &why.to_string()))?;
-    let mut links = String::new();
+    let cells = report.cells(cluster);
+    let mut links = format!("<tr><th>{}\n", cells[0].join("<th>"));
     for (place, row) in report.rows.iter().enumerate() {
         let rehearsed = cluster.rehearse(&row.trouble).expect("it was played before");
         let (title, page) = (cluster.name_hosts(&row.trouble.what), format!("{}.html", place + 1));
         write_page(&folder.join(&page), &title, &rehearsed.outcome)?;
         links += &format!(
-            "<tr><td><a href=\"{page}\">{}</a><td>{}<td>{title}\n",
+            "<tr><td><a href=\"{page}\">{}</a><td>{}\n",
             row.kind.name,
-            in_words(row.worst.out)
+            cells[place + 1][1..].join("<td>")
         );
     }
     let summary = report.summary(cluster);
     let index = format!(
-        "<!doctype html><meta charset=\"utf-8\"><title>Rehearsal</title>\n<p>{summary}\n<table>\n\
-         <tr><th>if this happens<th>an address is out<th>worst case\n{links}</table>\n"
+        "<!doctype html><meta charset=\"utf-8\"><title>Rehearsal</title>\n\
+         <style>body{{font:16px sans-serif;margin:2em}}th,td{{text-align:left;padding:.3em 1.5em .3em 0}}</style>\n\
+         <p>{summary}\n<table>\n{links}</table>\n"
     );
     AtomicFile::begin(&folder.join("index.html"))?.finish(|out| out.write_all(index.as_bytes()))
 }

@@ -29,6 +29,8 @@ pub struct Cluster {
     pub setup: Setup,
     /// The hosts' own addresses, which people know them by.
     pub hosts: Vec<IpAddr>,
+    /// The addresses that it serves.
+    pub public: Vec<IpAddr>,
     /// Hosts that serve nothing.
     pub witnesses: Vec<u32>,
     /// What was out of order before anything else breaks, as lines of a scenario.
@@ -55,6 +57,10 @@ pub struct Seen {
     pub out: Outage,
     /// How long two hosts answered.
     pub twice: Duration,
+    /// They did until the fault was mended.
+    pub twice_until_mended: bool,
+    /// How often it went to another host.
+    pub moves: usize,
 }
 
 /// What came of something that broke.
@@ -83,7 +89,8 @@ impl Cluster {
         let setup = scenario.setup;
         let hosts = (0..setup.nodes).map(|host| kit.cluster.addresses[host as usize]).collect();
         let witnesses = kit.cluster.wish.without.clone();
-        Ok((Self { setup, hosts, witnesses, before }, asked))
+        let public = kit.cluster.public().iter().map(|public| public.entry.address).collect();
+        Ok((Self { setup, hosts, public, witnesses, before }, asked))
     }
 
     /// A setting's value.
@@ -91,6 +98,20 @@ impl Cluster {
     pub fn setting(&self, name: &str) -> Option<&str> {
         let found = self.setup.settings.iter().find(|(known, _)| known == name);
         found.map(|(_, value)| value.as_str())
+    }
+
+    /// Whether `standin.toml` describes it.
+    fn goes_by_one_file(&self) -> bool {
+        self.setting("leases-only") == Some("1")
+    }
+
+    fn has_leases(&self) -> bool {
+        self.goes_by_one_file() || self.setting("quorum").is_some_and(|quorum| quorum != "0")
+    }
+
+    /// The hosts that have power before anything breaks.
+    fn running(&self) -> Vec<u32> {
+        (0..self.setup.nodes).filter(|host| !self.before.contains(&format!("power-off n{host}\n"))).collect()
     }
 
     /// Its head in a scenario.
@@ -157,9 +178,11 @@ pub fn seen(outcome: &Outcome, since: Moment, mended: Option<Moment>) -> Vec<See
     let end = Moment(outcome.simulated.0);
     let of_one = |(address, history): &(IpAddr, Vec<Sighting>)| {
         let (mut worst, mut twice, mut out_since) = (Outage::For(Duration::ZERO), Duration::ZERO, None);
+        let mut twice_until_mended = false;
         for (begun, until, seen) in stretches(history, since, end) {
             if seen.answering.len() > 1 {
                 twice = twice + until.since(begun);
+                twice_until_mended |= mended.is_some_and(|mended| begun < mended && until >= mended);
             }
             if seen.by.is_some() {
                 out_since = None;
@@ -173,7 +196,16 @@ pub fn seen(outcome: &Outcome, since: Moment, mended: Option<Moment>) -> Vec<See
             };
             worst = worst.max(out);
         }
-        Seen { address: *address, out: worst, twice }
+        let before = Moment(since.0.saturating_sub(1));
+        let mut hosts: Vec<_> = stretches(history, before, end).filter_map(|(.., seen)| seen.by).collect();
+        hosts.dedup();
+        Seen {
+            address: *address,
+            out: worst,
+            twice,
+            twice_until_mended,
+            moves: hosts.len().saturating_sub(1),
+        }
     };
     outcome.recording.iter().flat_map(|recording| &recording.addresses).map(of_one).collect()
 }
@@ -201,7 +233,7 @@ mod tests {
     #[test]
     fn of_two_hosts_both_serve_what_a_third_would_forbid() {
         let split = "the nodes' network splits";
-        assert!(worst(&cluster(2, ""), split).twice > Duration::from_secs(30));
+        assert!(worst(&cluster(2, ""), split).twice_until_mended);
         assert_eq!(worst(&cluster(3, "set publicless 2\n"), split).twice, Duration::ZERO);
     }
 
@@ -223,6 +255,20 @@ mod tests {
             let text = cluster.scenario(trouble);
             prepare::<CtdbKit>(&text).unwrap_or_else(|why| panic!("{}", why.render(&trouble.what, &text)));
         }
+    }
+
+    #[test]
+    fn a_sample_of_splits_has_the_halves_that_leave_no_majority() {
+        assert_eq!(worst(&cluster(6, ""), troubles::SPLIT).out, Outage::UntilMended);
+    }
+
+    #[test]
+    fn a_delay_and_a_second_link_keep_an_address_from_following_a_loose_cable() {
+        let cluster = cluster(3, "set prefer 10.9.0.1@0\nset scripts builtin\nset MonitorInterval 1\n");
+        let moves = |cluster| worst(cluster, troubles::LOOSE_CABLE).moves;
+        let changes = advice::changes(&cluster, None);
+        let with = |word| &changes.iter().find(|change| change.what.contains(word)).unwrap().cluster;
+        assert_eq!([&cluster, with("return-home-after"), with("second link")].map(moves), [8, 1, 0]);
     }
 
     #[test]

@@ -25,6 +25,22 @@ pub struct Row {
     pub trouble: Trouble,
     /// The longest time that an address was on two hosts.
     pub twice: Duration,
+    /// One was until the fault was mended.
+    pub twice_until_mended: bool,
+    /// How often an address went to another host, at most.
+    pub moves: usize,
+}
+
+impl Row {
+    /// How long an address was on two hosts, in a few words.
+    #[must_use]
+    pub fn twice_in_words(&self) -> String {
+        match self.twice {
+            Duration::ZERO => "never".into(),
+            _ if self.twice_until_mended => in_words(Outage::UntilMended),
+            span => in_words(Outage::For(span)),
+        }
+    }
 }
 
 /// What came of all.
@@ -58,16 +74,28 @@ impl Report {
         }
         let Some(worst) = seen.iter().max_by_key(|seen| seen.out).copied() else { return };
         let twice = seen.iter().map(|seen| seen.twice).max().unwrap_or_default();
+        let twice_until_mended = seen.iter().any(|seen| seen.twice_until_mended);
+        let moves = seen.iter().map(|seen| seen.moves).max().unwrap_or_default();
         match self.rows.iter_mut().find(|row| row.kind == trouble.kind) {
             Some(row) => {
                 row.runs += 1;
                 row.twice = row.twice.max(twice);
+                row.twice_until_mended |= twice_until_mended;
+                row.moves = row.moves.max(moves);
                 if worst.out > row.worst.out {
                     (row.worst, row.trouble) = (worst, trouble.clone());
                 }
             }
             None => {
-                self.rows.push(Row { kind: trouble.kind, runs: 1, worst, trouble: trouble.clone(), twice });
+                self.rows.push(Row {
+                    kind: trouble.kind,
+                    runs: 1,
+                    worst,
+                    trouble: trouble.clone(),
+                    twice,
+                    twice_until_mended,
+                    moves,
+                });
             }
         }
     }
@@ -93,35 +121,56 @@ impl Report {
                 format!("Whatever single thing breaks, every address answers again within {}", rounded(span))
             }
             lasting @ (Outage::UntilMended | Outage::ForGood) => format!(
-                "{} is out {} if this happens: {}",
-                worst.worst.address,
-                in_words(lasting),
-                cluster.name_hosts(&worst.trouble.what)
+                "If {} ({}), an address is out {}",
+                worst.kind.name,
+                cluster.name_hosts(&worst.trouble.what),
+                in_words(lasting)
             ),
         };
         let twice = self.rows.iter().filter(|row| row.kind.single && row.twice > Duration::ZERO);
         text += &match twice.max_by_key(|row| row.twice) {
             None => ", and none is ever on two hosts.\n".to_owned(),
             Some(row) => format!(
-                ".\nBut an address is on two hosts for up to {} if this happens: {}. Clients reach either.\n",
-                rounded(row.twice),
+                ".\nBut an address is on two hosts {} if this happens: {}. Clients reach either.\n",
+                row.twice_in_words(),
                 row.kind.name
             ),
         };
         text
     }
 
-    /// The table.
+    /// The table's heading, and a line for each row.
     #[must_use]
-    pub fn table(&self, cluster: &Cluster) -> String {
-        let mut rows =
-            vec![["if this happens", "an address is out", "on two hosts", "worst case"].map(str::to_owned)];
-        rows.extend(self.rows.iter().map(|row| {
-            let twice = if row.twice == Duration::ZERO { "never".into() } else { rounded(row.twice) };
-            let worst = format!("{}; {}", row.worst.address, cluster.name_hosts(&row.trouble.what));
-            [row.kind.name.to_owned(), in_words(row.worst.out), twice, worst]
-        }));
-        aligned(&rows)
+    pub fn cells(&self, cluster: &Cluster) -> Vec<[String; 5]> {
+        let heading = ["if this happens", "an address is out", "on two hosts", "moves", "worst case"]
+            .map(str::to_owned);
+        let rows = self.rows.iter().map(|row| {
+            let worst = cluster.name_hosts(&row.trouble.what);
+            [
+                row.kind.name.to_owned(),
+                in_words(row.worst.out),
+                row.twice_in_words(),
+                row.moves.to_string(),
+                worst,
+            ]
+        });
+        [heading].into_iter().chain(rows).collect()
+    }
+
+    /// The worst outage of each address; those that fare alike share a line.
+    #[must_use]
+    pub fn by_address(&self) -> String {
+        let mut all: Vec<_> = self.addresses.iter().map(|(address, out)| (in_words(*out), address)).collect();
+        all.sort();
+        let lines =
+            all.chunk_by(|one, next| one.0 == next.0).flat_map(|alike| alike.chunks(5)).map(|alike| {
+                [
+                    alike[0].0.clone(),
+                    alike.iter().map(|(_, address)| address.to_string()).collect::<Vec<_>>().join(", "),
+                ]
+            });
+        let heading = ["out by the worst single fault", "addresses"].map(str::to_owned);
+        aligned(&[heading].into_iter().chain(lines).collect::<Vec<_>>())
     }
 
     /// For other programs.
@@ -134,6 +183,8 @@ impl Report {
                 "runs": row.runs,
                 "out": outage_json(row.worst.out),
                 "twice_us": row.twice.as_micros(),
+                "twice_until_mended": row.twice_until_mended,
+                "moves": row.moves,
                 "address": row.worst.address,
                 "worst": cluster.name_hosts(&row.trouble.what),
                 "scenario": cluster.scenario(&row.trouble),

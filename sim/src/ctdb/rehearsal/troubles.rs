@@ -1,21 +1,17 @@
 //! What can break in a cluster.
 
-use std::fmt::Write as _;
-
 use super::Cluster;
 use crate::world::time::Moment;
 
-/// When something breaks: all is served and calm by then.
+/// From this second on a scenario asks one question; before, it says what is out of order already.
 pub(super) const AT: u64 = 60;
-/// When it is mended, if it lasts: CTDB takes half a minute to miss a node.
-const MENDED: u64 = 110;
-/// When a run is over.
-const END: u64 = 170;
 
 /// Up to so many hosts, every pair of faults and every partition is tried.
 pub const ALL_HOSTS: u32 = 4;
 /// Above, so many of each.
 const SAMPLED: usize = 12;
+/// What only silence tells of is tried at so many moments between two heartbeats.
+const PHASES: u64 = 8;
 
 /// One thing, or several, that breaks.
 #[derive(Clone, Debug)]
@@ -41,183 +37,268 @@ pub struct Kind {
     pub single: bool,
 }
 
-/// What may happen to a host.
+/// What a check finds.
+pub const SERVICE: &str = "a service stops";
+pub(super) const POWER: &str = "a host loses power";
+pub(super) const CABLE: &str = "a cable to the clients is pulled";
+pub(super) const LOOSE_CABLE: &str = "a cable to the clients is loose";
+pub(super) const SPLIT: &str = "the nodes' network splits";
+const KILLED: &str = "a daemon is killed";
+const NETWORK: &str = "a host loses its network";
+
+/// What may happen to a host, which steps call `n#`.
 struct OfOne {
     name: &'static str,
     does: &'static str,
     undo: &'static str,
-    /// Seconds until it is undone by itself; else it lasts.
+    /// Seconds until systemd undoes it; else it lasts.
     soon: Option<u64>,
     /// It means something to a host that serves nothing.
     to_witnesses: bool,
 }
 
-const OF_ONE: [OfOne; 7] = [
-    OfOne { name: "a host loses power", does: "power-off", undo: "power-on", soon: None, to_witnesses: true },
-    OfOne {
-        name: "a host loses its network",
-        does: "cable-pull",
-        undo: "cable-plug",
-        soon: None,
-        to_witnesses: true,
-    },
-    OfOne { name: "a daemon is killed", does: "crash", undo: "start", soon: Some(1), to_witnesses: true },
-    OfOne { name: "a daemon hangs", does: "hang", undo: "restart", soon: Some(10), to_witnesses: true },
-    OfOne { name: "a daemon is restarted", does: "stop", undo: "start", soon: Some(2), to_witnesses: true },
-    OfOne { name: SERVICE, does: "script-fail", undo: "script-fine", soon: None, to_witnesses: false },
-    OfOne {
-        name: "a kernel refuses addresses",
-        does: "addresses-refuse",
-        undo: "addresses-accept",
-        soon: None,
-        to_witnesses: false,
-    },
+const fn of_any(name: &'static str, does: &'static str, undo: &'static str, soon: Option<u64>) -> OfOne {
+    OfOne { name, does, undo, soon, to_witnesses: true }
+}
+
+const fn of_servers(name: &'static str, does: &'static str, undo: &'static str) -> OfOne {
+    OfOne { name, does, undo, soon: None, to_witnesses: false }
+}
+
+/// The first three also come in pairs.
+const OF_ONE: [OfOne; 8] = [
+    of_any(POWER, "power-off n#", "power-on n#", None),
+    of_any(
+        NETWORK,
+        "cable-pull n# private;cable-pull n# public",
+        "cable-plug n# private;cable-plug n# public",
+        None,
+    ),
+    of_servers(SERVICE, "script-fail n# monitor 1", "script-fine n# monitor"),
+    of_servers(CABLE, "cable-pull n# public", "cable-plug n# public"),
+    of_any(KILLED, "crash n#", "start n#", Some(1)),
+    of_any("a daemon hangs", "hang n#", "restart n#", Some(10)),
+    of_any("a daemon is restarted", "restart-cleanly n#", "look", Some(2)),
+    of_servers(
+        "a kernel refuses addresses",
+        "addresses-refuse n#;network-restart n# public 10ms",
+        "addresses-accept n#",
+    ),
 ];
 
-/// What a check finds.
-pub const SERVICE: &str = "a service stops";
+/// Steps at one moment, which is in milliseconds.
+fn step(at: u64, does: &str, host: u32) -> String {
+    does.split(';').map(|one| format!("at {at}ms {}\n", one.replace('#', &host.to_string()))).collect()
+}
 
-/// `script-fail n1 monitor 1`, with what a verb wants besides the host.
-fn step(at: u64, verb: &str, host: u32) -> String {
-    match verb {
-        // Its cluster's and its clients' network are mostly one.
-        "cable-pull" | "cable-plug" => {
-            format!("at {at}s {verb} n{host} private\nat {at}s {verb} n{host} public\n")
+/// How long things take in a cluster, in milliseconds.
+#[derive(Clone, Copy)]
+struct Times {
+    /// When something breaks: all is served and calm by then.
+    at: u64,
+    /// The cluster has done what it can about a fault, or about its end, after so long.
+    settles: u64,
+    /// Between two heartbeats.
+    heartbeat: u64,
+    /// Until addresses go home.
+    home: u64,
+}
+
+impl Times {
+    fn of(cluster: &Cluster) -> Self {
+        let number =
+            |name, usual| cluster.setting(name).and_then(|value| value.parse().ok()).unwrap_or(usual);
+        let keepalive = number("KeepaliveInterval", 5) * 1_000;
+        let heartbeat = if cluster.has_leases() { 100 } else { keepalive };
+        if cluster.goes_by_one_file() {
+            let home = (1 - number("NoIPFailback", 0)) * number("return-home-after", 0).min(AT) * 1_000;
+            let settles = if cluster.setting("fence") == Some("kernel") { 15_000 } else { 6_000 };
+            return Self {
+                at: if cluster.before.is_empty() { settles } else { AT * 1_000 },
+                settles,
+                heartbeat,
+                home,
+            };
         }
-        "script-fail" => format!("at {at}s {verb} n{host} monitor 1\n"),
-        "script-fine" => format!("at {at}s {verb} n{host} monitor\n"),
-        _ => format!("at {at}s {verb} n{host}\n"),
+        let notices =
+            (keepalive * (number("KeepaliveLimit", 5) + 1)).max(number("MonitorInterval", 15) * 1_000);
+        Self { at: AT * 1_000, settles: notices + 30_000, heartbeat, home: 0 }
+    }
+
+    /// The same so many steps later between two heartbeats, and without a wait for addresses that go home.
+    const fn shifted(self, phase: u64) -> Self {
+        Self { at: self.at + self.heartbeat * (phase % PHASES) / PHASES + 2, home: 0, ..self }
+    }
+
+    /// Steps after the last of which, at `over`, all could be well.
+    fn passing(self, kind: Kind, what: String, steps: &str, over: u64) -> Trouble {
+        let steps = format!("{steps}end {}ms\n", over + self.settles + self.home);
+        Trouble { kind, what, steps, since: Moment(self.at * 1_000), mended: None }
+    }
+
+    /// Faults that follow each other, and last until all are mended: what happens, what undoes it, and to which host.
+    fn lasting(self, kind: Kind, what: String, faults: &[(&str, &str, u32)]) -> Trouble {
+        let at = |place: usize| self.at + place as u64 * self.settles / 5;
+        let mended = at(faults.len() - 1) + self.settles;
+        let breaks = faults.iter().enumerate().map(|(place, (does, _, host))| step(at(place), does, *host));
+        let steps: String =
+            breaks.chain(faults.iter().map(|(_, undo, host)| step(mended, undo, *host))).collect();
+        Trouble { mended: Some(Moment(mended * 1_000)), ..self.passing(kind, what, &steps, mended) }
     }
 }
 
-fn seconds(at: u64) -> Moment {
-    Moment(at * 1_000_000)
+const fn single(name: &'static str) -> Kind {
+    Kind { name, single: true }
 }
 
-fn lasting(kind: Kind, what: String, breaks: &str, mends: &str) -> Trouble {
-    let steps = format!("{breaks}{mends}end {END}s\n");
-    Trouble { kind, what, steps, since: seconds(AT), mended: Some(seconds(MENDED)) }
+impl OfOne {
+    fn meets(&self, cluster: &Cluster, service: bool, host: u32) -> bool {
+        (service || self.name != SERVICE) && (self.to_witnesses || !cluster.witnesses.contains(&host))
+    }
+
+    fn on(&self, host: u32) -> String {
+        format!("n{host} {}", self.name.replacen("a host ", "", 1)).replacen(" a ", ": its ", 1)
+    }
+
+    fn trouble(&self, cluster: &Cluster, times: Times, host: u32) -> Trouble {
+        let (kind, what) = (single(self.name), self.on(host));
+        let Some(soon) = self.soon else { return times.lasting(kind, what, &[(self.does, self.undo, host)]) };
+        // The guard process does so at once; the simulated one waits as long as it may.
+        let gone = cluster.public.iter().filter(|_| self.name == KILLED);
+        let guard: String =
+            gone.map(|address| step(times.at, &format!("address-del n# {address}"), host)).collect();
+        let over = times.at + soon * 1_000;
+        times.passing(
+            kind,
+            what,
+            &(step(times.at, self.does, host) + &guard + &step(over, self.undo, host)),
+            over,
+        )
+    }
 }
 
 /// Everything that is tried; `service` says whether a check looks at one. The second value says whether some of it is only
 /// sampled.
 #[must_use]
 pub fn all(cluster: &Cluster, service: bool) -> (Vec<Trouble>, bool) {
-    let hosts = cluster.setup.nodes;
+    let (hosts, times) = (cluster.running(), Times::of(cluster));
+    let few = cluster.setup.nodes <= ALL_HOSTS;
     let mut all = Vec::new();
-    for one in OF_ONE.iter().filter(|one| service || one.name != SERVICE) {
-        let kind = Kind { name: one.name, single: true };
-        for host in (0..hosts).filter(|host| one.to_witnesses || !cluster.witnesses.contains(host)) {
-            let what = one.name.replacen("a ", "", 1);
-            let what = format!("n{host}: {what}");
-            let breaks = step(AT, one.does, host);
-            all.push(match one.soon {
-                Some(soon) => {
-                    Trouble { mended: None, ..lasting(kind, what, &breaks, &step(AT + soon, one.undo, host)) }
-                }
-                None => lasting(kind, what, &breaks, &step(MENDED, one.undo, host)),
-            });
+    for one in &OF_ONE {
+        for (place, host) in hosts.iter().filter(|host| one.meets(cluster, service, **host)).enumerate() {
+            let by_silence = matches!(one.name, POWER | NETWORK | KILLED);
+            let phases = if by_silence && few { 0..PHASES } else { place as u64..place as u64 + 1 };
+            all.extend(phases.map(|phase| one.trouble(cluster, times.shifted(phase), *host)));
+            if one.name == POWER && times.home > 0 {
+                all.push(one.trouble(cluster, times, *host));
+            }
         }
     }
-    let several = [one_way(hosts), partitions(hosts), pairs(cluster, service)];
-    let sampled = several.iter().any(|some| hosts > ALL_HOSTS && some.len() > SAMPLED);
-    all.extend(several.into_iter().flat_map(|some| sample(some, hosts)));
-    if hosts > 1 {
-        all.extend([restarts(hosts), blackout()]);
+    let servers = hosts.iter().filter(|host| !cluster.witnesses.contains(host));
+    all.extend(servers.map(|host| loose_cable(times.shifted(0), *host)));
+    let several = [one_way(times, &hosts), partitions(times, &hosts, few), pairs(times, cluster, service)];
+    let sampled = several.iter().any(|some| !few && some.len() > SAMPLED);
+    all.extend(several.into_iter().flat_map(|some| if few { some } else { sample(&some) }));
+    if hosts.len() > 1 {
+        all.extend([restarts(times, &hosts), blackout(times.shifted(0), &hosts)]);
     }
     (all, sampled)
 }
 
 /// Evenly spread, so that the same file always gives the same answer.
-fn sample(all: Vec<Trouble>, hosts: u32) -> Vec<Trouble> {
-    let most = if hosts > ALL_HOSTS { SAMPLED } else { all.len() };
-    let (count, mut taken) = (all.len(), 0);
-    let wanted = |place: usize| place * most.min(count) / count.max(1);
-    let mut chosen = Vec::new();
-    for (place, one) in all.into_iter().enumerate() {
-        if wanted(place + 1) > taken {
-            taken += 1;
-            chosen.push(one);
-        }
+fn sample(all: &[Trouble]) -> Vec<Trouble> {
+    let count = SAMPLED.min(all.len());
+    (0..count).map(|place| all[place * all.len() / count].clone()).collect()
+}
+
+fn two_of(hosts: &[u32]) -> impl Iterator<Item = (u32, u32)> {
+    let some = &hosts[..hosts.len().min(16)];
+    some.iter()
+        .flat_map(move |one| some.iter().map(move |other| (*one, *other)))
+        .filter(|(one, other)| one != other)
+}
+
+fn loose_cable(times: Times, host: u32) -> Trouble {
+    let turn = |turn: u64| {
+        let at = times.at + turn * 5_000;
+        step(at, "cable-pull n# public", host) + &step(at + 1_000, "cable-plug n# public", host)
+    };
+    let what = format!("n{host}: no link for a second, four times");
+    times.passing(single(LOOSE_CABLE), what, &(0..4).map(turn).collect::<String>(), times.at + 16_000)
+}
+
+fn one_way(times: Times, hosts: &[u32]) -> Vec<Trouble> {
+    let cut = |((from, to), phase)| {
+        let [does, undo] = ["cut", "mend"].map(|verb| format!("{verb} private n# -> n{to}"));
+        let what = format!("nothing gets from n{from} to n{to}");
+        times.shifted(phase).lasting(single("a link passes one way only"), what, &[(&does, &undo, from)])
+    };
+    two_of(hosts).zip(0..).map(cut).collect()
+}
+
+/// Every way to split the hosts in two.
+fn partitions(times: Times, hosts: &[u32], few: bool) -> Vec<Trouble> {
+    let count = hosts.len() as u32;
+    let split = |(is_here, phase): (Vec<bool>, u64)| {
+        let [one, other] = [true, false].map(|side| {
+            let of_side = hosts.iter().zip(&is_here).filter(|(_, here)| **here == side);
+            of_side.map(|(host, _)| format!("n{host}")).collect::<Vec<_>>().join(" ")
+        });
+        let [does, undo] = ["partition", "rejoin"].map(|verb| format!("{verb} private {one} | {other}"));
+        times.shifted(phase).lasting(single(SPLIT), format!("{one} cut off"), &[(&does, &undo, 0)])
+    };
+    if few {
+        // The last host is always on the other side: else each split would come twice.
+        let shapes = (1..1_u32 << count.saturating_sub(1))
+            .flat_map(|side| (0..PHASES).map(move |phase| (side, phase)));
+        return shapes
+            .map(|(side, phase)| split(((0..count).map(|at| side >> at & 1 == 1).collect(), phase)))
+            .collect();
     }
-    chosen
+    // Halves come first, so that every sample has them: they leave no majority.
+    let shapes = (1..=count / 2).rev().flat_map(|size| (0..count.min(8)).map(move |first| (size, first)));
+    shapes
+        .map(|(size, first)| (0..count).map(|at| (at + first) % count < size).collect())
+        .zip(0..)
+        .map(split)
+        .collect()
 }
 
-fn one_way(hosts: u32) -> Vec<Trouble> {
-    let kind = Kind { name: "a link passes one way only", single: true };
-    let ways =
-        (0..hosts).flat_map(|from| (0..hosts).map(move |to| (from, to))).filter(|(from, to)| from != to);
-    let cut = |(from, to)| {
-        let (breaks, mends) = (
-            format!("at {AT}s cut private n{from} -> n{to}\n"),
-            format!("at {MENDED}s mend private n{from} -> n{to}\n"),
-        );
-        lasting(kind, format!("nothing gets from n{from} to n{to}"), &breaks, &mends)
-    };
-    ways.map(cut).collect()
-}
-
-/// Every way to split the hosts in two, where more than one is cut off.
-fn partitions(hosts: u32) -> Vec<Trouble> {
-    let kind = Kind { name: "the nodes' network splits", single: true };
-    let names = |side: u32, wanted: bool| {
-        let of_side =
-            (0..hosts).filter(|host| (side >> host & 1 == 1) == wanted).map(|host| format!("n{host}"));
-        of_side.collect::<Vec<_>>().join(" ")
-    };
-    // The last host is always on the other side: else each split would come twice.
-    let shapes = 1..1_u32 << hosts.saturating_sub(1).min(12);
-    let split = |side| {
-        let (one, other) = (names(side, true), names(side, false));
-        let (breaks, mends) = (
-            format!("at {AT}s partition private {one} | {other}\n"),
-            format!("at {MENDED}s rejoin private {one} | {other}\n"),
-        );
-        lasting(kind, format!("{one} lose {other}"), &breaks, &mends)
-    };
-    shapes.map(split).collect()
-}
-
-/// Two faults ten seconds apart, each of which lasts.
-fn pairs(cluster: &Cluster, service: bool) -> Vec<Trouble> {
+/// Two faults soon after each other, each of which lasts.
+fn pairs(times: Times, cluster: &Cluster, service: bool) -> Vec<Trouble> {
     let kind = Kind { name: "two hosts fail together", single: false };
-    let last = || OF_ONE.iter().filter(|one| one.soon.is_none() && (service || one.name != SERVICE)).take(3);
-    let hosts = cluster.setup.nodes;
+    let of = |host| OF_ONE[..3].iter().filter(move |one| one.meets(cluster, service, host));
     let mut all = Vec::new();
-    let some = hosts.min(16);
-    for (first, second) in (0..some).flat_map(|first| (0..some).map(move |second| (first, second))) {
-        for (one, other) in last().flat_map(|one| last().map(move |other| (one, other))) {
-            let serves = |one: &OfOne, host| one.to_witnesses || !cluster.witnesses.contains(&host);
-            if first == second || !serves(one, first) || !serves(other, second) {
-                continue;
-            }
-            let breaks = step(AT, one.does, first) + &step(AT + 10, other.does, second);
-            let mends = step(MENDED, one.undo, first) + &step(MENDED, other.undo, second);
-            let said =
-                |one: &OfOne| one.name.replacen("a host ", "", 1).replacen("a service ", "its service ", 1);
-            let what = format!("n{first} {}, n{second} {}", said(one), said(other));
-            all.push(lasting(kind, what, &breaks, &mends));
+    for (first, second) in two_of(&cluster.running()) {
+        for (one, other) in of(first).flat_map(|one| of(second).map(move |other| (one, other))) {
+            let faults = [(one.does, one.undo, first), (other.does, other.undo, second)];
+            all.push(times.shifted(0).lasting(
+                kind,
+                format!("{}, {}", one.on(first), other.on(second)),
+                &faults,
+            ));
         }
     }
     all
 }
 
 /// As in an upgrade.
-fn restarts(hosts: u32) -> Trouble {
-    let mut steps = String::new();
-    let mut at = AT;
-    for host in 0..hosts {
-        let _ = write!(steps, "at {at}s stop n{host}\nat {}s start n{host}\n", at + 2);
-        at += 15;
-    }
-    let _ = writeln!(steps, "end {}s", at + END - AT);
-    let kind = Kind { name: "all daemons are restarted in turn", single: true };
-    Trouble { kind, what: "all daemons, one after the other".into(), steps, since: seconds(AT), mended: None }
+fn restarts(times: Times, hosts: &[u32]) -> Trouble {
+    let at = |place: usize| times.at + place as u64 * times.settles;
+    let steps: String =
+        hosts.iter().enumerate().map(|(place, host)| step(at(place), "restart-cleanly n#", *host)).collect();
+    times.passing(
+        single("all daemons are restarted in turn"),
+        "an upgrade, host by host".into(),
+        &steps,
+        at(hosts.len() - 1),
+    )
 }
 
 /// What counts is how soon addresses answer once there is power again.
-fn blackout() -> Trouble {
+fn blackout(times: Times, hosts: &[u32]) -> Trouble {
     let kind = Kind { name: "all hosts lose power: once it is back", single: false };
-    let steps = format!("at {AT}s power-off all\nat {MENDED}s power-on all\nend {END}s\n");
-    Trouble { kind, what: "all hosts lose power".into(), steps, since: seconds(MENDED), mended: None }
+    let back = Times { at: times.at + times.settles, ..times };
+    let on: String = hosts.iter().map(|host| step(back.at, "power-on n#", *host)).collect();
+    back.passing(kind, "all hosts lose power".into(), &(step(times.at, "power-off all", 0) + &on), back.at)
 }

@@ -189,11 +189,13 @@ impl Daemon {
             is_well.then(|| (*member, self.placement.well.get(member).copied().unwrap_or(now)))
         };
         self.placement.well = reports.iter().filter_map(well).collect();
+        // A new leader knows no node for long: those that it found well count.
+        let first = self.placement.well.values().min().map_or(now, |first| *first + Duration::from_secs(1));
         let settled: BTreeSet<Member> = self
             .placement
             .well
             .iter()
-            .filter(|(_, since)| self.is_settled(now, **since))
+            .filter(|(_, since)| self.is_settled(now, **since) || **since <= first)
             .map(|(member, _)| *member)
             .collect();
         if settled.len() == self.placement.well.len() {
