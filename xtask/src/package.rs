@@ -169,8 +169,9 @@ fn fill(root: &Path, tree: &Path, programs: &[PathBuf], version: &str, architect
         let page = page?;
         put(&fs::read(page.path())?, &docs.join("docs").join(page.file_name()), 0o644)?;
     }
-    let language = fs::read_to_string(root.join("scenarios/README.md"))?;
-    for linked in language.split(['(', ')']).filter(|part| part.ends_with(".scn")) {
+    let pages = fs::read_to_string(root.join("scenarios/README.md"))?
+        + &fs::read_to_string(root.join("docs/event-scripts.md"))?;
+    for linked in pages.split(['(', ')']).filter(|part| part.ends_with(".scn")) {
         put(&fs::read(root.join("scenarios").join(linked))?, &docs.join("scenarios").join(linked), 0o644)?;
     }
     for name in ["README.md", "CHANGELOG.md", "scenarios/README.md"] {

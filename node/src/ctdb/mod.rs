@@ -293,7 +293,7 @@ impl HostOps<Ctdb> for CtdbHostOps {
         } else if machine.config().leases_only() {
             plain_words::log(machine, notice);
         } else {
-            log::notice(notice);
+            plain_words::log_as_ctdbd(machine, notice);
         }
     }
 

@@ -1,5 +1,5 @@
-//! Lines of the log for clusters by `standin.toml`, whose operators need not know CTDB: nodes by their addresses, and
-//! states in the words of the job.
+//! Lines of the log that say which host a node is. Operators of clusters by `standin.toml` need not know CTDB: they get
+//! nodes by their addresses alone, and states in the words of the job.
 
 use standin_core::ctdb::Ctdb;
 use standin_core::ctdb::notice::{Cause, Notice};
@@ -8,7 +8,36 @@ use standin_core::machine::{Level, Noticed as _};
 
 use crate::log;
 
-/// Logs a notice.
+/// Logs a notice in ctdbd's place.
+#[expect(clippy::wildcard_enum_match_arm, reason = "most notices read well as they are")]
+pub(super) fn log_as_ctdbd(machine: &Ctdb, notice: &Notice) {
+    let more = match notice {
+        Notice::NodeDead { pnn, .. } | Notice::NodeConnected { pnn } => {
+            format!("; {}{}", name(machine, *pnn), nodes_left(machine, notice))
+        }
+        Notice::Listening { pnn, .. } if machine.config().listen.is_none() => {
+            let tried = (0..pnn.0).filter_map(|before| machine.address(Pnn(before)));
+            tried.map(|address| format!("; {address} cannot be bound here")).collect()
+        }
+        _ => String::new(),
+    };
+    log::notice_in(notice.level(), notice, &format!("{notice}{more}"));
+}
+
+/// How many nodes are connected, this one included, if the notice is of a change in that.
+fn nodes_left(machine: &Ctdb, notice: &Notice) -> String {
+    if !matches!(notice, Notice::NodeDead { .. } | Notice::NodeConnected { .. }) {
+        return String::new();
+    }
+    let nodes = || (0..machine.node_count()).map(Pnn).filter(|pnn| machine.address(*pnn).is_some());
+    format!(
+        "; {} of {} nodes connected",
+        nodes().filter(|pnn| machine.is_connected(*pnn)).count(),
+        nodes().count()
+    )
+}
+
+/// Logs a notice of a cluster by `standin.toml`.
 #[expect(clippy::wildcard_enum_match_arm, reason = "most notices read well as they are")]
 pub(super) fn log(machine: &Ctdb, notice: &Notice) {
     let node = |pnn: &Pnn| name(machine, *pnn);
@@ -36,7 +65,7 @@ pub(super) fn log(machine: &Ctdb, notice: &Notice) {
         }
         _ => in_addresses(machine, &notice.to_string()),
     };
-    log::notice_in(level, notice, &words);
+    log::notice_in(level, notice, &(words + &nodes_left(machine, notice)));
 }
 
 const fn state(flags: NodeFlags) -> &'static str {

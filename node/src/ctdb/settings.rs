@@ -133,6 +133,7 @@ pub(super) fn read_at_start(
         startup_checks::own_address(paths, &config, nodes, &text)?;
     }
 
+    warnings.extend(paths.hidden_from_tool());
     warnings.extend(scripts_that_need_databases(Path::new(&*config.events)));
     let level = conf.script_log_level.map_or(DebugLevel::ERROR, |LogLevel(level)| DebugLevel(level.into()));
     let scripts = Setting {

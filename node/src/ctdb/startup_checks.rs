@@ -155,7 +155,7 @@ pub(super) fn own_address(
     nodes: &Nodes,
     conf: &str,
 ) -> Result<(), (String, bool)> {
-    let mut taken = None;
+    let (mut taken, mut tried) = (None, Vec::new());
     // With `net.ipv4.ip_nonlocal_bind` every address can be bound, other hosts' too.
     let local = (!paths.test_mode && config.listen.is_none()).then(local_addresses).transpose();
     let local = local.map_err(|error| (format!("cannot list this host's addresses: {error}"), false))?;
@@ -164,11 +164,15 @@ pub(super) fn own_address(
         (None, Some(local)) => address.is_loopback() || local.contains(address),
         (None, None) => true,
     };
-    for address in nodes.iter().filter_map(|(_, address)| address).filter(may_be_ours) {
+    for address in nodes.iter().filter_map(|(_, address)| address) {
+        if !may_be_ours(&address) {
+            tried.push(format!("{address}: on no interface"));
+            continue;
+        }
         match bind(address, config.port) {
             Ok(()) => return Ok(()),
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => taken = Some(address),
-            Err(_) => {}
+            Err(error) => tried.push(format!("{address}: {error}")),
         }
     }
     if let Some(address) = taken {
@@ -181,7 +185,11 @@ pub(super) fn own_address(
             format!("{at}: {address} cannot be listened on (expected an address of this host)")
         }
         None => {
-            format!("{}: none of its addresses is ours (expected one of this host's)", config.nodes_file)
+            format!(
+                "{}: none of its addresses is ours (expected one of this host's); {}",
+                config.nodes_file,
+                tried.join("; ")
+            )
         }
     };
     Err((what, true))

@@ -89,6 +89,20 @@ impl Testbed {
         ip_batch(&space, &back)
     }
 
+    /// Takes all addresses off an interface, and puts the node's own back at once.
+    ///
+    /// # Errors
+    ///
+    /// As said above.
+    pub fn flush(&self, node: usize, network: Network) -> Result<()> {
+        let (interface, own) = (network.interface(), network.address(node));
+        let lines = [
+            format!("address flush dev {interface} scope global"),
+            format!("address add {own} broadcast + dev {interface}"),
+        ];
+        ip_batch(&self.powered(node)?, &lines)
+    }
+
     /// Deletes a public address from a node behind its daemon's back.
     ///
     /// # Errors

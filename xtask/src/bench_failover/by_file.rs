@@ -80,7 +80,7 @@ fn outages<const N: usize>(
 }
 
 /// So many measurements side by side, each begun a second after the last.
-fn side_by_side<T: Send>(
+pub(super) fn side_by_side<T: Send>(
     count: usize,
     measure: impl Fn(usize) -> Result<T, Error> + Sync,
 ) -> Result<Vec<T>, Error> {

@@ -1,7 +1,8 @@
 //! `bench failover`: how long clients wait when a real daemon's node is lost, either daemon alike.
 //!
 //! Reading order: `situations` (what happens, and what is measured of it), `tables`; `address_counts` (the same few
-//! figures for clusters of ten to thousands of addresses), `address_table`; `by_file` (published and rehearsed files).
+//! figures for clusters of ten to thousands of addresses), `address_table`; `by_file` (published and rehearsed files);
+//! `network_restarts`.
 
 use std::path::{Path, PathBuf};
 use std::thread;
@@ -18,6 +19,7 @@ use crate::{bench, build};
 mod address_counts;
 mod address_table;
 mod by_file;
+mod network_restarts;
 mod situations;
 mod tables;
 
@@ -53,6 +55,9 @@ pub(crate) struct Args {
     /// Hold what `standin rehearse` says of a file beside what real hosts do with it.
     #[arg(long, conflicts_with_all = ["beside", "addresses", "situation", "program", "strict", "ctdbd"])]
     rehearsed: bool,
+    /// Restart a follower's public and private network in five ways, beside ctdbd.
+    #[arg(long, conflicts_with_all = ["beside", "rehearsed", "addresses", "situation", "runs", "program", "ctdbd"])]
+    network_restarts: bool,
     /// Measure clusters by standin.toml with so many addresses, 1 to 5000 each: their start, a host's loss of power,
     /// and what they cost. With 10 addresses a key, ctdbd and keepalived are measured too, each cluster in its turn. `--timing
     /// fast` adds a cluster with that timing.
@@ -93,9 +98,11 @@ pub(crate) fn run(root: &Path, args: &Args) -> i32 {
     if !args.addresses.is_empty() {
         return address_counts::run(args, &options);
     }
-    if args.published || args.rehearsed {
+    if args.published || args.rehearsed || args.network_restarts {
         let table = if args.published {
             by_file::published(args, &options.programs[0])
+        } else if args.network_restarts {
+            network_restarts::table(args, &options)
         } else {
             by_file::rehearsed(args, &options)
         };

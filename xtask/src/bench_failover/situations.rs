@@ -112,7 +112,7 @@ pub(super) const IDLE: Duration = Duration::from_secs(30);
 /// How long a network is cut, and how long clients are watched after it is healed: a wrong entry
 /// in a neighbour table lives for half a minute.
 const CUT: Duration = Duration::from_secs(60);
-const HEALED: Duration = Duration::from_secs(40);
+pub(super) const HEALED: Duration = Duration::from_secs(40);
 
 /// One cluster for all runs; what was measured is in `rows` even if it ends early.
 pub(super) fn measure(
@@ -350,7 +350,7 @@ fn parted(
 }
 
 /// Waits a little and names the node that is hit.
-fn settled(bed: &Testbed, situation: Situation) -> Result<usize, Error> {
+pub(super) fn settled(bed: &Testbed, situation: Situation) -> Result<usize, Error> {
     let leader = if situation.hits_leader() { bed.leader(0)? } else { bed.leader(0).unwrap_or(0) };
     // Not always at the same moment of the daemons' own timers.
     thread::sleep(Duration::from_secs(2) + phase());

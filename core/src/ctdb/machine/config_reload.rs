@@ -289,7 +289,10 @@ impl Daemon {
     /// How a file differs from the list in force.
     fn lacking(&self, file: &PublicAddresses) -> Changes {
         let reloaded = self.addresses.reload(file);
-        Changes { delete: reloaded.delete, add: reloaded.add, replace: Vec::new() }
+        // ctdbd compares the addresses alone.
+        let replace =
+            if self.config.fixes.run_after_change { self.differing(file).replace } else { Vec::new() };
+        Changes { delete: reloaded.delete, add: reloaded.add, replace }
     }
 
     /// How a file differs from what it was, as far as that is not in force already.

@@ -95,6 +95,9 @@ pub(super) struct Daemon {
     pub(super) shouts: VecDeque<Shout>,
     /// The generation whose addresses were last announced as kept.
     pub(super) announced: Generation,
+    /// When a node that was lost was last connected again.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) rejoined: Option<Instant>,
     /// We were told to stop, and go on until others serve what we do.
     pub(super) leaving: Option<Leaving>,
     /// The exit status, while the last event waits for another to end.
@@ -142,6 +145,13 @@ pub(super) struct Daemon {
 }
 
 impl Daemon {
+    /// Whether a lost node has come back so lately that the recovery for it may still be waited for.
+    pub(super) fn has_just_rejoined(&self, now: Instant) -> bool {
+        self.rejoined.is_some_and(|at| {
+            now.since(at) < self.config.tunables.rerecovery_timeout() + Duration::from_secs(2)
+        })
+    }
+
     /// One that has not started yet.
     pub(super) fn new(mut config: Config) -> Self {
         if config.databases == config::Databases::Recovers {
@@ -184,6 +194,7 @@ impl Daemon {
             releases: Vec::new(),
             shouts: VecDeque::new(),
             announced: Generation::INVALID,
+            rejoined: None,
             leaving: None,
             stopping: None,
             ended: VecDeque::new(),

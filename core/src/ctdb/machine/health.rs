@@ -72,8 +72,7 @@ impl Daemon {
         if ended == Ended::Cancelled || self.events.has_address_script() {
             return self.monitored(now, out, ended);
         }
-        self.addresses.adopt_links(&self.kernel);
-        let (up, down) = self.addresses.links_up_and_down();
+        let (up, down) = self.addresses.adopt_links(&self.kernel);
         if ended != Ended::Ok || down == 0 {
             self.monitored(now, out, ended);
         } else if up == 0 {

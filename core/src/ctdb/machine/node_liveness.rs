@@ -93,7 +93,7 @@ impl Daemon {
         let Some(node) = self.state.node_mut(pnn) else { return };
         if !node.is_connected() {
             node.flags.remove(NodeFlags::DISCONNECTED);
-            node.lost = None;
+            self.rejoined = node.lost.take().map(|_| now).or(self.rejoined);
             self.keepalive.forget(pnn);
             self.links.reached(pnn);
             out.notice(Notice::NodeConnected { pnn });

@@ -97,8 +97,8 @@ impl Addresses {
         }
     }
 
-    /// Announces an address that went to another interface of ours.
-    pub(in super::super) fn announce_moved(&mut self, cx: &mut Cx<'_>, address: IpAddr) {
+    /// Announces an address that clients may look for elsewhere: on another interface of ours, or on another host.
+    pub(in super::super) fn announce_again(&mut self, cx: &mut Cx<'_>, address: IpAddr) {
         if let Some(entry) = self.get_mut(address) {
             let tickles = entry.stop_announcing(cx).map_or_else(Vec::new, |announcing| announcing.tickles);
             entry.announce(cx, tickles);

@@ -48,7 +48,7 @@ impl Addresses {
         self.list[at].assign(me, place);
         match before {
             Some(from) => {
-                self.announce_moved(cx, address);
+                self.announce_again(cx, address);
                 Arrived::From(from)
             }
             None => {

@@ -61,8 +61,8 @@ impl Addresses {
     pub(in super::super) fn set_link(&mut self, name: &str, up: bool) -> Option<bool> {
         let at = self.links.iter().position(|link| link.name == name)?;
         let news = self.links[at].up != up;
-        if news {
-            self.links[at].up = up;
+        if news || self.links[at].declared_down == up {
+            (self.links[at].up, self.links[at].declared_down) = (up, !up);
         }
         Some(news)
     }
@@ -89,11 +89,14 @@ impl Addresses {
         told.collect()
     }
 
-    /// Every link is up or down as the kernel has it.
-    pub(in super::super) fn adopt_links(&mut self, kernel: &Kernel) {
-        if self.links.iter().any(|link| link.up != kernel.is_up(&link.name)) {
-            self.links.iter_mut().for_each(|link| link.up = kernel.is_up(&link.name));
+    /// Every link is up or down as the kernel has it, unless it was declared dead. How many the kernel has up, and down.
+    pub(in super::super) fn adopt_links(&mut self, kernel: &Kernel) -> (usize, usize) {
+        let is_up = |link: &Link| kernel.is_up(&link.name) && !link.declared_down;
+        if self.links.iter().any(|link| link.up != is_up(link)) {
+            self.links.iter_mut().for_each(|link| link.up = is_up(link));
         }
+        let up = self.links.iter().filter(|link| kernel.is_up(&link.name)).count();
+        (up, self.links.len() - up)
     }
 
     /// How many interfaces have a link, and how many none.

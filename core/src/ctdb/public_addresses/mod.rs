@@ -89,6 +89,9 @@ struct Link {
     /// That the kernel has it without a link was told.
     #[cfg_attr(feature = "serde", serde(default))]
     told_down: bool,
+    /// A tool or a script has declared it dead: it is, whatever the kernel says.
+    #[cfg_attr(feature = "serde", serde(default))]
+    declared_down: bool,
 }
 
 /// The event that is running for an address.
@@ -158,7 +161,8 @@ impl Addresses {
     fn list_interfaces(&mut self, names: &[String]) {
         for name in names {
             if self.link(name).is_none() {
-                self.links.insert(0, Link { name: name.clone(), up: true, told_down: false });
+                self.links
+                    .insert(0, Link { name: name.clone(), up: true, told_down: false, declared_down: false });
             }
         }
     }

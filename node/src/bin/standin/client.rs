@@ -15,12 +15,13 @@ use standin_core::ctdb::wire::{
 };
 use standin_node::ctdb::host_state::HostState;
 use standin_node::ctdb::moves::{self, Move};
+use standin_node::ctdb::paths::installed_socket;
 use standin_node::ctdb::settings::STATUS_SOCKET;
 
 use crate::failure::{Failure, Outcome};
 
-/// Where a daemon's socket is: one that was started from `standin.toml`, and one in ctdbd's place.
-const SOCKETS: [&str; 2] = ["/run/standin/ctdbd.socket", "/var/run/ctdb/ctdbd.socket"];
+/// The socket of a daemon that was started from `standin.toml`.
+const SOCKET: &str = "/run/standin/ctdbd.socket";
 /// What takes its time: an address that is put on, or a daemon that has much to do.
 const PATIENCE: Duration = Duration::from_secs(15);
 /// A node that is well answers at once. One that hangs counts as connected for half a minute by CTDB's rules.
@@ -63,7 +64,7 @@ pub(crate) fn sockets(given: Option<&Path>) -> Vec<PathBuf> {
         let set = env::var_os("CTDB_SOCKET").filter(|set| !set.is_empty());
         set.map(PathBuf::from)
     });
-    named.map_or_else(|| SOCKETS.map(PathBuf::from).to_vec(), |named| vec![named])
+    named.map_or_else(|| vec![SOCKET.into(), installed_socket()], |named| vec![named])
 }
 
 impl Client {

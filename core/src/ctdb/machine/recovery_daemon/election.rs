@@ -106,6 +106,10 @@ impl RecoveryDaemon {
 
     /// A message says who leads, or that an election has begun.
     pub(super) fn leader_heard(&mut self, via: &mut Access<'_>, said: Pnn) {
+        if via.daemon.timers.at(Wake::LeaderTimeout).is_some_and(|at| at < via.now) {
+            // This node has stood still, and the message has waited for it: ctdbd looks at its timers first.
+            self.leader_missed(via);
+        }
         via.daemon.timers.cancel(Wake::LeaderTimeout);
         let leader = said.known();
         if leader.is_none() && via.daemon.state.leader.is_some() {

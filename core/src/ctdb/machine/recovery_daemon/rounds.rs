@@ -30,6 +30,12 @@ pub(super) struct Rounds {
     pub(super) started: Instant,
     /// When the last recovery or takeover run began.
     pub(super) worked: Instant,
+    /// The nodes that could serve when the last takeover run began.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) fit: Vec<Pnn>,
+    /// That run was the first for a while, and has not moved anything.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) in_vain: bool,
     /// Something happened that the next round should not wait for.
     again: bool,
     /// We took no part, as the last round saw it.
@@ -83,6 +89,11 @@ impl Stage {
     }
 }
 
+/// Whether a node is unhealthy or disabled.
+pub(super) fn is_unfit(via: &Access<'_>, pnn: Pnn) -> bool {
+    via.daemon.state.node(pnn).is_some_and(|node| node.flags.is_disabled())
+}
+
 impl RecoveryDaemon {
     /// The next round need not wait, if that fix is on.
     pub(super) fn prompt(&mut self, via: &mut Access<'_>) {
@@ -101,11 +112,15 @@ impl RecoveryDaemon {
 
     /// How far apart rounds begin. Recoveries and takeover runs keep their distance, whatever
     /// asks: what failed may just need its time, and is paid for in credits; what a run could not
-    /// put right, the next one cannot either.
+    /// put right, the next one cannot either. But no client waits for that once another node
+    /// cannot serve, or after a single run that came too early to move anything.
     fn gap(&self, via: &Access<'_>, soon: bool) -> Duration {
         let interval = via.daemon.config.tunables.recover_interval().max(Duration::from_secs(1));
-        let calm = !self.rounds.run_failed && !self.rounds.unfinished;
-        if soon && calm && via.now.since(self.rounds.worked) >= interval { PROMPT_GAP } else { interval }
+        let calm =
+            !self.rounds.run_failed && (self.rounds.in_vain || via.now.since(self.rounds.worked) >= interval);
+        let has_news =
+            || via.daemon.state.is_leader() && self.rounds.fit.iter().any(|pnn| is_unfit(via, *pnn));
+        if soon && !self.rounds.unfinished && (calm || has_news()) { PROMPT_GAP } else { interval }
     }
 
     /// An election has held the loop up, and is over: it goes on.

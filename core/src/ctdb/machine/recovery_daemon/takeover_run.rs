@@ -15,12 +15,12 @@ use super::super::super::notice::{Credit, Notice, TakeoverStep};
 use super::super::super::pending_requests::{Gather, Task, Ticket};
 use super::super::super::plant::Plant;
 use super::super::super::self_messages::Heard;
-use super::super::super::types::{ControlFlags, Pnn, SrvId};
+use super::super::super::types::{ControlFlags, Pnn, RecoveryMode, SrvId};
 use super::super::super::version_rules::START_IPREALLOCATE_SINCE;
 use super::super::super::wire::{
     self, Disable, MessageData, PublicIp, PublicIpList, ReplyData, RequestData, SrvIdMessage, WireAddr,
 };
-use super::rounds::Stage;
+use super::rounds::{Stage, is_unfit};
 use super::{Access, RecoveryDaemon};
 use crate::time::{Duration, Instant};
 
@@ -79,6 +79,9 @@ impl RecoveryDaemon {
             return Some(Over { then, well: false });
         }
         via.out.notice(Notice::TakeoverStarted);
+        let pause = via.daemon.config.tunables.recover_interval().max(Duration::from_secs(1)).times(2);
+        self.rounds.in_vain = via.now.since(self.rounds.worked) >= pause && !via.daemon.rules.are_leases();
+        self.rounds.fit = via.daemon.state.active().filter(|pnn| !is_unfit(via, *pnn)).collect();
         self.rounds.worked = via.now;
         self.others_off(via, OTHERS_OFF_SECONDS);
         let count = via.daemon.state.nodes.len();
@@ -224,6 +227,13 @@ impl RecoveryDaemon {
                 run.step = TakeoverStep::Available;
                 self.rounds.stage = Stage::Takeover(Box::new(run));
             }
+            // Another leader has begun a recovery, in which nodes offer nothing: all addresses would be released.
+            TakeoverStep::Available
+                if via.daemon.config.fixes.offer_when_ready
+                    && via.daemon.state.recovery_mode == RecoveryMode::Active =>
+            {
+                return Some(self.takeover_failed(via, run));
+            }
             TakeoverStep::Available => {
                 run.until = via.now + self.takeover_patience(via).times(3);
                 let held = run
@@ -231,7 +241,12 @@ impl RecoveryDaemon {
                     .iter()
                     .zip(via.daemon.state.all())
                     .any(|(known, pnn)| known.ips.iter().any(|ip| ip.pnn == pnn));
-                if !held && run.available.iter().all(Vec::is_empty) {
+                // Nodes that are back offer nothing before their recovery: they keep what they have until then.
+                let waits = via.daemon.config.fixes.offer_when_ready && via.daemon.has_just_rejoined(via.now);
+                if (!held || waits) && run.available.iter().all(Vec::is_empty) {
+                    if held {
+                        return Some(self.takeover_failed(via, run));
+                    }
                     self.tell_reallocated(via, run);
                 } else {
                     self.plan(via, &mut run);
@@ -244,6 +259,7 @@ impl RecoveryDaemon {
             TakeoverStep::Reallocated => {
                 let unassigned = run.plan.iter().filter(|(_, holder)| holder.is_none()).count() as u32;
                 via.out.notice(Notice::TakeoverFinished { moved: run.moved, unassigned });
+                self.rounds.in_vain &= run.moved == 0 && !run.plan.is_empty();
                 if self.rounds.forced == run.forced {
                     self.rounds.forced.clear();
                 }
@@ -374,6 +390,10 @@ impl RecoveryDaemon {
         via.out.notice(Notice::TakeoverFailed { step: run.step, pnn: None });
         self.rounds.run_failed = true;
         self.others_off(via, 0);
+        if via.daemon.config.fixes.run_after_change && run.moved > 0 {
+            // What was released has no holder yet, and the next leader does not know that.
+            via.daemon.ask_for_takeover(via.out);
+        }
         if let Then::Answer(asked) = run.then {
             self.answer_all(via, asked, wire::Answer(-1));
         }

@@ -71,6 +71,10 @@ impl Daemon {
             }
             Takeover::Held => {
                 out.notice(Notice::TakeRedundant { address });
+                // Clients may have learnt of the node that is back, which has just released it.
+                if self.config.fixes.announce_kept && self.has_just_rejoined(now) {
+                    self.addresses.announce_again(&mut cx!(self, now, out), address);
+                }
                 return Some(Answer::OK);
             }
             // What a forbidden one changed so far stays changed, as in ctdbd: the local check will see to it.
@@ -146,7 +150,7 @@ impl Daemon {
                 out.notice(Notice::Updated { address, to: to.as_str().into() });
                 // The stock script does so itself.
                 if !self.events.has_address_script() {
-                    self.addresses.announce_moved(&mut cx!(self, now, out), address);
+                    self.addresses.announce_again(&mut cx!(self, now, out), address);
                 }
             }
             Updated::Forgotten => {}
