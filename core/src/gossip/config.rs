@@ -47,6 +47,19 @@ impl Role {
     }
 }
 
+/// How a Redis keeps its keys over a restart.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub enum Persistence {
+    /// Not at all.
+    #[default]
+    None,
+    /// By snapshots, at Redis' default save points.
+    Rdb,
+    /// By a log that is synced every second (`appendfsync everysec`).
+    Aof,
+}
+
 /// What clients are told to connect to (`cluster-preferred-endpoint-type`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -149,6 +162,17 @@ pub struct Config {
     pub preferred_endpoint: Preferred,
     /// What clients are told that this node is (`HELLO`, `INFO`). Ours.
     pub server: Server,
+    /// Whether the version of the nodes with data replaces `server`, once it is known. Ours.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub adopts_version: bool,
+    /// The same for `preferred_endpoint`.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub adopts_endpoint: bool,
+    /// Valkey's `availability-zone`.
+    pub zone: Option<Box<str>>,
+    /// How registers survive a restart.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub persistence: Persistence,
     /// Nodes a cluster has from which on this one gossips sparingly; 0: never, as Redis does. Ours:
     /// such a node tells the latest news, spreads the pings that are due over two seconds, greets
     /// without gossip, and reports whom it suspects to a few masters that others like it tell too.
@@ -188,6 +212,10 @@ impl Config {
             no_failover: false,
             preferred_endpoint: Preferred::default(),
             server: Server::default(),
+            adopts_version: false,
+            adopts_endpoint: false,
+            zone: None,
+            persistence: Persistence::None,
             sparing_from: SPARING_FROM,
             password: None,
             has_file: false,

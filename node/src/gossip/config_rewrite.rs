@@ -79,7 +79,9 @@ fn rewrite(text: &str, folder: &Path, told: &[(String, String)]) -> Result<Strin
         let choice = choice.ok_or_else(|| format!("{name} has no place in this file"))?;
         let line = table.get_ref().get_key_value(choice.name);
         // A port of 0 is Redis' word for none.
-        if matches!(value.as_str(), "" | "0") && matches!(choice.default, DefaultValue::Unset { .. }) {
+        if (value.is_empty() || value == "0" && name.ends_with("port"))
+            && matches!(choice.default, DefaultValue::Unset { .. })
+        {
             edits.extend(
                 line.map(|(name, value)| (whole(text, name.span().start..value.span().end), String::new())),
             );
@@ -146,8 +148,10 @@ fn toml(choice: &OptionSpec, value: &str) -> String {
         },
         ("repl-ping-period", _) => format!("\"{value}s\""),
         ("preferred-endpoint", "unknown-endpoint") => "\"unknown\"".into(),
-        // Nothing in a hostname or a word would have to be escaped.
-        ("announce-hostname", _) => format!("\"{value}\""),
+        // JSON's escapes are TOML's too.
+        ("announce-hostname" | "availability-zone" | "requirepass", _) => {
+            serde_json::json!(value).to_string()
+        }
         (_, "yes") => "true".into(),
         (_, "no") => "false".into(),
         _ if value.bytes().all(|byte| byte.is_ascii_digit()) => value.into(),

@@ -165,9 +165,10 @@ pub(super) const CHOICES: &[OptionSpec] = &[
         name: "preferred-endpoint",
         redis: "cluster-preferred-endpoint-type",
         takes: "\"ip\", \"hostname\" or \"unknown\"",
-        default: DefaultValue::Is("\"ip\""),
+        default: unset!("as the nodes with data", "\"ip\""),
         says: &["What clients are told to connect to, of every node."],
         read: |value, parsed| {
+            parsed.config.adopts_endpoint = false;
             parsed.config.preferred_endpoint = match word(value, &["ip", "hostname", "unknown"])? {
                 "hostname" => Preferred::Hostname,
                 "unknown" => Preferred::Unknown,
@@ -180,14 +181,25 @@ pub(super) const CHOICES: &[OptionSpec] = &[
         name: "announce-version",
         redis: "",
         takes: "a version like \"7.4.1\" or \"valkey 8.1.8\"",
-        default: DefaultValue::Is("\"7.0.15\""),
-        says: &[
-            "The version that clients are told (HELLO, INFO). That of the other nodes, if programs or",
-            "monitoring look at it.",
-        ],
+        default: unset!("that of the nodes with data", "\"7.0.15\""),
+        says: &["The version that clients are told (HELLO, INFO)."],
         read: |value, parsed| {
             let wrong = || InvalidValue::says(format!("{} is no version of Redis or Valkey", value.quoted()));
+            parsed.config.adopts_version = false;
             parsed.config.server = Server::read(value.text()?).ok_or_else(wrong)?;
+            Ok(())
+        },
+    },
+    OptionSpec {
+        name: "availability-zone",
+        redis: "availability-zone",
+        takes: "one word of at most 255 bytes",
+        default: unset!("no zone", "\"site-c\""),
+        says: &["The zone that Valkey's nodes and clients are told."],
+        read: |value, parsed| {
+            let wrong = || InvalidValue::says(format!("{} is no name of a zone", value.quoted()));
+            parsed.config.zone =
+                Some(standin_core::gossip::wire::zone(value.text()?.as_bytes()).ok_or_else(wrong)?.into());
             Ok(())
         },
     },
@@ -197,9 +209,9 @@ pub(super) const CHOICES: &[OptionSpec] = &[
         takes: "text of 1 to 512 bytes",
         default: unset!("no password", "\"a long random text\""),
         says: &[
-            "What clients have to say first (AUTH). The same as on the other nodes, or redis-cli -a",
-            "cannot speak to all of them. Let only this daemon and its operators read the file then.",
-            "There is no masterauth: this node replicates no master.",
+            "The password that redis-cli --cluster logs in with, under any user name. Other users of",
+            "the nodes with data may log in too, and change nothing. Let only this daemon and its",
+            "operators read the file then. There is no masterauth: this node replicates no master.",
         ],
         read: password,
     },

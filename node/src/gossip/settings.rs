@@ -72,7 +72,11 @@ fn parse_with(text: &str, folder: &Path, dir: PathBuf) -> Result<Settings, Probl
     let (table, errors) = DeTable::parse_recoverable(text);
     let mut found: Vec<Problem> = errors.iter().map(|error| misspelt(text, error)).collect();
     let torn: Vec<usize> = found.iter().map(|problem| problem.line).collect();
-    let config = Config::new(IpAddr::from([0, 0, 0, 0]), PORT);
+    let config = Config {
+        adopts_version: true,
+        adopts_endpoint: true,
+        ..Config::new(IpAddr::from([0, 0, 0, 0]), PORT)
+    };
     let mut parsed = ParsedOptions {
         config,
         bus_port: None,

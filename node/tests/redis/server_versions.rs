@@ -29,7 +29,7 @@ const STORIES: &[(&str, &str, &str)] = &[
         "**no**",
     ),
     ("forgotten_nodes_stay_away", "`CLUSTER FORGET`: the node does not come back", "**no**"),
-    ("hostnames_are_known", "hostnames (`cluster-announce-hostname`)", "**no**"),
+    ("names_are_known", "hostnames, users and the version are taken over", "**no**"),
     ("commands_are_known", "clients are sent to the right node for every command", ""),
     ("client_addresses", "clients are sent to addresses of their own (`cluster-announce-client-ipv4`)", "–"),
     ("databases", "several databases (`cluster-databases`)", "–"),
@@ -55,17 +55,17 @@ macro_rules! servers {
 
 servers! {
     redis_7_0 "redis-server" "Redis 7.0":
-        joins_and_moves_slots its_vote_decides all_start_again all_find_each_other_again forgotten_nodes_stay_away hostnames_are_known
+        joins_and_moves_slots its_vote_decides all_start_again all_find_each_other_again forgotten_nodes_stay_away names_are_known
         commands_are_known member_over_tls;
     redis_7_4 "redis-7.4" "Redis 7.4":
         joins_and_moves_slots its_vote_decides all_start_again all_find_each_other_again forgotten_nodes_stay_away
-        hostnames_are_known commands_are_known member_over_tls;
+        names_are_known commands_are_known member_over_tls;
     valkey_8_1 "valkey-8.1" "Valkey 8.1":
         joins_and_moves_slots its_vote_decides all_start_again all_find_each_other_again forgotten_nodes_stay_away
-        hostnames_are_known commands_are_known client_addresses;
+        names_are_known commands_are_known client_addresses;
     valkey_9_1 "valkey-9.1" "Valkey 9.1":
         joins_and_moves_slots its_vote_decides all_start_again all_find_each_other_again forgotten_nodes_stay_away
-        hostnames_are_known commands_are_known client_addresses databases atomic_migration;
+        names_are_known commands_are_known client_addresses databases atomic_migration;
 }
 
 /// A switch for nodes that run a server, if it is there.
@@ -185,7 +185,7 @@ fn forgotten_nodes_stay_away(mut cluster: Cluster) {
     assert!(cluster.meshed(&all), "{}", cluster.told());
 }
 
-fn hostnames_are_known(mut cluster: Cluster) {
+fn names_are_known(mut cluster: Cluster) {
     let mut all = cluster.redises(3);
     cluster.create(&all, 0);
     let witness = joined(&mut cluster, &mut all);
@@ -194,6 +194,16 @@ fn hostnames_are_known(mut cluster: Cluster) {
         let nodes = it.ask(witness, "CLUSTER NODES").unwrap_or_default();
         nodes.contains(&format!("{}@16379,one.example.org", it.address(1)))
     });
+    cluster.wait("the witness has one that clients reach", |it| {
+        it.ask(1, "CLUSTER NODES").unwrap_or_default().contains(&format!("@16379,{}", it.ip(witness)))
+    });
+    // What the bus does not tell: users, and the version.
+    (0..3).for_each(|at| cluster.tell(at, "ACL SETUSER app on >one >two +@all"));
+    let ask = |at, login: &str| cluster.cli(&format!("-h {} {login} INFO server", cluster.ip(at))).out;
+    let version = |info: String| info.lines().find(|it| it.starts_with("redis_version")).map(str::to_owned);
+    cluster.tell(witness, "CONFIG SET requirepass own");
+    assert_eq!(version(ask(witness, "--user app --pass two")), version(ask(0, "")));
+    assert_eq!(version(ask(witness, "--user app --pass three")), None);
 }
 
 /// Valkey can send clients elsewhere than other nodes. The witness knows it of a dead node too, after a restart.

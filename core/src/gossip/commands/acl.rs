@@ -1,31 +1,27 @@
-//! ACL: the only user is Redis' `default`, who may do everything.
-
-use alloc::vec::Vec;
+//! ACL: users are kept by the nodes with data, and only Redis' `default` is listed here.
 
 use super::super::machine::Gossip;
 use super::super::resp::{is, number};
 use super::command_spec::{self, CommandSpec};
 use super::command_table::{admin, sub};
-use super::{Request, client_greeting, empty_keyspace};
+use super::{Request, empty_keyspace};
 
 pub(super) static ACL: &[CommandSpec] = &[
     sub("acl|cat", -2, cat),
     admin("acl|deluser", -3, deluser),
     admin("acl|dryrun", -4, dryrun),
     admin("acl|getuser", 3, getuser),
-    sub("acl|help", 2, help),
     admin("acl|list", 2, list),
-    admin("acl|load", 2, no_file),
     admin("acl|log", -2, log),
-    admin("acl|save", 2, no_file),
     admin("acl|users", 2, users),
     sub("acl|whoami", 2, whoami),
 ];
 
 const USER: &str = "default";
 
-fn whoami(_: &mut Gossip, call: &mut Request<'_>) {
-    call.reply().bulk(USER);
+fn whoami(machine: &mut Gossip, call: &mut Request<'_>) {
+    let user = machine.clients.all.get(&call.link).map_or(USER, |client| client.login.user());
+    call.reply().bulk(user);
 }
 
 fn users(_: &mut Gossip, call: &mut Request<'_>) {
@@ -110,49 +106,20 @@ fn log(_: &mut Gossip, call: &mut Request<'_>) {
     call.reply().array(0);
 }
 
-/// LOAD and SAVE.
-fn no_file(_: &mut Gossip, call: &mut Request<'_>) {
-    call.error(
-        "This Redis instance is not configured to use an ACL file. You may want to specify users via the ACL \
-         SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis configuration file set) in \
-         order to store users in the Redis configuration.",
-    );
-}
-
 /// Redis' categories; what belongs to each is not kept.
-const CATEGORIES: [&str; 21] = [
-    "keyspace",
-    "read",
-    "write",
-    "set",
-    "sortedset",
-    "list",
-    "hash",
-    "string",
-    "bitmap",
-    "hyperloglog",
-    "geo",
-    "stream",
-    "pubsub",
-    "admin",
-    "fast",
-    "slow",
-    "blocking",
-    "dangerous",
-    "connection",
-    "transaction",
-    "scripting",
-];
+const CATEGORIES: &str = "\
+    keyspace read write set sortedset list hash string bitmap hyperloglog geo stream pubsub admin fast slow \
+    blocking dangerous connection transaction scripting";
 
 /// `ACL CAT [category]`
 fn cat(_: &mut Gossip, call: &mut Request<'_>) {
     match call.words {
         [_, _] => {
             let mut reply = call.reply();
-            reply.array(CATEGORIES.len());
-            CATEGORIES.iter().for_each(|name| reply.bulk(name));
+            reply.array(CATEGORIES.split(' ').count());
+            CATEGORIES.split(' ').for_each(|name| reply.bulk(name));
         }
-        [_, _, name] if CATEGORIES.iter().any(|known| is(name, known)) => {
+        [_, _, name] if CATEGORIES.split(' ').any(|known| is(name, known)) => {
             call.error("ACL CAT of a category is not offered by a standin node");
         }
         [_, _, _] => {
@@ -161,8 +128,4 @@ fn cat(_: &mut Gossip, call: &mut Request<'_>) {
         }
         _ => empty_keyspace::wrong_subcommand(call),
     }
-}
-
-fn help(_: &mut Gossip, call: &mut Request<'_>) {
-    client_greeting::help(call, "ACL", &ACL.iter().map(CommandSpec::short).collect::<Vec<_>>());
 }

@@ -3,22 +3,20 @@
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
-use alloc::vec::Vec;
 
 use super::super::machine::Gossip;
 use super::super::resp::{Resp, is, number};
-use super::client_greeting::{self, bad_name, is_name, set};
+use super::client_greeting::{bad_name, is_name, set};
 use super::command_spec::CommandSpec;
 use super::command_table::{admin, sub};
 use super::{Client, Request, client_kill, client_pause, client_tracking};
 use crate::machine::{Endpoint, LinkId};
+use crate::time::Instant;
 
 pub(super) static CLIENT: &[CommandSpec] = &[
-    sub("client|capa", -3, taken),
     sub("client|caching", 3, client_tracking::caching),
     sub("client|getname", 2, getname),
     sub("client|getredir", 2, client_tracking::getredir),
-    sub("client|help", 2, help),
     sub("client|id", 2, id),
     sub("client|info", 2, info),
     admin("client|kill", -3, client_kill::kill),
@@ -27,7 +25,7 @@ pub(super) static CLIENT: &[CommandSpec] = &[
     sub("client|no-touch", 3, on_or_off),
     admin("client|pause", -3, client_pause::pause),
     sub("client|reply", 3, reply),
-    sub("client|setinfo", 4, taken),
+    sub("client|setinfo", 4, setinfo),
     sub("client|setname", 3, setname),
     sub("client|tracking", -3, client_tracking::tracking),
     sub("client|trackinginfo", 2, client_tracking::trackinginfo),
@@ -45,9 +43,16 @@ fn setname(machine: &mut Gossip, call: &mut Request<'_>) {
     if is_name(&name) { set(machine, call, |client| client.name = name) } else { bad_name(call) }
 }
 
-/// Later clients say which library they are, and what they are capable of.
-fn taken(_: &mut Gossip, call: &mut Request<'_>) {
-    call.ok();
+/// `CLIENT SETINFO LIB-NAME|LIB-VER text`
+fn setinfo(machine: &mut Gossip, call: &mut Request<'_>) {
+    let (option, text) = (call.text(2), call.word(3).to_vec());
+    match ["lib-name", "lib-ver"].iter().position(|it| is(call.word(2), it)) {
+        Some(at) if is_name(&text) => set(machine, call, |client| client.library[at] = text),
+        Some(_) => {
+            call.error(format_args!("{option} cannot contain spaces, newlines or special characters."));
+        }
+        None => call.error(format_args!("Unrecognized option '{option}'")),
+    }
 }
 
 /// No client is evicted, and no key is touched.
@@ -107,9 +112,8 @@ impl Kind {
     }
 }
 
-/// Our view of a client, in Redis' words and order. What it asked last is known of the one who asks
-/// now; of buffers, which Redis lists, nothing is told.
-fn describe(client: &Client, asks: Option<&str>) -> String {
+/// A client in the fields of Redis 8. Buffers are the driver's, and count as empty.
+fn describe(now: Instant, link: LinkId, client: &Client) -> String {
     let channels = |sharded| match sharded {
         true => client.shard_channels,
         false => client.channels.len() - client.shard_channels,
@@ -133,27 +137,37 @@ fn describe(client: &Client, asks: Option<&str>) -> String {
     if flags.is_empty() {
         flags.push('N');
     }
+    let Client { id, database, activity, kept, .. } = client;
+    let [name, library, version] =
+        [&client.name, &client.library[0], &client.library[1]].map(|it| String::from_utf8_lossy(it));
+    let [age, idle] = [activity.since, activity.last].map(|at| now.since(at).as_secs());
     format!(
-        "id={} addr={} laddr={} name={} flags={flags} db={} sub={} psub={} ssub={} multi={}{} user=default \
-         redir={} resp={}\n",
-        client.id,
+        "id={id} addr={} laddr={} fd={} name={name} age={age} idle={idle} flags={flags} db={database} sub={} \
+         psub={} ssub={} multi={} watch={} qbuf={} qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 \
+         omem=0 tot-mem={kept} events=r cmd={} user={} redir={} resp={} lib-name={library} lib-ver={version} \
+         io-thread=0 tot-net-in={} tot-net-out={} tot-cmds={}\n",
         end_text(&client.remote),
         end_text(&client.local),
-        String::from_utf8_lossy(&client.name),
-        client.database,
+        link.0,
         channels(false),
         client.patterns.len(),
         channels(true),
         client.transaction.as_ref().map_or(-1, |queued| queued.requests().len() as i64),
-        asks.map_or(String::new(), |command| format!(" cmd={command}")),
+        client.watched.len(),
+        client.requests.held(),
+        activity.last_command.unwrap_or("NULL"),
+        client.login.user(),
         client.tracking.as_ref().map_or(-1, |tracking| tracking.redirect() as i64),
         if client.resp == Resp::Three { 3 } else { 2 },
+        activity.bytes_in,
+        activity.bytes_out,
+        activity.commands,
     )
 }
 
 fn info(machine: &mut Gossip, call: &mut Request<'_>) {
     let Some(client) = machine.clients.all.get(&call.link) else { return };
-    let text = describe(client, Some("client|info"));
+    let text = describe(call.now, call.link, client);
     call.reply().verbatim(&text);
 }
 
@@ -181,7 +195,7 @@ fn list(machine: &mut Gossip, call: &mut Request<'_>) {
     };
     let mut text = String::new();
     for (&link, client) in machine.clients.all.iter().filter(|(_, client)| wanted(client)) {
-        text.push_str(&describe(client, (link == call.link).then_some("client|list")));
+        text.push_str(&describe(call.now, link, client));
     }
     call.reply().verbatim(&text);
 }
@@ -227,8 +241,4 @@ fn reply(machine: &mut Gossip, call: &mut Request<'_>) {
     }
     client.answers = answers;
     call.ok();
-}
-
-fn help(_: &mut Gossip, call: &mut Request<'_>) {
-    client_greeting::help(call, "CLIENT", &CLIENT.iter().map(CommandSpec::short).collect::<Vec<_>>());
 }

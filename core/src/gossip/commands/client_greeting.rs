@@ -1,12 +1,10 @@
 //! Who the client is, and how it wants to be spoken to.
 
-use alloc::format;
-
 use super::super::machine::Gossip;
 use super::super::resp::{Resp, is, number};
 use super::client_command::ReplyMode;
-use super::command_spec::CommandSpec;
-use super::{Client, Request, key_commands};
+use super::login::{Login, Rights, log_in};
+use super::{Client, Request};
 
 pub(super) fn ping(machine: &mut Gossip, call: &mut Request<'_>) {
     let text = call.word(1).to_vec();
@@ -41,8 +39,9 @@ pub(super) fn hello(machine: &mut Gossip, call: &mut Request<'_>) {
     while at < call.words.len() {
         let left = call.words.len() - at - 1;
         if is(call.word(at), "auth") && left >= 2 {
-            if !admits(machine, call, at + 1, at + 2) {
-                return wrong_password(call);
+            let words = call.words;
+            if !log_in(machine, call, &words[at + 1], &words[at + 2]) {
+                return;
             }
             at += 3;
         } else if is(call.word(at), "setname") && left >= 1 {
@@ -61,7 +60,7 @@ pub(super) fn hello(machine: &mut Gossip, call: &mut Request<'_>) {
     }
     let is_master = machine.table.me().is_master();
     let Some(client) = machine.clients.all.get_mut(&call.link) else { return };
-    if !client.known {
+    if client.login.rights == Rights::None {
         return call.reply().error_code(
             "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH \
              <user> <pass> option can be used to authenticate the client and select the RESP protocol version \
@@ -72,11 +71,11 @@ pub(super) fn hello(machine: &mut Gossip, call: &mut Request<'_>) {
     let id = client.id;
     call.resp = resp;
     let mut reply = call.reply();
-    reply.map(7);
+    reply.map(7 + usize::from(machine.config.zone.is_some()));
     reply.bulk("server");
-    reply.bulk(if machine.config.server.is_valkey { "valkey" } else { "redis" });
+    reply.bulk(if machine.server().is_valkey { "valkey" } else { "redis" });
     reply.bulk("version");
-    reply.bulk(&*machine.config.server.version);
+    reply.bulk(&*machine.server().version);
     reply.bulk("proto");
     reply.integer(if resp == Resp::Three { 3 } else { 2 });
     reply.bulk("id");
@@ -87,55 +86,10 @@ pub(super) fn hello(machine: &mut Gossip, call: &mut Request<'_>) {
     reply.bulk(if is_master { "master" } else { "replica" });
     reply.bulk("modules");
     reply.array(0);
-}
-
-/// `AUTH [user] password`: there is only Redis' default user, who may need none.
-pub(super) fn auth(machine: &mut Gossip, call: &mut Request<'_>) {
-    let admitted = match call.words.len() {
-        2 if machine.config.password.is_none() => {
-            return call.error(
-                "AUTH <password> called without any password configured for the default user. \
-                 Are you sure your configuration is correct?",
-            );
-        }
-        2 => admits(machine, call, 0, 1),
-        // A node of Redis 8 that was told to import slots from here: its operator reads the answer.
-        3 if call.word(1) == b"internal connection" => {
-            return key_commands::refuse(machine, call, "slot migration");
-        }
-        3 => admits(machine, call, 1, 2),
-        _ => return call.syntax_error(),
-    };
-    if admitted { call.ok() } else { wrong_password(call) }
-}
-
-/// Whether this is the default user (its word's place; 0: not named) and its password. It is known
-/// from here on; who was before stays so.
-fn admits(machine: &mut Gossip, call: &Request<'_>, user: usize, password: usize) -> bool {
-    let right = machine.config.password.as_ref().is_none_or(|it| it.is(call.word(password)));
-    let admitted = right && (user == 0 || call.word(user) == b"default");
-    if let Some(client) = machine.clients.all.get_mut(&call.link) {
-        client.known |= admitted;
+    if let Some(zone) = &machine.config.zone {
+        reply.bulk("availability_zone");
+        reply.bulk(zone.as_bytes());
     }
-    admitted
-}
-
-impl Gossip {
-    /// Whether a client may ask for this: without the password, only to say it or to leave. It is
-    /// told if not.
-    pub(super) fn check_authentication(&self, call: &mut Request<'_>, row: &CommandSpec) -> bool {
-        let known = self.clients.all.get(&call.link).is_some_and(|client| client.known);
-        let hears = known || matches!(row.name, "auth" | "hello" | "quit" | "reset");
-        if !hears {
-            let because = if row.is_exec() { "EXECABORT Transaction discarded because of: " } else { "" };
-            call.reply().error_code(format_args!("{because}NOAUTH Authentication required."));
-        }
-        hears
-    }
-}
-
-fn wrong_password(call: &mut Request<'_>) {
-    call.reply().error_code("WRONGPASS invalid username-password pair or user is disabled.");
 }
 
 /// Clusters of Valkey 9 may have several databases. How many is told to no other node, and all are
@@ -161,11 +115,10 @@ pub(super) fn quit(machine: &mut Gossip, call: &mut Request<'_>) {
 pub(super) fn reset(machine: &mut Gossip, call: &mut Request<'_>) {
     machine.discard(call.link);
     machine.unsubscribe_all(call.link);
-    let known = machine.config.password.is_none();
     if let Some(client) = machine.clients.all.get_mut(&call.link) {
         client.resp = Resp::Two;
         client.name.clear();
-        client.known = known;
+        client.login = Login::new(machine.config.password.is_none());
         client.database = 0;
         client.readonly = false;
         client.asking = false;
@@ -200,12 +153,4 @@ pub(super) fn is_name(name: &[u8]) -> bool {
 
 pub(super) fn bad_name(call: &mut Request<'_>) {
     call.error("Client names cannot contain spaces, newlines or special characters.");
-}
-
-/// What a family has, a line each.
-pub(super) fn help(call: &mut Request<'_>, family: &str, names: &[&str]) {
-    let mut reply = call.reply();
-    reply.array(names.len() + 1);
-    reply.simple(&format!("{family} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"));
-    names.iter().for_each(|name| reply.simple(&name.to_ascii_uppercase()));
 }

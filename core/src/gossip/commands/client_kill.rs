@@ -13,6 +13,7 @@ use crate::machine::LinkId;
 struct Wanted<'a> {
     id: Option<u64>,
     kind: Option<Kind>,
+    user: Option<&'a [u8]>,
     /// Their end, and ours.
     remote: Option<&'a [u8]>,
     local: Option<&'a [u8]>,
@@ -25,6 +26,7 @@ impl Wanted<'_> {
         let at = |said: Option<&[u8]>, end| said.is_none_or(|said| said == end_text(end).as_bytes());
         self.id.is_none_or(|id| id == client.id)
             && self.kind.is_none_or(|kind| kind.is(client))
+            && self.user.is_none_or(|user| user == client.login.user().as_bytes())
             && at(self.remote, &client.remote)
             && at(self.local, &client.local)
     }
@@ -51,10 +53,7 @@ pub(super) fn kill(machine: &mut Gossip, call: &mut Request<'_>) {
                 return Kind::unknown(call, value);
             }
         } else if is(option, "user") {
-            if value != b"default" {
-                let user = super::shown(value);
-                return call.error(format_args!("No such user '{user}'"));
-            }
+            wanted.user = Some(value);
         } else if is(option, "addr") {
             wanted.remote = Some(value);
         } else if is(option, "laddr") {

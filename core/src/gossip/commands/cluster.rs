@@ -1,13 +1,13 @@
-//! CLUSTER's commands, and their help.
+//! CLUSTER's commands.
 
 use super::super::machine::Gossip;
-use super::super::resp::number;
+use super::super::resp::{is, number};
 use super::super::slots::{SLOTS, key_slot};
 use super::super::table::Ix;
 use super::cluster_read as read;
 use super::cluster_write as write;
 use super::command_spec::CommandSpec;
-use super::command_table::{admin, sub};
+use super::command_table::{A, W, admin, row, sub};
 use super::slot_stats::slot_stats;
 use super::{Request, key_commands};
 
@@ -16,17 +16,15 @@ pub(super) static CLUSTER: &[CommandSpec] = &[
     admin("cluster|addslots", -3, write::addslots),
     admin("cluster|addslotsrange", -4, write::addslotsrange),
     admin("cluster|bumpepoch", 2, write::bumpepoch),
-    admin("cluster|cancelslotmigrations", 2, no_migrations),
     admin("cluster|count-failure-reports", 3, read::count_failure_reports),
     sub("cluster|countkeysinslot", 3, countkeysinslot),
     admin("cluster|delslots", -3, write::delslots),
     admin("cluster|delslotsrange", -4, write::delslotsrange),
     admin("cluster|failover", -2, write::failover),
+    row("cluster|flushslot", -3, W.union(A), flushslot),
     admin("cluster|flushslots", 2, write::flushslots),
     admin("cluster|forget", 3, write::forget),
     sub("cluster|getkeysinslot", 4, getkeysinslot),
-    admin("cluster|getslotmigrations", 2, getslotmigrations),
-    sub("cluster|help", 2, help),
     sub("cluster|info", 2, read::info),
     sub("cluster|keyslot", 3, keyslot),
     sub("cluster|links", 2, read::links),
@@ -59,13 +57,16 @@ fn myshardid(machine: &mut Gossip, call: &mut Request<'_>) {
     }
 }
 
-/// `CLUSTER GETSLOTMIGRATIONS`, of Valkey 9: there never was any.
-fn getslotmigrations(_: &mut Gossip, call: &mut Request<'_>) {
-    call.reply().array(0);
-}
-
-fn no_migrations(_: &mut Gossip, call: &mut Request<'_>) {
-    call.error("No migrations ongoing");
+/// `CLUSTER FLUSHSLOT slot [SYNC|ASYNC]`, of Valkey 9.
+fn flushslot(machine: &mut Gossip, call: &mut Request<'_>) {
+    let slot = number(call.word(2)).and_then(|slot| u16::try_from(slot).ok()).filter(|&slot| slot < SLOTS);
+    let Some(slot) = slot else { return call.error("Invalid or out of range slot") };
+    match &call.words[3..] {
+        [] => {}
+        [how] if is(how, "sync") || is(how, "async") => {}
+        _ => return call.syntax_error(),
+    }
+    if machine.data.has_keys(slot) { key_commands::unoffered(machine, call) } else { call.ok() }
 }
 
 fn keyslot(_: &mut Gossip, call: &mut Request<'_>) {
@@ -109,71 +110,6 @@ fn some_key(slot: u16) -> alloc::string::String {
     let mut keys = (0_u32..).map(|number| alloc::format!("{number}"));
     keys.find(|key| key_slot(key.as_bytes()) == slot).unwrap_or_default()
 }
-
-fn help(_: &mut Gossip, call: &mut Request<'_>) {
-    let mut reply = call.reply();
-    reply.array(HELP.lines().count());
-    HELP.lines().for_each(|line| reply.simple(line));
-}
-
-/// Redis', word for word.
-const HELP: &str = "\
-CLUSTER <subcommand> [<arg> [value] [opt] ...]. Subcommands are:
-ADDSLOTS <slot> [<slot> ...]
-    Assign slots to current node.
-ADDSLOTSRANGE <start slot> <end slot> [<start slot> <end slot> ...]
-    Assign slots which are between <start-slot> and <end-slot> to current node.
-BUMPEPOCH
-    Advance the cluster config epoch.
-COUNT-FAILURE-REPORTS <node-id>
-    Return number of failure reports for <node-id>.
-COUNTKEYSINSLOT <slot>
-    Return the number of keys in <slot>.
-DELSLOTS <slot> [<slot> ...]
-    Delete slots information from current node.
-DELSLOTSRANGE <start slot> <end slot> [<start slot> <end slot> ...]
-    Delete slots information which are between <start-slot> and <end-slot> from current node.
-FAILOVER [FORCE|TAKEOVER]
-    Promote current replica node to being a master.
-FORGET <node-id>
-    Remove a node from the cluster.
-GETKEYSINSLOT <slot> <count>
-    Return key names stored by current node in a slot.
-FLUSHSLOTS
-    Delete current node own slots information.
-INFO
-    Return information about the cluster.
-KEYSLOT <key>
-    Return the hash slot for <key>.
-MEET <ip> <port> [<bus-port>]
-    Connect nodes into a working cluster.
-MYID
-    Return the node id.
-NODES
-    Return cluster configuration seen by node. Output format:
-    <id> <ip:port> <flags> <master> <pings> <pongs> <epoch> <link> <slot> ...
-REPLICATE <node-id>
-    Configure current node as replica to <node-id>.
-RESET [HARD|SOFT]
-    Reset current node (default: soft).
-SET-CONFIG-EPOCH <epoch>
-    Set config epoch of current node.
-SETSLOT <slot> (IMPORTING <node-id>|MIGRATING <node-id>|STABLE|NODE <node-id>)
-    Set slot state.
-REPLICAS <node-id>
-    Return <node-id> replicas.
-SAVECONFIG
-    Force saving cluster configuration on disk.
-SLOTS
-    Return information about slots range mappings. Each range is made of:
-    start, end, master and replicas IP addresses, ports and ids
-SHARDS
-    Return information about slot range mappings and the nodes associated with them.
-LINKS
-    Return information about all network links between this node and its peers.
-    Output format is an array where each array element is a map containing attributes of a link
-HELP
-    Prints this help.";
 
 #[cfg(test)]
 mod tests {

@@ -158,7 +158,7 @@ fn ranges(machine: &Gossip) -> Vec<(u16, u16, Ix)> {
 
 /// Endpoint, port, name, and by what else the node is known.
 fn slot_node(machine: &Gossip, reply: &mut ReplyWriter<'_>, node: &Node, kind: ClientKind) {
-    let preferred = machine.config.preferred_endpoint;
+    let preferred = machine.preferred_endpoint();
     reply.array(4);
     match machine.endpoint(node, kind) {
         Some(endpoint) => reply.bulk(endpoint),
@@ -168,7 +168,7 @@ fn slot_node(machine: &Gossip, reply: &mut ReplyWriter<'_>, node: &Node, kind: C
     reply.bulk(node.id.bytes());
     let hostname = node.hostname.as_deref().filter(|_| preferred != Preferred::Hostname);
     let other_ip = preferred != Preferred::Ip;
-    reply.map(usize::from(other_ip) + usize::from(hostname.is_some()));
+    reply.map(usize::from(other_ip) + usize::from(hostname.is_some()) + usize::from(node.zone.is_some()));
     if other_ip {
         reply.bulk("ip");
         reply.bulk(client_ip(node, kind));
@@ -176,6 +176,14 @@ fn slot_node(machine: &Gossip, reply: &mut ReplyWriter<'_>, node: &Node, kind: C
     if let Some(hostname) = hostname {
         reply.bulk("hostname");
         reply.bulk(hostname);
+    }
+    zone(reply, node);
+}
+
+fn zone(reply: &mut ReplyWriter<'_>, node: &Node) {
+    if let Some(zone) = &node.zone {
+        reply.bulk("availability-zone");
+        reply.bulk(zone.as_bytes());
     }
 }
 
@@ -227,7 +235,9 @@ fn shard_node(machine: &Gossip, reply: &mut ReplyWriter<'_>, at: Ix, node: &Node
     let ports = [("port", told.port, plain), ("tls-port", told.tls_port, tls)];
     let ports = ports.map(|(name, told, own)| (name, if told == 0 { own } else { told }));
     let ports = ports.into_iter().filter(|&(_, port)| port != 0);
-    reply.map(6 + ports.clone().count() + usize::from(node.hostname.is_some()));
+    reply.map(
+        6 + ports.clone().count() + usize::from(node.hostname.is_some()) + usize::from(node.zone.is_some()),
+    );
     reply.bulk("id");
     reply.bulk(node.id.bytes());
     for (name, port) in ports {
@@ -248,6 +258,7 @@ fn shard_node(machine: &Gossip, reply: &mut ReplyWriter<'_>, at: Ix, node: &Node
     reply.integer(i64::try_from(offset).unwrap_or(i64::MAX));
     reply.bulk("health");
     reply.bulk(health);
+    zone(reply, node);
 }
 
 /// A map for each stream of the bus whose node is known. How much waits in it, only the driver

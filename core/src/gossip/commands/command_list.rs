@@ -5,16 +5,14 @@ use alloc::vec::Vec;
 
 use super::super::machine::Gossip;
 use super::super::resp::{ReplyWriter, is};
+use super::Request;
 use super::command_spec::{self, CommandSpec, Flags, KeyPositions};
 use super::command_table::sub;
 use super::glob_pattern::{PATTERN_MAX, glob};
-use super::{Request, client_greeting};
 
 pub(super) static COMMAND: &[CommandSpec] = &[
     sub("command|count", 2, count),
-    sub("command|docs", -2, docs),
     sub("command|getkeys", -4, getkeys),
-    sub("command|help", 2, help),
     sub("command|info", -2, info),
     sub("command|list", -2, list),
 ];
@@ -34,13 +32,10 @@ fn count(_: &mut Gossip, call: &mut Request<'_>) {
     call.reply().integer(command_spec::all().count() as i64);
 }
 
-/// None are kept; redis-cli goes on without.
-fn docs(_: &mut Gossip, call: &mut Request<'_>) {
-    call.reply().map(0);
-}
-
 fn named(name: &[u8]) -> Option<&'static CommandSpec> {
-    command_spec::all().chain(command_spec::all().flat_map(|row| row.within)).find(|row| is(name, row.name))
+    command_spec::all()
+        .chain(command_spec::all().flat_map(CommandSpec::members))
+        .find(|row| is(name, row.name))
 }
 
 /// Of more than all the commands there are none are told.
@@ -64,7 +59,7 @@ fn info(_: &mut Gossip, call: &mut Request<'_>) {
 
 /// `COMMAND LIST [FILTERBY PATTERN pattern]`; with a pattern, those of families too.
 fn list(_: &mut Gossip, call: &mut Request<'_>) {
-    let of_families = command_spec::all().flat_map(|row| row.within);
+    let of_families = command_spec::all().flat_map(CommandSpec::members);
     let found: Vec<&CommandSpec> = match call.words {
         [_, _] => command_spec::all().collect(),
         [_, _, by, what, pattern] if is(by, "filterby") && is(what, "pattern") => {
@@ -102,10 +97,6 @@ fn getkeys(_: &mut Gossip, call: &mut Request<'_>) {
     keys.iter().for_each(|key| reply.bulk(key));
 }
 
-fn help(_: &mut Gossip, call: &mut Request<'_>) {
-    client_greeting::help(call, "COMMAND", &COMMAND.iter().map(CommandSpec::short).collect::<Vec<_>>());
-}
-
 /// Name, arity, flags, first key, last key, step; then categories, hints and key specifications,
 /// all left empty; then what it is the family of.
 fn describe(reply: &mut ReplyWriter<'_>, row: &CommandSpec) {
@@ -137,8 +128,8 @@ fn describe(reply: &mut ReplyWriter<'_>, row: &CommandSpec) {
     reply.integer(last.into());
     reply.integer(step.into());
     (0..3).for_each(|_| reply.array(0));
-    reply.array(row.within.len());
-    row.within.iter().for_each(|row| describe(reply, row));
+    reply.array(row.members().count());
+    row.members().for_each(|row| describe(reply, row));
 }
 
 // A flag that is no flag of Redis' would be told to clients.

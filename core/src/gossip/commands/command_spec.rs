@@ -6,6 +6,7 @@ use core::fmt;
 
 use super::super::machine::Gossip;
 use super::super::resp::is;
+use super::canned::{CANNED, Canned};
 use super::command_table::TABLE;
 use super::newer_commands::LATER;
 use super::{Request, shown};
@@ -77,11 +78,20 @@ pub(super) struct CommandSpec {
     pub(super) run: fn(&mut Gossip, &mut Request<'_>),
     /// What it is the family of.
     pub(super) within: &'static [Self],
+    /// Its answer, in place of `run`.
+    pub(super) canned: Option<Canned>,
 }
 
 impl CommandSpec {
     pub(super) fn is_exec(&self) -> bool {
         self.name == "exec"
+    }
+
+    /// The commands of this family; none if it is no family.
+    pub(super) fn members(&self) -> impl Iterator<Item = &'static Self> + Clone + use<> {
+        let family = self.name;
+        let belongs = move |row: &&Self| row.name.strip_prefix(family).is_some_and(|it| it.starts_with('|'));
+        self.within.iter().chain(CANNED.iter().filter(belongs))
     }
 
     /// The name within its family.
@@ -239,7 +249,7 @@ impl fmt::Display for NoCommand {
 
 /// All commands, but for those of families.
 pub(super) fn all() -> impl Iterator<Item = &'static CommandSpec> + Clone {
-    TABLE.iter().chain(LATER)
+    TABLE.iter().chain(CANNED.iter().filter(|row| !row.name.contains('|'))).chain(LATER)
 }
 
 /// The command that is asked for, with as many words as it takes.
@@ -255,8 +265,8 @@ pub(super) fn named(words: &[Vec<u8>]) -> Result<&'static CommandSpec, NoCommand
         return Err(NoCommand::Unknown(unknown(words)));
     };
     match words.get(1) {
-        Some(word) if !row.within.is_empty() => {
-            let found = row.within.iter().find(|row| is(word, row.short()));
+        Some(word) if row.members().next().is_some() => {
+            let found = row.members().find(|row| is(word, row.short()));
             found.ok_or_else(|| NoCommand::UnknownWithin(row.name, shown(word).into_owned()))
         }
         _ => Ok(row),

@@ -4,7 +4,7 @@ use super::super::machine::Gossip;
 use super::command_spec::{CommandSpec, Flags, KeyPositions};
 use super::{
     Request, acl, client_command, client_greeting, cluster, command_list, config_command, empty_keyspace,
-    functions, info, key_commands, pubsub, register_commands, replica_commands, transactions,
+    functions, info, key_commands, login, pubsub, register_commands, replica_commands, transactions,
 };
 
 pub(super) const N: Flags = Flags::empty();
@@ -28,7 +28,7 @@ pub(super) const fn row(
     flags: Flags,
     run: fn(&mut Gossip, &mut Request<'_>),
 ) -> CommandSpec {
-    CommandSpec { name, arity, flags, keys: KeyPositions::None, run, within: &[] }
+    CommandSpec { name, arity, flags, keys: KeyPositions::None, run, within: &[], canned: None }
 }
 
 /// A command of a family.
@@ -56,12 +56,20 @@ pub(super) const fn keyed(
     keys: KeyPositions,
     run: fn(&mut Gossip, &mut Request<'_>),
 ) -> CommandSpec {
-    CommandSpec { name, arity, flags, keys, run, within: &[] }
+    CommandSpec { name, arity, flags, keys, run, within: &[], canned: None }
 }
 
 /// A family; only `command` is also a command by itself.
 pub(super) const fn family(name: &'static str, arity: i32, within: &'static [CommandSpec]) -> CommandSpec {
-    CommandSpec { name, arity, flags: N, keys: KeyPositions::None, run: command_list::command, within }
+    CommandSpec {
+        name,
+        arity,
+        flags: N,
+        keys: KeyPositions::None,
+        run: command_list::command,
+        within,
+        canned: None,
+    }
 }
 
 /// One we only know the keys of.
@@ -79,7 +87,7 @@ pub(super) static TABLE: &[CommandSpec] = &[
     row("ping", -1, F.union(Flags::WHILE_LISTENING), client_greeting::ping),
     row("echo", 2, F, client_greeting::echo),
     row("hello", -1, F, client_greeting::hello),
-    row("auth", -2, F, client_greeting::auth),
+    row("auth", -2, F, login::auth),
     row("select", 2, F, client_greeting::select),
     row("quit", -1, ENDS.union(Flags::WHILE_LISTENING), client_greeting::quit),
     row("reset", 1, ENDS.union(Flags::WHILE_LISTENING), client_greeting::reset),
@@ -93,8 +101,8 @@ pub(super) static TABLE: &[CommandSpec] = &[
     family("function", -2, functions::FUNCTION),
     family("pubsub", -2, pubsub::PUBSUB),
     family("acl", -2, acl::ACL),
-    family("latency", -2, empty_keyspace::LATENCY),
-    family("module", -2, empty_keyspace::MODULE),
+    family("latency", -2, &[]),
+    family("module", -2, &[]),
     family("script", -2, functions::SCRIPT),
     family("slowlog", -2, empty_keyspace::SLOWLOG),
     family("commandlog", -2, empty_keyspace::COMMANDLOG),
@@ -103,15 +111,11 @@ pub(super) static TABLE: &[CommandSpec] = &[
     row("time", 1, F, info::time),
     row("role", 1, F, info::role),
     row("lastsave", 1, F, info::lastsave),
-    row("bgrewriteaof", 1, A, empty_keyspace::no_saving),
-    row("bgsave", -1, A, empty_keyspace::no_saving),
-    row("save", 1, A.union(Flags::NO_MULTI), empty_keyspace::no_saving),
     row("flushall", -1, W, empty_keyspace::flush),
     row("flushdb", -1, W, empty_keyspace::flush),
     row("keys", 2, R, empty_keyspace::keys),
     row("randomkey", 1, R, empty_keyspace::randomkey),
     row("scan", -2, R, empty_keyspace::scan),
-    row("swapdb", 3, W.union(F), empty_keyspace::swapdb),
     row("wait", 3, N, replica_commands::wait),
     row("waitaof", 4, N, replica_commands::waitaof),
     row("replconf", -1, A, replica_commands::replconf),

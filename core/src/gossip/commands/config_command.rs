@@ -8,18 +8,19 @@ use core::net::IpAddr;
 
 use super::super::config::{Config, Preferred};
 use super::super::machine::Gossip;
+use super::super::password::Password;
 use super::super::resp::{ReplyWriter, is, number};
+use super::super::wire;
 use super::command_spec::{CommandSpec, Flags};
 use super::command_table::{A, admin, sub};
 use super::glob_pattern::{PATTERN_MAX, glob};
-use super::{CLIENTS_MAX, Request, client_greeting};
+use super::login::{Rights, refuse_guest};
+use super::{CLIENTS_MAX, Request};
 use crate::machine::{JobId, Outbox};
 use crate::time::{Duration, Instant};
 
 pub(super) static CONFIG: &[CommandSpec] = &[
     admin("config|get", -3, get),
-    sub("config|help", 2, help),
-    admin("config|resetstat", 2, resetstat),
     // Its answer comes later, which a transaction's cannot.
     CommandSpec { flags: A.union(Flags::NO_MULTI), ..sub("config|rewrite", 2, rewrite) },
     admin("config|set", -4, set),
@@ -109,6 +110,7 @@ static SETTINGS: &[Setting] = &[
             })
         },
         change: Change::Text(|config, word| {
+            config.adopts_endpoint = false;
             config.preferred_endpoint = match word {
                 _ if is(word, "ip") => Preferred::Ip,
                 _ if is(word, "hostname") => Preferred::Hostname,
@@ -146,11 +148,33 @@ static SETTINGS: &[Setting] = &[
         tell: |config| config.announce_bus_port.unwrap_or(0).to_string(),
         change: Change::Number(0, PORT_MAX, |config, port| config.announce_bus_port = unless_zero(port)),
     },
-    // Only who has said it gets here.
-    fixed("requirepass", |config| {
-        let told = config.password.as_ref().map(|password| String::from_utf8_lossy(password.reveal()));
-        told.unwrap_or_default().into_owned()
-    }),
+    Setting {
+        name: "requirepass",
+        tell: |config| {
+            let told = config.password.as_ref().map(|password| String::from_utf8_lossy(password.reveal()));
+            told.unwrap_or_default().into_owned()
+        },
+        change: Change::Text(|config, word| {
+            config.password = Password::new(word).filter(|_| str::from_utf8(word).is_ok());
+            if config.password.is_some() || word.is_empty() {
+                Ok(())
+            } else {
+                Err("argument must be text of at most 512 bytes")
+            }
+        }),
+    },
+    Setting {
+        name: "availability-zone",
+        tell: |config| config.zone.as_deref().unwrap_or_default().into(),
+        change: Change::Text(|config, word| {
+            config.zone = wire::zone(word).map(Into::into);
+            if config.zone.is_some() || word.is_empty() {
+                Ok(())
+            } else {
+                Err("argument must be one word of at most 255 bytes")
+            }
+        }),
+    },
     fixed("cluster-announce-tls-port", |config| {
         config.tls.and_then(|tls| tls.announce_port).unwrap_or(0).to_string()
     }),
@@ -162,6 +186,7 @@ static SETTINGS: &[Setting] = &[
     fixed("bind", |config| config.listen.to_string()),
     fixed("port", |config| config.port.to_string()),
     fixed("maxclients", |_| CLIENTS_MAX.to_string()),
+    fixed("io-threads", |_| String::from("1")),
     fixed("databases", |_| String::from("1")),
     fixed("appendonly", |_| yes(false)),
     fixed("save", |_| String::new()),
@@ -183,94 +208,27 @@ const FORMER: [(&str, &str); 4] = [
 /// What Redis 7.0 lets an operator change about keys: how they are stored, copied, watched and tidied.
 /// Without keys it is as good as done, and a tool that sets it on all nodes goes on to the next.
 /// Not what guards a node, nor who may connect to it.
-static MOOT: &[&str] = &[
-    "active-defrag-cycle-max",
-    "active-defrag-cycle-min",
-    "active-defrag-ignore-bytes",
-    "active-defrag-max-scan-fields",
-    "active-defrag-threshold-lower",
-    "active-defrag-threshold-upper",
-    "active-expire-effort",
-    "activedefrag",
-    "activerehashing",
-    "aof-disable-auto-gc",
-    "aof-load-truncated",
-    "aof-rewrite-incremental-fsync",
-    "aof-timestamp-enabled",
-    "aof-use-rdb-preamble",
-    "appendfsync",
-    "appendonly",
-    "auto-aof-rewrite-min-size",
-    "auto-aof-rewrite-percentage",
-    "busy-reply-threshold",
-    "dynamic-hz",
-    "hash-max-listpack-entries",
-    "hash-max-listpack-value",
-    "hash-max-ziplist-entries",
-    "hash-max-ziplist-value",
-    "hll-sparse-max-bytes",
-    "hz",
-    "jemalloc-bg-thread",
-    "latency-monitor-threshold",
-    "latency-tracking",
-    "latency-tracking-info-percentiles",
-    "lazyfree-lazy-eviction",
-    "lazyfree-lazy-expire",
-    "lazyfree-lazy-server-del",
-    "lazyfree-lazy-user-del",
-    "lazyfree-lazy-user-flush",
-    "lfu-decay-time",
-    "lfu-log-factor",
-    "list-compress-depth",
-    "list-max-listpack-size",
-    "list-max-ziplist-size",
-    "lua-time-limit",
-    "maxmemory",
-    "maxmemory-eviction-tenacity",
-    "maxmemory-policy",
-    "maxmemory-samples",
-    "min-replicas-max-lag",
-    "min-replicas-to-write",
-    "min-slaves-max-lag",
-    "min-slaves-to-write",
-    "no-appendfsync-on-rewrite",
-    "notify-keyspace-events",
-    "rdb-del-sync-files",
-    "rdb-save-incremental-fsync",
-    "rdbcompression",
-    "repl-backlog-size",
-    "repl-backlog-ttl",
-    "repl-disable-tcp-nodelay",
-    "repl-diskless-load",
-    "repl-diskless-sync",
-    "repl-diskless-sync-delay",
-    "repl-diskless-sync-max-replicas",
-    "repl-timeout",
-    "replica-ignore-disk-write-errors",
-    "replica-ignore-maxmemory",
-    "replica-lazy-flush",
-    "replica-priority",
-    "replica-read-only",
-    "replica-serve-stale-data",
-    "sanitize-dump-payload",
-    "save",
-    "set-max-intset-entries",
-    "slave-ignore-maxmemory",
-    "slave-lazy-flush",
-    "slave-priority",
-    "slave-read-only",
-    "slave-serve-stale-data",
-    "slowlog-log-slower-than",
-    "slowlog-max-len",
-    "stop-writes-on-bgsave-error",
-    "stream-node-max-bytes",
-    "stream-node-max-entries",
-    "tracking-table-max-keys",
-    "zset-max-listpack-entries",
-    "zset-max-listpack-value",
-    "zset-max-ziplist-entries",
-    "zset-max-ziplist-value",
-];
+const MOOT: &str = "\
+    active-defrag-cycle-max active-defrag-cycle-min active-defrag-ignore-bytes active-defrag-max-scan-fields \
+    active-defrag-threshold-lower active-defrag-threshold-upper active-expire-effort activedefrag \
+    activerehashing aof-disable-auto-gc aof-load-truncated aof-rewrite-incremental-fsync \
+    aof-timestamp-enabled aof-use-rdb-preamble appendfsync appendonly auto-aof-rewrite-min-size \
+    auto-aof-rewrite-percentage busy-reply-threshold dynamic-hz hash-max-listpack-entries \
+    hash-max-listpack-value hash-max-ziplist-entries hash-max-ziplist-value hll-sparse-max-bytes hz \
+    jemalloc-bg-thread latency-monitor-threshold latency-tracking latency-tracking-info-percentiles \
+    lazyfree-lazy-eviction lazyfree-lazy-expire lazyfree-lazy-server-del lazyfree-lazy-user-del \
+    lazyfree-lazy-user-flush lfu-decay-time lfu-log-factor list-compress-depth list-max-listpack-size \
+    list-max-ziplist-size lua-time-limit masterauth masteruser maxmemory maxmemory-eviction-tenacity \
+    maxmemory-policy maxmemory-samples min-replicas-max-lag min-replicas-to-write min-slaves-max-lag \
+    min-slaves-to-write no-appendfsync-on-rewrite notify-keyspace-events primaryauth primaryuser \
+    rdb-del-sync-files rdb-save-incremental-fsync rdbcompression repl-backlog-size repl-backlog-ttl \
+    repl-disable-tcp-nodelay repl-diskless-load repl-diskless-sync repl-diskless-sync-delay \
+    repl-diskless-sync-max-replicas repl-timeout replica-ignore-disk-write-errors replica-ignore-maxmemory \
+    replica-lazy-flush replica-priority replica-read-only replica-serve-stale-data sanitize-dump-payload \
+    save set-max-intset-entries slave-ignore-maxmemory slave-lazy-flush slave-priority slave-read-only \
+    slave-serve-stale-data slowlog-log-slower-than slowlog-max-len stop-writes-on-bgsave-error \
+    stream-node-max-bytes stream-node-max-entries tracking-table-max-keys zset-max-listpack-entries \
+    zset-max-listpack-value zset-max-ziplist-entries zset-max-ziplist-value";
 
 fn hostname(word: &[u8]) -> Result<Option<Box<str>>, &'static str> {
     if word.len() >= 256 {
@@ -307,9 +265,11 @@ fn get(machine: &mut Gossip, call: &mut Request<'_>) {
         return call.error("too long a pattern");
     }
     let names = SETTINGS.iter().map(|setting| setting.name).chain(FORMER.map(|(former, _)| former));
+    let config = Config { preferred_endpoint: machine.preferred_endpoint(), ..machine.config.clone() };
     let told: Vec<(&str, String)> = names
+        .filter(|name| *name != "requirepass" || machine.rights(call) == Rights::Operator)
         .filter(|name| patterns.iter().any(|pattern| matches(pattern, name.as_bytes())))
-        .filter_map(|name| Some((name, (find(name.as_bytes())?.tell)(&machine.config))))
+        .filter_map(|name| Some((name, (find(name.as_bytes())?.tell)(&config))))
         .collect();
     let mut reply = call.reply();
     reply.map(told.len());
@@ -334,12 +294,15 @@ fn set(machine: &mut Gossip, call: &mut Request<'_>) {
     let mut seen: Vec<&str> = Vec::new();
     for pair in call.words[2..].chunks(2) {
         let name = super::shown(&pair[0]).into_owned();
-        if !machine.keeps_data() && MOOT.iter().any(|moot| is(&pair[0], moot)) {
+        if !machine.keeps_data() && MOOT.split(' ').any(|moot| is(&pair[0], moot)) {
             continue;
         }
         let Some(setting) = find(&pair[0]) else {
             return call.error(format!("Unknown option or number of arguments for CONFIG SET - '{name}'"));
         };
+        if machine.rights(call) != Rights::Operator {
+            return refuse_guest(call, "config|set");
+        }
         let changed = if seen.contains(&setting.name) {
             Err(String::from("duplicate parameter"))
         } else {
@@ -418,13 +381,4 @@ impl Gossip {
         self.answer(link, bytes);
         self.serve_requests(now, out, link);
     }
-}
-
-/// Counters are not set back: others reckon with them.
-fn resetstat(_: &mut Gossip, call: &mut Request<'_>) {
-    call.ok();
-}
-
-fn help(_: &mut Gossip, call: &mut Request<'_>) {
-    client_greeting::help(call, "CONFIG", &CONFIG.iter().map(CommandSpec::short).collect::<Vec<_>>());
 }

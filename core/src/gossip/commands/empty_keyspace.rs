@@ -2,35 +2,17 @@
 //! commands about all keys are refused: a register has no name to be listed under, and is deleted
 //! by its slot.
 
-use alloc::vec::Vec;
-
 use super::super::machine::Gossip;
 use super::super::resp::{is, number};
+use super::Request;
 use super::command_spec::CommandSpec;
-use super::command_table::{admin, sub};
-use super::{Request, client_greeting};
+use super::command_table::admin;
 
-pub(super) static LATENCY: &[CommandSpec] = &[
-    sub("latency|help", 2, help),
-    admin("latency|histogram", -2, latency_histogram),
-    admin("latency|history", 3, nothing),
-    admin("latency|latest", 2, nothing),
-    admin("latency|reset", -2, latency_reset),
-];
-
-pub(super) static MODULE: &[CommandSpec] = &[sub("module|help", 2, help), admin("module|list", 2, nothing)];
-
-pub(super) static SLOWLOG: &[CommandSpec] = &[
-    admin("slowlog|get", -2, slowlog_get),
-    sub("slowlog|help", 2, help),
-    admin("slowlog|len", 2, slowlog_len),
-    admin("slowlog|reset", 2, slowlog_reset),
-];
+pub(super) static SLOWLOG: &[CommandSpec] = &[admin("slowlog|get", -2, slowlog_get)];
 
 /// Valkey's, in place of the slow log.
 pub(super) static COMMANDLOG: &[CommandSpec] = &[
     admin("commandlog|get", 4, commandlog_get),
-    sub("commandlog|help", 2, help),
     admin("commandlog|len", 3, commandlog_len),
     admin("commandlog|reset", 3, commandlog_reset),
 ];
@@ -123,21 +105,6 @@ pub(super) fn flush(machine: &mut Gossip, call: &mut Request<'_>) {
     }
 }
 
-pub(super) fn swapdb(_: &mut Gossip, call: &mut Request<'_>) {
-    call.error("SWAPDB is not allowed in cluster mode");
-}
-
-/// BGSAVE, SAVE, BGREWRITEAOF: there would be no file afterwards.
-pub(super) fn no_saving(machine: &mut Gossip, call: &mut Request<'_>) {
-    let role = machine.config.role.word();
-    let name = call.text(0).to_ascii_uppercase();
-    call.error(format_args!("{name} is not offered: this node is a standin {role} and saves no keys"));
-}
-
-fn nothing(_: &mut Gossip, call: &mut Request<'_>) {
-    call.reply().array(0);
-}
-
 /// `SLOWLOG GET [count]`
 fn slowlog_get(_: &mut Gossip, call: &mut Request<'_>) {
     match call.words {
@@ -150,14 +117,6 @@ fn slowlog_get(_: &mut Gossip, call: &mut Request<'_>) {
         _ => return wrong_subcommand(call),
     }
     call.reply().array(0);
-}
-
-fn slowlog_len(_: &mut Gossip, call: &mut Request<'_>) {
-    call.reply().integer(0);
-}
-
-fn slowlog_reset(_: &mut Gossip, call: &mut Request<'_>) {
-    call.ok();
 }
 
 /// Whether a word names a kind of entry; it is told if not.
@@ -188,28 +147,5 @@ fn commandlog_len(_: &mut Gossip, call: &mut Request<'_>) {
 fn commandlog_reset(_: &mut Gossip, call: &mut Request<'_>) {
     if is_entry(call, 2) {
         call.ok();
-    }
-}
-
-fn latency_reset(_: &mut Gossip, call: &mut Request<'_>) {
-    call.reply().integer(0);
-}
-
-fn latency_histogram(_: &mut Gossip, call: &mut Request<'_>) {
-    call.reply().map(0);
-}
-
-/// What a family has.
-fn help(_: &mut Gossip, call: &mut Request<'_>) {
-    let families =
-        [("LATENCY", LATENCY), ("MODULE", MODULE), ("SLOWLOG", SLOWLOG), ("COMMANDLOG", COMMANDLOG)];
-    for (family, rows) in families {
-        if is(call.word(0), family) {
-            return client_greeting::help(
-                call,
-                family,
-                &rows.iter().map(CommandSpec::short).collect::<Vec<_>>(),
-            );
-        }
     }
 }

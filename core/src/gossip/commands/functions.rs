@@ -12,7 +12,7 @@ use super::super::machine::Gossip;
 use super::super::resp::is;
 use super::command_spec::CommandSpec;
 use super::command_table::{MAY, W, sub};
-use super::{Request, client_greeting, empty_keyspace};
+use super::{Request, empty_keyspace};
 
 /// Names that are kept of each kind, and their length.
 const NAMES_MAX: usize = 1_024;
@@ -33,8 +33,6 @@ pub(super) static FUNCTION: &[CommandSpec] = &[
     CommandSpec { flags: W, ..sub("function|delete", 3, delete) },
     sub("function|dump", 2, dump),
     CommandSpec { flags: W, ..sub("function|flush", -2, function_flush) },
-    sub("function|help", 2, function_help),
-    sub("function|kill", 2, kill),
     sub("function|list", -2, list),
     CommandSpec { flags: W, ..sub("function|load", -3, function_load) },
     CommandSpec { flags: W, ..sub("function|restore", -3, restore) },
@@ -45,8 +43,6 @@ pub(super) static SCRIPT: &[CommandSpec] = &[
     sub("script|debug", 3, debug),
     sub("script|exists", -3, exists),
     CommandSpec { flags: MAY, ..sub("script|flush", -2, script_flush) },
-    sub("script|help", 2, script_help),
-    sub("script|kill", 2, kill),
     sub("script|load", 3, script_load),
 ];
 
@@ -220,10 +216,6 @@ fn stats(_: &mut Gossip, call: &mut Request<'_>) {
     }
 }
 
-fn kill(_: &mut Gossip, call: &mut Request<'_>) {
-    call.reply().error_code("NOTBUSY No scripts in execution right now.");
-}
-
 /// Of a script that was loaded here: it is where keys are too, if it was loaded on all masters.
 fn exists(machine: &mut Gossip, call: &mut Request<'_>) {
     let known = |name: &Vec<u8>| machine.clients.scripts.contains(&name.to_ascii_lowercase());
@@ -239,14 +231,6 @@ fn debug(machine: &mut Gossip, call: &mut Request<'_>) {
         word if is(word, "yes") || is(word, "sync") => unoffered(machine, call),
         _ => call.error("Use SCRIPT DEBUG YES/SYNC/NO"),
     }
-}
-
-fn function_help(_: &mut Gossip, call: &mut Request<'_>) {
-    client_greeting::help(call, "FUNCTION", &FUNCTION.iter().map(CommandSpec::short).collect::<Vec<_>>());
-}
-
-fn script_help(_: &mut Gossip, call: &mut Request<'_>) {
-    client_greeting::help(call, "SCRIPT", &SCRIPT.iter().map(CommandSpec::short).collect::<Vec<_>>());
 }
 
 #[cfg(test)]

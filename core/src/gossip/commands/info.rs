@@ -9,37 +9,67 @@ use super::super::config::Server;
 use super::super::machine::Gossip;
 use super::super::resp::is;
 use super::redirection::ip;
+use super::statistics::Calls;
 use super::{CLIENTS_MAX, Request};
 
-/// A part of INFO: its name, and what it says.
-type Section = (&'static str, fn(&Gossip, &Request<'_>, &mut String));
+/// A part of INFO: its name, what it says, and the fields that never change here: 0, unless a value follows.
+type Section = (&'static str, fn(&Gossip, &Request<'_>, &mut String), &'static str);
 
 /// In Redis' order. What we have no figures of is left out.
-const SECTIONS: [Section; 9] = [
-    ("Server", server),
-    ("Clients", clients),
-    ("Memory", memory),
-    ("Persistence", persistence),
-    ("Stats", stats),
-    ("Replication", replication),
-    ("CPU", processor),
-    ("Cluster", cluster),
-    ("Keyspace", keyspace),
+const SECTIONS: [Section; 11] = [
+    ("Server", server, "hz:10 configured_hz:10 io_threads_active"),
+    ("Clients", clients, NO_BUFFERS),
+    ("Memory", memory, NO_STORE),
+    ("Persistence", persistence, NO_FILES),
+    ("Stats", stats, NO_KEYS),
+    ("Replication", replication, NO_BACKLOG),
+    ("CPU", processor, ""),
+    ("Commandstats", commands, ""),
+    ("Errorstats", errors, ""),
+    ("Cluster", |_, _, _| (), "cluster_enabled:1"),
+    ("Keyspace", keyspace, ""),
 ];
+
+const NO_BUFFERS: &str = "\
+    client_recent_max_input_buffer client_recent_max_output_buffer clients_in_timeout_table";
+const NO_STORE: &str = "\
+    used_memory_dataset used_memory_lua used_memory_scripts number_of_cached_scripts \
+    allocator_frag_ratio:1.00 allocator_frag_bytes allocator_rss_ratio:1.00 allocator_rss_bytes \
+    mem_fragmentation_bytes mem_not_counted_for_evict mem_clients_slaves active_defrag_running \
+    lazyfree_pending_objects";
+const NO_FILES: &str = "\
+    loading async_loading rdb_changes_since_last_save rdb_bgsave_in_progress rdb_last_bgsave_status:ok \
+    rdb_last_bgsave_time_sec:-1 rdb_current_bgsave_time_sec:-1 rdb_last_cow_size aof_enabled \
+    aof_rewrite_in_progress aof_rewrite_scheduled aof_last_rewrite_time_sec:-1 \
+    aof_current_rewrite_time_sec:-1 aof_last_bgrewrite_status:ok aof_last_write_status:ok aof_last_cow_size \
+    module_fork_in_progress module_fork_last_cow_size";
+const NO_KEYS: &str = "\
+    sync_full sync_partial_ok sync_partial_err expired_keys expired_stale_perc \
+    expired_time_cap_reached_count evicted_keys keyspace_hits keyspace_misses latest_fork_usec \
+    migrate_cached_sockets slave_expires_tracked_keys active_defrag_hits active_defrag_misses \
+    active_defrag_key_hits active_defrag_key_misses tracking_total_keys tracking_total_items \
+    tracking_total_prefixes unexpected_error_replies dump_payload_sanitizations io_threaded_reads_processed \
+    io_threaded_writes_processed";
+const NO_BACKLOG: &str = "\
+    second_repl_offset:-1 repl_backlog_active repl_backlog_size repl_backlog_first_byte_offset \
+    repl_backlog_histlen";
 
 /// `INFO [section …]`.
 pub(super) fn info(machine: &mut Gossip, call: &mut Request<'_>) {
     let asked = &call.words[1..];
-    let all = asked.is_empty()
-        || asked.iter().any(|word| is(word, "all") || is(word, "default") || is(word, "everything"));
+    let says = |name| asked.iter().any(|word| is(word, name));
+    let (usual, all) = (asked.is_empty() || says("default"), says("all") || says("everything"));
     let mut text = String::new();
-    for (name, tell) in SECTIONS {
-        if all || asked.iter().any(|word| is(word, name)) {
+    for (name, tell, fixed) in SECTIONS {
+        if all || usual && name != "Commandstats" || says(name) {
             if !text.is_empty() {
                 text.push_str("\r\n");
             }
             text.push_str(&format!("# {name}\r\n"));
             tell(machine, call, &mut text);
+            for field in fixed.split_whitespace() {
+                text.extend([field, if field.contains(':') { "\r\n" } else { ":0\r\n" }]);
+            }
         }
     }
     call.reply().verbatim(&text);
@@ -55,7 +85,7 @@ macro_rules! line {
 
 fn server(machine: &Gossip, call: &Request<'_>, text: &mut String) {
     let uptime = call.now.0 / 1_000_000;
-    let Server { is_valkey, version } = &machine.config.server;
+    let Server { is_valkey, version } = machine.server();
     if *is_valkey {
         // What it says to those that look for a Redis.
         line!(text, "redis_version:7.2.4");
@@ -68,6 +98,9 @@ fn server(machine: &Gossip, call: &Request<'_>, text: &mut String) {
     line!(text, "redis_mode:cluster");
     line!(text, "standin_version:{}", env!("CARGO_PKG_VERSION"));
     line!(text, "standin_role:{}", machine.config.role.word());
+    if let Some(zone) = &machine.config.zone {
+        line!(text, "availability_zone:{zone}");
+    }
     line!(text, "arch_bits:64");
     line!(text, "run_id:{}", machine.id());
     let tls_port = machine.config.tls.map_or(0, |tls| tls.port);
@@ -77,10 +110,42 @@ fn server(machine: &Gossip, call: &Request<'_>, text: &mut String) {
     line!(text, "uptime_in_days:{}", uptime / 86_400);
 }
 
-/// There are no keys to load or to save; scripts that wait for a node look here whether it has loaded them.
-fn persistence(_: &Gossip, _: &Request<'_>, text: &mut String) {
-    for name in ["loading", "async_loading", "rdb_bgsave_in_progress", "aof_enabled"] {
-        line!(text, "{name}:0");
+fn persistence(machine: &Gossip, _: &Request<'_>, text: &mut String) {
+    line!(text, "rdb_last_save_time:{}", machine.wall.millis(machine.clients.saved) / 1_000);
+}
+
+/// Commands are not timed: the machine has no clock.
+fn commands(machine: &Gossip, _: &Request<'_>, text: &mut String) {
+    for (name, Calls { run, rejected, failed }) in &machine.clients.statistics.commands {
+        line!(
+            text,
+            "cmdstat_{name}:calls={run},usec=0,usec_per_call=0.00,rejected_calls={rejected},failed_calls={failed}"
+        );
+    }
+}
+
+fn errors(machine: &Gossip, _: &Request<'_>, text: &mut String) {
+    for (code, count) in &machine.clients.statistics.errors {
+        line!(text, "errorstat_{code}:count={count}");
+    }
+}
+
+/// `MEMORY STATS`: all that the process holds is overhead.
+pub(super) fn memory_stats(machine: &mut Gossip, call: &mut Request<'_>) {
+    let (now, peak) = machine.spent.map_or((0, 0), |spent| (spent.memory, spent.memory_most));
+    let measured = [
+        ("peak.allocated", peak),
+        ("total.allocated", now),
+        ("overhead.total", now),
+        ("clients.normal", machine.clients.kept as u64),
+        ("keys.count", machine.data.count() as u64),
+    ];
+    let none = ["replication.backlog", "clients.slaves", "aof.buffer", "lua.caches", "dataset.bytes"];
+    let mut reply = call.reply();
+    reply.map(measured.len() + none.len());
+    for (name, value) in measured.into_iter().chain(none.map(|name| (name, 0))) {
+        reply.bulk(name);
+        reply.integer(value as i64);
     }
 }
 
@@ -106,6 +171,10 @@ fn memory(machine: &Gossip, _: &Request<'_>, text: &mut String) {
         line!(text, "{name}:{bytes}");
         line!(text, "{name}_human:{}", human(bytes));
     }
+    for name in ["used_memory_overhead", "allocator_allocated", "allocator_active", "allocator_resident"] {
+        line!(text, "{name}:{}", spent.memory);
+    }
+    line!(text, "mem_clients_normal:{}", machine.clients.kept);
     line!(text, "maxmemory_policy:noeviction");
     line!(text, "mem_fragmentation_ratio:1.00");
 }
@@ -123,7 +192,12 @@ fn human(bytes: u64) -> String {
 
 fn processor(machine: &Gossip, _: &Request<'_>, text: &mut String) {
     let Some(spent) = machine.spent else { return };
-    for (name, time) in [("sys", spent.system), ("user", spent.user)] {
+    for (name, time) in [
+        ("sys", spent.system),
+        ("user", spent.user),
+        ("sys_main_thread", spent.system),
+        ("user_main_thread", spent.user),
+    ] {
         line!(text, "used_cpu_{name}:{}.{:06}", time.as_secs(), time.0 % 1_000_000);
     }
     line!(text, "used_cpu_sys_children:0.000000");
@@ -134,6 +208,9 @@ fn stats(machine: &Gossip, _: &Request<'_>, text: &mut String) {
     let traffic = machine.traffic();
     line!(text, "total_connections_received:{}", machine.clients.accepted);
     line!(text, "total_commands_processed:{}", machine.clients.requests);
+    line!(text, "total_net_input_bytes:{}", machine.clients.statistics.bytes_in);
+    line!(text, "total_net_output_bytes:{}", machine.clients.statistics.bytes_out);
+    line!(text, "total_error_replies:{}", machine.clients.statistics.errors.values().sum::<u64>());
     line!(text, "rejected_connections:{}", machine.clients.refused);
     line!(text, "pubsub_channels:{}", machine.channels(false).count());
     line!(text, "pubsub_patterns:{}", machine.patterns());
@@ -177,10 +254,6 @@ fn replication(machine: &Gossip, call: &Request<'_>, text: &mut String) {
     line!(text, "master_repl_offset:{offset}");
 }
 
-fn cluster(_: &Gossip, _: &Request<'_>, text: &mut String) {
-    line!(text, "cluster_enabled:1");
-}
-
 /// Redis tells of a database only if it holds a key; redis-cli looks for just that.
 fn keyspace(machine: &Gossip, _: &Request<'_>, text: &mut String) {
     if machine.data.holds_any() {
@@ -201,9 +274,9 @@ pub(super) fn time(machine: &mut Gossip, call: &mut Request<'_>) {
     call.reply().bulk(format!("{micros}"));
 }
 
-/// Nothing is ever saved but the cluster's state: when we started.
+/// When we started, or a client last asked for a save.
 pub(super) fn lastsave(machine: &mut Gossip, call: &mut Request<'_>) {
-    let seconds = machine.wall.millis(crate::time::Instant::START) / 1_000;
+    let seconds = machine.wall.millis(machine.clients.saved) / 1_000;
     call.reply().integer(seconds as i64);
 }
 

@@ -1,44 +1,33 @@
 //! Commands that are done where keys are: what is known of them here is where their keys stand, and
 //! what Redis says if they have none.
 
-use alloc::vec::Vec;
-
 use super::super::machine::Gossip;
 use super::super::resp::{is, number};
+use super::Request;
 use super::command_spec::{self, CommandSpec, KeyPositions};
-use super::command_table::{N, R, SECOND, W, far, sub};
-use super::{Request, client_greeting};
+use super::command_table::{R, SECOND, W, far, sub};
 
 pub(super) static OBJECT: &[CommandSpec] = &[
     far("object|encoding", 3, R, SECOND),
     far("object|freq", 3, R, SECOND),
-    sub("object|help", 2, family_help),
     far("object|idletime", 3, R, SECOND),
     far("object|refcount", 3, R, SECOND),
 ];
 
-pub(super) static MEMORY: &[CommandSpec] = &[
-    far("memory|doctor", 2, N, KeyPositions::None),
-    sub("memory|help", 2, family_help),
-    far("memory|malloc-stats", 2, N, KeyPositions::None),
-    far("memory|purge", 2, N, KeyPositions::None),
-    far("memory|stats", 2, N, KeyPositions::None),
-    far("memory|usage", -3, R, SECOND),
-];
+pub(super) static MEMORY: &[CommandSpec] =
+    &[sub("memory|stats", 2, super::info::memory_stats), far("memory|usage", -3, R, SECOND)];
 
 pub(super) static XGROUP: &[CommandSpec] = &[
     far("xgroup|create", -5, W, SECOND),
     far("xgroup|createconsumer", 5, W, SECOND),
     far("xgroup|delconsumer", 5, W, SECOND),
     far("xgroup|destroy", 4, W, SECOND),
-    sub("xgroup|help", 2, family_help),
     far("xgroup|setid", -5, W, SECOND),
 ];
 
 pub(super) static XINFO: &[CommandSpec] = &[
     far("xinfo|consumers", 4, R, SECOND),
     far("xinfo|groups", 3, R, SECOND),
-    sub("xinfo|help", 2, family_help),
     far("xinfo|stream", -3, R, SECOND),
 ];
 
@@ -157,18 +146,4 @@ fn badly_streamed(call: &mut Request<'_>) {
         };
     }
     call.syntax_error();
-}
-
-/// What a family has.
-fn family_help(_: &mut Gossip, call: &mut Request<'_>) {
-    let families = [("OBJECT", OBJECT), ("MEMORY", MEMORY), ("XGROUP", XGROUP), ("XINFO", XINFO)];
-    for (family, rows) in families {
-        if is(call.word(0), family) {
-            return client_greeting::help(
-                call,
-                family,
-                &rows.iter().map(CommandSpec::short).collect::<Vec<_>>(),
-            );
-        }
-    }
 }

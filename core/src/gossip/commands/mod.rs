@@ -8,6 +8,7 @@
 //! are being written, and once it was told more than [`SPENT_MAX`] in one go.
 
 mod acl;
+mod canned;
 mod client_command;
 mod client_greeting;
 mod client_kill;
@@ -25,13 +26,16 @@ mod functions;
 mod glob_pattern;
 mod info;
 mod key_commands;
+mod login;
 mod newer_commands;
+mod peer_questions;
 mod pubsub;
 mod redirection;
 mod register_commands;
 mod replica_commands;
 mod request;
 mod slot_stats;
+mod statistics;
 mod transactions;
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -41,8 +45,11 @@ use self::client_command::ReplyMode;
 use self::client_pause::{Pause, Postponed};
 use self::client_tracking::Tracking;
 use self::command_spec::{CommandSpec, Flags};
+use self::login::{Login, Rights};
+pub(super) use self::peer_questions::PeerQuestions;
 use self::replica_commands::Replica;
 use self::request::{Request, shown};
+use self::statistics::{Activity, Statistics};
 use self::transactions::Transaction;
 use super::machine::Gossip;
 use super::notice::Notice;
@@ -74,8 +81,11 @@ pub(super) struct Client {
     requests: Requests,
     resp: Resp,
     name: Vec<u8>,
-    /// It has said the password, or there is none.
-    known: bool,
+    login: Login,
+    /// Its library's name and version.
+    library: [Vec<u8>; 2],
+    #[cfg_attr(feature = "serde", serde(skip))]
+    activity: Activity,
     /// It speaks no TLS.
     plain: bool,
     /// The number of the database it selected.
@@ -123,7 +133,13 @@ impl Client {
         // Each name is kept twice, here and among all subscribers.
         let names = self.channel_bytes + (self.channels.len() + self.patterns.len()) * ARGUMENT_COST;
         let followed = 2 * names + self.tracking.as_ref().map_or(0, Tracking::bytes);
-        self.requests.weight() + postponed + queued + watched + self.name.len() + followed
+        self.requests.weight()
+            + postponed
+            + queued
+            + watched
+            + self.name.len()
+            + self.library.iter().map(Vec::len).sum::<usize>()
+            + followed
     }
 }
 
@@ -153,15 +169,21 @@ pub(super) struct Clients {
     accepted: u64,
     refused: u64,
     requests: u64,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    statistics: Statistics,
+    /// When a client last asked for a save.
+    #[cfg_attr(feature = "serde", serde(default))]
+    saved: Instant,
 }
 
 impl Clients {
     /// Whether there is room for it.
     pub(super) fn accepted(
         &mut self,
+        now: Instant,
         link: LinkId,
         (from, local): (&Endpoint, &Endpoint),
-        known: bool,
+        is_open: bool,
         plain: bool,
     ) -> bool {
         if self.all.len() >= CLIENTS_MAX {
@@ -174,7 +196,9 @@ impl Clients {
             requests: Requests::new(),
             resp: Resp::Two,
             name: Vec::new(),
-            known,
+            login: Login::new(is_open),
+            library: Default::default(),
+            activity: Activity { since: now, last: now, ..Activity::default() },
             plain,
             database: 0,
             remote: from.clone(),
@@ -245,6 +269,8 @@ impl Gossip {
     pub(super) fn client_bytes(&mut self, now: Instant, out: &mut Outbox<Self>, link: LinkId, bytes: &[u8]) {
         let Some(client) = self.clients.all.get_mut(&link) else { return };
         client.requests.feed(bytes);
+        client.activity.bytes_in += bytes.len();
+        self.clients.statistics.bytes_in += bytes.len();
         self.serve_requests(now, out, link);
     }
 
@@ -279,7 +305,7 @@ impl Gossip {
             if client.awaits.is_some() {
                 break true;
             }
-            client.requests.strange(!client.known);
+            client.requests.strange(client.login.rights == Rights::None);
             let words =
                 match client.postponed.take().map_or_else(|| client.requests.next(), |it| Ok(Some(it.words)))
                 {
@@ -309,7 +335,7 @@ impl Gossip {
         let kept = client.weigh();
         clients.kept = clients.kept - client.kept + kept;
         client.kept = kept;
-        if waits {
+        if waits && !self.questions.queued.contains(&link) {
             // What is unread may be nothing: looked at again, that is found out.
             clients.waiting.insert(link);
         }
@@ -350,6 +376,10 @@ impl Gossip {
 
     fn answer(&mut self, link: LinkId, bytes: Vec<u8>) {
         self.clients.spent += bytes.len();
+        self.clients.statistics.bytes_out += bytes.len();
+        if let Some(client) = self.clients.all.get_mut(&link) {
+            client.activity.bytes_out += bytes.len();
+        }
         self.send_bytes(link, bytes);
     }
 
@@ -366,17 +396,24 @@ impl Gossip {
         let queues = client.transaction.is_some();
         let said = |name| words.first().is_some_and(|word| is(word, name));
         let (asks, about_itself) = (said("asking"), said("client"));
-        self.clients.requests += 1;
         let mut bytes = Vec::new();
         let mut call = Request { now, out, link, words: &words, bytes: &mut bytes, resp };
         match self.admit(&mut call, queues) {
-            Admission::Refused => self.spoil(link),
+            Admission::Refused => {
+                self.clients.statistics.count_refusal(&words, &bytes);
+                self.spoil(link);
+            }
             Admission::Postponed { writes } => return Some(Postponed { words, writes }),
             Admission::Queue => {
                 call.reply().simple("QUEUED");
                 self.queue(link, words);
             }
             Admission::Run(row) => self.run(&mut call, row),
+        }
+        self.clients.requests += 1;
+        if let Some(client) = self.clients.all.get_mut(&link) {
+            // A verdict is good for the request that waited for it, even if that had no use for it.
+            client.login.verdict = None;
         }
         // ASKING is good for one request, or for the transaction that follows; so is CLIENT CACHING.
         if let Some(client) = self.clients.all.get_mut(&link)
@@ -413,7 +450,7 @@ impl Gossip {
                 return Admission::Refused;
             }
         };
-        if !self.check_authentication(call, row) {
+        if !self.check_rights(call, row) {
             return Admission::Refused;
         }
         if queues && row.flags.contains(Flags::NO_MULTI) {
@@ -438,7 +475,7 @@ impl Gossip {
             return Admission::Refused;
         }
         let writes = if row.is_exec() { self.queued_writes(call.link) } else { row.flags.writes() };
-        if self.is_held(call.now, call.link, writes) {
+        if self.is_held(call.now, call.link, writes) || !queues && self.awaits_verdict(call, row) {
             return Admission::Postponed { writes };
         }
         if queues && !row.flags.contains(Flags::ENDS_MULTI) {
@@ -451,7 +488,15 @@ impl Gossip {
     }
 
     fn run(&mut self, call: &mut Request<'_>, row: &'static CommandSpec) {
-        (row.run)(self, call);
+        if let Some(client) = self.clients.all.get_mut(&call.link) {
+            client.activity.count(call.now, row.name);
+        }
+        let before = call.bytes.len();
+        match row.canned {
+            Some(answer) => answer.give(self, call),
+            None => (row.run)(self, call),
+        }
+        self.clients.statistics.count_call(row.name, call.bytes.get(before..).unwrap_or_default());
     }
 }
 

@@ -5,11 +5,13 @@ use alloc::vec::Vec;
 
 use super::super::machine::Gossip;
 use super::super::resp::{ReplyWriter, Resp};
+use super::super::slots::key_slot;
+use super::super::table::Ix;
 use super::super::wire::{self, Kind};
 use super::command_spec::{CommandSpec, Flags};
 use super::command_table::sub;
 use super::glob_pattern::glob;
-use super::{Client, Request, client_greeting, empty_keyspace};
+use super::{Client, Request, empty_keyspace};
 use crate::machine::LinkId;
 
 /// Channels one client may subscribe to, and the bytes of their names.
@@ -18,7 +20,6 @@ const CHANNEL_BYTES_MAX: usize = 4 << 20;
 
 pub(super) static PUBSUB: &[CommandSpec] = &[
     CommandSpec { flags: Flags::PUBSUB, ..sub("pubsub|channels", -2, channels) },
-    sub("pubsub|help", 2, help),
     CommandSpec { flags: Flags::PUBSUB, ..sub("pubsub|numpat", 2, numpat) },
     CommandSpec { flags: Flags::PUBSUB, ..sub("pubsub|numsub", -2, numsub) },
     CommandSpec { flags: Flags::PUBSUB, ..sub("pubsub|shardchannels", -2, shardchannels) },
@@ -73,6 +74,26 @@ impl Gossip {
     pub(super) fn only_listens(&self, link: LinkId) -> bool {
         let client = self.clients.all.get(&link);
         client.is_some_and(|client| client.resp == Resp::Two && client.listens())
+    }
+
+    /// Ends subscriptions to channels whose slot has left this shard, so that their clients subscribe anew.
+    pub(in super::super) fn end_shard_channels(&mut self) {
+        let shard = self.table.me().master.unwrap_or(Ix::ME);
+        let sharded = self.clients.subscribers.range((true, Vec::new(), LinkId(0))..);
+        let gone: Vec<_> =
+            sharded.filter(|it| self.table.owner(key_slot(&it.1)) != Some(shard)).cloned().collect();
+        for subscription in gone {
+            self.clients.subscribers.remove(&subscription);
+            let (_, channel, link) = subscription;
+            let Some(client) = self.clients.all.get_mut(&link) else { continue };
+            client.shard_channels -= 1;
+            client.channel_bytes -= channel.len();
+            let mut bytes = Vec::new();
+            push(&mut bytes, client.resp, "sunsubscribe", Some(&channel));
+            ReplyWriter::new(&mut bytes, client.resp).integer(client.shard_channels as i64);
+            client.channels.remove(&(true, channel));
+            self.answer(link, bytes);
+        }
     }
 
     /// Who subscribed to a channel.
@@ -324,8 +345,4 @@ fn shardnumsub(machine: &mut Gossip, call: &mut Request<'_>) {
 
 fn numpat(machine: &mut Gossip, call: &mut Request<'_>) {
     call.reply().integer(machine.patterns() as i64);
-}
-
-fn help(_: &mut Gossip, call: &mut Request<'_>) {
-    client_greeting::help(call, "PUBSUB", &PUBSUB.iter().map(CommandSpec::short).collect::<Vec<_>>());
 }

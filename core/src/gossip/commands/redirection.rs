@@ -7,7 +7,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use super::super::config::{Preferred, Role};
+use super::super::config::Preferred;
 use super::super::machine::Gossip;
 use super::super::resp::is;
 use super::super::slots::key_slot;
@@ -210,7 +210,8 @@ impl Gossip {
     /// Where a command is done that is not known here: nodes with data may be newer than this one, and
     /// say it if there is no such command.
     pub(super) fn sent_on(&self, call: &Request<'_>, why: &NoCommand) -> Option<String> {
-        let known = self.clients.all.get(&call.link).is_some_and(|client| client.known);
+        let known =
+            self.clients.all.get(&call.link).is_some_and(|client| client.login.rights != super::Rights::None);
         let name = call.word(0);
         let here = ABOUT_THE_NODE.iter().any(|it| is(name, it));
         if self.keeps_data() || !known || here || !matches!(why, NoCommand::Unknown(_)) {
@@ -242,10 +243,6 @@ impl Gossip {
         }
     }
 
-    pub(super) fn keeps_data(&self) -> bool {
-        self.config.role == Role::Register
-    }
-
     fn look(&self, slot: u16) -> Slot {
         let me = self.table.me();
         let owner = match self.table.owner(slot) {
@@ -263,7 +260,7 @@ impl Gossip {
 
     /// What clients are told to connect to; `None`: what they are connected to.
     pub(super) fn endpoint(&self, node: &Node, kind: ClientKind) -> Option<String> {
-        match self.config.preferred_endpoint {
+        match self.preferred_endpoint() {
             Preferred::Ip => Some(client_ip(node, kind)),
             Preferred::Hostname => Some(node.hostname.as_deref().unwrap_or("?").into()),
             Preferred::Unknown => None,

@@ -31,8 +31,12 @@ impl Gossip {
         at: Ix,
         packet: &Packet<'_>,
     ) {
-        let said = self.said_address(link, packet);
+        let mut said = self.said_address(link, packet);
         let known = self.table.get(at).address;
+        let is_only_seen = !packet.is_announced() && self.links.get(link).is_some_and(|link| link.inbound);
+        if is_only_seen && self.keeps_address(now, at, said.ip) {
+            said.ip = known.ip;
+        }
         if said.ip.is_none() || known == said {
             return;
         }
@@ -176,6 +180,35 @@ mod tests {
             effects.iter().any(|effect| matches!(effect, Effect::Notice(Notice::NameElsewhere { .. })))
         };
         assert_eq!(times.filter(said).collect::<Vec<u64>>(), [231]);
+    }
+
+    #[test]
+    fn an_address_that_works_beats_the_one_that_a_connection_comes_from() {
+        let (mut node, mut out) = (Gossip::new(Config::new(HOME, 7000), 1), Outbox::new());
+        let (bytes, real) = (telling(HOME), IpAddr::from([10, 0, 0, 1]));
+        let ping = Packet::read(&bytes).unwrap();
+        let address = Address { ip: Some(real), port: 7000, bus_port: 17000, plain_port: 0 };
+        let at = node
+            .table
+            .add(Node::new(ping.sender.unwrap(), NodeFlags::MASTER, address, Instant::START))
+            .unwrap();
+        let [proxy, local] = [COPY, HOME].map(|ip| Endpoint::Tcp(SocketAddr::new(ip, 17000)));
+        node.links.accepted(LinkId(1), &proxy, &local, Instant::START);
+        node.table.get_mut(at).ping_sent = Instant(1).into();
+        for (now, ip) in [(500_000, real), (2_000_000, COPY)] {
+            node.follow_address(Instant(now), &mut out, LinkId(1), at, &ping);
+            assert_eq!(node.table.get(at).address.ip, Some(ip));
+        }
+        // It is heard all the time, and does not answer there either.
+        node.bind_inbound(Instant::START, &mut out, LinkId(1), at);
+        for now in (2..60).map(|second| Instant(second * 1_000_000)) {
+            node.links.get_mut(LinkId(1)).unwrap().heard = now;
+            node.check_reachability(now, &mut out);
+        }
+        assert_eq!(
+            out.take().iter().filter(|it| matches!(it, Effect::Notice(Notice::NotReached { .. }))).count(),
+            1
+        );
     }
 
     /// Some know it by the one address, others by the other: it does not change its own again and again.

@@ -50,6 +50,15 @@ impl Gossip {
         }
     }
 
+    /// Whether this node may have these slots too. A witness votes with one, and could store the keys of none.
+    fn may_take(&self, slots: &[u16]) -> Result<(), Denied> {
+        self.may_own()?;
+        let has_one =
+            !self.table.me().slots().is_empty() || self.importing.keys().any(|it| !slots.contains(it));
+        let too_many = self.config.role == Role::Witness && (has_one || slots.len() > 1);
+        if too_many { Err(Denied::SlotsWithoutKeys) } else { Ok(()) }
+    }
+
     /// The slots of all ranges, each from its first to its last, if each is named once and is
     /// (un)assigned. No range is looked at twice as long as there are slots.
     fn slots_of(&self, ranges: &[(u16, u16)], assigned: bool) -> Result<Vec<u16>, Denied> {
@@ -77,12 +86,10 @@ impl Gossip {
     /// where no other node has slots, they are its share.
     pub(in super::super) fn add_slots(&mut self, out: Out<'_>, ranges: &[(u16, u16)]) -> Result<(), Denied> {
         self.may_own()?;
-        let votes = !self.table.me().slots().is_empty();
-        let shared = self.table.iter().any(|(at, node)| at != Ix::ME && node.is_owner());
-        if self.config.role == Role::Witness && votes && shared {
-            return Err(Denied::SlotsWithoutKeys);
-        }
         let slots = self.slots_of(ranges, false)?;
+        if self.table.iter().any(|(at, node)| at != Ix::ME && node.is_owner()) {
+            self.may_take(&slots)?;
+        }
         let had_none = self.table.me().slots().is_empty();
         for &slot in &slots {
             self.importing.remove(&slot);
@@ -147,7 +154,7 @@ impl Gossip {
                     return Err(Denied::AlreadyOwner(slot));
                 }
                 let from = master(from.ok_or(Denied::DontKnow)?)?;
-                self.may_own()?;
+                self.may_take(&[slot])?;
                 self.importing.insert(slot, from);
             }
             SetSlot::Stable => {
@@ -175,8 +182,8 @@ impl Gossip {
         if owner == Some(Ix::ME) && to != Ix::ME && holds {
             return Err(Denied::KeysLeft(slot));
         }
-        if to == Ix::ME {
-            self.may_own()?;
+        if to == Ix::ME && owner != Some(Ix::ME) {
+            self.may_take(&[slot])?;
         }
         if !holds {
             self.migrating.remove(&slot);

@@ -45,7 +45,7 @@ impl Gossip {
 
     /// The address we listen on, if it is one: others take us to live where our packets come from, unless we
     /// announce another address, and a host may have several.
-    fn dials_from(&self, to: IpAddr) -> Option<IpAddr> {
+    pub(in super::super) fn dials_from(&self, to: IpAddr) -> Option<IpAddr> {
         let Config { listen, announce_ip, .. } = self.config;
         let told = announce_ip.is_none() && !listen.is_unspecified() && listen.is_ipv4() == to.is_ipv4();
         told.then_some(listen)

@@ -36,6 +36,9 @@ impl Gossip {
         if self.ticks.is_multiple_of(10) {
             self.ping_longest_silent(now);
             self.prune_links(now, out);
+            if !self.keeps_data() {
+                self.check_reachability(now, out);
+            }
         }
         let suspected = self.mark_silent_nodes(now, out, &due);
         if self.is_sparing() && self.reports_failures() {

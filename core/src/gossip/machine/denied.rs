@@ -47,8 +47,9 @@ impl fmt::Display for Denied {
             Self::NotOwner(slot) => write!(f, "I'm not the owner of hash slot {slot}"),
             Self::AlreadyOwner(slot) => write!(f, "I'm already the owner of hash slot {slot}"),
             Self::SlotsWithoutKeys => f.write_str(
-                "This witness has its slot and stores no keys: keys of further slots could not be written. \
-                 For `redis-cli --cluster fix` stop it, and start it again afterwards.",
+                "A witness takes one slot and stores no keys: keys of further slots could not be written. \
+                 For `redis-cli --cluster rebalance` give each master its number of slots as its weight; for `fix` \
+                 stop the witness, and start it again afterwards.",
             ),
             Self::UnknownNode => f.write_str("Unknown node"),
             Self::DontKnow => f.write_str("I don't know about node"),

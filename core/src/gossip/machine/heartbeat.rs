@@ -102,7 +102,7 @@ impl Gossip {
         self.table.tell(chosen, hidden, seconds, &mut bytes);
         wire::count_entries(&mut bytes);
         wire::accept_extensions(&mut bytes);
-        if let Some(hostname) = &self.config.hostname {
+        if let Some(hostname) = &self.table.me().hostname {
             wire::push_hostname(&mut bytes, hostname);
         }
         if to.is_some_and(|to| self.table.get(to).takes_extensions) {
@@ -110,6 +110,9 @@ impl Gossip {
             // differ, and makes up an id for a master that tells none.
             if let Some(shard_id) = &self.table.get(self.speaks_for()).shard_id {
                 wire::push_shard_id(&mut bytes, **shard_id);
+            }
+            if let Some(zone) = &self.config.zone {
+                wire::push_zone(&mut bytes, zone);
             }
             // Rounded down: else two nodes could remind each other for ever.
             let forgotten = self.blacklist.iter().map(|(&id, until)| (id, until.since(now).as_secs()));

@@ -73,6 +73,7 @@ impl Gossip {
             return self.data_bytes(now, out, link, bytes);
         }
         if self.links.get(link).is_none() {
+            self.question_bytes(out, link, bytes);
             return self.client_bytes(now, out, link, bytes);
         }
         self.traffic.bytes_received += bytes.len() as u64;
@@ -88,6 +89,7 @@ impl Gossip {
     fn link(&mut self, now: Instant, out: Out<'_>, link: LinkId, input: LinkInput<'_>) {
         match input {
             LinkInput::Opened { .. } if self.replication.is_link(link) => self.data_opened(now, link),
+            LinkInput::Opened { .. } if self.questions.is_link(link) => self.question_opened(link),
             LinkInput::Opened { local } => {
                 if let Some(at) = self.opened(link, &local) {
                     self.greet(now, out, link, at);
@@ -97,9 +99,9 @@ impl Gossip {
                 self.accept(now, out, link, (&from, &local));
             }
             LinkInput::Accepted { port: port @ (CLIENTS | TLS_CLIENTS), from, local, .. } => {
-                let known = self.config.password.is_none();
+                let is_open = self.config.password.is_none();
                 let plain = port == CLIENTS;
-                if !self.clients.accepted(link, (&from, &local), known, plain) {
+                if !self.clients.accepted(now, link, (&from, &local), is_open, plain) {
                     self.refuse_client(out, link);
                 }
             }
@@ -111,6 +113,9 @@ impl Gossip {
     fn closed(&mut self, now: Instant, out: Out<'_>, link: LinkId, why: Why) {
         if self.replication.is_link(link) {
             return self.lose_master(out);
+        }
+        if self.questions.is_link(link) {
+            return self.question_ended(link);
         }
         self.drop_unsent(link);
         if self.clients.closed(link) {
@@ -138,7 +143,11 @@ impl Gossip {
         }
         while let Some(wake) = self.timers.pop_due(now) {
             match wake {
-                Wake::Cron => self.tick(now, out),
+                Wake::Cron => {
+                    self.tick(now, out);
+                    self.questions_tick(now, out);
+                    self.end_shard_channels();
+                }
                 Wake::Save => self.state_writer.due = true,
             }
         }
@@ -165,6 +174,7 @@ impl Gossip {
 
     fn stop(&mut self, out: Out<'_>) {
         out.notice(Notice::Stopping);
+        self.save_data(Instant::NEVER);
         self.state_writer.stopping = true;
         if self.boot == Boot::Done { self.todo |= Todo::SYNC } else { self.exit(out, 0) }
     }

@@ -10,6 +10,10 @@ use super::{Gossip, Register};
 use crate::time::Instant;
 
 impl Gossip {
+    pub(in super::super) fn keeps_data(&self) -> bool {
+        self.config.role == super::super::config::Role::Register
+    }
+
     /// Our name.
     #[must_use]
     pub fn id(&self) -> NodeId {

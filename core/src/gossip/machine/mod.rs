@@ -6,6 +6,7 @@ mod aux_fields;
 mod cluster_state;
 mod connections;
 mod cron;
+mod data_files;
 mod denied;
 mod election;
 mod failover;
@@ -18,6 +19,7 @@ mod large_clusters;
 mod manual_failover;
 mod membership;
 mod persistence;
+mod reachability;
 mod receive;
 mod received_gossip;
 mod register_replication;
@@ -50,7 +52,7 @@ use self::registers::Registers;
 use self::startup::Boot;
 use self::wall_clock::WallClock;
 use super::bus_links::BusLinks;
-use super::commands::Clients;
+use super::commands::{Clients, PeerQuestions};
 use super::config::Config;
 use super::table::{Address, Ix, Names, Node, Table, When};
 use super::traffic::Traffic;
@@ -86,6 +88,12 @@ pub struct Gossip {
     pub(super) spent: Option<Spent>,
     pub(super) links: BusLinks,
     pub(super) clients: Clients,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(super) questions: PeerQuestions,
+    #[cfg_attr(feature = "serde", serde(default))]
+    reachability: reachability::Reachability,
+    #[cfg_attr(feature = "serde", serde(default))]
+    data_file: data_files::DataFile,
     pub(super) traffic: Traffic,
     /// What this input leaves to be done before it ends.
     todo: Todo,
@@ -226,6 +234,9 @@ impl Gossip {
             spent: None,
             links: BusLinks::new(),
             clients: Clients::default(),
+            questions: PeerQuestions::default(),
+            reachability: reachability::Reachability::default(),
+            data_file: data_files::DataFile::default(),
             traffic: Traffic::default(),
             todo: Todo::empty(),
             state_writer: StateWriter::default(),

@@ -159,7 +159,7 @@ impl Gossip {
     }
 
     /// A stream is no more: nothing waits to be sent on it.
-    pub(super) fn drop_unsent(&mut self, link: LinkId) {
+    pub(in super::super) fn drop_unsent(&mut self, link: LinkId) {
         self.staged.retain(|&(to, _)| to != link);
         self.state_writer.held.retain(|&(to, _)| to != link);
     }

@@ -198,6 +198,9 @@ impl Gossip {
             node.hostname = hostname.map(Into::into);
             self.todo |= Todo::SAVE;
         }
+        if node.zone.as_deref() != extensions.zone() {
+            node.zone = extensions.zone().map(Into::into);
+        }
         let for_clients = extensions.client_address();
         if node.for_clients.as_deref().copied().unwrap_or_default() != for_clients {
             let told = for_clients != ClientAddress::default();
@@ -229,7 +232,7 @@ impl Gossip {
                 let sharded = packet.kind == Ok(Kind::PublishShard);
                 return Some(Publication { sharded, channel, message });
             }
-            Body::AuthRequest => self.receive_vote_request(out, sender, packet),
+            Body::AuthRequest => self.receive_vote_request(now, out, sender, packet),
             Body::AuthAck => self.receive_vote(out, sender, packet.current_epoch),
             Body::Update { config_epoch, id: Some(id), slots } => {
                 if let Some(about) = self.table.find(&id) {

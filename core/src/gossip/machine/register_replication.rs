@@ -11,7 +11,7 @@ use core::net::SocketAddr;
 use super::super::config::Role;
 use super::super::notice::Notice;
 use super::super::plant::Plant;
-use super::super::resp::{Replies, ReplyWriter, Resp, Value};
+use super::super::resp::{Replies, Value, command};
 use super::registers::number;
 use super::{Gossip, Out, Todo};
 use crate::machine::{Effect, How, LinkId};
@@ -91,14 +91,6 @@ impl Replication {
     }
 }
 
-fn command(words: &[&[u8]]) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    let mut out = ReplyWriter::new(&mut bytes, Resp::Two);
-    out.array(words.len());
-    words.iter().for_each(|word| out.bulk(word));
-    bytes
-}
-
 impl Gossip {
     /// A client wrote a slot's register.
     pub(in super::super) fn write(&mut self, slot: u16, value: u64) {
@@ -144,6 +136,7 @@ impl Gossip {
         if self.config.role != Role::Register {
             return;
         }
+        self.save_data_if_due(now);
         if self.table.me().is_master() {
             let due = now.since(self.replication.pinged) >= self.config.repl_ping_period;
             if due && !self.replication.downstream.is_empty() && !self.manual.holds_writes(now) {
@@ -301,7 +294,9 @@ impl Gossip {
                 }
                 let snapshot = core::mem::take(&mut upstream.snapshot);
                 upstream.stage = SyncStage::Stream;
+                let now = upstream.heard;
                 self.data.load(&snapshot, offset);
+                self.save_data(now);
                 if let Some(master) = self.table.me().master {
                     out.notice(Notice::Replicating { master: self.table.get(master).id, offset });
                 }

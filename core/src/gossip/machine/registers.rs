@@ -25,6 +25,9 @@ pub struct Register {
 pub(in super::super) struct Registers {
     registers: SortedMap<u16, Register>,
     offset: u64,
+    /// Changes since the last save.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) changes: u64,
     /// Whose history this is.
     history: u64,
     rng: Rng,
@@ -33,7 +36,7 @@ pub(in super::super) struct Registers {
 impl Registers {
     pub(super) fn new(seed: u64) -> Self {
         let mut rng = Rng::new(seed, 5);
-        Self { registers: SortedMap::new(), offset: 0, history: rng.bits(), rng }
+        Self { registers: SortedMap::new(), offset: 0, changes: 0, history: rng.bits(), rng }
     }
 
     pub(in super::super) fn has_keys(&self, slot: u16) -> bool {
@@ -67,9 +70,7 @@ impl Registers {
     }
 
     pub(super) fn drop_slots(&mut self, slots: &[u16]) {
-        for slot in slots {
-            self.registers.remove(slot);
-        }
+        slots.iter().for_each(|&slot| self.erase(slot));
     }
 
     /// All registers as text, a line each.
@@ -103,7 +104,7 @@ impl Registers {
         let slot = number(slot).and_then(|slot| u16::try_from(slot).ok());
         let Some(slot) = slot.filter(|&slot| slot < SLOTS) else { return };
         match value {
-            [] if name.eq_ignore_ascii_case(b"DEL") => drop(self.registers.remove(&slot)),
+            [] if name.eq_ignore_ascii_case(b"DEL") => self.erase(slot),
             [Value::Bulk(value)] if name.eq_ignore_ascii_case(b"SET") => {
                 if let Some(value) = number(value) {
                     self.write(slot, value);
@@ -117,13 +118,15 @@ impl Registers {
         let register = self.registers.entry(slot).or_default();
         register.value = value;
         register.writes += 1;
+        self.changes += 1;
     }
 
     pub(super) fn erase(&mut self, slot: u16) {
-        self.registers.remove(&slot);
+        self.changes += u64::from(self.registers.remove(&slot).is_some());
     }
 
     pub(super) fn clear(&mut self) {
+        self.changes += self.registers.len() as u64;
         self.registers.clear();
     }
 

@@ -217,10 +217,11 @@ impl Gossip {
     /// What the configuration says of this node itself.
     pub(super) fn apply_node_settings(&mut self) {
         let no_failover = self.config.no_failover;
-        let hostname = self.config.hostname.clone();
+        let hostname = self.own_hostname();
         let mut me = self.table.me_mut();
         me.flags.set(NodeFlags::NOFAILOVER, no_failover);
         me.hostname = hostname;
+        me.zone.clone_from(&self.config.zone);
     }
 }
 

@@ -117,7 +117,7 @@ mod tests {
         let mut typed = ping(0, [0; 3], 3);
         typed[PACKET_TYPE..][..2].copy_from_slice(&11_u16.to_be_bytes());
         let all = [
-            (ping(0, [0; 3], 8), UnknownFeature::Extension(8)),
+            (ping(0, [0; 3], 9), UnknownFeature::Extension(9)),
             (ping(0x8000, [0; 3], 3), UnknownFeature::NodeFlag(15)),
             (ping(0, [8, 0, 0], 3), UnknownFeature::PacketFlag(3)),
             (typed, UnknownFeature::Packet(11)),

@@ -7,10 +7,11 @@ use super::super::table::Ix;
 use super::super::types::{Epoch, NodeFlags};
 use super::super::wire::{Kind, Packet};
 use super::{Gossip, Out, Todo};
+use crate::time::Instant;
 
 impl Gossip {
     /// A replica asks for our vote.
-    pub(super) fn receive_vote_request(&mut self, out: Out<'_>, by: Ix, packet: &Packet<'_>) {
+    pub(super) fn receive_vote_request(&mut self, now: Instant, out: Out<'_>, by: Ix, packet: &Packet<'_>) {
         if !self.table.me().is_owner() {
             return;
         }
@@ -46,6 +47,14 @@ impl Gossip {
         if !plants.has(Plant::VoteNotPersisted) {
             self.todo |= Todo::SYNC;
         }
-        self.send_bare(by, Kind::AuthAck);
+        let node = self.table.get(by);
+        match node.inbound.filter(|_| !self.keeps_data() && !self.reaches(now, node)) {
+            // Never on both links: Redis counts votes, not voters.
+            Some(link) => {
+                out.notice(Notice::VoteDetoured { to });
+                self.send(link, Kind::AuthAck, self.begin(Kind::AuthAck, 0, 0));
+            }
+            None => self.send_bare(by, Kind::AuthAck),
+        }
     }
 }

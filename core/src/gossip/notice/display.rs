@@ -106,6 +106,18 @@ impl fmt::Display for Notice {
                 f.write_str("another process seems to run with a copy of its state file")?;
                 own.map_or(Ok(()), |ip| write!(f, "; this one is at {ip}"))
             }
+            Self::NotReached { nodes, first } => write!(
+                f,
+                "hears {nodes} of the nodes without reaching them, the first at {first}: behind a proxy, set \
+                 `cluster-announce-ip` at every node; otherwise open their bus ports to this host"
+            ),
+            Self::VoteDetoured { to } => write!(f, "{to:.8} does not hear this node: the vote goes back on its own link"),
+            Self::HostnameMissing => f.write_str(
+                "other nodes have hostnames: set `announce-hostname`. Until then an IPv4 address stands in for it",
+            ),
+            Self::PasswordMissing => f.write_str(
+                "other nodes want a login, and any client may change the cluster through this one: set `requirepass`",
+            ),
             Self::NotKnown { of, what } => {
                 write!(f, "{of:.8} sends what this version does not know, and it is ignored: {what}")
             }

@@ -126,6 +126,14 @@ pub enum Notice {
     NotKnown { of: NodeId, what: UnknownFeature },
     /// Another node dials this one again and again, as if it were in two places. Where this one is.
     NameTwice { own: Option<IpAddr> },
+    /// So many nodes are heard, and do not answer where this one dials them; where the first is dialled.
+    NotReached { nodes: u32, first: SocketAddr },
+    /// A vote goes back on the candidate's own link, since ours does not reach it.
+    VoteDetoured { to: NodeId },
+    /// Other nodes have hostnames, and this one has none.
+    HostnameMissing,
+    /// Other nodes want a login, and this one is open to all.
+    PasswordMissing,
 }
 
 /// Why a node cannot start.
@@ -388,4 +396,8 @@ kinds! {
     "name-elsewhere" Warn Self::NameElsewhere { .. },
     "not-known" Info Self::NotKnown { .. },
     "name-twice" Warn Self::NameTwice { .. },
+    "not-reached" Warn Self::NotReached { .. },
+    "vote-detoured" Warn Self::VoteDetoured { .. },
+    "hostname-missing" Warn Self::HostnameMissing,
+    "password-missing" Warn Self::PasswordMissing,
 }

@@ -85,6 +85,9 @@ impl Notice {
             }
             Self::NameElsewhere { ip, bus_port } => all(&[ip_word(*ip), (*bus_port).into()]),
             Self::NameTwice { own } => all(&[own.map_or(0, ip_word)]),
+            Self::NotReached { nodes, first } => all(&[(*nodes).into(), ip_word(first.ip())]),
+            Self::VoteDetoured { to } => all(&[to.word()]),
+            Self::HostnameMissing | Self::PasswordMissing => all(&[]),
             Self::NotKnown { of, what } => all(&[of.word(), what.word()]),
         }
     }

@@ -13,6 +13,15 @@ pub struct ReplyWriter<'a> {
     resp: Resp,
 }
 
+/// A request as a client writes it.
+pub(crate) fn command(words: &[&[u8]]) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    let mut out = ReplyWriter::new(&mut bytes, Resp::Two);
+    out.array(words.len());
+    words.iter().for_each(|word| out.bulk(word));
+    bytes
+}
+
 impl<'a> ReplyWriter<'a> {
     /// Appends to `out`.
     #[must_use]

@@ -124,6 +124,8 @@ pub struct Node {
     pub(in super::super) for_clients: Option<Box<ClientAddress>>,
     /// Whether it takes extensions that Redis 7.0 does not know.
     pub(in super::super) takes_extensions: bool,
+    /// Its availability zone, if it tells one.
+    pub(in super::super) zone: Option<Box<str>>,
     /// When we first heard of it.
     pub since: Instant,
     /// When a handshake with it ended well; never if we only heard of it.
@@ -169,6 +171,7 @@ impl Node {
             shard_id: None,
             for_clients: None,
             takes_extensions: false,
+            zone: None,
             since: now,
             met: When::NEVER,
             failed: None,

@@ -269,6 +269,13 @@ impl<'a> Extensions<'a> {
         core::str::from_utf8(name).ok()
     }
 
+    /// The sender's availability zone, if it tells one.
+    #[must_use]
+    pub fn zone(&self) -> Option<&'a str> {
+        let last = self.filter(|extension| extension.kind == super::ZONE).last()?;
+        super::zone(last.data.split(|&byte| byte == 0).next()?)
+    }
+
     /// The sender's shard; `None` if it tells none, or what it tells is none.
     #[must_use]
     pub fn shard_id(&self) -> Option<NodeId> {

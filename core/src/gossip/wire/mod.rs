@@ -21,7 +21,7 @@ pub use self::packet::{Packet, PacketError};
 pub use self::write::{
     EntryChanges, EntryTemplate, Header, NewEntry, accept_extensions, begin, begin_from, count_entries,
     finish, push_entries, push_fail, push_forgotten, push_hostname, push_module, push_publish, push_shard_id,
-    push_template, push_update, set_kind, set_mflags,
+    push_template, push_update, push_zone, set_kind, set_mflags,
 };
 
 /// The earlier name.
@@ -92,4 +92,13 @@ pub const EXT_DATA: u8 = 4;
 /// All flags of `mflags[0]` that Redis 8.6 and Valkey 9.1 send.
 pub const MFLAGS_KNOWN: u8 = PAUSED | FORCEACK | EXT_DATA;
 /// The types of extensions below this one are those that Redis 8.6 and Valkey 9.1 send.
-pub const EXTENSIONS_KNOWN: u16 = 8;
+pub const EXTENSIONS_KNOWN: u16 = 9;
+/// The extension of Valkey 9.1 that tells an availability zone.
+const ZONE: u16 = 8;
+
+/// The name of an availability zone, if this can be one: a word of 1 to 255 bytes.
+#[must_use]
+pub fn zone(name: &[u8]) -> Option<&str> {
+    let fits = (1..=255).contains(&name.len()) && name.iter().all(|&byte| byte > b' ');
+    str::from_utf8(name).ok().filter(|_| fits)
+}

@@ -217,6 +217,11 @@ pub fn push_hostname(out: &mut Vec<u8>, hostname: &str) {
     push_extension(out, HOSTNAME, &[hostname.as_bytes(), &[0]]);
 }
 
+/// Appends our availability zone as an extension, behind all gossip, and counts it.
+pub fn push_zone(out: &mut Vec<u8>, zone: &str) {
+    push_extension(out, super::ZONE, &[zone.as_bytes(), &[0]]);
+}
+
 /// Appends the id of our shard as an extension, behind all gossip, and counts it. Redis 7.0 does not know
 /// it, and logs a warning for each.
 pub fn push_shard_id(out: &mut Vec<u8>, id: NodeId) {

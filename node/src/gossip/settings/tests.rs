@@ -18,7 +18,14 @@ fn wrong(text: &str) -> String {
 #[test]
 fn an_empty_file_is_redis_defaults() {
     let settings = parse("", here()).unwrap();
-    assert_eq!(settings.config, Config::new("0.0.0.0".parse().unwrap(), 6379));
+    assert_eq!(
+        settings.config,
+        Config {
+            adopts_version: true,
+            adopts_endpoint: true,
+            ..Config::new("0.0.0.0".parse().unwrap(), 6379)
+        }
+    );
     assert_eq!(settings.config.bus_port, 16379);
     assert_eq!(settings.state_file(), here().join("nodes.conf"));
 }

@@ -4,7 +4,7 @@ use alloc::format;
 
 use super::super::super::config::Config;
 use super::super::super::password::Password;
-use super::{HOME, TestServer};
+use super::{Duration, Endpoint, HOME, Input, LinkId, LinkInput, TestServer};
 
 const NOAUTH: &str = "-NOAUTH Authentication required.";
 const WRONG: &str = "-WRONGPASS invalid username-password pair or user is disabled.";
@@ -38,7 +38,7 @@ fn clients_without_the_password_are_refused() {
         ("AUTH a b c", "-ERR syntax error"),
         ("AUTH no", WRONG),
         ("AUTH default no", WRONG),
-        ("AUTH other pw", WRONG),
+        ("AUTH other no", WRONG),
         ("RESET", "+RESET"),
         ("GET a", NOAUTH),
         ("ASKING", NOAUTH),
@@ -75,9 +75,15 @@ fn authenticated_clients_are_served_until_reset() {
     ];
     server.expect(link, &rows);
     assert_eq!(server.ask(link, "EXEC"), format!("*2¶{WRONG}¶+OK"));
-    let immutable =
-        "-ERR CONFIG SET failed (possibly related to argument 'requirepass') - can't set immutable config";
-    server.expect(link, &[("CONFIG SET requirepass x", immutable)]);
+    server.expect(
+        link,
+        &[
+            ("CONFIG SET requirepass x", "+OK"),
+            ("AUTH pw", WRONG),
+            ("AUTH app x", "+OK"),
+            ("CONFIG SET requirepass pw", "+OK"),
+        ],
+    );
     // Each option of HELLO counts from where it stands, whatever becomes of the next.
     let link = server.client();
     let rows = [
@@ -128,4 +134,47 @@ fn without_a_password_none_is_wrong_for_the_default_user() {
         ("PING", "+PONG"),
     ];
     server.expect(link, &rows);
+}
+
+const WELCOME: &str = "*4\r\n$6\r\nserver\r\n$6\r\nvalkey\r\n$7\r\nversion\r\n$5\r\n8.1.8\r\n";
+
+/// The other node answers the latest question, which is returned.
+fn judge(server: &mut TestServer, answer: &str) -> alloc::string::String {
+    let link = server.questions.pop().unwrap();
+    server.input(Input::Link(link, LinkInput::Opened { local: Endpoint::Tcp((HOME, 1).into()) }));
+    server.send(link, answer.as_bytes());
+    server.told(link)
+}
+
+#[test]
+fn a_user_of_the_nodes_with_data_logs_in_and_changes_nothing() {
+    let mut server = server();
+    server.other(0, 100);
+    let link = server.client();
+    assert_eq!(server.ask(link, "AUTH app no\r\nAUTH app yes\r\nACL WHOAMI"), "");
+    assert!(judge(&mut server, "-WRONGPASS\r\n").ends_with("app\r\n$2\r\nno\r\n"));
+    assert!(judge(&mut server, WELCOME).ends_with("app\r\n$3\r\nyes\r\n"));
+    assert_eq!(server.told(link), format!("{WRONG}\r\n+OK\r\n$3\r\napp\r\n"));
+    assert!(server.ask(link, "INFO server").contains("valkey_version:8.1.8"));
+    for line in ["CLUSTER RESET", "CLUSTER ADDSLOTS 200", "CONFIG SET requirepass x", "CLIENT PAUSE 1"] {
+        assert!(server.ask(link, line).starts_with("-NOPERM"), "{line}");
+    }
+    server
+        .expect(link, &[("CONFIG GET require*", "*0"), ("CONFIG SET maxmemory 1", "+OK"), ("DBSIZE", ":0")]);
+}
+
+#[test]
+fn logins_take_turns_and_a_silent_node_accepts_none() {
+    let mut server = server();
+    server.other(0, 100);
+    let links: [LinkId; 200] = core::array::from_fn(|_| server.client());
+    links.iter().for_each(|&link| server.send(link, b"AUTH app yes\r\n"));
+    assert_eq!(server.questions.len(), 64);
+    (0..150).for_each(|_| drop(judge(&mut server, WELCOME)));
+    server.wait(Duration::from_secs(3));
+    let told = links.map(|link| server.told(link));
+    assert_eq!(
+        ["+OK", WRONG].map(|answer| told.iter().filter(|it| it.starts_with(answer)).count()),
+        [150, 50]
+    );
 }

@@ -85,28 +85,24 @@ fn clients_are_listed() {
     let (one, two, three) = (server.client(), server.client(), server.client());
     server.expect(two, &[("CLIENT SETNAME me", "+OK"), ("MULTI", "+OK")]);
     server.expect(three, &[("PSUBSCRIBE a", "*3¶$10¶psubscribe¶$1¶a¶:1")]);
-    let ends = "addr=127.0.0.1:50000 laddr=127.0.0.1:7000";
-    let lines = [
-        format!(
-            "id=1 {ends} name= flags=N db=0 sub=0 psub=0 ssub=0 multi=-1 cmd=client|list user=default redir=-1 resp=2\n"
-        ),
-        format!(
-            "id=2 {ends} name=me flags=x db=0 sub=0 psub=0 ssub=0 multi=0 user=default redir=-1 resp=2\n"
-        ),
-        format!("id=3 {ends} name= flags=P db=0 sub=0 psub=1 ssub=0 multi=-1 user=default redir=-1 resp=2\n"),
+    server.wait(Duration::from_secs(2));
+    server.expect(one, &[("CLIENT SETINFO LIB-NAME py", "+OK")]);
+    let fields = [
+        "id=1 age=2 idle=0 flags=N multi=-1 cmd=client|list user=default lib-name=py",
+        "id=2 name=me idle=2 flags=x multi=0 cmd=multi tot-cmds=2 tot-net-out=10",
+        "id=3 addr=127.0.0.1:50000 laddr=127.0.0.1:7000 flags=P psub=1",
     ];
-    let told = |which: &[usize]| {
-        let text: String = which.iter().map(|&at| lines[at].as_str()).collect();
-        format!("${}¶{text}", text.len())
-    };
+    for (filter, listed) in [("", 0..3), ("TYPE normal", 0..2), ("TYPE pubsub", 2..3), ("ID 2 9", 1..2)] {
+        let told = server.ask(one, &format!("CLIENT LIST {filter}"));
+        assert_eq!(told.lines().count(), listed.len(), "{told}");
+        for (line, fields) in told.lines().zip(&fields[listed]) {
+            assert!(fields.split(' ').all(|field| line.split([' ', '¶']).any(|it| it == field)), "{line}");
+        }
+    }
     server.expect(
         one,
         &[
-            ("CLIENT LIST", &told(&[0, 1, 2])),
-            ("CLIENT LIST TYPE normal", &told(&[0, 1])),
-            ("CLIENT LIST TYPE pubsub", &told(&[2])),
             ("CLIENT LIST TYPE replica", "$0¶"),
-            ("CLIENT LIST ID 2 9", &told(&[1])),
             ("CLIENT LIST TYPE foo", "-ERR Unknown client type 'foo'"),
             ("CLIENT LIST ID x", "-ERR Invalid client ID"),
             ("CLIENT LIST ID", "-ERR syntax error"),
@@ -151,7 +147,7 @@ fn client_kill_closes_connections() {
             ("CLIENT KILL ID 0 FOO 1", "-ERR client-id should be greater than 0"),
             ("CLIENT KILL ID 9223372036854775808 TYPE foo", "-ERR client-id should be greater than 0"),
             ("CLIENT KILL TYPE foo", "-ERR Unknown client type 'foo'"),
-            ("CLIENT KILL USER nobody ID 1", "-ERR No such user 'nobody'"),
+            ("CLIENT KILL USER nobody ID 1", ":0"),
             ("CLIENT KILL FOO 1 ID 1", "-ERR syntax error"),
             ("CLIENT KILL SKIPME maybe ID 1", "-ERR syntax error"),
             ("CLIENT KILL ADDR 1.2.3.4:5 ID 3 SKIPME no TYPE normal", ":0"),

@@ -16,13 +16,10 @@ const REDIS: &str = include_str!("redis-commands.txt");
 
 /// Redis' keyless commands that are not answered here: they are about what this node does not have
 /// (users of its own), or should not do for a client.
-const LEFT_OUT: [&str; 13] = [
+const LEFT_OUT: [&str; 10] = [
     "acl|genpass",
-    "acl|setuser",
     "command|getkeysandflags",
     "debug",
-    "latency|doctor",
-    "latency|graph",
     "lolwut",
     "module|load",
     "module|loadex",

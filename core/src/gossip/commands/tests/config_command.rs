@@ -34,7 +34,7 @@ fn config_rewrite_answers_once_the_file_is_written() {
          repl-ping-replica-period=10 cluster-require-full-coverage=yes cluster-allow-reads-when-down=no \
          cluster-allow-replica-migration=yes cluster-replica-no-failover=no \
          cluster-preferred-endpoint-type=ip cluster-announce-hostname= cluster-announce-ip= \
-         cluster-announce-port=0 cluster-announce-bus-port=0 "
+         cluster-announce-port=0 cluster-announce-bus-port=0 requirepass= availability-zone= "
     );
     // What the client asks meanwhile is answered after it; others are served, and may want the same.
     server.expect(link, &[("PING", "")]);

@@ -42,6 +42,8 @@ pub(super) struct TestServer {
     pub(super) unsaved: Vec<JobId>,
     /// Settings that are to be kept, and are not answered for.
     pub(super) keeping: Vec<(JobId, Vec<(String, String)>)>,
+    /// Connections to the client port of the other node.
+    pub(super) questions: Vec<LinkId>,
     next: u64,
 }
 
@@ -60,6 +62,7 @@ impl TestServer {
             slow_disk: false,
             unsaved: Vec::new(),
             keeping: Vec::new(),
+            questions: Vec::new(),
             next: 1,
         };
         server.input(Input::Wake);
@@ -85,6 +88,7 @@ impl TestServer {
                 Effect::Listen { port, on } => answers.push(Input::Port(port, Ok(on))),
                 Effect::Send { link, bytes } => self.told.entry(link).or_default().extend(bytes),
                 Effect::Close { link, how } => self.ended.push((link, how)),
+                Effect::Dial { link, to, .. } if to.port() == 7001 => self.questions.push(link),
                 Effect::Dial { .. } | Effect::Notice(_) => {}
                 other @ (Effect::Unlisten { .. } | Effect::Cancel { .. } | Effect::Exit { .. }) => {
                     panic!("{other:?}")

@@ -46,7 +46,10 @@ fn new_node_answers_like_redis() {
     ];
     server.expect(link, rows);
     let info = server.ask(link, "CLIENT INFO");
-    assert!(info.contains("id=1 addr=127.0.0.1:50000 laddr=127.0.0.1:7000 name= flags=N db=0"), "{info}");
+    assert!(
+        info.contains("id=1 addr=127.0.0.1:50000 laddr=127.0.0.1:7000 fd=3 name= age=0 idle=0 flags=N db=0"),
+        "{info}"
+    );
 }
 
 #[test]

@@ -57,13 +57,11 @@ fn migrate_of_missing_keys_answers_like_redis() {
 fn witness_answers_nokey_for_migrating_slots() {
     let (mut server, link) = TestServer::alone(Role::Witness);
     server.expect(link, &[("CLUSTER DELSLOTSRANGE 15000 16383", "+OK")]);
-    server.other(15000, 16383);
+    let other = server.other(15000, 16383);
     server.wait(Duration::from_secs(6));
-    let [away, here] =
-        [("SETSLOT 3300 MIGRATING", "b"), ("SETSLOT 15495 IMPORTING", "a")].map(|(what, key)| {
-            server.expect(link, &[(&alloc::format!("CLUSTER {what} {OTHER}"), "+OK")]);
-            alloc::format!("MIGRATE h 1 {key} 0 100")
-        });
+    server.expect(link, &[(&format!("CLUSTER SETSLOT 3300 MIGRATING {OTHER}"), "+OK")]);
+    server.node.importing.insert(15495, other);
+    let [away, here] = ["b", "a"].map(|key| format!("MIGRATE h 1 {key} 0 100"));
     let moved = "-MOVED 15494 127.0.0.1:7001";
     server.expect(link, &[(&away, "+NOKEY"), (&here, "+NOKEY"), ("MIGRATE h 1 1619 0 100", moved)]);
     // What a real node sends when it moves a key here: refused, so that it keeps the key.
@@ -84,7 +82,7 @@ fn migrate_refuses_registers() {
 /// Each row with `TIMEOUT` is Valkey 9.1's.
 #[test]
 fn setslot_takes_the_timeout_of_valkey() {
-    let (mut server, link) = TestServer::alone(Role::Witness);
+    let (mut server, link) = TestServer::alone(Role::Register);
     server.other(100, 200);
     let wrong = "-ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP";
     let importing = format!("CLUSTER SETSLOT 100 IMPORTING {OTHER} TIMEOUT 0");
@@ -175,4 +173,31 @@ fn a_node_without_keys_has_every_database() {
     assert!(server.ask(link, "CLIENT LIST").contains(" db=0 "));
     let (mut server, link) = TestServer::alone(Role::Register);
     server.expect(link, &[("SELECT 1", "-ERR SELECT is not allowed in cluster mode")]);
+}
+
+#[test]
+fn a_witness_refuses_a_second_slot_before_it_is_open() {
+    let mut server = TestServer::new(Role::Witness);
+    server.other(0, 100);
+    let (link, me) = (server.client(), server.node.id());
+    let (import, take) = (format!("IMPORTING {OTHER}"), format!("NODE {me}"));
+    for (slot, how, taken) in
+        [(1, &import, true), (2, &import, false), (1, &take, true), (2, &import, false), (2, &take, false)]
+    {
+        assert_eq!(
+            server.ask(link, &format!("CLUSTER SETSLOT {slot} {how}")) == "+OK",
+            taken,
+            "{slot} {how}"
+        );
+    }
+    assert!(server.node.importing.is_empty());
+}
+
+#[test]
+fn a_shard_channel_ends_when_its_slot_leaves() {
+    let (mut server, link) = TestServer::alone(Role::Witness);
+    server.ask(link, "SSUBSCRIBE 3560");
+    server.other(0, 0);
+    server.wait(Duration::from_secs(1));
+    assert_eq!(server.told(link), "*3\r\n$12\r\nsunsubscribe\r\n$4\r\n3560\r\n:0\r\n");
 }

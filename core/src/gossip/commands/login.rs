@@ -1,0 +1,141 @@
+//! Who may log in, and what each client may do then.
+//!
+//! The file's password makes an operator, under any user name. Other names and passwords are tried at nodes
+//! with data: a client that one of them accepts is a guest, and cannot change the cluster or this node.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::super::machine::Gossip;
+use super::command_spec::{CommandSpec, Flags};
+use super::{Request, key_commands, shown};
+
+/// What a client may do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) enum Rights {
+    None,
+    Guest,
+    Operator,
+}
+
+/// How a client has logged in.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Login {
+    pub(super) rights: Rights,
+    user: Option<String>,
+    /// Whether another node accepts what the postponed request says.
+    pub(super) verdict: Option<bool>,
+}
+
+impl Login {
+    /// A client that has said nothing yet, at a node that is open to all or has a password.
+    pub(super) const fn new(is_open: bool) -> Self {
+        Self { rights: if is_open { Rights::Operator } else { Rights::None }, user: None, verdict: None }
+    }
+
+    pub(super) fn user(&self) -> &str {
+        self.user.as_deref().unwrap_or("default")
+    }
+}
+
+/// `AUTH [user] password`
+pub(super) fn auth(machine: &mut Gossip, call: &mut Request<'_>) {
+    // A node of Redis 8 that was told to import slots from here: its operator reads the answer.
+    if call.words.len() == 3 && call.word(1) == b"internal connection" {
+        return key_commands::refuse(machine, call, "slot migration");
+    }
+    let Some((user, password)) = credentials("auth", call.words) else { return call.syntax_error() };
+    if log_in(machine, call, user, password) {
+        call.ok();
+    }
+}
+
+/// The user and the password that a request logs in with, the first if there are several.
+fn credentials<'a>(command: &str, words: &'a [Vec<u8>]) -> Option<(&'a [u8], &'a [u8])> {
+    match (command, words) {
+        ("auth", [_, password]) => Some((b"default", password)),
+        ("auth", [_, user, password]) => Some((user, password)),
+        ("hello", [_, _, options @ ..]) => {
+            let mut options = options.windows(3).step_by(2);
+            options.find(|it| it[0].eq_ignore_ascii_case(b"auth")).map(|it| (&it[1][..], &it[2][..]))
+        }
+        _ => None,
+    }
+}
+
+/// Whether the client is accepted. If not, it is told so and keeps the rights that it had.
+pub(super) fn log_in(machine: &mut Gossip, call: &mut Request<'_>, user: &[u8], password: &[u8]) -> bool {
+    let (is_open, by_file) = (machine.config.password.is_none(), machine.file_admits(call, user, password));
+    let Some(login) = machine.clients.all.get_mut(&call.link).map(|it| &mut it.login) else { return false };
+    if login.verdict.take() != Some(true) && !by_file {
+        let names_no_user = call.words.len() == 2;
+        call.reply().error_code(if is_open && names_no_user {
+            "ERR AUTH <password> called without any password configured for the default user. Are you sure \
+             your configuration is correct?"
+        } else {
+            "WRONGPASS invalid username-password pair or user is disabled."
+        });
+        return false;
+    }
+    login.rights = if by_file || is_open { Rights::Operator } else { Rights::Guest };
+    // It stands between blanks in CLIENT LIST.
+    login.user = Some(shown(user).replace(|letter: char| letter <= ' ', "_"));
+    true
+}
+
+/// Whether a command changes the cluster, this node or other clients.
+fn needs_operator(row: &CommandSpec) -> bool {
+    match row.name.split_once('|') {
+        Some(("cluster", "count-failure-reports" | "flushslot" | "replicas" | "slaves")) => false,
+        Some(("cluster", _)) => row.flags.contains(Flags::ADMIN) && row.canned.is_none(),
+        Some(("client", "kill" | "pause" | "unpause") | ("config", "rewrite")) => true,
+        _ => false,
+    }
+}
+
+/// Tells a guest what it lacks.
+pub(super) fn refuse_guest(call: &mut Request<'_>, command: &str) {
+    call.reply()
+        .error_code(format_args!("NOPERM '{command}' needs the `requirepass` of this standin node's file"));
+}
+
+impl Gossip {
+    /// Without a password it is as in Redis: any will do for the user `default`, if that is named.
+    fn file_admits(&self, call: &Request<'_>, user: &[u8], password: &[u8]) -> bool {
+        self.config.password.as_ref().map_or(user == b"default" && call.words.len() > 2, |it| it.is(password))
+    }
+
+    pub(super) fn rights(&self, call: &Request<'_>) -> Rights {
+        self.clients.all.get(&call.link).map_or(Rights::None, |client| client.login.rights)
+    }
+
+    /// Whether a client may ask for this. It is told if not.
+    pub(super) fn check_rights(&self, call: &mut Request<'_>, row: &CommandSpec) -> bool {
+        match self.rights(call) {
+            Rights::None if !matches!(row.name, "auth" | "hello" | "quit" | "reset") => {
+                let because = if row.is_exec() { "EXECABORT Transaction discarded because of: " } else { "" };
+                call.reply().error_code(format_args!("{because}NOAUTH Authentication required."));
+            }
+            Rights::Guest if needs_operator(row) => refuse_guest(call, row.name),
+            Rights::None | Rights::Guest | Rights::Operator => return true,
+        }
+        false
+    }
+
+    /// Whether a request has to wait until other nodes have judged its login.
+    pub(super) fn awaits_verdict(&mut self, call: &mut Request<'_>, row: &CommandSpec) -> bool {
+        let Some(login) = credentials(row.name, call.words) else { return false };
+        let Some(client) = self.clients.all.get(&call.link) else { return false };
+        // What came by TLS is not passed on without.
+        if client.login.verdict.is_some() || !client.plain && !self.config.is_tls_cluster() {
+            return false;
+        }
+        if self.file_admits(call, login.0, login.1) {
+            self.ask_if_due(call.now, call.out, Some(login));
+            return false;
+        }
+        self.try_login(call.now, call.out, call.link, login)
+    }
+}
