@@ -54,6 +54,8 @@ pub(super) enum InitialRole {
 
 /// The state file.
 pub(super) const STATE: &str = "nodes.conf";
+/// What survives of the registers.
+const DATA: &str = "data";
 /// The stranger's number among addresses, beyond every member's.
 const STRANGER: u32 = 50_000;
 
@@ -165,13 +167,22 @@ impl Cluster {
 }
 
 impl Boot<Gossip> for Cluster {
-    fn boot(&self, host: HostId, _: &Disk, seed: u64) -> Gossip {
+    fn boot(&self, host: HostId, disk: &Disk, seed: u64) -> Gossip {
         let mut config = self.config.clone();
         config.no_failover = self.no_failover.contains(&host.0);
         if matches!(self.place(host), InitialRole::Witness(_)) {
             config.role = Role::Witness;
         }
-        Gossip::among(config, seed, self.dictionary.clone())
+        let mut machine = Gossip::among(config, seed, self.dictionary.clone());
+        // A host that has lost its state file has lost its disk.
+        if let Ok(data) = disk.read(STATE).and(disk.read(DATA)) {
+            machine.load_data(data);
+        }
+        machine
+    }
+
+    fn ended(&self, machine: &Gossip, disk: &mut Disk, lost_power: bool) {
+        disk.edit(DATA, &machine.data_on_disk(lost_power));
     }
 
     fn describe_bytes(&self, bytes: &[u8]) -> String {

@@ -1,6 +1,6 @@
 //! What can be set of a cluster, by name.
 
-use standin_core::gossip::config::Role;
+use standin_core::gossip::config::{Persistence, Role};
 use standin_core::gossip::plant::{Plant, Plants};
 use standin_core::gossip::slots::SLOTS;
 use standin_core::gossip::types::NodeId;
@@ -19,6 +19,7 @@ pub(super) const SETTINGS: &[(&str, &str)] = &[
     ("replicas", "the number of replicas a master, 0 to 100; hosts beyond that are masters without slots"),
     ("witnesses", "the number of witnesses of each cluster, 0 to 9: the last hosts, with a slot each"),
     ("node-timeout", "milliseconds, 100 to 600000"),
+    ("persistence", "none, rdb or aof: what a node has of its keys after a restart"),
     ("start", "formed or fresh"),
     ("names", "host or random: what the names of a formed cluster's nodes begin with"),
     ("clusters", "1 or 2: the first half of the hosts is one, the second another"),
@@ -95,6 +96,14 @@ impl Cluster {
             "witnesses" => shape.witnesses = number(value, 0, 9)?,
             "node-timeout" => {
                 config.node_timeout = Duration::from_millis(number(value, 100, 600_000)?.into());
+            }
+            "persistence" => {
+                config.persistence = match value {
+                    "none" => Persistence::None,
+                    "rdb" => Persistence::Rdb,
+                    "aof" => Persistence::Aof,
+                    _ => return None,
+                }
             }
             "start" => self.fresh = choice(value, "formed", "fresh")?,
             "names" => shape.random_names = choice(value, "host", "random")?,

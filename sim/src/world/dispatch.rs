@@ -368,6 +368,7 @@ impl<M: Machine> World<M> {
     /// had not read is answered with RST, the rest with FIN.
     pub(super) fn end_process(&mut self, host: HostId) {
         let Some(process) = self.hosts[host.index()].process.take() else { return };
+        self.translator.ended(&process.machine, &mut self.hosts[host.index()].disk, false);
         let unread: Vec<_> = process
             .inbox
             .iter()

@@ -184,7 +184,9 @@ impl<M: Machine> World<M> {
         }
         there.powered = false;
         there.suspended = None;
-        there.process = None;
+        if let Some(process) = there.process.take() {
+            self.translator.ended(&process.machine, &mut there.disk, true);
+        }
         there.disk.power_loss(&mut self.chance);
         self.locks.died(host);
         self.tcp_forget(host);

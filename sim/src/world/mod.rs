@@ -68,6 +68,10 @@ use self::time::Moment;
 pub trait Translator<M: Machine>: Debug {
     /// A machine for a daemon that starts on `host` now, configured by what its disk holds.
     fn boot(&self, host: HostId, disk: &disk::Disk, seed: u64) -> M;
+    /// A daemon ends, with its host's power or without: what it has left on the disk other than by its jobs.
+    fn ended(&self, machine: &M, disk: &mut disk::Disk, lost_power: bool) {
+        let _ = (machine, disk, lost_power);
+    }
     /// A machine's job as the host understands it.
     fn job(&self, job: M::Job) -> Job;
     /// A host's answer as the machine understands it.
@@ -91,6 +95,10 @@ pub trait Translator<M: Machine>: Debug {
 pub trait Boot<M: Machine>: Debug {
     /// See [`Translator::boot`].
     fn boot(&self, host: HostId, disk: &disk::Disk, seed: u64) -> M;
+    /// See [`Translator::ended`].
+    fn ended(&self, machine: &M, disk: &mut disk::Disk, lost_power: bool) {
+        let _ = (machine, disk, lost_power);
+    }
     /// See [`Translator::describe_bytes`].
     fn describe_bytes(&self, bytes: &[u8]) -> String {
         input_log::hexadecimal(bytes)
@@ -105,6 +113,9 @@ pub trait Boot<M: Machine>: Debug {
 impl<M: Machine<Job = Job, Done = Done, Fact = Fact>, B: Boot<M>> Translator<M> for B {
     fn boot(&self, host: HostId, disk: &disk::Disk, seed: u64) -> M {
         Boot::boot(self, host, disk, seed)
+    }
+    fn ended(&self, machine: &M, disk: &mut disk::Disk, lost_power: bool) {
+        Boot::ended(self, machine, disk, lost_power);
     }
     fn job(&self, job: Job) -> Job {
         job

@@ -39,8 +39,9 @@ pub(crate) struct Bench {
     #[arg(long, value_name = "NAME", default_value = CtdbKit::NAME,
           value_parser = [CtdbKit::NAME, GossipKit::NAME])]
     protocol: String,
-    /// Cluster sizes, 1 to 250 each, with commas between them.
-    #[arg(long, value_name = "LIST", value_delimiter = ',', default_value = "3,16,64",
+    /// Cluster sizes, 1 to 250 each, with commas between them; else 3,16,64, and for --gossip rest those measured
+    /// of Redis.
+    #[arg(long, value_name = "LIST", value_delimiter = ',',
           value_parser = small(1, NODES_MAX))]
     nodes: Vec<u32>,
     /// Simulated hours, up to 10000, fractions allowed; else 24, and 1 of more than 16 nodes.
@@ -65,8 +66,12 @@ pub(crate) struct Bench {
     /// take minutes.
     #[arg(long, value_name = "PARTS", num_args = 0..=1, value_delimiter = ',',
           default_missing_value = "rest,deaths,packets",
-          conflicts_with_all = ["protocol", "nodes", "hours", "quick", "allocation", "figures", "membership"])]
+          conflicts_with_all = ["protocol", "hours", "quick", "allocation", "figures", "membership"])]
     gossip: Option<Vec<gossip::Part>>,
+    /// The node timeout of --gossip rest --nodes, 1s to 600s.
+    #[arg(long, value_name = "SECONDS", requires_all = ["gossip", "nodes"], default_value = "15s",
+          value_parser = |text: &str| within(1, 600)(text.strip_suffix('s').unwrap_or(text)))]
+    node_timeout: u64,
     /// Seeds each situation of --figures, and each death of --gossip, is played with, 1 to 10000.
     #[arg(long, value_name = "N", value_parser = within(1, 10_000), default_value = "40")]
     seeds: u64,
@@ -125,7 +130,7 @@ pub(crate) fn run(args: &Bench) -> Result<u8, Refusal> {
     }
     if let Some(parts) = &args.gossip {
         let (cpu, cores) = machine();
-        return gossip::run(&format!("{cpu}, {cores} cores"), parts, args.seeds, args.json.as_deref());
+        return gossip::run(&format!("{cpu}, {cores} cores"), parts, args);
     }
     if let Some(sizes) = &args.membership {
         return membership::run(sizes, args.json.as_deref());
@@ -151,7 +156,7 @@ pub(crate) fn run(args: &Bench) -> Result<u8, Refusal> {
     let mut table = vec![HEADINGS.map(str::to_owned).to_vec()];
     let mut idle = vec![IDLE_HEADINGS.map(str::to_owned).to_vec()];
     let mut rows = Vec::new();
-    for &nodes in &args.nodes {
+    for &nodes in if args.nodes.is_empty() { &[3, 16, 64] } else { &args.nodes[..] } {
         let spinner = spinner(format!("{nodes} nodes run"));
         let row = child(args, nodes);
         spinner.finish_and_clear();

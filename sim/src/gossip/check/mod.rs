@@ -12,6 +12,7 @@ mod config_epochs;
 mod convergence;
 mod election_wins;
 mod failure_detection;
+mod lost_writes;
 mod membership;
 mod minority_stops;
 mod observation;
@@ -47,7 +48,7 @@ const fn stretched(span: Duration) -> Duration {
 pub(super) fn all(cluster: &Rc<Cluster>) -> Vec<Box<dyn Checker<Gossip>>> {
     let names = Rc::new(RefCell::new(observation::NodeNames::default()));
     let (cluster, names) = (|| cluster.clone(), || names.clone());
-    vec![
+    let mut all: Vec<Box<dyn Checker<Gossip>>> = vec![
         // First: it learns who is who.
         Box::new(membership::Membership::new(cluster(), names())),
         Box::new(votes::Votes::new(names())),
@@ -61,7 +62,7 @@ pub(super) fn all(cluster: &Rc<Cluster>) -> Vec<Box<dyn Checker<Gossip>>> {
         Box::new(replica_data::ReplicaData::new(names())),
         Box::new(acknowledged_writes::AcknowledgedWrites::new(cluster())),
         Box::new(slot_availability::SlotAvailability::new(cluster())),
-        Box::new(slot_availability::Writes::new(cluster(), false)),
-        Box::new(slot_availability::Writes::new(cluster(), true)),
-    ]
+    ];
+    all.extend(lost_writes::all(&cluster()));
+    all
 }

@@ -1,15 +1,12 @@
-//! What clients get, as figures and no promise: how long a slot is served by no node, and by two;
-//! writes that were acknowledged, and how many of them are gone in the end. Replication does
-//! not wait, so some may be.
+//! What clients get, as figures and no promise: how long a slot is served by no node, and by two.
 
-use standin_core::sorted::{SortedMap, SortedSet};
+use standin_core::sorted::SortedSet;
 use std::rc::Rc;
 
 use standin_core::gossip::{Gossip, Notice};
 
-use super::super::client_requests::acknowledged;
 use super::super::cluster_setup::Cluster;
-use super::super::facts::{all_up, serves};
+use super::super::facts::serves;
 use super::slot_ownership;
 use crate::check::{Checker, Violation};
 use crate::world::ids::HostId;
@@ -107,59 +104,5 @@ impl Checker<Gossip> for SlotAvailability {
 
     fn figures(&self) -> Vec<(&'static str, Vec<u64>)> {
         vec![("slot out", self.out.clone()), ("slot served twice", self.twice.clone())]
-    }
-}
-
-/// Writes that were acknowledged, or those of them that no owner has in the end.
-#[derive(Debug)]
-pub(super) struct Writes {
-    cluster: Rc<Cluster>,
-    lost: bool,
-    count: u64,
-}
-
-impl Writes {
-    pub(super) const fn new(cluster: Rc<Cluster>, lost: bool) -> Self {
-        Self { cluster, lost, count: 0 }
-    }
-}
-
-impl Checker<Gossip> for Writes {
-    fn name(&self) -> &'static str {
-        if self.lost { "writes lost" } else { "writes acknowledged" }
-    }
-
-    fn promise(&self) -> &'static str {
-        if self.lost {
-            "Counts the acknowledged writes that no owner has in the end."
-        } else {
-            "Counts the writes that a master acknowledged."
-        }
-    }
-
-    fn news(&mut self, _: &World<Gossip>, _: &News<Gossip>) -> Result<(), Violation> {
-        Ok(())
-    }
-
-    fn end(&mut self, world: &World<Gossip>, settled: bool) -> Result<(), Violation> {
-        let mut told: SortedMap<u16, u64> = SortedMap::new();
-        for write in &self.cluster.operator_log.borrow().writes {
-            let heard = acknowledged(&world.scripted_connection(write.connection).heard);
-            *told.entry(write.slot).or_default() += heard.min(write.times.into());
-        }
-        if !self.lost {
-            self.count = told.values().sum();
-            return Ok(());
-        }
-        for (slot, told) in told.into_iter().filter(|_| settled) {
-            let owner = all_up(world).find(|(_, machine)| machine.owner_of(slot) == Some(machine.id()));
-            let kept = owner.and_then(|(_, machine)| machine.register(slot)).unwrap_or_default().writes;
-            self.count += told.saturating_sub(kept);
-        }
-        Ok(())
-    }
-
-    fn looked(&self) -> u64 {
-        self.count
     }
 }

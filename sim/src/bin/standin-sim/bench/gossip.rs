@@ -1,8 +1,6 @@
 //! Redis Cluster's gossip by numbers: what the bus carries at rest, how long a death takes, what
 //! a packet costs, and a thousand nodes. Beside them what was measured of Redis 7.0.15.
 
-use std::path::Path;
-
 use serde::Serialize;
 use standin_core::gossip::table::Node;
 use standin_core::gossip::types::NodeFlags;
@@ -101,15 +99,20 @@ pub(super) enum Part {
 }
 
 /// Measures what was asked for and prints the tables.
-pub(super) fn run(machine: &str, parts: &[Part], seeds: u64, json: Option<&Path>) -> Result<u8, Refusal> {
-    let json = json.map(AtomicFile::begin).transpose()?;
+pub(super) fn run(machine: &str, parts: &[Part], args: &super::Bench) -> Result<u8, Refusal> {
+    let seeds = args.seeds;
+    let json = args.json.as_deref().map(AtomicFile::begin).transpose()?;
     let paint = Paint::stdout();
     print(&format!("{}\n{machine}\n", paint.bold("gossip bench")));
     let wanted = |part| parts.contains(&part);
     let mut all = serde_json::json!({ "machine": machine });
     if wanted(Part::Rest) {
         let busy = spinner("clusters at rest".to_owned());
-        let loads: Vec<Load> = LOADS.iter().map(|&(nodes, timeout, ..)| load(nodes, timeout)).collect();
+        let loads: Vec<Load> = if args.nodes.is_empty() {
+            LOADS.iter().map(|&(nodes, timeout, ..)| load(nodes, timeout)).collect()
+        } else {
+            args.nodes.iter().map(|&nodes| load(nodes, args.node_timeout)).collect()
+        };
         busy.finish_and_clear();
         let title = "the bus at rest, sent by a node; Redis as measured";
         print(&section(paint, title, &columns(&load_rows(&loads))));
@@ -216,9 +219,9 @@ fn traffic(world: &World<Gossip>) -> (u64, u64) {
 fn load(nodes: u32, timeout: u64) -> Load {
     let mut world = cluster(1, nodes, 0, timeout);
     // A cluster needs some node timeouts to settle.
-    pass(&mut world, Duration::from_secs(120), |_, _| {});
+    pass(&mut world, Duration::from_secs(120.max(2 * timeout)), |_, _| {});
     let before = traffic(&world);
-    let span = 90;
+    let span = 90.max(timeout);
     pass(&mut world, Duration::from_secs(span), |_, _| {});
     let after = traffic(&world);
     let (messages, bytes) = (after.0 - before.0, after.1 - before.1);
@@ -240,7 +243,9 @@ fn load_rows(loads: &[Load]) -> Vec<Vec<String>> {
     let head =
         ["nodes", "node timeout", "messages/s", "Redis", "bytes each", "Redis", "kB/s on the wire", "Redis"];
     let mut rows = vec![head.map(str::to_owned).to_vec()];
-    for (load, (.., messages, bytes, wire)) in loads.iter().zip(LOADS) {
+    for load in loads {
+        let measured = LOADS.into_iter().find(|it| (it.0, it.1) == (load.nodes, load.node_timeout_s));
+        let (.., messages, bytes, wire) = measured.unwrap_or((0, 0, "-", "-", "-"));
         rows.push(vec![
             load.nodes.to_string(),
             format!("{} s", load.node_timeout_s),
@@ -257,7 +262,9 @@ fn load_rows(loads: &[Load]) -> Vec<Vec<String>> {
 
 /// The claim that the project began with, unit by unit.
 fn claim(loads: &[Load]) -> String {
-    let Some(big) = loads.iter().find(|load| load.nodes == 200) else { return String::new() };
+    let Some(big) = loads.iter().find(|load| (load.nodes, load.node_timeout_s) == (200, 15)) else {
+        return String::new();
+    };
     let node = big.messages_a_second * big.bytes_a_message;
     let bound = (1.0 + 199.0 / 7.5) * 2.0 * big.bytes_a_message;
     let row = |what: &str, times: f64, unit: &str| {
