@@ -28,6 +28,8 @@ use crate::world::{News, World};
 /// with, then has all shun it until its lease is surely over, a second later at least; and before that another may have
 /// had to be elected, which takes a lease and the fence.
 const GRACE: Duration = Duration::from_secs(4);
+/// How long a node waits at most before it tries an address again that its kernel has refused.
+const TRIES_AGAIN: Duration = Duration::from_secs(16);
 /// After this it is looked again whether an address has to be served: not all that matters is news.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
 /// By how much clocks may run wrong, in parts of a million.
@@ -205,6 +207,8 @@ pub(super) struct Meanwhile {
     /// Kept while there are such addresses, with the time of their last change.
     conditions: (Conditions, Moment),
     leader: Option<HostId>,
+    /// When each host tries again what it could not put on, at the latest.
+    retries: BTreeMap<(HostId, IpAddr), Moment>,
     due: Option<Moment>,
     looked: u64,
     /// How long addresses were out that had to be served.
@@ -221,6 +225,7 @@ impl Meanwhile {
             out: BTreeMap::new(),
             conditions,
             leader: None,
+            retries: BTreeMap::new(),
             due: None,
             looked: 0,
             outages: Vec::new(),
@@ -268,7 +273,9 @@ impl Meanwhile {
             }
             self.looked += 1;
             let scripts_max = self.cluster.tunables().event_script_timeout();
-            let ends = *since.max(&self.conditions.1) + self.conditions.0.grace(world, *address, scripts_max);
+            let tried = able.iter().map(|host| self.retries.get(&(*host, *address))).min().flatten();
+            let ends = *since.max(&self.conditions.1).max(tried.unwrap_or(since))
+                + self.conditions.0.grace(world, *address, scripts_max);
             if ends <= now {
                 let majority = listed(&majority);
                 let (able, out) = (listed(&able), now.since(*since));
@@ -295,6 +302,9 @@ impl Checker<Ctdb> for Meanwhile {
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         if let News::Notice(host, Notice::LeasesLed) = news {
             self.leader = Some(*host);
+        }
+        if let News::Notice(host, Notice::TakeFailed { address, .. }) = news {
+            self.retries.insert((*host, *address), world.now() + TRIES_AGAIN);
         }
         self.look_at_all(world, matches!(news, News::Changed))
     }

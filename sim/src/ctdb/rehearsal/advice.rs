@@ -67,7 +67,7 @@ pub fn changes(cluster: &Cluster, noticed_after: Option<Duration>) -> Vec<Change
         let delay = cluster.setting("return-home-after").and_then(|seconds| seconds.parse::<u32>().ok());
         if cluster.setting("NoIPFailback") != Some("1") && delay < Some(40) {
             add("`return-home-after = \"40s\"`", &[LOOSE_CABLE], &|cluster| {
-                cluster.set("return-home-after", "40")
+                cluster.set("return-home-after", "40");
             });
         }
         if noticed_after > Some(SOON) {
