@@ -6,6 +6,8 @@
 //! (bugs planted on purpose), [`leases`] (who may hold an address, by majority), then [`ctdb`], the
 //! CTDB machine, and [`gossip`], Redis Cluster's.
 #![no_std]
+// What only the protocols use.
+#![cfg_attr(not(feature = "protocols"), allow(dead_code, unused_imports, unused_macros))]
 #![forbid(unsafe_code)]
 
 extern crate alloc;
@@ -14,10 +16,14 @@ extern crate std;
 
 pub mod address_options;
 pub mod bytes;
+#[cfg(feature = "protocols")]
 pub mod ctdb;
+#[cfg(feature = "protocols")]
 pub mod gossip;
 pub mod host;
+#[cfg(feature = "protocols")]
 mod kinds;
+#[cfg(feature = "protocols")]
 pub mod leases;
 pub mod machine;
 pub mod plants;

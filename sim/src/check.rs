@@ -51,6 +51,7 @@ pub type Promise = (&'static str, &'static str, &'static str);
 pub(crate) const OF_EVERY_RUN: &[Promise] = &[
     ("timer-spins", "bounded-work", "docs/own-protocol.md, Rules for a machine"),
     ("bounded-queues", "bounded-work", "docs/own-protocol.md, Rules for a machine"),
+    ("endless-work", "bounded-work", "docs/own-protocol.md, Rules for a machine"),
     ("determinism", "determinism", "docs/own-protocol.md, Rules for a machine"),
     ("error-notice", "error-notice", "docs/own-protocol.md, Rules for a machine"),
     ("exits", "exits", "scenarios/README.md, The cluster"),

@@ -6,28 +6,42 @@
 //! (one run), [`trace`], [`outcome`], [`scenario`] (a plan written by a person), [`campaign`]
 //! (many seeds), [`shrink`] (what a failure needs), [`snapshots`] (any moment of a run), [`recording`] and [`page`] (a run to
 //! look at), [`cli`] (all of it from a command line), then the
-//! kits: [`ctdb`], [`gossip`].
+//! kits: [`ctdb`], [`gossip`]. For a protocol of your own: [`peer`], [`replayed`], [`history`], [`test`](mod@test).
 
+// What only the command line and the built-in protocols use.
+#![cfg_attr(not(all(feature = "cli", feature = "protocols")), allow(dead_code))]
+
+pub mod branches;
 pub mod campaign;
 pub mod check;
+#[cfg(feature = "cli")]
 pub mod cli;
+#[cfg(feature = "protocols")]
 pub mod ctdb;
+#[cfg(feature = "protocols")]
 pub mod gossip;
+pub mod history;
 pub mod kit;
+#[cfg(feature = "protocols")]
 pub mod membership;
 pub mod outcome;
 pub mod page;
 pub mod panics;
+pub mod peer;
 pub mod plan;
 pub mod recording;
+pub mod replayed;
 pub mod run;
 pub mod scenario;
 pub mod shrink;
 pub mod snapshots;
+pub mod test;
 #[cfg(test)]
 mod test_protocol;
 pub mod trace;
 pub mod world;
+
+pub use standin_core;
 
 /// So that a file of tests can be shared with the program, which knows this library by name.
 #[cfg(test)]

@@ -25,6 +25,9 @@ pub use crate::panics::{guarded, note_panic};
 
 type NoticeOf<K> = <<K as Kit>::Machine as standin_core::machine::Machine>::Notice;
 
+/// A run fails whose daemons take so many inputs for each host within so short a time.
+const WORK_MAX: (u64, Duration) = (200_000, Duration::from_secs(10));
+
 /// A run under way: a world, moved on and checked.
 ///
 /// Call [`start`](Self::start), then [`until`](Self::until) and [`apply`](Self::apply) for each step in
@@ -40,7 +43,11 @@ pub struct Run<K: Kit> {
     /// Whether a daemon may end by itself with a status other than 0; else that is a broken promise.
     pub may_exit: bool,
     exits: Vec<Exit>,
-    checkers: Vec<Box<dyn Checker<K::Machine>>>,
+    /// Since when work is counted, and the inputs before that.
+    work: (Moment, u64),
+    /// When the world begins to draw from which other seed.
+    pub(crate) branch: Option<(Moment, u64)>,
+    pub(crate) checkers: Vec<Box<dyn Checker<K::Machine>>>,
     /// The first promise that broke; nothing moves any more.
     broken: Option<Broken>,
     /// How often each kind was noticed.
@@ -73,6 +80,8 @@ impl<K: Kit> Run<K> {
             trace: Trace::new(keep_trace),
             may_exit: true,
             exits: Vec::new(),
+            work: (Moment::START, 0),
+            branch: None,
             checkers,
             broken: None,
             kinds: vec![0; NoticeOf::<K>::KINDS.len()],
@@ -127,10 +136,20 @@ impl<K: Kit> Run<K> {
     /// stop the run there by answering false.
     pub fn until(&mut self, until: Moment, mut each: impl FnMut(&mut Self) -> bool) {
         while self.broken.is_none() {
-            let due = self.checkers.iter().filter_map(|checker| checker.due()).min();
+            let due = self
+                .checkers
+                .iter()
+                .filter_map(|checker| checker.due())
+                .chain(self.branch.map(|(at, _)| at))
+                .min();
             let next = due.map_or(until, |due| due.min(until)).max(self.world.now());
-            let news = self.world.advance(next);
+            let limit = self.work.1 + WORK_MAX.0 * self.world.host_count().max(1) as u64;
+            let news = self.world.advance_within(next, limit);
             self.trace_inputs();
+            if news && self.world.news.is_empty() {
+                self.check_work();
+                continue;
+            }
             if news {
                 self.digest();
                 if !each(self) {
@@ -145,8 +164,21 @@ impl<K: Kit> Run<K> {
         }
     }
 
+    fn check_work(&mut self) {
+        let (since, before) = std::mem::replace(&mut self.work, (self.world.now(), self.world.counts.events));
+        let (took, inputs) = (self.work.0.since(since), self.work.1 - before);
+        if took < WORK_MAX.1 {
+            let what =
+                format!("{inputs} inputs within {took}: messages multiply, or a timer is far too short");
+            self.fail(Violation::safety("endless-work", what));
+        }
+    }
+
     fn look(&mut self) {
         let now = self.world.now();
+        if let Some((_, seed)) = self.branch.take_if(|(at, _)| *at <= now) {
+            self.world.reseed(seed);
+        }
         for checker in &mut self.checkers {
             if checker.due().is_some_and(|due| due <= now)
                 && let Err(violation) = checker.look(&self.world)
@@ -327,13 +359,20 @@ pub fn play_logged<K: Kit>(kit: K, plan: &Plan<K::Action>, keep_trace: bool, log
 /// [`play_logged`] in a run that has not begun, with all that it was made to keep.
 #[must_use]
 pub fn play_in<K: Kit>(mut run: Run<K>, plan: &Plan<K::Action>, log_from: Moment) -> Outcome {
-    run.world.log_inputs_from(log_from);
+    if log_from != Moment::NEVER {
+        run.world.log_inputs_from(log_from);
+    }
+    let mut faults = BTreeMap::new();
     let moved = guarded(|| {
         run.start();
         for step in &plan.steps {
             run.until(step.at, |_| true);
             if run.broken().is_some() {
                 break;
+            }
+            let is_idle = matches!(&step.deed, StepAction::Fault(fault) if run.world.is_idle(fault));
+            if let Some(family) = step.family.filter(|_| !is_idle) {
+                *faults.entry(family.to_owned()).or_default() += 1;
             }
             run.apply(&step.deed);
         }
@@ -346,16 +385,5 @@ pub fn play_in<K: Kit>(mut run: Run<K>, plan: &Plan<K::Action>, log_from: Moment
         run.finish(true);
     });
     let outcome = run.outcome(moved.err().map(Verdict::Crash));
-    Outcome { faults: tally(plan, &outcome), ..outcome }
-}
-
-/// Faults by family, counted up to where the run stopped.
-fn tally<A>(plan: &Plan<A>, outcome: &Outcome) -> BTreeMap<String, u64> {
-    let mut counts = BTreeMap::new();
-    for step in plan.steps.iter().filter(|step| step.at.0 <= outcome.simulated.0) {
-        if let Some(family) = step.family {
-            *counts.entry(family.to_owned()).or_default() += 1;
-        }
-    }
-    counts
+    Outcome { faults, ..outcome }
 }

@@ -142,7 +142,7 @@ const STEPS: &[Step] = &[
     },
     Step {
         name: "core-bare",
-        work: Work::Cargo(&["check", "-p", "standin-core", "--no-default-features"]),
+        work: Work::Cargo(&["check", "-p", "standin-sim", "--no-default-features"]),
         ..STEP
     },
     Step {

@@ -10,6 +10,7 @@
 //! `machine.rs` is the protocol, and runs on real hosts as it is. Here is what puts it into a world: the
 //! kit, what must hold, and `main`.
 
+mod lock;
 mod machine;
 
 use std::convert::Infallible;
@@ -114,7 +115,7 @@ impl Kit for LeaseKit {
     }
 
     fn checkers(&self, _: &Setup) -> Vec<Box<dyn Checker<Lease>>> {
-        vec![Box::new(OneHolder { looked: 0 })]
+        vec![Box::new(OneHolder { looked: 0 }), Box::new(lock::LockHistory::default())]
     }
 
     fn act(&mut self, _: &mut World<Lease>, action: &Infallible) {
@@ -209,19 +210,7 @@ fn main() -> ExitCode {
     cli::main("cargo run --example lease --", &[Protocol::of::<LeaseKit>()])
 }
 
-#[cfg(test)]
-mod tests {
-    use standin_sim::campaign::run_seed;
-    use standin_sim::outcome::Verdict;
-    use standin_sim::plan::Overrides;
-
-    use super::*;
-
-    #[test]
-    fn fifty_seeds_keep_every_promise() {
-        for seed in 1..=50 {
-            let outcome = run_seed::<LeaseKit>(seed, &Overrides::default(), false).unwrap();
-            assert_eq!(outcome.verdict, Verdict::Passed, "seed {seed}");
-        }
-    }
+#[test]
+fn fifty_seeds_keep_every_promise() {
+    standin_sim::test::seeds::<LeaseKit>(1..=50);
 }

@@ -2,8 +2,6 @@
 
 use std::io::{self, IsTerminal};
 use std::num::NonZero;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::mpsc;
 use std::thread;
 use std::time::Duration as Wall;
 
@@ -19,10 +17,10 @@ use super::report::{
     FIGURES, Paint, facts, grouped, indented, long, percentiles, rate, section, tally, worst, wrapped,
 };
 use super::wall_clock::Stopwatch;
+pub use super::workers::fan_out;
+use super::workers::run_seeds;
 use super::{INTERRUPTED, Program, Refusal, print, report};
-use crate::campaign::{
-    Difference, ReorderBuffer, Totals, check_determinism, failure_groups, prepare, run_seed,
-};
+use crate::campaign::{Difference, Totals, check_determinism, failure_groups, prepare, run_seed};
 use crate::kit::{Kit, WrongSetting};
 use crate::outcome::Outcome;
 use crate::plan::Overrides;
@@ -55,20 +53,6 @@ impl Participant {
     }
 }
 
-/// Whether Ctrl-C, or SIGTERM, has asked for an end. The seeds under way are finished; asked again, the program
-/// ends at once.
-static INTERRUPT: AtomicBool = AtomicBool::new(false);
-
-fn end_in_order_when_interrupted() {
-    let handler = || {
-        if INTERRUPT.swap(true, Ordering::Relaxed) {
-            std::process::exit(INTERRUPTED.into());
-        }
-    };
-    // Set already by an earlier campaign of this program.
-    let _ = ctrlc::set_handler(handler);
-}
-
 /// Runs it; the answer is the worst failure's exit status. Several protocols take turns, seed by
 /// seed: of two the first has the odd ones.
 pub(super) fn run(
@@ -95,22 +79,21 @@ pub(super) fn run(
     let names: Vec<_> = participants.iter().map(|participant| participant.name).collect();
     print(&header(paint, &names, ours, &crowd));
 
-    let run = |place: u64| -> (usize, Result<Outcome, WrongSetting>) {
-        let seed = ours.from + place;
-        let at = turn(seed, participants.len());
-        let participant = &participants[at];
-        let run = if args.check_determinism { participant.twice } else { participant.run };
-        (at, run(seed, &participant.overrides))
+    let runs: Vec<_> = participants
+        .iter()
+        .map(|it| (if args.check_determinism { it.twice } else { it.run }, it.overrides.clone()))
+        .collect();
+    let run = move |seed: u64| {
+        let at = turn(seed, runs.len());
+        (at, runs[at].0(seed, &runs[at].1))
     };
     let watch = Stopwatch::start();
     let until = args.minutes.as_ref().map(|minutes| Wall::from_micros(minutes.span.as_micros()));
-    end_in_order_when_interrupted();
-    let over = || INTERRUPT.load(Ordering::Relaxed) || until.is_some_and(|until| watch.wall() >= until);
     let mut totals: Vec<Totals> = participants.iter().map(|_| Totals::new()).collect();
     let mut hashes: Vec<Vec<u64>> = participants.iter().map(|_| Vec::new()).collect();
     let mut wrong = None;
     let mut progress = Progress::new(ours.seeds, watch);
-    fan_out(ours.seeds, jobs, over, run, |(at, ended)| match ended {
+    let interrupted = run_seeds(ours, jobs, until, run, |(at, ended)| match ended {
         Ok(outcome) => {
             let before = totals[at].failures.len();
             if args.shard.is_some() {
@@ -142,7 +125,7 @@ pub(super) fn run(
     });
     let mut file = CampaignFile::new(campaign, args.shard, results.collect());
     let ran = file.ran();
-    file.interrupted = INTERRUPT.load(Ordering::Relaxed) && ran < ours.seeds;
+    file.interrupted = interrupted && ran < ours.seeds;
     if let Some(json) = json {
         json.finish(|out| file.write(out))?;
     }
@@ -190,44 +173,6 @@ pub(super) fn stopped_after(ran: u64, seeds: u64) -> String {
     } else {
         String::new()
     }
-}
-
-/// Does `work` for the places 0 to `count` in `jobs` threads, and hands what comes of it to
-/// `each` in order. No place is begun once `over` or after `each` answered false.
-pub fn fan_out<T: Send>(
-    count: u64,
-    jobs: usize,
-    over: impl Fn() -> bool + Sync,
-    work: impl Fn(u64) -> T + Sync,
-    mut each: impl FnMut(T) -> bool,
-) {
-    let next = AtomicU64::new(0);
-    let stop = AtomicBool::new(false);
-    let (send, receive) = mpsc::channel();
-    thread::scope(|scope| {
-        for _ in 0..jobs.min(usize::try_from(count).unwrap_or(jobs)) {
-            let (send, next, stop, over, work) = (send.clone(), &next, &stop, &over, &work);
-            scope.spawn(move || {
-                while !stop.load(Ordering::Relaxed) && !over() {
-                    let place = next.fetch_add(1, Ordering::Relaxed);
-                    if place >= count || send.send((place, work(place))).is_err() {
-                        return;
-                    }
-                }
-            });
-        }
-        drop(send);
-        let mut order = ReorderBuffer::new();
-        for (place, done) in receive {
-            order.put(place, done);
-            while let Some(done) = order.take() {
-                if !each(done) {
-                    stop.store(true, Ordering::Relaxed);
-                    return;
-                }
-            }
-        }
-    });
 }
 
 /// How far a campaign is: a bar on a terminal, else a line now and then.
@@ -362,51 +307,5 @@ fn found(plant: &str, participant: &Participant, result: &ProtocolResult) -> Str
             format!("plant {plant}: found within {seeds}, by seed {seed}; its limit is {limit}\n")
         }
         None => format!("plant {plant}: not found within {seeds}; its limit is {limit}\n"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn parallel_results_are_delivered_in_order() {
-        let slow_first = |place: u64| {
-            thread::sleep(Wall::from_millis(if place.is_multiple_of(4) { 3 } else { 0 }));
-            place
-        };
-        for jobs in [1, 3, 8] {
-            let mut told = Vec::new();
-            fan_out(
-                40,
-                jobs,
-                || false,
-                slow_first,
-                |place| {
-                    told.push(place);
-                    true
-                },
-            );
-            assert_eq!(told, (0..40).collect::<Vec<_>>(), "{jobs} jobs");
-        }
-    }
-
-    #[test]
-    fn parallel_work_stops_in_order() {
-        for jobs in [1, 4] {
-            let mut told = Vec::new();
-            fan_out(
-                1_000_000_000,
-                jobs,
-                || false,
-                |place| place,
-                |place| {
-                    told.push(place);
-                    place < 6
-                },
-            );
-            assert_eq!(told, (0..=6).collect::<Vec<_>>(), "{jobs} jobs");
-        }
-        fan_out(10, 2, || true, |_| (), |()| panic!("time was over before it began"));
     }
 }

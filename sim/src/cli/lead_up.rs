@@ -27,7 +27,8 @@ pub(super) fn told<K: Kit>(
 ) -> Result<String, WrongSetting> {
     let Some(at) = outcome.failed_at else { return Ok(String::new()) };
     let (kit, plan) = prepare::<K>(outcome.seed, overrides)?;
-    let from = Moment(at.0.saturating_sub(BEFORE));
+    let is_flood = outcome.verdict.signature().ends_with("endless-work");
+    let from = Moment(at.0.saturating_sub(if is_flood { 100 } else { BEFORE }));
     let (again, calls) = calls_of_panic(|| play_logged(kit, &plan, true, from));
     let hosts = named(outcome.verdict.what());
     let lines = last_lines(&again.lines, from, &hosts);

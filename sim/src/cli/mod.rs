@@ -17,7 +17,6 @@ use crate::scenario::command::REFUSED;
 pub mod campaign;
 mod campaign_file;
 mod checks;
-mod debug_text;
 mod lead_up;
 mod merge;
 pub mod option_values;
@@ -32,6 +31,7 @@ mod single_run;
 mod tests;
 mod trace_view;
 pub mod wall_clock;
+mod workers;
 
 /// Former names of modules.
 #[doc(hidden)]

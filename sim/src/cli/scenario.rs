@@ -185,12 +185,13 @@ pub(super) fn closely<K: Kit>(
     let mut run =
         if html.is_some() { Run::recorded(kit, setup) } else { Run::new(kit, setup, !asked.no_trace) };
     run.world.log_inputs_from(view.inputs_from());
-    let mut report = report_on(run, scenario);
-    if let (Some(html), Some(recording)) = (html, &report.outcome.recording) {
+    let mut report = report_on(run, scenario.clone());
+    if let Some(html) = html {
         let again = format!("{} scenario run {}", program.name, quoted(&name));
         let title = report.title.as_deref().unwrap_or(&name);
         let heading = page::Heading { title, again: &again, traced: &again };
-        html.finish(|out| page::write(heading, &report.outcome, recording, out))?;
+        let (plan, play) = (scenario.as_plan(), |run| crate::scenario::run::play_in(run, &scenario).outcome);
+        html.finish(|out| page::write_closely::<K>(heading, &report.outcome, plan.as_ref(), play, out))?;
     }
     report.outcome.lines.retain(|line| !asked.no_trace && view.shows(line));
     print(&ran(file, &report));

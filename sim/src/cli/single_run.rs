@@ -71,11 +71,11 @@ pub(super) fn run<K: Kit>(
     if let Some(json) = json {
         json.finish(|out| outcome.lines.iter().try_for_each(|line| writeln!(out, "{}", json_line(line))))?;
     }
-    if let (Some(html), Some(recording)) = (html, &outcome.recording) {
+    if let Some(html) = html {
         let again = args.bare().again_with(program, outcome.protocol, seed);
         let traced = format!("{again} --trace");
         let heading = page::Heading { title: &format!("Seed {seed}"), again: &again, traced: &traced };
-        html.finish(|out| page::write(heading, &outcome, recording, out))?;
+        html.finish(|out| page::write_plan::<K>(heading, &outcome, &plan, out))?;
     }
     // Two runs took the time.
     let cpu = if args.check_determinism { cpu / 2 } else { cpu };

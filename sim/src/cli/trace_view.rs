@@ -5,11 +5,11 @@ use std::io::{self, BufRead, Write};
 use standin_core::machine::{Machine, Noticed};
 use standin_core::text::parse_duration;
 
-use super::{Refusal, debug_text};
+use super::Refusal;
 use crate::kit::Kit;
 use crate::scenario::parse_fault;
 use crate::snapshots::Snapshots;
-use crate::trace::Line;
+use crate::trace::{Line, debug_text};
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 
@@ -75,7 +75,7 @@ impl TraceView {
             exists(*host, nodes).map_err(|why| Refusal::usage(format!("--only: {why}")))?;
         }
         let notices = <<K::Machine as Machine>::Notice as Noticed>::KINDS;
-        let others = ["input", "effect", "exited"];
+        let others = ["input", "effect", "lost", "exited"];
         let known: Vec<&str> =
             notices.iter().chain(parse_fault::VERBS).chain(K::VERBS).copied().chain(others).collect();
         match self.hide.iter().find(|kind| !known.contains(&kind.as_str())) {

@@ -27,6 +27,8 @@ pub(super) struct ClientWrite {
     pub(super) connection: ScriptedConnectionId,
     /// Which register.
     pub(super) slot: u16,
+    /// The first value; each next is one more.
+    pub(super) value: u64,
     /// How many.
     pub(super) times: u32,
     /// Who was asked, and how often the register had been written there.

@@ -217,7 +217,7 @@ fn client_writes(cluster: &Cluster, world: &mut World<Gossip>, write: &Write) {
         let register = up(world, host)?.register(write.slot).unwrap_or_default();
         Some((host, register.writes))
     });
-    let written = ClientWrite { connection, slot: write.slot, times: write.times, asked };
+    let written = ClientWrite { connection, slot: write.slot, value: write.value, times: write.times, asked };
     cluster.operator_log.borrow_mut().writes.push(written);
 }
 

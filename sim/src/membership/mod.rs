@@ -2,8 +2,12 @@
 //! with few of many, and Redis Cluster's gossip, each in the same world.
 
 mod dissemination;
+mod searches;
+mod seeker;
 
 pub use self::dissemination::{ENTRY, Silent, Spread, Way};
+pub use self::searches::{Searching, search};
+pub use self::seeker::WAYS;
 
 use std::convert::Infallible;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};

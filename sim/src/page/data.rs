@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use super::Heading;
+use super::close_up::CloseUp;
 use super::stretches::{self, Stretch};
 use super::trace_lines::TraceLines;
 use crate::kit::ColumnMeaning;
@@ -33,9 +34,15 @@ pub(super) struct Data<'a> {
     settings: &'a [(String, String)],
     plant: Option<&'a str>,
     failure: Option<Failure<'a>>,
-    end: Moment,
-    /// What is shown first.
-    focus: (Moment, Moment),
+    pub(super) end: Moment,
+    /// What is shown first, and the moment in it that matters most.
+    pub(super) focus: (Moment, Moment),
+    pub(super) cursor: Moment,
+    pub(super) close_up: CloseUp,
+    /// Until when the failure could be avoided, and from when on it could not.
+    pub(super) certain: Option<(Option<Moment>, Moment)>,
+    /// The nearest run that passes; its title says how it differs.
+    pub(super) passing: Option<Box<Self>>,
     stretches: Vec<Stretch>,
     legend: Vec<ColumnMeaning>,
     /// Of each host: since when it is in which state, a character of the legend.
@@ -92,7 +99,16 @@ impl<'a> Data<'a> {
         };
         let services = services(recording);
         let stretches = stretches::worst(&services, end);
-        let focus = stretches::focus(&services, end, failure.as_ref().map(|failure| failure.at));
+        let mut focus = stretches::focus(&services, end, failure.as_ref().map(|failure| failure.at));
+        let mut steps = outcome.lines.iter().filter(|line| line.host.is_none()).map(|line| line.at);
+        let cursor = if failure.is_some() {
+            steps.next_back().unwrap_or(end)
+        } else {
+            steps.find(|at| (focus.0..focus.1).contains(at)).unwrap_or(focus.0)
+        };
+        if cursor < focus.0 {
+            focus = stretches::around(cursor, end);
+        }
         let ends = stretches.iter().flat_map(|stretch| [stretch.from, stretch.to]);
         let near: Vec<Moment> = ends.chain(failure.as_ref().map(|failure| failure.at)).collect();
         Self {
@@ -107,6 +123,10 @@ impl<'a> Data<'a> {
             failure,
             end,
             focus,
+            cursor,
+            close_up: CloseUp::default(),
+            certain: None,
+            passing: None,
             stretches,
             legend: WORLD_LEGEND.iter().chain(recording.legend).copied().collect(),
             hosts: (0..outcome.nodes as usize).map(|host| states(recording, host)).collect(),

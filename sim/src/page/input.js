@@ -90,7 +90,7 @@ const keys = {
 };
 addEventListener('keydown', event => {
   const typing = /^(input|select|textarea)$/i.test(event.target.tagName ?? '');
-  if (typing || event.ctrlKey || event.metaKey || event.altKey || element('help').open || !keys[event.key]) return;
+  if (typing || event.ctrlKey || event.metaKey || event.altKey || document.querySelector('dialog[open]') || !keys[event.key]) return;
   event.preventDefault();
   keys[event.key]();
 });

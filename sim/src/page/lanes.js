@@ -7,7 +7,7 @@ const overview = element('overview');
 let plotWidth = 0;
 
 /** A lane with its name, painted while it is in sight. `height` tells how high it has to be for a time. */
-function addLane(name, title, height, paint, tell, host) {
+function addLane(name, title, height, paint, tell, host, of) {
   const canvas = make('canvas', { role: 'img', 'aria-label': title });
   const label = make('span', { title: name }, name);
   if (host !== undefined) {
@@ -17,7 +17,7 @@ function addLane(name, title, height, paint, tell, host) {
   }
   const row = make('div', { class: host === undefined ? 'lane' : 'lane host' }, label, canvas);
   timeline.append(row);
-  lanes.push({ row, canvas, heightFor: height, height: 0, paint, tell });
+  lanes.push({ row, canvas, heightFor: height, height: 0, paint, tell, host, of });
   return row;
 }
 
@@ -72,9 +72,9 @@ const tellFaults = (faults, time, near) => faults
   .filter(fault => fault.at - near <= time && time <= (fault.until ?? fault.at) + near)
   .map(fault => fault.until === null ? fault.text : `${fault.text}, for ${lasting(fault.until - fault.at)}`);
 
-function addHost(states, host) {
+function addHost(of, states, host) {
   // A fault of all hosts is told once, above them.
-  const faults = run.faults.filter(fault => fault.hosts.includes(host) && fault.hosts.length < run.nodes);
+  const faults = of.faults.filter(fault => fault.hosts.includes(host) && fault.hosts.length < run.nodes);
   const rows = inRows(faults.map(fault => {
     const alone = fault.hosts.length === 1;
     return { ...fault, words: alone ? fault.text.replace(` ${hostName(host)}`, '') : fault.text };
@@ -88,7 +88,7 @@ function addHost(states, host) {
     return [span ? meaning(span.shown).means : '', ...tellFaults(faults, time, near)].join('\n');
   };
   const height = (from, to) => STATE_HEIGHT + rowsIn(rows, from, to) * FAULT_HEIGHT + 9;
-  return addLane(hostName(host), `${hostName(host)}: ${counted(faults.length, 'fault')}`, height, paint, tell, host);
+  return addLane(hostName(host), `${hostName(host)}: ${counted(faults.length, 'fault')}`, height, paint, tell, host, of);
 }
 
 /** Adds a lane for each; of very many only those with most trouble are shown at first. */
@@ -128,7 +128,11 @@ function addLanes() {
     const tell = (time, near) => tellFaults(common, time, near).join('\n');
     addLane('all hosts', `All hosts: ${counted(common.length, 'fault')}`, height, paint, tell);
   }
-  addMany(hosts, 'hosts', addHost, timeUnwell);
+  addMany(hosts, 'hosts', addHost.bind(null, run), timeUnwell);
+  if (!run.passing) return;
+  heading(`The nearest run that passes: ${run.passing.title}`);
+  addMany(servicesOf(run.passing), 'lanes', addService, timeOut);
+  addMany(hostsOf(run.passing), 'hosts', addHost.bind(null, run.passing), timeUnwell);
 }
 
 // Below the whole run, what the lanes show of it is drawn out to their width.
@@ -193,12 +197,11 @@ function paintLanes(all = false) {
   const scale = scaleOf(view.from, view.to, plotWidth);
   const seen = lanes.filter(({ row }) => !row.hidden && (all === true || inSight(row.getBoundingClientRect())));
   seen.forEach(({ canvas, height, paint }) => paint(begin(canvas, plotWidth, height), scale));
-  const failure = marks.querySelector('.failure');
-  if (failure) {
-    const x = scale.x(run.failure.at);
-    failure.style.left = `${x}px`;
-    failure.hidden = x < 0 || x > plotWidth;
-    failure.classList.toggle('late', x > plotWidth / 2);
+  for (const mark of marks.children) {
+    const x = scale.x(mark.dataset.at);
+    mark.style.left = `${x}px`;
+    mark.hidden = x < 0 || x > plotWidth;
+    mark.classList.toggle('late', x > plotWidth / 2);
   }
 }
 

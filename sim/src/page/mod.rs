@@ -4,6 +4,7 @@
 //! copied into it. `stretches` finds what a reader should see first, `trace_lines` chooses what of a
 //! long trace is kept.
 
+mod close_up;
 mod data;
 mod stretches;
 #[cfg(test)]
@@ -12,21 +13,29 @@ mod trace_lines;
 
 use std::io::{self, Write};
 
+use self::close_up::CloseUp;
 use self::data::Data;
+use crate::branches::explore;
+use crate::kit::Kit;
 use crate::outcome::Outcome;
+use crate::plan::Plan;
 use crate::recording::Recording;
+use crate::run::{Run, play_in};
+use crate::world::time::Moment;
 
 /// The page around styles, data and scripts; each goes where its name stands between `{{` and `}}`.
 const FRAME: &str = include_str!("page.html");
 const STYLE: &str = include_str!("page.css");
 /// In the order in which they need each other.
-const SCRIPTS: [&str; 7] = [
+const SCRIPTS: [&str; 9] = [
     include_str!("run.js"),
     include_str!("view.js"),
     include_str!("paint.js"),
     include_str!("lanes.js"),
     include_str!("input.js"),
-    include_str!("messages.js"),
+    include_str!("events.js"),
+    include_str!("states.js"),
+    include_str!("arrows.js"),
     include_str!("start.js"),
 ];
 
@@ -51,7 +60,58 @@ pub fn write(
     recording: &Recording,
     out: &mut dyn Write,
 ) -> io::Result<()> {
-    let data = serde_json::to_string(&Data::new(heading, outcome, recording))?;
+    fill(heading, &Data::new(heading, outcome, recording), out)
+}
+
+/// [`write()`] for the recorded `outcome` of a plan, which is played again for its messages, states and branches.
+///
+/// # Errors
+/// If `out` takes no more, or the outcome has no recording.
+pub fn write_plan<K: Kit>(
+    heading: Heading<'_>,
+    outcome: &Outcome,
+    plan: &Plan<K::Action>,
+    out: &mut dyn Write,
+) -> io::Result<()> {
+    write_closely::<K>(heading, outcome, Some(plan), |run| play_in(run, plan, Moment::NEVER), out)
+}
+
+/// The same for any run that `play` repeats; without a plan it has no branches.
+pub(crate) fn write_closely<K: Kit>(
+    heading: Heading<'_>,
+    outcome: &Outcome,
+    plan: Option<&Plan<K::Action>>,
+    play: impl FnOnce(Run<K>) -> Outcome,
+    out: &mut dyn Write,
+) -> io::Result<()> {
+    let recording = outcome.recording.as_ref().ok_or_else(|| io::Error::other("the run was not recorded"))?;
+    let (setup, kit) = (&recording.setup, || K::new(&recording.setup).map_err(io::Error::other));
+    let (branches, passed) = (plan.and_then(|plan| explore::<K>(plan, outcome)), &mut None);
+    let mut data = Data::new(heading, outcome, recording);
+    if let Some(branches) = &branches {
+        (data.certain, data.cursor) = (Some((branches.avoidable, branches.certain)), branches.certain);
+        if data.cursor < data.focus.0 || data.focus.1 < data.end {
+            data.focus = stretches::around(data.cursor, data.end);
+        }
+    }
+    let Data { focus, cursor, end, .. } = data;
+    data.close_up = CloseUp::of(Run::new(kit()?, setup, false), focus, cursor, end, play).0;
+    if let Some((title, plan)) = branches.as_ref().and_then(|it| it.passing.as_ref()) {
+        let (close_up, outcome) = CloseUp::of(Run::recorded(kit()?, setup), focus, cursor, end, |run| {
+            play_in(run, plan, Moment::NEVER)
+        });
+        let outcome = &*passed.insert(outcome);
+        data.passing = outcome.recording.as_ref().map(|recording| {
+            let mut passing = Data::new(Heading { title, ..heading }, outcome, recording);
+            passing.close_up = close_up;
+            Box::new(passing)
+        });
+    }
+    fill(heading, &data, out)
+}
+
+fn fill(heading: Heading<'_>, data: &Data<'_>, out: &mut dyn Write) -> io::Result<()> {
+    let data = serde_json::to_string(data)?;
     let mut rest = FRAME;
     while let Some((before, after)) = rest.split_once("{{") {
         let (name, after) = after.split_once("}}").unwrap_or((after, ""));

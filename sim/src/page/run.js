@@ -47,7 +47,8 @@ const meaning = shown => legend.get(shown) ?? { shown, means: shown, well: true 
 /** What is so from one time to another; the last goes on to the run's end. */
 const spans = (list, make) => list.map((entry, at) => ({ from: entry[0], to: list[at + 1]?.[0] ?? run.end, ...make(entry) }));
 
-const hosts = run.hosts.map(states => spans(states, ([, shown]) => ({ shown })));
+const hostsOf = of => of.hosts.map(states => spans(states, ([, shown]) => ({ shown })));
+const hosts = hostsOf(run);
 
 // `how`: 'served', 'twice', 'out' (none, after one had served it) or 'never' (none so far).
 // A gap or an overlap this short, as when the lead changes hands, is not shown.
@@ -66,7 +67,7 @@ function joined(seen) {
   return kept;
 }
 
-const services = run.services.map(service => {
+const servicesOf = of => of.services.map(service => {
   let known = false;
   const changes = service.for_clients ? service.seen : service.seen.filter(lasts);
   const seen = spans(changes, ([, by, others]) => {
@@ -77,6 +78,7 @@ const services = run.services.map(service => {
   });
   return { ...service, seen: joined(seen) };
 });
+const services = servicesOf(run);
 
 /** Makes an element; what is inside is text, never markup. */
 function make(name, attributes, ...inside) {

@@ -14,10 +14,18 @@ function addHeading() {
   told.hidden = false;
   const row = (name, what) => what && told.append(make('dt', {}, name), make('dd', {}, what));
   row('What broke', failure.what);
-  row('When', make('a', { href: link(...run.focus) }, moment(failure.at, 6)));
+  row('When', make('a', { href: linkAround(failure.at, failure.at) }, moment(failure.at, 6)));
+  if (run.certain) {
+    const [avoidable, certain] = run.certain;
+    const before = avoidable === null ? '' : ` At ${moment(avoidable, 2)} it could still be avoided.`;
+    row('Certain from', make('span', {}, make('a', { href: link(...run.focus) }, moment(certain, 2)),
+      `: every branch tried from there fails, with all faults healed and other delays.${before}`));
+    marks.append(make('div', { class: 'certain', 'data-at': certain }, make('span', {}, 'certain from here')));
+  }
+  row('Passes', run.passing?.title);
   row('Expected', failure.expected);
   row('Found by', failure.signature);
-  marks.append(make('div', { class: 'failure' }, make('span', {}, 'failed here')));
+  marks.append(make('div', { class: 'failure', 'data-at': failure.at }, make('span', {}, 'failed here')));
 }
 
 function addStretches() {
@@ -60,7 +68,7 @@ function addCluster() {
   rows.filter(([, value]) => value).forEach(([name, value]) => list.append(make('dt', {}, name), make('dd', {}, value)));
 }
 
-const FOCUS = run.failure ? 'The failure' : 'Worst minute';
+const FOCUS = !run.failure ? 'Worst minute' : run.failure.at > run.focus[1] ? 'Where the failure begins' : 'The failure';
 const focusIsAll = run.focus[1] - run.focus[0] >= run.end;
 
 function tellSpan() {
@@ -103,6 +111,7 @@ element('to-focus').hidden = focusIsAll;
 addHeading();
 addStretches();
 addLanes();
+addArrows();
 addLegend();
 addCluster();
 addFilter();

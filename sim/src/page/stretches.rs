@@ -117,6 +117,11 @@ pub(super) fn focus(services: &[Service], end: Moment, failed_at: Option<Moment>
     }
 }
 
+/// The minute around a moment.
+pub(super) fn around(at: Moment, end: Moment) -> (Moment, Moment) {
+    (Moment(at.0.saturating_sub(FOCUS.0 / 2)), end.min(at + Duration(FOCUS.0 / 2)))
+}
+
 /// The middle of these stretches where there is most of them within a minute.
 fn worst_minute(stretches: &[Stretch]) -> Option<Moment> {
     // How many go on changes at their ends alone, so the sum up to a time is a line between these.

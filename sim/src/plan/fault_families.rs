@@ -4,6 +4,8 @@ use standin_core::rng::Rng;
 use standin_core::time::Duration;
 
 use super::{Family, Setup, StepAction};
+use crate::world::datagrams::DatagramFault;
+use crate::world::disk::DiskFault;
 use crate::world::fault::{AddressRef, CutScope, Fault, Target};
 use crate::world::ids::{HostId, Net};
 use crate::world::network::Weather;
@@ -55,11 +57,47 @@ fn watched(rng: &mut Rng) -> AddressRef {
     AddressRef::Watched(rng.below(2_520) as u32)
 }
 
+fn fault<A>(fault: Fault) -> Option<StepAction<A>> {
+    Some(StepAction::Fault(fault))
+}
+
+/// Families that a protocol meets if its kit lists them.
+impl<A> Family<A> {
+    /// Datagrams come twice.
+    pub const DATAGRAMS_TWICE: Self = Self::optional("datagrams-twice", |rng, setup| {
+        fault(Fault::Datagrams(one(rng, setup), Some(DatagramFault::Twice)))
+    });
+    /// Datagrams come damaged.
+    pub const DATAGRAMS_DAMAGED: Self = Self::optional("datagrams-damaged", |rng, setup| {
+        fault(Fault::Datagrams(one(rng, setup), Some(DatagramFault::Damaged)))
+    });
+    /// Large datagrams are lost.
+    pub const DATAGRAMS_LIMIT: Self = Self::optional("datagrams-limit", |rng, setup| {
+        fault(Fault::Datagrams(one(rng, setup), Some(DatagramFault::Limit(rng.between(508, 1_472) as u16))))
+    });
+    /// Reads fail.
+    pub const DISK_FAIL_READS: Self = Self::optional("disk-fail-reads", |rng, setup| {
+        fault(Fault::Disk(one(rng, setup), Some(DiskFault::ReadsFail)))
+    });
+    /// Writes and syncs fail.
+    pub const DISK_FAIL_WRITES: Self = Self::optional("disk-fail-writes", |rng, setup| {
+        fault(Fault::Disk(one(rng, setup), Some(DiskFault::WritesFail)))
+    });
+    /// Syncs lie.
+    pub const DISK_SKIP_SYNCS: Self = Self::optional("disk-skip-syncs", |rng, setup| {
+        fault(Fault::Disk(one(rng, setup), Some(DiskFault::SyncsLie)))
+    });
+    /// A block is damaged.
+    pub const DISK_DAMAGE: Self =
+        Self::optional("disk-damage", |rng, setup| fault(Fault::DiskDamage(one(rng, setup))));
+
+    const fn optional(name: &'static str, draw: fn(&mut Rng, &Setup) -> Option<StepAction<A>>) -> Self {
+        Self { name, lasts: (s(5), s(120)), draw }
+    }
+}
+
 /// The families every protocol meets. Append only: a family's place is its stream.
 pub(super) fn general<A>() -> Vec<Family<A>> {
-    fn fault<A>(fault: Fault) -> Option<StepAction<A>> {
-        Some(StepAction::Fault(fault))
-    }
     vec![
         Family {
             name: "power",

@@ -4,6 +4,8 @@ use standin_core::text::{Piece, Problem, nearest};
 use standin_core::time::Duration;
 
 use super::words::{Words, host};
+use crate::world::datagrams::DatagramFault;
+use crate::world::disk::DiskFault;
 use crate::world::fault::{self, ANY_EVENT, AddressRef, CutScope, Fault, WATCHED};
 use crate::world::ids::HostId;
 use crate::world::network::Weather;
@@ -63,6 +65,10 @@ impl Words<'_, '_> {
 
     fn status(&mut self) -> Result<u8, Problem> {
         self.number(1, u64::from(u8::MAX)).map(|status| u8::try_from(status).unwrap_or(u8::MAX))
+    }
+
+    fn size(&mut self) -> Result<u16, Problem> {
+        self.number(0, u16::MAX.into()).map(|bytes| bytes as u16)
     }
 
     fn switch(&mut self) -> Result<bool, Problem> {

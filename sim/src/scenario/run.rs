@@ -6,7 +6,7 @@ use super::{Expectation, Scenario, When};
 use crate::check::Violation;
 use crate::kit::Kit;
 use crate::outcome::{Outcome, Verdict};
-use crate::plan::{Step, StepAction};
+use crate::plan::{Plan, Step, StepAction};
 use crate::run::{Run, guarded};
 use crate::world::fault::Fault;
 use crate::world::ids::HostId;
@@ -73,6 +73,15 @@ pub fn play_in<K: Kit>(mut run: Run<K>, scenario: &Scenario<K::Action, K::Fact>)
     watch.kept.sort_by_key(|&(place, _)| place);
     let outcome = run.outcome(moved.err().map(Verdict::Crash));
     Played { outcome, kept: watch.kept.into_iter().map(|(_, kept)| kept).collect() }
+}
+
+impl<A: Clone, F> Scenario<A, F> {
+    /// The plan that does the same, if there is one: as a shrunk seed, it ends with a heal and expects nothing.
+    pub(crate) fn as_plan(&self) -> Option<Plan<A>> {
+        let heal_at = healed(&self.steps).filter(|_| self.starts && self.expectations.is_empty())?;
+        let steps = self.steps.split_last().filter(|(last, _)| last.at == heal_at)?.1.to_vec();
+        Some(Plan { setup: self.setup.clone(), steps, families: Vec::new(), heal_at })
+    }
 }
 
 /// When everything was healed for good.

@@ -3,6 +3,7 @@
 //! The hash covers fixed-width little-endian words of what happened, never text, so that it is
 //! the same on every machine and build.
 
+pub(crate) mod debug_text;
 pub mod diff;
 
 use std::fmt;

@@ -13,6 +13,21 @@ use super::{Event, World};
 /// Inputs that may wait for a process before its kernel drops datagrams.
 const UNREAD_MAX: usize = 256;
 
+/// The most that UDP carries over IPv4.
+const BYTES_MAX: usize = 65_507;
+
+/// What happens to the datagrams that a host sends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum DatagramFault {
+    /// Each comes again, up to a second later.
+    Twice,
+    /// One in four has a bit flipped, or is cut short.
+    Damaged,
+    /// Those of more bytes are lost, as on a path that drops fragments.
+    Limit(u16),
+}
+
 /// A datagram under way.
 #[derive(Clone, Debug)]
 pub(super) struct InFlight {
@@ -24,15 +39,57 @@ pub(super) struct InFlight {
 impl<M: Machine> World<M> {
     /// Sends what the host's daemon has asked for, each by the way there is now.
     pub(super) fn send_datagrams(&mut self, host: HostId) {
-        let machine = self.hosts[host.index()].machine();
-        let socket = machine.and_then(Machine::datagrams_at);
-        for Datagram { peer: to, bytes } in self.outbox.take_datagrams() {
-            let Some(socket) = socket else { continue };
-            let Some((far, way)) = self.datagram_way(host, socket, to) else { continue };
-            let datagram = Datagram { peer: way.0, bytes };
-            let flight = Box::new(InFlight { to: far, on: to, datagram });
-            self.schedule.push(self.now + way.1, Event::Datagram(flight));
+        for Datagram { peer: to, mut bytes } in self.outbox.take_datagrams() {
+            let mut remark = "";
+            match self.hosts[host.index()].datagram_fault {
+                Some(DatagramFault::Twice) => {
+                    let late = self.datagrams.span(Duration::ZERO, Duration::from_secs(1));
+                    self.send_datagram(host, to, bytes.clone(), " (a late copy)", late);
+                }
+                Some(DatagramFault::Damaged) if !bytes.is_empty() && self.datagrams.chance(250_000) => {
+                    let at = self.datagrams.below(bytes.len() as u64) as usize;
+                    match self.datagrams.below(12) {
+                        bit @ 0..8 => bytes[at] ^= 1 << bit,
+                        _ => bytes.truncate(at),
+                    }
+                    remark = " (damaged)";
+                }
+                _ => {}
+            }
+            self.send_datagram(host, to, bytes, remark, Duration::ZERO);
         }
+    }
+
+    #[inline]
+    fn send_datagram(&mut self, host: HostId, to: SocketAddr, bytes: Vec<u8>, remark: &str, late: Duration) {
+        let way = self.datagram_way(host, to, bytes.len());
+        if self.now >= self.log_from {
+            self.log_sent(host, to, &bytes, remark, way.err());
+        }
+        if let Ok((far, from, delay)) = way {
+            let flight = Box::new(InFlight { to: far, on: to, datagram: Datagram { peer: from, bytes } });
+            self.schedule.push(self.now + delay + late, Event::Datagram(flight));
+        }
+    }
+
+    /// Where a host's daemon gets datagrams; one that listens on all addresses, at the first.
+    pub(super) fn datagram_socket(&self, host: HostId) -> Option<SocketAddr> {
+        let mut socket = self.host(host).machine()?.datagrams_at()?;
+        if socket.ip().is_unspecified() {
+            socket.set_ip(self.host(host).kernel.addresses().next()?.address);
+        }
+        Some(socket)
+    }
+
+    /// Random bytes reach a daemon's socket, in a member's name or from an address that no host has.
+    pub(super) fn forge_datagram(&mut self, from: Option<HostId>, to: HostId) {
+        let stranger = SocketAddr::from(([192, 0, 2, 1], 9));
+        let peer = from.map_or(Some(stranger), |from| self.datagram_socket(from));
+        let Some((peer, on)) = peer.zip(self.datagram_socket(to)) else { return };
+        let most = if self.datagrams.chance(100_000) { BYTES_MAX as u64 } else { 200 };
+        let bytes = (0..self.datagrams.below(most)).map(|_| self.datagrams.bits() as u8).collect();
+        let flight = InFlight { to, on, datagram: Datagram { peer, bytes } };
+        self.schedule.push(self.now, Event::Datagram(Box::new(flight)));
     }
 
     /// A firewall of these hosts drops datagrams from now on, or lets them pass.
@@ -40,43 +97,59 @@ impl<M: Machine> World<M> {
         self.each(who, |world, host| world.hosts[host.index()].drops_datagrams = drops);
     }
 
-    /// The other host, our address as it sees it, and how long a datagram takes; none if it does not get there.
+    /// The other host, our address as it sees it, and how long a datagram takes; or why it does not get there.
     fn datagram_way(
         &mut self,
         host: HostId,
-        socket: SocketAddr,
         to: SocketAddr,
-    ) -> Option<(HostId, (SocketAddr, Duration))> {
-        let far = HostId(u32::try_from(self.home(to.ip())?).ok()?);
-        let net = self.hosts[far.index()].kernel.net_of(to.ip())?;
-        let kernel = &self.hosts[host.index()].kernel;
+        size: usize,
+    ) -> Result<(HostId, SocketAddr, Duration), &'static str> {
+        const NO_HOST: &str = "no host has that address";
+        const NO_LINK: &str = "the sender has no link";
+        let socket =
+            self.host(host).machine().and_then(Machine::datagrams_at).ok_or("the sender has no socket")?;
+        let far = HostId(self.home(to.ip()).ok_or(NO_HOST)? as u32);
+        let net = self.hosts[far.index()].kernel.net_of(to.ip()).ok_or(NO_HOST)?;
+        let here = &self.hosts[host.index()];
         let ours = match socket.ip() {
-            any if any.is_unspecified() => kernel.source_on(net, to.ip())?,
+            any if any.is_unspecified() => here.kernel.source_on(net, to.ip()).ok_or(NO_LINK)?,
             own => own,
         };
         let from = SocketAddr::new(ours, socket.port());
-        if far == host {
-            return Some((far, (from, super::network::LOOPBACK)));
+        if size > BYTES_MAX
+            || matches!(here.datagram_fault, Some(DatagramFault::Limit(most)) if size > most.into())
+        {
+            return Err("too large");
         }
-        let dropped = [host, far].iter().any(|host| self.hosts[host.index()].drops_datagrams);
-        let open = kernel.usable(ours) && !dropped && self.network.open(net, host, far);
-        let delay = self.network.datagram(net, host, far, &mut self.datagrams)?;
-        open.then_some((far, (from, delay)))
+        if far == host {
+            return Ok((far, from, super::network::LOOPBACK));
+        }
+        match self.network.datagram(net, host, far, &mut self.datagrams) {
+            _ if !here.kernel.usable(ours) => Err(NO_LINK),
+            _ if here.drops_datagrams || self.host(far).drops_datagrams => Err("a firewall drops it"),
+            _ if !self.network.open(net, host, far) => Err("the way is cut"),
+            None => Err("packet loss"),
+            Some(delay) => Ok((far, from, delay)),
+        }
     }
 
     /// One arrives, if its socket is still there.
     pub(super) fn datagram_arrives(&mut self, flight: InFlight) {
         let InFlight { to, on, datagram } = flight;
         let there = &self.hosts[to.index()];
-        let Some(process) = there.process.as_ref().filter(|_| there.awake() && there.kernel.usable(on.ip()))
-        else {
-            return;
+        let takes =
+            |at: SocketAddr| at.port() == on.port() && (at.ip().is_unspecified() || at.ip() == on.ip());
+        let why = match &there.process {
+            _ if !there.awake() => "the host is off or asleep",
+            _ if !there.kernel.usable(on.ip()) => "the receiver has no link",
+            Some(process) if process.inbox.len() >= UNREAD_MAX => "the receiver's queue is full",
+            Some(process) if process.machine.datagrams_at().is_some_and(takes) => {
+                return self.deliver(to, QueuedInput::Datagram(Box::new(datagram)));
+            }
+            _ => "no daemon listens",
         };
-        let listens = process.machine.datagrams_at();
-        let takes = listens
-            .is_some_and(|at| at.port() == on.port() && (at.ip().is_unspecified() || at.ip() == on.ip()));
-        if takes && process.inbox.len() < UNREAD_MAX {
-            self.deliver(to, QueuedInput::Datagram(Box::new(datagram)));
+        if self.now >= self.log_from {
+            self.log_datagram(to, &datagram, Some(why));
         }
     }
 }

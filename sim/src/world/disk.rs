@@ -3,10 +3,11 @@
 //! A plain write is seen at once but lives in the page cache until it is synced; when power is
 //! lost before that, the file is as it was, or torn: it holds a prefix of what was written. A
 //! durable write (aside, synced, renamed) leaves the old or the new content and nothing between.
+//! Of what was appended since the last sync, any prefix survives.
 
 use standin_core::sorted::SortedMap;
 
-use standin_core::host::FileError;
+use standin_core::host::{Done, FileError};
 use standin_core::rng::Rng;
 
 /// The files of one host, by name.
@@ -15,7 +16,39 @@ pub struct Disk {
     files: SortedMap<String, File>,
     /// Fault: nothing can be written.
     pub full: bool,
+    pub(super) fault: Option<DiskFault>,
+    /// When the last [`DiskJob`] ends.
+    pub(super) busy_until: super::time::Moment,
 }
+
+/// What can be wrong with a disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum DiskFault {
+    /// Jobs that read fail.
+    ReadsFail,
+    /// Writes and syncs fail; an append leaves half of its bytes.
+    WritesFail,
+    /// A sync reports success and does nothing.
+    SyncsLie,
+}
+
+/// Work on a log, by its file's name. A host does these in order, and answers with [`Done::Read`] or [`Done::Wrote`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum DiskJob {
+    /// Reads all of it.
+    Read(String),
+    /// Adds bytes to its end, and makes the file if there is none.
+    Append(String, Vec<u8>),
+    /// Makes what was appended durable.
+    Sync(String),
+    /// Replaces all of it, durably: to cut a torn end off, or to compact it.
+    Replace(String, Vec<u8>),
+}
+
+/// Bytes that are damaged together.
+const BLOCK: usize = 512;
 
 /// At least one of the two is there.
 #[derive(Clone, Debug, Default)]
@@ -23,6 +56,8 @@ struct File {
     durable: Option<Vec<u8>>,
     /// Written since, and seen by readers.
     unsynced: Option<Vec<u8>>,
+    /// Bytes at the end of `durable` that were appended, and are not durable yet.
+    appended: usize,
 }
 
 impl Disk {
@@ -57,6 +92,11 @@ impl Disk {
     /// `Missing` if there is no such file.
     pub fn sync(&mut self, name: &str) -> Result<(), FileError> {
         let file = self.files.get_mut(name).ok_or(FileError::Missing)?;
+        match self.fault {
+            Some(DiskFault::WritesFail) => return Err(FileError::Other),
+            Some(DiskFault::SyncsLie) => return Ok(()),
+            Some(DiskFault::ReadsFail) | None => file.appended = 0,
+        }
         if let Some(written) = file.unsynced.take() {
             file.durable = Some(written);
         }
@@ -76,7 +116,7 @@ impl Disk {
 
     /// The operator's edit: durable at once, even on a full disk (room is made for it).
     pub fn edit(&mut self, name: &str, content: &[u8]) {
-        let file = File { durable: Some(content.to_vec()), unsynced: None };
+        let file = File { durable: Some(content.to_vec()), ..File::default() };
         self.files.insert(name.to_owned(), file);
     }
 
@@ -94,6 +134,9 @@ impl Disk {
     /// new one (none to all of it) is what the disk got.
     pub fn power_loss(&mut self, rng: &mut Rng) {
         for file in self.files.values_mut() {
+            if let (Some(log), appended @ 1..) = (&mut file.durable, std::mem::take(&mut file.appended)) {
+                log.truncate(log.len() - rng.between(0, appended as u64) as usize);
+            }
             let Some(mut written) = file.unsynced.take() else { continue };
             if rng.below(2) == 1 {
                 written.truncate(rng.between(0, written.len() as u64) as usize);
@@ -103,8 +146,38 @@ impl Disk {
         self.files.retain(|_, file| file.durable.is_some());
     }
 
+    pub(super) fn perform(&mut self, job: DiskJob) -> Done {
+        match job {
+            DiskJob::Read(_) if self.fault == Some(DiskFault::ReadsFail) => Done::Read(Err(FileError::Other)),
+            DiskJob::Read(name) => Done::Read(self.read(&name).map(<[u8]>::to_vec)),
+            DiskJob::Sync(name) => Done::Wrote(self.sync(&name)),
+            DiskJob::Replace(name, content) => Done::Wrote(self.write_durably(&name, &content)),
+            DiskJob::Append(name, bytes) => {
+                let room = self.room();
+                let bytes = &bytes[..if room.is_ok() { bytes.len() } else { bytes.len() / 2 }];
+                let file = self.files.entry(name).or_default();
+                file.appended += if file.unsynced.is_none() { bytes.len() } else { 0 };
+                file.unsynced.as_mut().unwrap_or_else(|| file.durable.get_or_insert_default()).extend(bytes);
+                Done::Wrote(room)
+            }
+        }
+    }
+
+    /// One block of one file becomes random bytes.
+    pub(super) fn damage(&mut self, rng: &mut Rng) {
+        let files = self.files.values_mut().filter_map(|file| file.durable.as_mut());
+        let mut blocks: Vec<_> = files.flat_map(|content| content.chunks_mut(BLOCK)).collect();
+        if let Some(at) = rng.index(blocks.len()) {
+            blocks[at].fill_with(|| rng.bits() as u8);
+        }
+    }
+
     const fn room(&self) -> Result<(), FileError> {
-        if self.full { Err(FileError::Full) } else { Ok(()) }
+        match self.fault {
+            _ if self.full => Err(FileError::Full),
+            Some(DiskFault::WritesFail) => Err(FileError::Other),
+            _ => Ok(()),
+        }
     }
 }
 

@@ -147,7 +147,7 @@ impl<M: Machine> World<M> {
             }
             QueuedInput::Datagram(datagram) => {
                 if self.now >= self.log_from {
-                    self.log_datagram(host, &datagram);
+                    self.log_datagram(host, &datagram, None);
                 }
                 return self.dispatch(host, false, |machine, now, out| machine.datagram(now, &datagram, out));
             }
@@ -190,7 +190,7 @@ impl<M: Machine> World<M> {
         let machine = &mut process.machine;
         give(machine, now, &mut self.outbox);
         machine.check(Depth::Quick);
-        let next = machine.next_deadline();
+        let next = machine.next_deadline().filter(|next| next.at != Instant::NEVER);
         let (lease, born) = (machine.address_lease(), process.born);
         if next.map(|next| next.at) != process.deadline || woken {
             process.deadline = next.map(|next| next.at);
@@ -200,7 +200,7 @@ impl<M: Machine> World<M> {
                     self.news.push(News::Spins(host, next));
                     return;
                 }
-                let local = Instant(next.at.0 + process.born.0);
+                let local = Instant(next.at.0.saturating_add(process.born.0));
                 let at = there.clock.when(local).max(self.now);
                 let (life, serial) = (process.life, process.wake_serial);
                 self.schedule.push(at, Event::Wake { host, life, serial });
@@ -264,10 +264,10 @@ impl<M: Machine> World<M> {
                 }
                 Effect::Listen { port, on } => self.listen(host, port, on),
                 Effect::Unlisten { port } => process.listeners.retain(|listener| listener.port != port),
-                Effect::Start { job, what } => {
-                    let what = self.translator.job(what);
-                    self.start_job(host, job, what);
-                }
+                Effect::Start { job, what } => match self.translator.disk_job(&what) {
+                    Some(what) => self.start_disk_job(host, job, what),
+                    None => self.start_job(host, job, self.translator.job(what)),
+                },
                 Effect::Cancel { job } => self.cancel_job(host, job),
                 Effect::Exit { status } => {
                     self.dismiss_guard(host);

@@ -6,6 +6,8 @@ use std::net::IpAddr;
 
 use standin_core::time::Duration;
 
+use super::datagrams::DatagramFault;
+use super::disk::DiskFault;
 use super::ids::{HostId, Net};
 use super::network::Weather;
 use super::scripts::ScriptFault;
@@ -143,6 +145,12 @@ pub enum Fault {
     LockReachable(Target),
     /// Everything above is undone.
     Heal,
+    /// What happens to the datagrams that a host sends; none: nothing any more.
+    Datagrams(Target, Option<DatagramFault>),
+    /// What is wrong with a host's disk; none: nothing any more.
+    Disk(Target, Option<DiskFault>),
+    /// A block of one file becomes random bytes.
+    DiskDamage(Target),
 }
 
 /// The interface of a host on each network, as the kits here name them: any name will do.
@@ -200,8 +208,23 @@ macro_rules! fault_table {
             "unflap {net} {ways}" (net, ways) [Unflap(net, ways)] in "streams, datagrams";
             "weather {net} {who} {weather}" (net, who, weather) [Weather(net, who, weather)]
                 undone by [Weather(net, who, Weather::CALM)] in "streams, datagrams";
-            "knock {who}" (who) [Knock(who)] in "streams";
-            "garbage {from} -> {to}" (from, to) [Garbage(from, to)] in "streams";
+            "knock {who}" (who) [Knock(who)] in "streams, datagrams";
+            "garbage {from} -> {to}" (from, to) [Garbage(from, to)] in "streams, datagrams";
+            "datagrams-twice {who}" (who) [Datagrams(who, Some(DatagramFault::Twice))]
+                undone by [Datagrams(who, None)] in "datagrams";
+            "datagrams-damaged {who}" (who) [Datagrams(who, Some(DatagramFault::Damaged))]
+                undone by [Datagrams(who, None)] in "datagrams";
+            "datagrams-limit {who} {size}" (who, size) [Datagrams(who, Some(DatagramFault::Limit(size)))]
+                undone by [Datagrams(who, None)] in "datagrams";
+            "datagrams-fine {who}" (who) [Datagrams(who, None)] in "datagrams";
+            "disk-fail-reads {who}" (who) [Disk(who, Some(DiskFault::ReadsFail))]
+                undone by [Disk(who, None)] in "disks";
+            "disk-fail-writes {who}" (who) [Disk(who, Some(DiskFault::WritesFail))]
+                undone by [Disk(who, None)] in "disks";
+            "disk-skip-syncs {who}" (who) [Disk(who, Some(DiskFault::SyncsLie))]
+                undone by [Disk(who, None)] in "disks";
+            "disk-fine {who}" (who) [Disk(who, None)] in "disks";
+            "disk-damage {who}" (who) [DiskDamage(who)] in "disks";
             "disk-full {who}" (who) [DiskFull(who)] undone by [DiskFree(who)] in "disks";
             "disk-free {who}" (who) [DiskFree(who)] in "disks";
             "address-del {who} {address}" (who, address) [AddressDel(who, address)]
@@ -284,7 +307,7 @@ mod written {
     pub(super) use std::convert::{
         identity as who, identity as net, identity as ways, identity as span, identity as rate,
         identity as down, identity as up, identity as weather, identity as from, identity as to,
-        identity as address, identity as base, identity as status,
+        identity as address, identity as base, identity as status, identity as size,
     };
 
     pub(super) fn switch(on: &bool) -> &'static str {

@@ -150,6 +150,13 @@ impl<M: Machine> World<M> {
             }
             Fault::LockUnreachable(who) => self.storage(*who, Storage::Silent),
             Fault::LockReachable(who) => self.storage(*who, Storage::Fine),
+            Fault::Datagrams(who, fault) => {
+                self.each(*who, |world, host| world.hosts[host.index()].datagram_fault = *fault);
+            }
+            Fault::Disk(who, fault) => self.each(*who, |world, host| world.disk(host).fault = *fault),
+            Fault::DiskDamage(who) => {
+                self.each(*who, |world, host| world.hosts[host.index()].disk.damage(&mut world.chance));
+            }
             Fault::Heal => self.heal(),
         }
     }
@@ -325,6 +332,7 @@ impl<M: Machine> World<M> {
     }
 
     fn knock(&mut self, host: HostId) {
+        self.forge_datagram(None, host);
         let Some(stranger) = self.stranger else { return };
         let there = &self.hosts[host.index()];
         let Some(process) = &there.process else { return };
@@ -343,14 +351,22 @@ impl<M: Machine> World<M> {
     }
 
     fn garbage(&mut self, from: HostId, to: HostId) {
-        for conn in self.conns.ids() {
-            let Some(held) = self.conns.get(conn) else { continue };
-            if held.is_between(from, to) && matches!(held.owner(Side::Dialler), Owner::Machine(_)) {
-                let mut bytes = vec![0; self.chance.between(1, 200) as usize];
-                bytes.fill_with(|| self.chance.bits() as u8);
-                self.send_forged(from, to, EndRef { conn, side: Side::Dialler }, bytes);
-            }
+        self.forge_datagram(Some(from), to);
+        for end in self.dialled(from, to) {
+            let mut bytes = vec![0; self.chance.between(1, 200) as usize];
+            bytes.fill_with(|| self.chance.bits() as u8);
+            self.send_forged(from, to, end, bytes);
         }
+    }
+
+    /// A daemon's ends of the streams that it has dialled to a host.
+    pub(super) fn dialled(&self, from: HostId, to: HostId) -> Vec<EndRef> {
+        let ours = self.conns.ids().into_iter().filter(|conn| {
+            self.conns.find(*conn).is_some_and(|it| {
+                it.is_between(from, to) && matches!(it.owner(Side::Dialler), Owner::Machine(_))
+            })
+        });
+        ours.map(|conn| EndRef { conn, side: Side::Dialler }).collect()
     }
 
     /// Bytes on a stream that its owner never sent.
@@ -361,11 +377,8 @@ impl<M: Machine> World<M> {
 
     /// Like [`Fault::Garbage`], with bytes of the caller's choice.
     pub fn speak_as(&mut self, from: HostId, to: HostId, bytes: &[u8]) {
-        for conn in self.conns.ids() {
-            let Some(held) = self.conns.get(conn) else { continue };
-            if held.is_between(from, to) && matches!(held.owner(Side::Dialler), Owner::Machine(_)) {
-                self.send_forged(from, to, EndRef { conn, side: Side::Dialler }, bytes.to_vec());
-            }
+        for end in self.dialled(from, to) {
+            self.send_forged(from, to, end, bytes.to_vec());
         }
     }
 
@@ -389,7 +402,7 @@ impl<M: Machine> World<M> {
             }
             let now = self.now;
             let there = &mut self.hosts[host.index()];
-            there.disk.full = false;
+            (there.disk.full, there.disk.fault, there.datagram_fault) = (false, None, None);
             there.scripts.clear_fault(None);
             there.kernel.promote_secondaries = there.wiring.promote_secondaries;
             if there.clock.drift_ppm() != 0 {

@@ -49,6 +49,11 @@ pub struct Host<M: Machine> {
     pub(super) kernel_due: Option<Moment>,
     /// A firewall drops its datagrams, both ways.
     pub(super) drops_datagrams: bool,
+    /// What happens to the datagrams that it sends.
+    pub(super) datagram_fault: Option<super::datagrams::DatagramFault>,
+    /// Whether a daemon has ever asked for a file, and for a lock.
+    pub(super) uses_disk: bool,
+    pub(super) uses_locks: bool,
 }
 
 impl<M: Machine> Host<M> {
@@ -69,6 +74,9 @@ impl<M: Machine> Host<M> {
             expires: false,
             kernel_due: None,
             drops_datagrams: false,
+            datagram_fault: None,
+            uses_disk: false,
+            uses_locks: false,
         }
     }
 
@@ -182,6 +190,7 @@ pub struct Process<M: Machine> {
     pub(super) deadline: Option<Instant>,
     pub(super) wake_serial: u32,
     pub(super) jobs: SortedMap<JobId, Running>,
+    pub(super) disk_jobs: VecDeque<(JobId, super::disk::DiskJob)>,
     /// Inputs not yet taken, each with the time it is taken at the earliest.
     pub(super) inbox: VecDeque<(Moment, QueuedInput<M>)>,
 }
@@ -228,6 +237,7 @@ impl<M: Machine> Process<M> {
             deadline: None,
             wake_serial: 0,
             jobs: SortedMap::new(),
+            disk_jobs: VecDeque::new(),
             inbox: VecDeque::new(),
         }
     }

@@ -1,9 +1,14 @@
 //! What each daemon is given and what it asks for, written down from a moment on.
 
+use std::cell::RefCell;
+use std::net::SocketAddr;
+use std::rc::Rc;
+
 use standin_core::machine::{Datagram, Effect, Input, LinkId, LinkInput, Machine};
 
 use super::World;
 use super::ids::HostId;
+use super::messages::{Messages, Route};
 use super::time::Moment;
 
 /// One input of a daemon, or one effect that it asked for.
@@ -13,7 +18,7 @@ pub struct LoggedStep {
     pub at: Moment,
     /// Whose daemon.
     pub host: HostId,
-    /// `input` or `effect`.
+    /// `input`, `effect`, or `lost` for a datagram.
     pub kind: &'static str,
     /// What, in the protocol's words.
     pub text: String,
@@ -67,6 +72,14 @@ impl<M: Machine> World<M> {
         self.log_from = at;
     }
 
+    /// Writes down the messages of a span of time, and no inputs or effects.
+    pub(crate) fn log_messages(&mut self, (from, until): (Moment, Moment)) -> Rc<RefCell<Messages>> {
+        self.log_from = from;
+        let messages = self.messages.insert(Rc::default());
+        messages.borrow_mut().until = until;
+        messages.clone()
+    }
+
     /// What was written down since the last call, in order.
     pub fn take_log(&mut self) -> Vec<LoggedStep> {
         std::mem::take(&mut self.log)
@@ -74,12 +87,19 @@ impl<M: Machine> World<M> {
 
     #[cold]
     pub(super) fn log_bytes(&mut self, host: HostId, link: LinkId, bytes: &[u8]) {
+        if let Some(messages) = &self.messages {
+            let route = self.link_route(host, link).map(|(here, far, stream)| (far, here, stream));
+            return messages.borrow_mut().ended(route, bytes, Ok(self.now));
+        }
         let text = format!("{}: {}", self.far_end(host, link), self.translator.describe_bytes(bytes));
         self.write_down(host, "input", text);
     }
 
     #[cold]
     pub(super) fn log_input(&mut self, host: HostId, input: &Input<'_, M>) {
+        if let Some(messages) = &self.messages {
+            messages.borrow_mut().handled = None;
+        }
         let text = match input {
             Input::Wake => {
                 let process = self.hosts[host.index()].process.as_ref();
@@ -97,10 +117,41 @@ impl<M: Machine> World<M> {
     }
 
     #[cold]
-    pub(super) fn log_datagram(&mut self, host: HostId, datagram: &Datagram) {
-        let text =
-            format!("datagram of {}: {}", datagram.peer, self.translator.describe_bytes(&datagram.bytes));
-        self.write_down(host, "input", text);
+    pub(super) fn log_datagram(&mut self, host: HostId, datagram: &Datagram, lost: Option<&'static str>) {
+        let (far, name) = self.host_at(datagram.peer);
+        if let Some(messages) = &self.messages {
+            let route = far.map(|far| (far, host, None));
+            return messages.borrow_mut().ended(route, &datagram.bytes, lost.map_or(Ok(self.now), Err));
+        }
+        let text = lost.map_or_else(|| self.translator.describe_bytes(&datagram.bytes), str::to_owned);
+        self.write_down(host, lost.map_or("input", |_| "lost"), format!("datagram of {name}: {text}"));
+    }
+
+    #[cold]
+    pub(super) fn log_sent(
+        &mut self,
+        host: HostId,
+        to: SocketAddr,
+        bytes: &[u8],
+        remark: &str,
+        lost: Option<&'static str>,
+    ) {
+        let ((far, name), text) = (self.host_at(to), self.translator.describe_bytes(bytes) + remark);
+        self.write_down(host, "effect", format!("send datagram to {name}: {text}"));
+        if let Some(why) = lost {
+            self.write_down(host, "lost", format!("datagram to {name}: {why}"));
+        }
+        if let Some((messages, far)) = self.messages.as_ref().zip(far) {
+            messages.borrow_mut().sent(self.now, (host, far, None), bytes, text, lost);
+        }
+    }
+
+    /// The member that has an address, or should have it, and a name for it.
+    fn host_at(&self, socket: SocketAddr) -> (Option<HostId>, String) {
+        let has =
+            |there: &super::host::Host<M>| there.wiring.holds(socket.ip()) || there.kernel.holds(socket.ip());
+        let host = self.members().find(|host| has(self.host(*host)));
+        (host, host.map_or_else(|| socket.to_string(), |host| host.to_string()))
     }
 
     #[cold]
@@ -109,7 +160,11 @@ impl<M: Machine> World<M> {
             // A line of its own.
             Effect::Notice(_) => return,
             Effect::Send { link, bytes } => {
-                format!("send to {}: {}", self.far_end(host, *link), self.translator.describe_bytes(bytes))
+                let text = self.translator.describe_bytes(bytes);
+                if let Some((messages, route)) = self.messages.as_ref().zip(self.link_route(host, *link)) {
+                    messages.borrow_mut().sent(self.now, route, bytes, text.clone(), None);
+                }
+                format!("send to {}: {text}", self.far_end(host, *link))
             }
             Effect::Dial { link, to, .. } => format!("dial {to} as link {}", link.0),
             Effect::Close { link, how } => format!("close link {}: {how:?}", link.0),
@@ -121,6 +176,12 @@ impl<M: Machine> World<M> {
     }
 
     fn write_down(&mut self, host: HostId, kind: &'static str, mut text: String) {
+        if let Some(messages) = &self.messages {
+            if messages.borrow().are_complete(self.now) {
+                self.log_from = Moment::NEVER;
+            }
+            return;
+        }
         text = with_texts(&text);
         let length = text.chars().count();
         if length > TEXT_MAX {
@@ -134,10 +195,14 @@ impl<M: Machine> World<M> {
     }
 
     /// `n2, link 7`: who is at the other end of a daemon's link.
-    fn far_end(&mut self, host: HostId, link: LinkId) -> String {
-        let end = self.hosts[host.index()].process.as_ref().and_then(|process| process.links.get(&link));
-        let far = end.and_then(|end| Some(self.conns.get(end.conn)?.host(end.side.other())));
-        far.map_or_else(|| format!("link {}", link.0), |far| format!("{far}, link {}", link.0))
+    fn far_end(&self, host: HostId, link: LinkId) -> String {
+        self.link_route(host, link)
+            .map_or_else(|| format!("link {}", link.0), |(_, far, _)| format!("{far}, link {}", link.0))
+    }
+
+    fn link_route(&self, host: HostId, link: LinkId) -> Option<Route> {
+        let end = self.host(host).process.as_ref()?.links.get(&link)?;
+        Some((host, self.conns.find(end.conn)?.host(end.side.other()), Some(end.conn)))
     }
 }
 

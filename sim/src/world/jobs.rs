@@ -5,6 +5,7 @@ use standin_core::host::{Done, Fact, Job, LockNews, ScriptEnd};
 use standin_core::machine::{JobId, Machine};
 use standin_core::time::Duration;
 
+use super::disk::DiskJob;
 use super::fault::Target;
 use super::host::{QueuedInput, Running};
 use super::ids::{HostId, Net};
@@ -24,6 +25,9 @@ const LOCK: (Duration, Duration) = (Duration::from_millis(3), Duration::from_mil
 
 impl<M: Machine> World<M> {
     pub(super) fn start_job(&mut self, host: HostId, job: JobId, what: Job) {
+        let there = &mut self.hosts[host.index()];
+        there.uses_disk |= matches!(what, Job::ReadFile { .. } | Job::WriteFile { .. });
+        there.uses_locks |= matches!(what, Job::HoldLock { .. });
         let mut running = Running::Plain;
         let (low, high) = match &what {
             Job::ReadFile { .. } | Job::ListScripts { .. } => READ,
@@ -50,6 +54,20 @@ impl<M: Machine> World<M> {
             | Job::Tickle { .. }
             | Job::HoldLock { .. }) => (self.effort.span(low, high), Work::Do(other)),
         };
+        self.schedule_job(host, job, running, takes, work);
+    }
+
+    pub(super) fn start_disk_job(&mut self, host: HostId, job: JobId, what: DiskJob) {
+        let (low, high) = if matches!(what, DiskJob::Read(_) | DiskJob::Append(..)) { READ } else { WRITE };
+        let there = &mut self.hosts[host.index()];
+        let takes = there.disk.busy_until.since(self.now) + self.effort.span(low, high);
+        (there.uses_disk, there.disk.busy_until) = (true, self.now + takes);
+        let Some(process) = &mut there.process else { return };
+        process.disk_jobs.push_back((job, what));
+        self.schedule_job(host, job, Running::Plain, takes, Work::Disk);
+    }
+
+    fn schedule_job(&mut self, host: HostId, job: JobId, running: Running, takes: Duration, work: Work) {
         let Some(process) = self.hosts[host.index()].process.as_mut() else { return };
         let former = process.jobs.insert(job, running);
         assert!(former.is_none(), "{host} started {job:?} while a job of that number was under way");
@@ -75,6 +93,17 @@ impl<M: Machine> World<M> {
         let done = match work {
             Work::Script(acts, end) => Some(Done::Script(self.script_ends(host, acts, end))),
             Work::Do(what) => self.perform(host, what),
+            Work::Disk => {
+                let there = &mut self.hosts[host.index()];
+                let Some(process) = &mut there.process else { return };
+                // After a suspend, jobs wake in any order.
+                let Some((_, what)) = process.disk_jobs.pop_front_if(|(first, _)| *first == job) else {
+                    return self
+                        .schedule
+                        .push(self.now + WRITE.1, Event::Job { host, life, job, work: Box::new(work) });
+                };
+                Some(there.disk.perform(what))
+            }
         };
         let Some(done) = done else { return };
         // The daemon may have heard of the effect before the answer, and cancelled it or ended.
@@ -129,7 +158,7 @@ impl<M: Machine> World<M> {
         let now = self.now;
         let there = &mut self.hosts[host.index()];
         Some(match what {
-            Job::ReadFile { name } => Done::Read(there.disk.read(&name).map(<[u8]>::to_vec)),
+            Job::ReadFile { name } => there.disk.perform(DiskJob::Read(name)),
             Job::WriteFile { name, content } => Done::Wrote(there.disk.write_durably(&name, &content)),
             // No daemon of the world was started from one.
             Job::KeepSettings { .. } => Done::Kept(Err("no such file".into())),
@@ -225,6 +254,7 @@ impl<M: Machine> World<M> {
 
     pub(super) fn cancel_job(&mut self, host: HostId, job: JobId) {
         let Some(process) = self.hosts[host.index()].process.as_mut() else { return };
+        process.disk_jobs.retain(|(waiting, _)| *waiting != job);
         match process.jobs.remove(&job) {
             Some(Running::HoldsLock(name)) => self.locks.release(&name, host),
             Some(waited @ Running::WaitsForLock(_)) if process.jobs.values().any(|it| *it == waited) => {}
@@ -241,4 +271,6 @@ pub(super) enum Work {
     Script(Vec<ScriptAction>, ScriptEnd),
     /// The whole job, then its answer.
     Do(Job),
+    /// The first of the process's jobs on the disk.
+    Disk,
 }

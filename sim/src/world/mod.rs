@@ -5,7 +5,7 @@
 //! Order is (time, sequence); nothing here reads a clock, and every draw comes from the seed.
 
 pub mod availability;
-mod datagrams;
+pub mod datagrams;
 pub mod disk;
 mod dispatch;
 mod endpoint;
@@ -14,6 +14,7 @@ mod fault_injection;
 mod former_names;
 mod guard;
 pub mod host;
+mod idle_faults;
 pub mod ids;
 pub mod input_log;
 mod jobs;
@@ -22,6 +23,7 @@ mod lifetimes;
 mod link_map;
 pub mod lock;
 mod manual_addresses;
+pub(crate) mod messages;
 pub mod neighbour_table;
 pub mod network;
 pub mod schedule;
@@ -74,6 +76,11 @@ pub trait Translator<M: Machine>: Debug {
     }
     /// A machine's job as the host understands it.
     fn job(&self, job: M::Job) -> Job;
+    /// What a job does to a log on the disk, if it is such a one; [`job`](Self::job) is not asked then.
+    fn disk_job(&self, job: &M::Job) -> Option<disk::DiskJob> {
+        let _ = job;
+        None
+    }
     /// A host's answer as the machine understands it.
     fn done(&self, done: Done) -> M::Done;
     /// What an event script does on a host where nothing is wrong with it: asked when it starts,
@@ -252,6 +259,8 @@ pub struct World<M: Machine> {
     /// From when on inputs and effects are written down.
     log_from: Moment,
     log: Vec<input_log::LoggedStep>,
+    /// Takes the place of the log while a page is made.
+    messages: Option<Rc<std::cell::RefCell<messages::Messages>>>,
 }
 
 impl<M: Machine> World<M> {
@@ -289,6 +298,7 @@ impl<M: Machine> World<M> {
             guards: stream(Stream::Guards),
             log_from: Moment::NEVER,
             log: Vec::new(),
+            messages: None,
         }
     }
 
@@ -388,7 +398,21 @@ impl<M: Machine> World<M> {
     /// # Panics
     /// If a machine's self-check fails.
     pub fn advance(&mut self, until: Moment) -> bool {
-        while self.news.is_empty() {
+        self.advance_within(until, u64::MAX)
+    }
+
+    /// From here on delays, losses and torn files are drawn from another seed.
+    pub(crate) fn reseed(&mut self, seed: u64) {
+        let stream = |stream: Stream| Rng::new(seed, stream as u64);
+        (self.network.latency, self.network.loss) = (stream(Stream::Latency), stream(Stream::Loss));
+        [self.effort, self.chance, self.scripts, self.datagrams] =
+            [Stream::Effort, Stream::Chance, Stream::Scripts, Stream::Datagrams].map(stream);
+        self.seed = seed;
+    }
+
+    /// [`advance`](Self::advance), which also returns true once the run has had so many inputs.
+    pub(crate) fn advance_within(&mut self, until: Moment, inputs: u64) -> bool {
+        while self.news.is_empty() && self.counts.events < inputs {
             let Some((at, event)) = self.schedule.pop_until(until) else {
                 self.now = until;
                 return false;

@@ -47,8 +47,8 @@ pub struct Network {
     cuts: [Vec<u16>; 2],
     weather: [Vec<Weather>; 2],
     calm: [bool; 2],
-    latency: Rng,
-    loss: Rng,
+    pub(super) latency: Rng,
+    pub(super) loss: Rng,
 }
 
 impl Network {

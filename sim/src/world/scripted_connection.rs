@@ -33,6 +33,8 @@ pub struct ScriptedConnection {
     pub standing: ConnectionState,
     /// All it has received so far, up to a megabyte.
     pub heard: Vec<u8>,
+    /// When it last received anything.
+    pub last_heard: Moment,
     /// Where it runs.
     pub host: HostId,
     /// When it dialled.
@@ -66,7 +68,16 @@ impl<M: Machine> World<M> {
         let id = ScriptedConnectionId(self.scripted.len() as u32);
         let end = self.tcp_dial(host, Owner::Scripted(id), from, to);
         let (standing, heard, born) = (ConnectionState::Dialling, Vec::new(), self.now);
-        self.scripted.push(ScriptedConnection { standing, heard, host, born, says, hangs_up: false, end });
+        self.scripted.push(ScriptedConnection {
+            standing,
+            heard,
+            last_heard: born,
+            host,
+            born,
+            says,
+            hangs_up: false,
+            end,
+        });
         id
     }
 
@@ -133,6 +144,7 @@ impl<M: Machine> World<M> {
 
     pub(super) fn scripted_received(&mut self, id: ScriptedConnectionId, bytes: Vec<u8>) {
         let connection = &mut self.scripted[id.0 as usize];
+        connection.last_heard = self.now;
         let room = HEARD_MAX.saturating_sub(connection.heard.len()).min(bytes.len());
         connection.heard.extend_from_slice(&bytes[..room]);
         self.outbox.recycle(bytes);

@@ -11,6 +11,7 @@ use super::super::client_requests::acknowledged;
 use super::super::cluster_setup::Cluster;
 use super::super::facts::{all_up, serves};
 use crate::check::{Checker, Violation};
+use crate::history::{History, Register};
 use crate::world::ids::HostId;
 use crate::world::{News, World};
 
@@ -24,6 +25,9 @@ const FAILOVER: Count =
     ("writes lost by a failover", "Counts those that had not reached the promoted replica.");
 const OPERATOR: Count =
     ("writes lost by a command", "Counts those whose slot was given away without its keys.");
+
+const NOT_LINEARIZABLE: Count =
+    ("slots not linearizable", "Counts the slots whose last value no order of their writes explains.");
 
 /// A slot that was written to.
 #[derive(Debug, Default)]
@@ -44,9 +48,9 @@ struct Writes {
     count: u64,
 }
 
-pub(super) fn all(cluster: &Rc<Cluster>) -> [Box<dyn Checker<Gossip>>; 5] {
+pub(super) fn all(cluster: &Rc<Cluster>) -> [Box<dyn Checker<Gossip>>; 6] {
     let slots = Rc::default();
-    [ACKNOWLEDGED, LOST, RESTART, FAILOVER, OPERATOR].map(|what| {
+    [ACKNOWLEDGED, LOST, RESTART, FAILOVER, OPERATOR, NOT_LINEARIZABLE].map(|what| {
         Box::new(Writes { cluster: cluster.clone(), slots: Rc::clone(&slots), what, count: 0 }) as _
     })
 }
@@ -58,6 +62,27 @@ impl Writes {
         writes
             .map(|it| acknowledged(&world.scripted_connection(it.connection).heard).min(it.times.into()))
             .sum()
+    }
+
+    /// A slot's writes, and a read of this value now. Of a client's writes in a row two can matter: the last that
+    /// was acknowledged, and a later one of that value.
+    fn history(&self, world: &World<Gossip>, slot: u16, value: u64) -> History<Register<u64>> {
+        let mut history = History::default();
+        for write in self.cluster.operator_log.borrow().writes.iter().filter(|write| write.slot == slot) {
+            let connection = world.scripted_connection(write.connection);
+            let unanswered =
+                write.value + acknowledged(&connection.heard)..write.value + u64::from(write.times);
+            if let Some(last) = (write.value..unanswered.start).next_back() {
+                let number = history.ask(connection.born, Some(last));
+                history.answer(number, connection.last_heard, last);
+            }
+            if unanswered.contains(&value) {
+                history.ask(connection.born, Some(value));
+            }
+        }
+        let read = history.ask(world.now(), None);
+        history.answer(read, world.now(), value);
+        history
     }
 
     fn each_slot(&self, mut visit: impl FnMut(u16, &mut Slot)) {
@@ -126,6 +151,11 @@ impl Checker<Gossip> for Writes {
             let mut count = 0;
             self.each_slot(|number, slot| {
                 let owner = all_up(world).find(|(_, machine)| machine.owner_of(number) == Some(machine.id()));
+                if self.what == NOT_LINEARIZABLE {
+                    let value =
+                        owner.and_then(|(_, machine)| machine.register(number)).unwrap_or_default().value;
+                    count += usize::from(self.history(world, number, value).check().is_err());
+                }
                 self.book(world, number, slot, owner.map(|(host, _)| host));
                 count += slot.losses.iter().filter(|cause| [LOST, **cause].contains(&self.what)).count();
             });

@@ -196,6 +196,11 @@ impl Conns {
         Some((conn, &self.origins[id.slot as usize]))
     }
 
+    /// A connection, to look at.
+    pub(in crate::world) fn find(&self, id: ConnId) -> Option<&Conn> {
+        self.peek(id).map(|(conn, _)| conn)
+    }
+
     pub(super) fn remove(&mut self, id: ConnId) {
         if self.get(id).is_some() {
             self.slots[id.slot as usize] = None;

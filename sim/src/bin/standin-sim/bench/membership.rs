@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use serde::Serialize;
-use standin_sim::membership::{Spreading, Topology, spread};
+use standin_sim::membership::{Spreading, Topology, WAYS, search, spread};
 
 use standin_sim::cli::output_file::AtomicFile;
-use standin_sim::cli::report::{Paint, spinner};
+use standin_sim::cli::report::{Paint, columns, section, spinner};
 use standin_sim::cli::{Refusal, print};
 
 #[derive(Serialize)]
@@ -20,9 +20,10 @@ struct Row {
 /// Runs every topology at every size and prints the table.
 pub(super) fn run(sizes: &[u32], json: Option<&Path>) -> Result<u8, Refusal> {
     let json = json.map(AtomicFile::begin).transpose()?;
+    let searches = searches(sizes)?;
     print(&format!(
-        "{}\nall nodes start at once; payload of TCP, without its headers; one seed\n\n",
-        Paint::stdout().bold("membership bench"),
+        "\n{}\nall nodes start at once; payload of TCP, without its headers; one seed\n\n",
+        Paint::stdout().bold("all know all"),
     ));
     // A row at a time: the large ones take minutes.
     print(&line(&HEADINGS.map(str::to_owned)));
@@ -38,10 +39,38 @@ pub(super) fn run(sizes: &[u32], json: Option<&Path>) -> Result<u8, Refusal> {
         }
     }
     if let Some(json) = json {
-        let all = serde_json::json!({ "rows": rows });
+        let all = serde_json::json!({ "rows": rows, "searches": searches });
         json.finish(|out| writeln!(out, "{all:#}"))?;
     }
     Ok(0)
+}
+
+/// Prints the table of the ways to look one node up, and returns its rows.
+fn searches(sizes: &[u32]) -> Result<Vec<serde_json::Value>, Refusal> {
+    let head =
+        "way,nodes,joined,sent till then,at rest,busiest,a search,found,10 % loss,20 % dead,60 s later";
+    let (mut table, mut rows) = (vec![head.split(',').map(str::to_owned).collect()], Vec::new());
+    for (way, &nodes) in WAYS.iter().flat_map(|way| sizes.iter().map(move |nodes| (way, nodes))) {
+        let busy = spinner(format!("{way}, {nodes} nodes"));
+        let it = search(way, nodes, 1)?;
+        busy.finish_and_clear();
+        let joined = it.joined_s.map_or("never".to_owned(), |seconds| format!("{seconds} s"));
+        let [mean, most] = it.idle_bytes_a_second.map(|bytes| size(bytes) + "/s");
+        let mut cells = vec![
+            way.to_string(),
+            nodes.to_string(),
+            joined,
+            size(it.joining_bytes),
+            mean,
+            most,
+            size(it.search_bytes),
+        ];
+        cells.extend(it.found.map(|found| format!("{found} %")));
+        table.push(cells);
+        rows.push(serde_json::json!({ "way": way, "nodes": nodes, "measured": it }));
+    }
+    print(&section(Paint::stdout(), "membership bench: one node looks another up", &columns(&table)));
+    Ok(rows)
 }
 
 const HEADINGS: [&str; 5] = ["topology", "nodes", "all know after", "sent by a node until then", "at rest"];

@@ -8,7 +8,7 @@ use crate::world::input_log::with_texts;
 const WIDTH: usize = 110;
 
 /// A value as `{:#?}` prints it, with its small parts on one line each.
-pub(super) fn told(value: &impl Debug) -> String {
+pub(crate) fn told(value: &impl Debug) -> String {
     folded(&with_texts(&format!("{value:#?}")))
 }
 

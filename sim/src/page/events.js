@@ -25,8 +25,8 @@ function serviceLines(service) {
   return lines;
 }
 
-function traceLines() {
-  const { words, lines } = run.trace;
+function traceLines(of = run) {
+  const { words, lines } = of.trace;
   return lines.map(([time, host, kind, text]) => {
     const event = host === null;
     return { time, host, kind: words[kind], text: words[text], style: event ? 'fault' : '', event };
