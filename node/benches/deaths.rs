@@ -81,8 +81,8 @@ fn death(program: Program, timeout: Duration, wait: Duration) -> Death {
     let id = cluster.id(0);
     let killed = now();
     cluster.kill(0);
-    let heir = MASTERS;
-    cluster.wait("promoted", |it| it.seen(heir, heir).is_some_and(|line| line.has("master")));
+    let successor = MASTERS;
+    cluster.wait("promoted", |it| it.seen(successor, successor).is_some_and(|line| line.has("master")));
     let after = |at: usize, words: &str| said_at(&cluster.log(at), words, killed).map(|at| at - killed);
     let failed = (1..2 * MASTERS).map(|at| {
         let said = program.failed(&id).iter().filter_map(|words| after(at, words)).reduce(f64::min);
@@ -90,7 +90,7 @@ fn death(program: Program, timeout: Duration, wait: Duration) -> Death {
     });
     Death {
         failed: failed.fold(0.0, f64::max),
-        promoted: after(heir, program.promoted())
+        promoted: after(successor, program.promoted())
             .unwrap_or_else(|| panic!("no word of it\n{}", cluster.told())),
     }
 }

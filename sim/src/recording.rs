@@ -90,17 +90,17 @@ impl<K: Kit> Recorder<K> {
     }
 
     /// Takes down what is about to be done.
-    pub(crate) fn apply(&mut self, kit: &K, now: Moment, deed: &StepAction<K::Action>) {
-        let undo = match deed {
+    pub(crate) fn apply(&mut self, kit: &K, now: Moment, action: &StepAction<K::Action>) {
+        let undo = match action {
             StepAction::Look => return,
             StepAction::Fault(fault) => fault.undo().map(|undo| undo.to_string()),
             StepAction::Protocol(action) => kit.undo(action).map(|undo| undo.to_string()),
         };
-        let text = deed.to_string();
+        let text = action.to_string();
         // What puts things back as they were in the beginning is undone by itself.
         let undo = undo.filter(|undo| *undo != text);
         let faults = &mut self.recording.faults;
-        let all = matches!(deed, StepAction::Fault(Fault::Heal));
+        let all = matches!(action, StepAction::Fault(Fault::Heal));
         for (place, _) in self.undoings.iter().filter(|(_, undoing)| all || undoes(&text, undoing)) {
             faults[*place].until.get_or_insert(now);
         }
@@ -112,7 +112,7 @@ impl<K: Kit> Recorder<K> {
                 return;
             }
         }
-        let hosts = self.concerned(&text, matches!(deed, StepAction::Fault(_)));
+        let hosts = self.concerned(&text, matches!(action, StepAction::Fault(_)));
         let faults = &mut self.recording.faults;
         self.undoings.extend(undo.map(|undo| (faults.len(), undo)));
         let lasts = self.undoings.last().is_some_and(|(place, _)| *place == faults.len());

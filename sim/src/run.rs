@@ -251,14 +251,14 @@ impl<K: Kit> Run<K> {
     }
 
     /// Does something to the cluster now.
-    pub fn apply(&mut self, deed: &StepAction<K::Action>) {
-        let text = deed.to_string();
+    pub fn apply(&mut self, action: &StepAction<K::Action>) {
+        let text = action.to_string();
         let (verb, rest) = text.split_once(' ').unwrap_or((&text, ""));
         *self.faults.entry(verb.to_owned()).or_default() += 1;
         if let Some(recorder) = &mut self.recorder {
-            recorder.apply(&self.kit, self.world.now(), deed);
+            recorder.apply(&self.kit, self.world.now(), action);
         }
-        match deed {
+        match action {
             StepAction::Fault(Fault::Heal) => self.kit.heal(&mut self.world),
             StepAction::Fault(fault) => self.world.inject(fault),
             StepAction::Protocol(action) => self.kit.act(&mut self.world, action),

@@ -129,7 +129,7 @@ impl<K: Kit, T: FnMut(&Plan<K::Action>)> Shrinker<K, T> {
     fn take_steps_apart(&mut self) -> bool {
         let mut less = false;
         for at in 0..self.plan.steps.len() {
-            while self.smaller_deeds(at).into_iter().any(|deed| {
+            while self.smaller_actions(at).into_iter().any(|deed| {
                 let mut plan = self.plan.clone();
                 plan.steps[at].deed = deed;
                 self.take(plan)
@@ -141,7 +141,7 @@ impl<K: Kit, T: FnMut(&Plan<K::Action>)> Shrinker<K, T> {
     }
 
     /// What a step's words still mean with some left out.
-    fn smaller_deeds(&self, at: usize) -> Vec<StepAction<K::Action>> {
+    fn smaller_actions(&self, at: usize) -> Vec<StepAction<K::Action>> {
         let nodes = self.plan.setup.nodes;
         let deed = |text: String| {
             let story = parse::<K>(&format!("nodes {nodes}\nat 0s {text}")).ok()?;

@@ -197,9 +197,9 @@ fn a_replica_whose_master_failed_gets_one_vote_and_then_its_slots() {
 fn the_old_claim_of_a_replaced_master_is_answered_by_update() {
     let golden = Golden::load();
     let mut node = golden.node();
-    let (heir, old) = (golden.id("b072bc"), golden.id("9d8a98"));
+    let (successor, old) = (golden.id("b072bc"), golden.id("9d8a98"));
     plays(&mut node, &golden, 24);
-    assert_eq!(node.machine.owner_of(10_923), Some(heir));
+    assert_eq!(node.machine.owner_of(10_923), Some(successor));
     node.sent.clear();
     // The old master comes back and claims what was its own, by the epoch it had.
     let winner = golden.bytes(24);
@@ -215,8 +215,8 @@ fn the_old_claim_of_a_replaced_master_is_answered_by_update() {
     assert_eq!(kinds(&said), [Kind::Update]);
     let update = Packet::read(&said[0]).unwrap();
     assert!(matches!(update.body, Body::Update { config_epoch: Epoch(21), id: Some(id), slots }
-            if id == heir && slots.contains(10_923) && !slots.contains(0)));
-    assert_eq!(node.machine.owner_of(10_923), Some(heir), "an older claim takes nothing");
+            if id == successor && slots.contains(10_923) && !slots.contains(0)));
+    assert_eq!(node.machine.owner_of(10_923), Some(successor), "an older claim takes nothing");
 }
 
 #[test]

@@ -31,7 +31,7 @@ pub(super) enum Wake {
     /// The next round of announcements of this address.
     Announce(IpAddr),
     /// The next announcement that an operator asked for.
-    Shout,
+    ArpRequest,
     /// Changed tickle lists go out.
     Tickles,
     /// The recovery has gone on for too long: drop all addresses.
@@ -76,7 +76,7 @@ impl Timer for Wake {
             Self::Monitor => "monitor",
             Self::Startup => "startup",
             Self::Announce(_) => "announce",
-            Self::Shout => "shout",
+            Self::ArpRequest => "shout",
             Self::Tickles => "tickles",
             Self::DropAll => "drop-all",
             Self::BanEnd => "ban-end",

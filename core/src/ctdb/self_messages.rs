@@ -12,7 +12,7 @@ use super::wire::{MessageData, ReplyData, RequestData};
 /// Something to be read by ourselves.
 #[derive(Clone, Debug, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) enum Letter {
+pub(super) enum SelfMessage {
     /// A control to ourselves.
     Control(Ticket, ControlFlags, RequestData),
     /// The answer to a control of ours.
@@ -42,7 +42,7 @@ impl Heard {
 }
 
 /// The letters not read yet.
-pub(super) type Mail = VecDeque<Letter>;
+pub(super) type SelfMessages = VecDeque<SelfMessage>;
 
 impl Ticket {
     /// A question whose answer is not read.

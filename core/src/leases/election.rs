@@ -1,6 +1,6 @@
 //! Elections: a majority that no longer waits for the former leader votes for another.
 
-#[path = "relative/election.rs"]
+#[path = "relative/candidacy.rs"]
 mod relative;
 
 use alloc::collections::BTreeMap;
@@ -57,13 +57,18 @@ impl Leases {
             return;
         }
         // Who reaches more would soon have to lead instead, if the last leader has not chosen.
-        let chosen = self.heir == Some(from);
+        let chosen = self.successor == Some(from);
         let waited = self.leaderless.is_some_and(|since| now.since(since) >= BEST_FIRST);
-        if self.had && !waited && !chosen && self.reach(now) > reaches {
+        if self.lease_began && !waited && !chosen && self.reach(now) > reaches {
             return;
         }
         let may_vote = self.is_leaderless(now) || (self.term.leader == from && !self.leads());
-        if self.free || self.is_new(now) || self.voters_change(now) || now < self.bound_until || !may_vote {
+        if self.by_other_rules
+            || self.is_new(now)
+            || self.voters_change(now)
+            || now < self.bound_until
+            || !may_vote
+        {
             return;
         }
         if real {
@@ -88,8 +93,8 @@ impl Leases {
         let voters = self.voters.len().max(1);
         let behind = if self.term.number == 0 { 0 } else { place(self.term.leader) + 1 };
         let turn = (place(self.me) + voters - behind % voters) % voters;
-        let turn = match self.heir {
-            Some(heir) if heir == self.me => 0,
+        let turn = match self.successor {
+            Some(successor) if successor == self.me => 0,
             Some(_) => turn + 1,
             None => turn,
         };
@@ -97,7 +102,7 @@ impl Leases {
     }
 
     pub(super) fn stand_if_leaderless(&mut self, now: Instant, out: &mut Vec<Effect>) {
-        if self.free || !self.is_leaderless(now) {
+        if self.by_other_rules || !self.is_leaderless(now) {
             self.leaderless = None;
             return;
         }
@@ -106,7 +111,11 @@ impl Leases {
             .candidacy
             .as_ref()
             .is_some_and(|candidacy| now < self.stand_not_before && now.since(candidacy.since) < PROMISE);
-        if standing || self.is_new(now) || self.voters_change(now) || !self.had || now < self.stands_at(since)
+        if standing
+            || self.is_new(now)
+            || self.voters_change(now)
+            || !self.lease_began
+            || now < self.stands_at(since)
         {
             return;
         }

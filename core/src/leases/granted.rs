@@ -6,7 +6,7 @@ mod relative;
 use alloc::collections::BTreeSet;
 
 use super::Member;
-use super::timing::{FREE, with_drift};
+use super::timing::{OTHER_RULES_WAIT, with_drift};
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 
@@ -17,7 +17,7 @@ struct Grant {
     /// Its newest heartbeat.
     number: u64,
     /// Whether it goes by other rules than leases.
-    free: bool,
+    by_other_rules: bool,
     /// Until when this node waits for it.
     until: Instant,
     /// Until when its heartbeats stay unanswered, because this node has said that its lease ended.
@@ -70,9 +70,9 @@ impl Granted {
         if (life, number) <= (grant.life, grant.number) {
             return Heard::Late;
         }
-        let free = span >= FREE;
+        let by_other_rules = span >= OTHER_RULES_WAIT;
         let until = now + with_drift(span);
-        *grant = Grant { life, number, free, until, ..*grant };
+        *grant = Grant { life, number, by_other_rules, until, ..*grant };
         Heard::Renewed
     }
 
@@ -83,8 +83,8 @@ impl Granted {
     }
 
     /// Whether this node waits for another that goes by other rules than leases.
-    pub(super) fn is_free(&self, now: Instant, member: Member) -> bool {
-        self.members.get(&member).is_some_and(|grant| grant.free && now < grant.until)
+    pub(super) fn goes_by_other_rules(&self, now: Instant, member: Member) -> bool {
+        self.members.get(&member).is_some_and(|grant| grant.by_other_rules && now < grant.until)
     }
 
     /// Whether this node still waits for another.
@@ -134,12 +134,12 @@ mod tests {
         let (node, short) = (Member(1), Duration::from_millis(700));
         let mut granted = Granted::default();
         let at = |millis: u64| Instant(millis * 1_000);
-        assert_eq!(granted.heard(at(0), node, (1, 1), FREE, true), Heard::Renewed);
-        assert!(granted.is_free(at(29_000), node) && !granted.waits_for(at(31_000), node));
+        assert_eq!(granted.heard(at(0), node, (1, 1), OTHER_RULES_WAIT, true), Heard::Renewed);
+        assert!(granted.goes_by_other_rules(at(29_000), node) && !granted.waits_for(at(31_000), node));
         assert_eq!(granted.heard(at(100), node, (1, 3), short, true), Heard::Renewed);
         // This one was sent before that.
-        assert_eq!(granted.heard(at(110), node, (1, 2), FREE, true), Heard::Late);
-        assert!(granted.waits_for(at(800), node) && !granted.is_free(at(800), node));
+        assert_eq!(granted.heard(at(110), node, (1, 2), OTHER_RULES_WAIT, true), Heard::Late);
+        assert!(granted.waits_for(at(800), node) && !granted.goes_by_other_rules(at(800), node));
         assert!(!granted.waits_for(at(900), node));
     }
 }

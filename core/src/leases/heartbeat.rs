@@ -9,7 +9,7 @@ use super::hosted::State;
 use super::leader::Leader;
 use super::members::Members;
 use super::message::{Lists, Message, Report, Term};
-use super::timing::FREE;
+use super::timing::OTHER_RULES_WAIT;
 use super::{Effect, Leases, Member, Plant};
 use crate::time::{Duration, Instant};
 
@@ -33,7 +33,7 @@ impl Leases {
         Report {
             life: self.life,
             order: self.order,
-            leased: self.had,
+            leased: self.lease_began,
             hears: self.contacts.heard(now, self.timing.lease),
             reaches: self.others().filter(|other| self.granted.waits_for(now, *other)).collect(),
             word: self.word,
@@ -48,7 +48,8 @@ impl Leases {
 
     pub(super) fn beat(&mut self, now: Instant, out: &mut Vec<Effect>) {
         self.beat = (self.beat.0 + 1, now);
-        let (number, asks) = (self.beat.0, if self.free { FREE } else { self.timing.asked() });
+        let (number, asks) =
+            (self.beat.0, if self.by_other_rules { OTHER_RULES_WAIT } else { self.timing.asked() });
         self.own.sent(number, now);
         let mut report = self.report(now);
         self.heartbeat_at = now + self.timing.retry;
@@ -82,7 +83,7 @@ impl Leases {
         }
         let end = at + self.timing.lease;
         if now < end {
-            if !core::mem::replace(&mut self.had, true) {
+            if !core::mem::replace(&mut self.lease_began, true) {
                 self.lease_term = self.term;
                 // The leader orders nothing before it hears of the lease.
                 (self.leaseless_beat, self.heartbeat_at) = (self.beat.0, now);
@@ -104,7 +105,8 @@ impl Leases {
     /// Of two nodes the other leads and does not hear this one: it serves all, and can be told nothing.
     fn make_way(&mut self, now: Instant, from: Member, term: Term, report: &Report, out: &mut Vec<Effect>) {
         let leads = self.majority() == 1 && term == self.term && term.leader == from;
-        if leads && self.had && report.lists().holds.iter().any(|address| self.may.contains(address)) {
+        if leads && self.lease_began && report.lists().holds.iter().any(|address| self.may.contains(address))
+        {
             self.begin_life(out);
             self.heartbeat_at = now;
         }
@@ -136,7 +138,7 @@ impl Leases {
         if term == self.term && term.leader == from && !self.leads() {
             self.contacts.shun(now, shuns);
         }
-        if asks < FREE && !report.lists().holds.is_empty() {
+        if asks < OTHER_RULES_WAIT && !report.lists().holds.is_empty() {
             self.end_waiting();
         }
         if !hears_me {
@@ -147,7 +149,7 @@ impl Leases {
         }
         let asks = match asks {
             _ if self.plants.has(Plant::NoMargin) => self.timing.lease,
-            asks if asks >= FREE => FREE,
+            asks if asks >= OTHER_RULES_WAIT => OTHER_RULES_WAIT,
             // A promise that cannot be kept after a restart is none.
             asks if asks > self.timing.longest() => return,
             asks => asks,

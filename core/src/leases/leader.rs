@@ -293,9 +293,9 @@ impl Leader {
             }
             // Who has just been elected may not have heard all.
             if self.keeps_waiting(view, voter) && now.since(since) >= UNHEARD_MAX {
-                let heir = view.better_leader(voter);
-                if heir.is_some() {
-                    return heir;
+                let successor = view.better_leader(voter);
+                if successor.is_some() {
+                    return successor;
                 }
             }
         }

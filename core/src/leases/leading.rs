@@ -33,7 +33,7 @@ impl Leases {
             numbers: &mut self.numbers,
             plants: self.plants,
         };
-        let heir = leader.work(&mut view, out);
+        let successor = leader.work(&mut view, out);
         if leader.silent != silent {
             self.offers_changed += 1;
         }
@@ -44,15 +44,15 @@ impl Leases {
                 self.ordered(now, term, (life, answers, number), addresses, out);
             }
         }
-        if let Some(heir) = heir {
+        if let Some(successor) = successor {
             // It reaches nodes that this one does not.
-            self.hand_over(heir, out);
+            self.hand_over(successor, out);
         }
     }
 
     /// Another is to lead.
-    pub(super) fn hand_over(&mut self, heir: Member, out: &mut Vec<Effect>) {
-        (self.leader, self.vacant, self.heir) = (None, true, Some(heir));
-        out.push(Effect::SendAll(Message::Resigned { term: self.term, heir: Some(heir) }));
+    pub(super) fn hand_over(&mut self, successor: Member, out: &mut Vec<Effect>) {
+        (self.leader, self.vacant, self.successor) = (None, true, Some(successor));
+        out.push(Effect::SendAll(Message::Resigned { term: self.term, successor: Some(successor) }));
     }
 }

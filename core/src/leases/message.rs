@@ -154,7 +154,7 @@ pub enum Message {
         /// Which.
         term: Term,
         /// Who is to stand first.
-        heir: Option<Member>,
+        successor: Option<Member>,
     },
     /// Says that a majority found the lease of this life ended: who hears from it again tells it so.
     Gone {
@@ -261,8 +261,8 @@ impl Message {
                 put_term(&mut out, term);
                 put_report(&mut out, report);
             }
-            Self::Resigned { term, heir } => {
-                out.all_u32_le([8, heir.map_or(u32::MAX, |heir| heir.0)]);
+            Self::Resigned { term, successor } => {
+                out.all_u32_le([8, successor.map_or(u32::MAX, |successor| successor.0)]);
                 put_term(&mut out, term);
             }
             Self::Order { term, life, answers, number, addresses } => {
@@ -349,8 +349,8 @@ impl Message {
             }
             7 => Self::Vote { real: from.u32_le()? != 0, term: take_term(from)?, report: take_report(from)? },
             8 => {
-                let heir = Some(from.u32_le()?).filter(|heir| *heir != u32::MAX).map(Member);
-                Self::Resigned { heir, term: take_term(from)? }
+                let successor = Some(from.u32_le()?).filter(|successor| *successor != u32::MAX).map(Member);
+                Self::Resigned { successor, term: take_term(from)? }
             }
             9 => Self::Order {
                 term: take_term(from)?,

@@ -17,7 +17,7 @@
 //!   makes way for a node that reaches more, and a node that takes no orders loses its lease.
 //! - Who belongs to the cluster can change while it serves ([`membership`]).
 //! - While some nodes know no leases, other rules say what each has on (`other_rules`).
-//! - Who has no lease waits while others serve by another list of voters (`other_lists`).
+//! - A node that has no lease waits while others serve by another list of voters (`other_lists`).
 //! - Of two nodes either is enough (`Config::pairs`): one serves all once the other has been silent for a whole lease.
 
 mod contacts;
@@ -40,7 +40,7 @@ mod planted;
 mod received;
 pub mod relative;
 pub mod timing;
-mod voters;
+mod voter_list_change;
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -139,14 +139,14 @@ pub struct Leases {
     silent_until: Instant,
     life: u64,
     /// Other rules than leases say what this node has on.
-    free: bool,
+    by_other_rules: bool,
     /// The term that was known when such rules last began.
-    free_term: Term,
+    other_rules_term: Term,
     /// The term that was known when this node's lease began.
     lease_term: Term,
     own: OwnLease,
     /// Whether there was a lease in this life.
-    had: bool,
+    lease_began: bool,
     /// The last heartbeat that was sent without it.
     leaseless_beat: u64,
     granted: Granted,
@@ -175,7 +175,7 @@ pub struct Leases {
     /// No node leads this term, as far as this node knows.
     vacant: bool,
     /// The node that the last leader wanted to lead next.
-    heir: Option<Member>,
+    successor: Option<Member>,
     /// The last term whose leader stopped.
     resigned: Term,
     /// Since when there is no leader.
@@ -209,11 +209,11 @@ impl Leases {
             other_list: None,
             silent_until: Instant::START,
             life,
-            free: false,
-            free_term: Term::default(),
+            by_other_rules: false,
+            other_rules_term: Term::default(),
             lease_term: Term::default(),
             own: OwnLease::default(),
-            had: false,
+            lease_began: false,
             leaseless_beat: 0,
             granted: Granted::default(),
             contacts: Contacts::default(),
@@ -230,7 +230,7 @@ impl Leases {
             order: 0,
             term: Term::default(),
             vacant: true,
-            heir: None,
+            successor: None,
             resigned: Term::default(),
             leaderless: None,
             bound_until: Instant::START,
@@ -258,7 +258,7 @@ impl Leases {
     /// Until when this node may have addresses on; none without a lease.
     #[must_use]
     pub fn lease_end(&self) -> Option<Instant> {
-        self.own.end(self.others_needed(Instant::START), self.timing.lease).filter(|_| self.had)
+        self.own.end(self.others_needed(Instant::START), self.timing.lease).filter(|_| self.lease_began)
     }
 
     /// Every other voter.
@@ -373,7 +373,7 @@ impl Leases {
     /// Whether this node has a lease and hears all others, and what each says of itself passes a test.
     pub fn all_say(&self, now: Instant, test: impl Fn(&Report) -> bool) -> bool {
         let says = |other: Member| self.hears(now, other) && self.reports.get(&other).is_some_and(&test);
-        self.had && self.others().all(says)
+        self.lease_began && self.others().all(says)
     }
 
     /// The leader: another number whenever nodes that are heard could serve other addresses than before.
@@ -445,7 +445,7 @@ impl Leases {
     pub fn resign(&mut self, out: &mut Vec<Effect>) {
         if self.leader.take().is_some() {
             self.vacant = true;
-            out.push(Effect::SendAll(Message::Resigned { term: self.term, heir: None }));
+            out.push(Effect::SendAll(Message::Resigned { term: self.term, successor: None }));
         }
     }
 
@@ -496,11 +496,11 @@ impl Leases {
     pub fn next_deadline(&self) -> Instant {
         let lease = self.lease_end().unwrap_or(self.heartbeat_at);
         let stand = self.leaderless.map_or(self.heartbeat_at, |since| self.stands_at(since));
-        let stand = if stand > self.beat.1 && self.had { stand } else { self.heartbeat_at };
+        let stand = if stand > self.beat.1 && self.lease_began { stand } else { self.heartbeat_at };
         let leader = match &self.leader {
             Some(leader) => leader.due,
             // Then this node no longer waits for the one that leads.
-            None if self.leaderless.is_none() && !self.free && self.majority() > 1 => {
+            None if self.leaderless.is_none() && !self.by_other_rules && self.majority() > 1 => {
                 self.granted.until(self.term.leader).unwrap_or(self.heartbeat_at)
             }
             None => self.heartbeat_at,
@@ -532,7 +532,7 @@ impl Leases {
     /// another list of voters.
     fn is_new(&self, now: Instant) -> bool {
         let new = now < self.born + with_drift(self.timing.longest());
-        (new || !self.had && now < self.silent_until) && !self.plants.has(Plant::NewcomerSpeaks)
+        (new || !self.lease_began && now < self.silent_until) && !self.plants.has(Plant::NewcomerSpeaks)
     }
 
     fn has_lease(&self, now: Instant) -> bool {
@@ -541,8 +541,8 @@ impl Leases {
 
     /// Ends the lease if its time is over.
     fn look_at_lease(&mut self, now: Instant, out: &mut Vec<Effect>) {
-        if self.had && !self.has_lease(now) {
-            self.had = false;
+        if self.lease_began && !self.has_lease(now) {
+            self.lease_began = false;
             self.take_off(out);
             if !self.plants.has(Plant::LeaseRevives) {
                 self.begin_life(out);
@@ -564,8 +564,8 @@ impl Leases {
     fn begin_life(&mut self, out: &mut Vec<Effect>) {
         self.life = self.life.saturating_add(1);
         self.own.clear();
-        self.had = false;
-        if !self.free {
+        self.lease_began = false;
+        if !self.by_other_rules {
             self.may.clear();
         }
         self.order = 0;
@@ -579,7 +579,7 @@ impl Leases {
         if term > self.term {
             self.term = term;
             self.vacant = false;
-            self.heir = None;
+            self.successor = None;
             self.leader = None;
             self.order = 0;
             self.contacts.forget_shuns();

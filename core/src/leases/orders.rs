@@ -11,7 +11,7 @@ use crate::time::Instant;
 impl Leases {
     /// Takes everything off.
     pub(super) fn take_off(&mut self, out: &mut Vec<Effect>) {
-        if !self.free {
+        if !self.by_other_rules {
             self.take_off_if(|_, _| true, out);
         }
     }
@@ -31,7 +31,7 @@ impl Leases {
 
     /// Puts on what this node may have, if it has a lease. What still leaves comes back once it has left.
     pub(super) fn put_on(&mut self, now: Instant, out: &mut Vec<Effect>) {
-        if self.complete || !self.had || !self.has_lease(now) {
+        if self.complete || !self.lease_began || !self.has_lease(now) {
             return;
         }
         self.complete = true;
@@ -71,7 +71,7 @@ impl Leases {
         // One that was under way when the leader stopped says nothing of who leads.
         self.vacant = self.resigned == term;
         // Without a lease no order is taken, nor kept for later.
-        if self.free
+        if self.by_other_rules
             || self.waits_for_other_list(now)
             || !self.has_lease(now) && !self.plants.has(Plant::EarlyOrderKept)
         {

@@ -5,7 +5,7 @@
 use alloc::vec::Vec;
 
 use super::message::Message;
-use super::timing::{FREE, with_drift};
+use super::timing::{OTHER_RULES_WAIT, with_drift};
 use super::{Effect, Leases, Member};
 use crate::time::{Duration, Instant};
 
@@ -25,11 +25,11 @@ impl Leases {
             Message::Heartbeat { asks, number, report, .. } => {
                 let is_old = from.is_some_and(|from| self.granted.knows_later(from, (report.life, *number)));
                 // Only who has a lease has addresses by it.
-                if is_old || *asks >= FREE {
+                if is_old || *asks >= OTHER_RULES_WAIT {
                     return None;
                 }
-                if self.had
-                    && !self.free
+                if self.lease_began
+                    && !self.by_other_rules
                     && report.lists().holds.iter().any(|address| self.may.contains(address))
                 {
                     if first {
@@ -41,7 +41,7 @@ impl Leases {
                 report.lists.as_ref().map_or(report.leased, |lists| !lists.holds.is_empty())
             }
             Message::Over { life } => {
-                if *life == self.life && self.had && !first {
+                if *life == self.life && self.lease_began && !first {
                     self.give_up(now, out);
                 }
                 return None;
@@ -62,7 +62,7 @@ impl Leases {
             self.wait_for_others(now, true);
         }
         let asks_me = matches!(message, Message::Heartbeat { .. });
-        let leased = self.had && !self.free && !self.is_new(now);
+        let leased = self.lease_began && !self.by_other_rules && !self.is_new(now);
         (asks_me && leased).then_some(Message::ServedElsewhere { by_sender: true })
     }
 
@@ -95,7 +95,7 @@ impl Leases {
     /// A node in its first second begins it anew, and one without a lease is silent for a moment. One that has a
     /// lease goes on: it is who others wait for.
     pub(super) fn wait_for_others(&mut self, now: Instant, heard_itself: bool) {
-        if self.free || self.had && !self.is_new(now) {
+        if self.by_other_rules || self.lease_began && !self.is_new(now) {
             return;
         }
         if now < self.born + with_drift(self.timing.longest()) {

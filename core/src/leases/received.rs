@@ -11,7 +11,7 @@ impl Leases {
     /// Another voter says something.
     pub(super) fn heard(&mut self, now: Instant, from: Member, message: Message, out: &mut Vec<Effect>) {
         let is_new = self.contacts.note(now, from, self.timing.lease);
-        if is_new && (!self.had || self.majority() == 1) {
+        if is_new && (!self.lease_began || self.majority() == 1) {
             // So that the other knows it is heard.
             self.heartbeat_at = now;
         }
@@ -28,7 +28,7 @@ impl Leases {
                     }
                     self.own.answered(from, number);
                     self.renewed(now, out);
-                } else if life > self.life && !self.had {
+                } else if life > self.life && !self.lease_began {
                     // The time of day was set back before this start.
                     self.life = life;
                     self.begin_life(out);
@@ -86,8 +86,8 @@ impl Leases {
                     self.got_vote(now, from, (term, real), report, out);
                 }
             }
-            Message::Resigned { term, heir } if term == self.term => {
-                (self.vacant, self.heir, self.resigned) = (true, heir, term);
+            Message::Resigned { term, successor } if term == self.term => {
+                (self.vacant, self.successor, self.resigned) = (true, successor, term);
             }
             Message::Resigned { .. } => {}
             Message::ServedElsewhere { by_sender } => self.wait_for_others(now, by_sender),

@@ -11,7 +11,7 @@ const TAKES_OFF: Duration = Duration::from_micros(300);
 
 /// For how long others wait for a node that goes by other rules than leases: as long as those need to find that it
 /// is dead (CTDB's 30 s). A heartbeat that asks for that says that its sender is one.
-pub(crate) const FREE: Duration = Duration::from_secs(30);
+pub(crate) const OTHER_RULES_WAIT: Duration = Duration::from_secs(30);
 
 /// How long the kernel may keep an address whose lifetime of a second is not renewed.
 pub const KERNEL_FENCE: Duration = Duration::from_millis(2_500);

@@ -86,9 +86,9 @@ fn witness_reports_and_votes_as_fast_as_real_nodes() {
     let witness = joined(&mut cluster, &mut all);
     cluster.wait("the tool finds nothing wrong", |it| it.checks(witness) && it.is_ok(witness));
     let (victim, id) = (0, cluster.id(0));
-    let heir =
+    let successor =
         (1..6).find(|&at| cluster.seen(at, at).is_some_and(|line| line.master.as_deref() == Some(&id)));
-    let heir = heir.expect("it has a replica");
+    let successor = successor.expect("it has a replica");
     // Not in the seconds in which a day ends.
     if now() > 86_300.0 {
         sleep(std::time::Duration::from_secs(120));
@@ -98,7 +98,7 @@ fn witness_reports_and_votes_as_fast_as_real_nodes() {
     cluster.wait("promoted", |it| {
         all.iter()
             .skip(1)
-            .all(|&by| it.seen(by, heir).is_some_and(|line| line.has("master") && line.count() > 0))
+            .all(|&by| it.seen(by, successor).is_some_and(|line| line.has("master") && line.count() > 0))
     });
     cluster.wait("the cluster is served", |it| all.iter().skip(1).all(|&at| it.is_ok(at)));
     let after = |at: usize, words: &[String]| {
@@ -109,7 +109,7 @@ fn witness_reports_and_votes_as_fast_as_real_nodes() {
         [format!("Marking node {id} as failing (quorum reached)"), "FAIL message received from".to_owned()];
     let ours = [format!("fail FAIL {}", &id[..8])];
     let granted = ["Failover auth granted to".to_owned()];
-    let voted = [format!("vote votes for {}", &cluster.id(heir)[..8])];
+    let voted = [format!("vote votes for {}", &cluster.id(successor)[..8])];
     let real: Vec<usize> = (1..6).collect();
     let fails: Vec<f64> = real.iter().filter_map(|&at| after(at, &theirs)).collect();
     let votes: Vec<f64> = real.iter().filter_map(|&at| after(at, &granted)).collect();

@@ -11,7 +11,7 @@ use crate::plan::{Family, Setup, StepAction, Tuning};
 use crate::world::fault::{AddressRef, Fault, Target, interface_name};
 use crate::world::ids::{HostId, Net};
 
-fn deed(action: Action) -> Option<StepAction<Action>> {
+fn drawn(action: Action) -> Option<StepAction<Action>> {
     Some(StepAction::Protocol(action))
 }
 
@@ -20,7 +20,7 @@ fn at(whom: Whom, operator: Operator) -> Action {
 }
 
 fn on_one(rng: &mut Rng, setup: &Setup, operator: Operator) -> Option<StepAction<Action>> {
-    deed(at(Whom::Who(one(rng, setup)), operator))
+    drawn(at(Whom::Who(one(rng, setup)), operator))
 }
 
 /// One of the public addresses the cluster begins with.
@@ -89,7 +89,7 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
     Family {
         name: "clean-stop",
         lasts: (Duration::from_millis(500), s(90)),
-        draw: |rng, setup| deed(Action::Stop(one(rng, setup))),
+        draw: |rng, setup| drawn(Action::Stop(one(rng, setup))),
     },
     Family {
         name: "reload",
@@ -107,7 +107,7 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
                 4 => drop(lines.pop()),
                 _ => {}
             }
-            deed(Action::Renodes(who, lines))
+            drawn(Action::Renodes(who, lines))
         },
     },
     Family {
@@ -123,7 +123,7 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
         lasts: (Duration::from_millis(100), s(2)),
         draw: |rng, setup| {
             let (from, to) = (host(rng, setup), host(rng, setup));
-            deed(Action::Ping(from, to))
+            drawn(Action::Ping(from, to))
         },
     },
     Family {
@@ -131,7 +131,7 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
         lasts: (s(20), s(300)),
         draw: |rng, setup| {
             let how = if rng.chance(500_000) { StartAs::Stopped } else { StartAs::Disabled };
-            deed(Action::StartAs(one(rng, setup), how))
+            drawn(Action::StartAs(one(rng, setup), how))
         },
     },
     Family {
@@ -147,7 +147,7 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
             let forgeries: Vec<_> =
                 Forgery::ALL.iter().filter(|(forgery, _)| *forgery != Forgery::ForeignVersion).collect();
             let (forgery, _) = forgeries[rng.below(forgeries.len() as u64) as usize];
-            deed(Action::Forge(from, to, *forgery))
+            drawn(Action::Forge(from, to, *forgery))
         },
     },
     Family {
@@ -158,7 +158,7 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
             on_one(rng, setup, ban)
         },
     },
-    Family { name: "moveip", lasts: (s(0), s(0)), draw: |rng, setup| move_ip(rng, setup).and_then(deed) },
+    Family { name: "moveip", lasts: (s(0), s(0)), draw: |rng, setup| move_ip(rng, setup).and_then(drawn) },
     Family {
         name: "addip",
         lasts: (s(5), s(120)),
@@ -166,7 +166,7 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
             let added = fresh(rng);
             let everywhere = rng.chance(600_000);
             let who = one(rng, setup);
-            deed(at(Whom::Who(if everywhere { Target::All } else { who }), Operator::AddIp(added)))
+            drawn(at(Whom::Who(if everywhere { Target::All } else { who }), Operator::AddIp(added)))
         },
     },
     Family {
@@ -177,7 +177,7 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
             let everywhere = rng.chance(400_000);
             let who = one(rng, setup);
             let whom = Whom::Who(if everywhere { Target::All } else { who });
-            deed(at(whom, Operator::DelIp(gone?.address)))
+            drawn(at(whom, Operator::DelIp(gone?.address)))
         },
     },
     Family {
@@ -187,7 +187,7 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
             let file = edited(rng, &Cluster::new(setup).ok()?);
             let everywhere = rng.chance(600_000);
             let who = one(rng, setup);
-            deed(Action::Readdress(if everywhere { Target::All } else { who }, file))
+            drawn(Action::Readdress(if everywhere { Target::All } else { who }, file))
         },
     },
     Family {
@@ -216,8 +216,8 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
         draw: |rng, setup| {
             let (first, second) = (hasty(rng, setup), hasty(rng, setup));
             match (first, second) {
-                (Some(first), Some(second)) => deed(Action::Together(vec![first, second])),
-                (first, second) => first.or(second).and_then(deed),
+                (Some(first), Some(second)) => drawn(Action::Together(vec![first, second])),
+                (first, second) => first.or(second).and_then(drawn),
             }
         },
     },
@@ -233,7 +233,7 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
             }
             // Mostly nothing else makes the cluster look at them.
             all.extend(recovered.then(|| at(Whom::Leader, Operator::Recover)));
-            deed(Action::Together(all))
+            drawn(Action::Together(all))
         },
     },
     Family {
@@ -259,7 +259,7 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
         lasts: (s(20), s(600)),
         draw: |rng, setup| {
             let (everywhere, who, minor) = (rng.chance(300_000), one(rng, setup), rng.between(18, 25));
-            deed(Action::Upgrade(if everywhere { Target::All } else { who }, 0x0004_0000 | minor as u32))
+            drawn(Action::Upgrade(if everywhere { Target::All } else { who }, 0x0004_0000 | minor as u32))
         },
     },
     // A node that goes by a nodes file of its own.
@@ -275,7 +275,7 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
                 1 => lines.push(NodesLine::Text(format!("10.0.251.{}", rng.between(1, 250)))),
                 _ => drop(lines.pop()),
             }
-            deed(Action::RestartNodes(who, lines))
+            drawn(Action::RestartNodes(who, lines))
         },
     },
     // All nodes one after the other, by the impatient too; some to another version.
@@ -284,7 +284,7 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
         lasts: (s(2), s(90)),
         draw: |rng, _| {
             let (other, minor) = (rng.chance(300_000), rng.between(18, 25) as u32);
-            deed(Action::RestartCleanly(HostId(0), other.then_some(0x0004_0000 | minor)))
+            drawn(Action::RestartCleanly(HostId(0), other.then_some(0x0004_0000 | minor)))
         },
     },
     // A host that can have no further address, where addresses go by leases.

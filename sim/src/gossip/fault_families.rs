@@ -18,7 +18,7 @@ fn two(rng: &mut Rng, setup: &Setup) -> Option<(HostId, HostId)> {
     if is_one { fault_families::two(rng, setup) } else { None }
 }
 
-fn deed(action: Action) -> Option<StepAction<Action>> {
+fn step(action: Action) -> Option<StepAction<Action>> {
     Some(StepAction::Protocol(action))
 }
 
@@ -30,7 +30,7 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
         draw: |rng, setup| {
             let slot = (rng.below(WRITTEN) * u64::from(SLOTS) / WRITTEN) as u16;
             let (value, times, at) = (rng.below(1_000), rng.between(1, 30) as u32, host(rng, setup));
-            deed(Action::Write(Write { slot, value, times, at: Some(at) }))
+            step(Action::Write(Write { slot, value, times, at: Some(at) }))
         },
     },
     Family {
@@ -41,7 +41,7 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
             let how =
                 [FailoverMode::Default, FailoverMode::Default, FailoverMode::Force, FailoverMode::Takeover]
                     [rng.below(4) as usize];
-            deed(Action::Failover(host, how))
+            step(Action::Failover(host, how))
         },
     },
     Family {
@@ -49,7 +49,7 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
         lasts: (s(0), s(0)),
         draw: |rng, setup| {
             let (one, other) = two(rng, setup)?;
-            deed(Action::Meet(one, other))
+            step(Action::Meet(one, other))
         },
     },
     Family {
@@ -58,7 +58,7 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
         draw: |rng, setup| {
             let everywhere = rng.chance(300_000);
             let (one, whom) = two(rng, setup)?;
-            deed(Action::Forget(if everywhere { Target::All } else { Target::One(one) }, whom))
+            step(Action::Forget(if everywhere { Target::All } else { Target::One(one) }, whom))
         },
     },
     Family {
@@ -66,7 +66,7 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
         lasts: (s(5), s(90)),
         draw: |rng, setup| {
             let (host, hard) = (host(rng, setup), rng.chance(300_000));
-            deed(Action::Retire(host, hard))
+            step(Action::Retire(host, hard))
         },
     },
     Family {
@@ -74,18 +74,18 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
         lasts: (s(1), s(20)),
         draw: |rng, setup| {
             let (slot, to) = (rng.between(100, 120) * 111 + 3, host(rng, setup));
-            deed(Action::Import(slot as u16, to))
+            step(Action::Import(slot as u16, to))
         },
     },
     Family {
         name: "bumpepoch",
         lasts: (s(0), s(0)),
-        draw: |rng, setup| deed(Action::BumpEpoch(host(rng, setup))),
+        draw: |rng, setup| step(Action::BumpEpoch(host(rng, setup))),
     },
     Family {
         name: "clean-stop",
         lasts: (s(10), s(60)),
-        draw: |rng, setup| deed(Action::Stop(Target::One(host(rng, setup)))),
+        draw: |rng, setup| step(Action::Stop(Target::One(host(rng, setup)))),
     },
 ];
 

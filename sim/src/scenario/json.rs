@@ -10,7 +10,7 @@ use super::{Expectation, When};
 use crate::kit::Kit;
 
 /// Reads and plays a scenario: one object for the story, one a step and one an expectation, in the
-/// order of their lines, one for how the run ended. Times are microseconds, deeds and facts the
+/// order of their lines, one for how the run ended. Times are microseconds, actions and facts the
 /// words they print as.
 ///
 /// # Errors

@@ -37,7 +37,7 @@ pub struct Played {
 
 /// Plays a scenario to its end, or to the first promise that breaks.
 ///
-/// A `heal` with no deed after it demands what the heal at a campaign's end demands, if the run
+/// A `heal` with no action after it demands what the heal at a campaign's end demands, if the run
 /// goes on long enough for the cluster to settle.
 #[must_use]
 pub fn play<K: Kit>(kit: K, scenario: &Scenario<K::Action, K::Fact>, keep_trace: bool) -> Played {

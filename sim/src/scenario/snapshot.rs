@@ -36,7 +36,7 @@ pub fn trace_text(outcome: &Outcome) -> String {
 }
 
 /// The trace in short. After the comment with the hash come the moments that matter: what was done,
-/// when each expectation came true (`kept`), and the first notice after each deed of every kind
+/// when each expectation came true (`kept`), and the first notice after each action of every kind
 /// that the start did not have. A table tells how often each kind was noticed.
 #[must_use]
 pub fn summary(outcome: &Outcome, kept: &[(Moment, &str)]) -> String {

@@ -25,7 +25,7 @@ const PUBLIC: &str = "10.1.0.1/24 eth1\n10.1.0.2/24 eth1\n10.1.0.3/24 eth1\n10.1
 const SOCKET: PortId = PortId(1);
 /// Where clients sit.
 const SEATS: [usize; 2] = [0, 2];
-/// How long the deeds of one input may take together.
+/// How long the actions of one input may take together.
 const TIME_MAX: u64 = 90 * SECOND;
 
 /// With and without a cluster lock, as we are and as CTDB is; and the first beside two that keep

@@ -16,7 +16,7 @@ use crate::fuzzed_wire::FuzzedWire;
 use crate::unstructured::Unstructured;
 
 const NODES: usize = 4;
-/// How long the deeds of one input may take together.
+/// How long the actions of one input may take together.
 const TIME_MAX: u64 = 20 * SECOND;
 
 /// A cluster that serves, and clients of two of its nodes.

@@ -70,7 +70,7 @@ fn message(rng: &mut Rng) -> Message {
         3 => Message::Ended { of, number: number(rng), term: term(rng) },
         4 => Message::Candidate { term: term(rng), real: rng.below(2) == 0, reaches: rng.below(4) as u32 },
         5 => Message::Vote { term: term(rng), real: rng.below(2) == 0, report: report(rng) },
-        6 => Message::Resigned { term: term(rng), heir: (rng.below(2) == 0).then_some(of) },
+        6 => Message::Resigned { term: term(rng), successor: (rng.below(2) == 0).then_some(of) },
         7 => Message::Gone { of, life: number(rng), term: term(rng) },
         8 => Message::ServedElsewhere { by_sender: rng.below(2) == 0 },
         9 => {

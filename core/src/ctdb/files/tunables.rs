@@ -103,11 +103,11 @@ fn known(name: Piece<'_>) -> Result<&'static str, Problem> {
     if !tunable.obsolete {
         return Ok(tunable.name);
     }
-    Err(name.problem(format!("{} is obsolete, it decides nothing", name.quoted()), heir(tunable.name)))
+    Err(name.problem(format!("{} is obsolete, it decides nothing", name.quoted()), replacement(tunable.name)))
 }
 
 /// What replaces an obsolete tunable, if anything does.
-fn heir(obsolete: &str) -> &'static str {
+fn replacement(obsolete: &str) -> &'static str {
     match obsolete {
         "DeterministicIPs" | "LCP2PublicIPs" => {
             "`IPAllocAlgorithm`: 0 for deterministic, 1 for not deterministic, 2 for LCP2"

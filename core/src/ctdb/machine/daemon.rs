@@ -18,7 +18,7 @@ use super::super::pending_requests::{Asker, Requests};
 use super::super::plant::Plant;
 use super::super::public_addresses::{Addresses, Snapshot};
 use super::super::reported_troubles::Told;
-use super::super::self_messages::Mail;
+use super::super::self_messages::SelfMessages;
 use super::super::simulated_databases::Store;
 use super::super::startup::Boot;
 use super::super::state::State;
@@ -28,7 +28,7 @@ use super::super::tunnels::Tunnels;
 use super::super::types::{Capabilities, Generation, NodeFlags, Pnn, RecoveryMode, RunState};
 use super::super::wire::TimeVal;
 use super::Out;
-use super::announcements::Shout;
+use super::arp_and_tickle_controls::ArpRequest;
 use super::capabilities::Roles;
 use super::config_reload::{AsRead, Proposal};
 use super::event_start::After;
@@ -92,7 +92,7 @@ pub(super) struct Daemon {
     /// will be.
     pub(super) releases: Vec<(IpAddr, Option<Asker>, Option<Pnn>)>,
     /// Announcements that operators asked for.
-    pub(super) shouts: VecDeque<Shout>,
+    pub(super) arp_requests: VecDeque<ArpRequest>,
     /// The generation whose addresses were last announced as kept.
     pub(super) announced: Generation,
     /// When a node that was lost was last connected again.
@@ -106,7 +106,7 @@ pub(super) struct Daemon {
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) ended: VecDeque<(Event, After, Ended)>,
     /// What we say to ourselves.
-    pub(super) mail: Mail,
+    pub(super) self_messages: SelfMessages,
     /// Numbers the gatherings.
     pub(super) serial: u32,
     /// What the recovery daemon is to hear of, after this piece of an input: see [`Ctdb::settle`].
@@ -192,13 +192,13 @@ impl Daemon {
             told: Told::default(),
             takes: Vec::new(),
             releases: Vec::new(),
-            shouts: VecDeque::new(),
+            arp_requests: VecDeque::new(),
             announced: Generation::INVALID,
             rejoined: None,
             leaving: None,
             stopping: None,
             ended: VecDeque::new(),
-            mail: Mail::new(),
+            self_messages: SelfMessages::new(),
             serial: 0,
             prompted: false,
             changed: false,

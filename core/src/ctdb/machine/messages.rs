@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use super::super::self_messages::Letter;
+use super::super::self_messages::SelfMessage;
 use super::super::types::{NodeFlags, Pnn, RequestId, SrvId};
 use super::super::wire::{self, MessageData, SrvIdMessage};
 use super::{Daemon, Out};
@@ -35,7 +35,7 @@ impl Daemon {
 
     fn tell_one(&mut self, out: Out<'_>, to: Pnn, data: &MessageData) {
         if self.state.is_me(to) {
-            return self.mail.push_back(Letter::Message(data.clone()));
+            return self.self_messages.push_back(SelfMessage::Message(data.clone()));
         }
         let Some(link) = self.links.outgoing(to) else { return };
         let mut bytes = out.buffer();

@@ -2,7 +2,7 @@
 //!
 //! Its files are in layers, as ARCHITECTURE.md lists them: no file calls one above it.
 
-mod announcements;
+mod arp_and_tickle_controls;
 mod between_daemons;
 mod capabilities;
 mod client_registrations;
@@ -20,6 +20,7 @@ mod inspection;
 mod kernel_events;
 mod messages;
 mod node_liveness;
+mod other_version;
 mod packets;
 mod participation;
 mod recovery_controls;
@@ -145,7 +146,7 @@ impl Ctdb {
                 Wake::Announce(address) => {
                     self.daemon.addresses.announce_due(&mut cx!(self.daemon, now, out), address);
                 }
-                Wake::Shout => self.daemon.shouts_due(now, out),
+                Wake::ArpRequest => self.daemon.arp_requests_due(now, out),
                 Wake::Tickles => self.daemon.tickles_due(now, out),
                 Wake::DropAll => self.daemon.drop_all(now, out, DropCause::RecoveryTooLong, None),
                 Wake::BanEnd => self.daemon.unban(out, FlagsCause::BanEnd),
@@ -244,8 +245,8 @@ impl Machine for Ctdb {
             self.leave_on(now, out);
             self.settle(now, out);
         }
-        if !self.daemon.mail.is_empty() {
-            self.read_mail(now, out);
+        if !self.daemon.self_messages.is_empty() {
+            self.read_self_messages(now, out);
         }
         if self.daemon.knows_leases() {
             self.tend_leases(now, out, !is_bytes);

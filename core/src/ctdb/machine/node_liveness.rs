@@ -2,14 +2,13 @@
 
 use core::net::SocketAddr;
 
-use super::super::config::VERSION;
 use super::super::context::{Cx, Wake, cx};
 use super::super::keepalive::{Keepalive, Tick};
-use super::super::notice::{Cause, Notice, Oddity, Stop, Unanswered};
+use super::super::notice::{Cause, Notice, Oddity, Unanswered};
 use super::super::plant::Plant;
 use super::super::reported_troubles::Trouble;
 use super::super::types::{NodeFlags, Pnn, RequestId};
-use super::super::version_rules::{Running, we_must_go};
+use super::super::version_rules::Running;
 use super::super::wire::{Body, Pdu};
 use super::super::{node_links, wire};
 use super::{Daemon, Out};
@@ -68,7 +67,7 @@ impl Daemon {
         }
     }
 
-    fn running(&self, now: Instant) -> Running {
+    pub(super) fn running(&self, now: Instant) -> Running {
         let uptime = now.since(self.state.born).as_secs();
         Running { version: self.config.version, uptime: u32::try_from(uptime).unwrap_or(u32::MAX) }
     }
@@ -148,30 +147,6 @@ impl Daemon {
             && self.told.is_news(now, Trouble::OtherNodes(pnn))
         {
             out.notice(Notice::NodesDiffer { pnn, at, claims });
-        }
-    }
-
-    #[inline]
-    pub(super) fn versions_met(&mut self, now: Instant, out: Out<'_>, pnn: Pnn, theirs: wire::Keepalive) {
-        self.keepalive.runs(pnn, theirs.version);
-        if theirs.version != self.config.version {
-            self.versions_clash(now, out, pnn, theirs);
-        }
-    }
-
-    #[cold]
-    fn versions_clash(&mut self, now: Instant, out: Out<'_>, pnn: Pnn, theirs: wire::Keepalive) {
-        let wire::Keepalive { version, uptime } = theirs;
-        let mixing = self.config.tunables.allow_mixed_versions();
-        if we_must_go(self.running(now), Running { version, uptime }, mixing) {
-            if self.config.adopts_version && version >= VERSION {
-                // Only once: among neighbours of several versions nothing would be right.
-                self.config.adopts_version = false;
-                self.config.version = version;
-                return out.notice(Notice::VersionAdopted { pnn, version });
-            }
-            out.notice(Notice::VersionClash { pnn, version, uptime });
-            self.stop(now, out, Stop::Version);
         }
     }
 }

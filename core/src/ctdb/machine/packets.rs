@@ -5,7 +5,7 @@ use super::super::context::{Cx, Wake, cx};
 use super::super::node_links::{self, BUS, Whose};
 use super::super::notice::{Cause, Notice, Oddity};
 use super::super::pending_requests::{Asker, Task, Ticket};
-use super::super::self_messages::{Heard, Letter};
+use super::super::self_messages::{Heard, SelfMessage};
 use super::super::types::{Pnn, RunState, SrvId};
 use super::super::wire::{Body, Disable, MessageData, Pdu, RecordBuffer, SrvIdMessage};
 use super::between_daemons::{Access, via};
@@ -151,18 +151,18 @@ impl Ctdb {
     }
 
     /// Reads what we have said to ourselves, and what follows from it.
-    pub(super) fn read_mail(&mut self, now: Instant, out: Out<'_>) {
-        while let Some(letter) = self.daemon.mail.pop_front() {
+    pub(super) fn read_self_messages(&mut self, now: Instant, out: Out<'_>) {
+        while let Some(message) = self.daemon.self_messages.pop_front() {
             if self.daemon.over {
-                return self.daemon.mail.clear();
+                return self.daemon.self_messages.clear();
             }
-            match letter {
-                Letter::Control(ticket, flags, data) => {
+            match message {
+                SelfMessage::Control(ticket, flags, data) => {
                     let question = Question { asker: Asker::Own(ticket), flags, srvid: SrvId(0) };
                     self.daemon.asked(now, out, question, &data);
                 }
-                Letter::Answer(ticket, from, heard) => self.own_answer(now, out, from, ticket, heard),
-                Letter::Message(data) => self.message_heard(now, out, &data),
+                SelfMessage::Answer(ticket, from, heard) => self.own_answer(now, out, from, ticket, heard),
+                SelfMessage::Message(data) => self.message_heard(now, out, &data),
             }
             self.settle(now, out);
         }

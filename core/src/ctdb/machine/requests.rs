@@ -6,7 +6,7 @@ use super::super::context::{Cx, cx};
 use super::super::control_answers::Answer;
 use super::super::notice::{Notice, Oddity, Unanswered};
 use super::super::pending_requests::{Asker, Pending, Task, Ticket};
-use super::super::self_messages::{Heard, Letter};
+use super::super::self_messages::{Heard, SelfMessage};
 use super::super::types::{ClientId, ControlFlags, Pnn, RequestId, SrvId};
 use super::super::wire::{self, Asked, Body, ControlReply, Pdu, RequestData};
 use super::{Daemon, Out};
@@ -44,10 +44,10 @@ impl Daemon {
         patience: Duration,
     ) {
         if self.state.is_me(to) {
-            return self.mail.push_back(Letter::Control(ticket, flags, data.clone()));
+            return self.self_messages.push_back(SelfMessage::Control(ticket, flags, data.clone()));
         }
         if !self.state.is_connected(to) || !self.requests.has_room() {
-            return self.mail.push_back(Letter::Answer(ticket, to, Heard::NOTHING));
+            return self.self_messages.push_back(SelfMessage::Answer(ticket, to, Heard::NOTHING));
         }
         let reqid = if flags.contains(ControlFlags::NOREPLY) {
             RequestId(0)
@@ -115,7 +115,7 @@ impl Daemon {
         }
         out.notice(Notice::RequestFailed { pnn: to, opcode, why });
         if let Asker::Own(ticket) = asker {
-            return self.mail.push_back(Letter::Answer(ticket, to, Heard::NOTHING));
+            return self.self_messages.push_back(SelfMessage::Answer(ticket, to, Heard::NOTHING));
         }
         let error = match why {
             Unanswered::Died => "node is disconnected",
@@ -138,7 +138,7 @@ impl Daemon {
             Asker::Node(pnn, reqid) => self.state.header(pnn, reqid),
             Asker::Own(ticket) => {
                 let heard = Heard { status: answer.status, data: answer.data.clone() };
-                return self.mail.push_back(Letter::Answer(ticket, self.state.own(), heard));
+                return self.self_messages.push_back(SelfMessage::Answer(ticket, self.state.own(), heard));
             }
         };
         let mut bytes = out.buffer();

@@ -13,10 +13,10 @@
 //! interface are counted when asked for, not kept. And an address is ours exactly while it has an
 //! interface here: what loses its interface has no holder, or another one.
 
-mod announce;
 mod by_lease;
 mod change;
 mod check;
+mod gratuitous_arp;
 mod list;
 mod release;
 mod take;
@@ -36,7 +36,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use self::announce::Announcing;
+use self::gratuitous_arp::Announcing;
 use self::tickles::{TICKLES_MAX, Tickles};
 use self::tracked::Tracked;
 use super::files::public_addresses::{PublicAddress, PublicAddresses};

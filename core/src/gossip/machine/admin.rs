@@ -11,7 +11,7 @@ use super::super::slots::SlotSet;
 use super::super::table::{Address, Ix, Node};
 use super::super::types::{Epoch, NodeFlags, NodeId};
 use super::denied::Denied;
-use super::election::Election;
+use super::failover_attempt::Election;
 use super::{Gossip, Out, Todo};
 use crate::time::Instant;
 

@@ -7,7 +7,7 @@ use super::super::table::Ix;
 use super::super::types::{Epoch, NodeFlags};
 use super::super::wire::{FORCEACK, Kind, Packet};
 use super::denied::Denied;
-use super::election::{Election, Stage};
+use super::failover_attempt::{Election, Stage};
 use super::manual_failover::ManualFailover;
 use super::{Gossip, Out, Todo};
 use crate::machine::LinkId;

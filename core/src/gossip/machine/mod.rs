@@ -8,8 +8,8 @@ mod connections;
 mod cron;
 mod data_files;
 mod denied;
-mod election;
 mod failover;
+mod failover_attempt;
 mod failure_reports;
 mod handshake;
 mod heartbeat;
@@ -44,7 +44,7 @@ use fixedbitset::FixedBitSet;
 
 use self::addresses::AddressReport;
 use self::cluster_state::ClusterHealth;
-use self::election::Election;
+use self::failover_attempt::Election;
 use self::manual_failover::ManualFailover;
 use self::persistence::StateWriter;
 use self::register_replication::Replication;

@@ -68,7 +68,8 @@ fn message() -> impl Strategy<Value = Message> {
             real,
             report
         }),
-        (term(), proptest::option::of(member())).prop_map(|(term, heir)| Message::Resigned { term, heir }),
+        (term(), proptest::option::of(member()))
+            .prop_map(|(term, successor)| Message::Resigned { term, successor }),
         any::<bool>().prop_map(|by_sender| Message::ServedElsewhere { by_sender }),
         (member(), any::<u64>(), term()).prop_map(|(of, life, term)| Message::Gone { of, life, term }),
         (term(), any::<u64>(), any::<u64>(), any::<u64>(), addresses()).prop_map(

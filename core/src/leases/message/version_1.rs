@@ -116,7 +116,7 @@ pub(super) fn read(kind: u32, from: &mut Reader<'_>) -> Result<Message, DecodeEr
         }
         6 => Message::Candidate { real: from.u32_le()? != 0, term: take_term(from)?, reaches: u32::MAX },
         7 => Message::Vote { real: from.u32_le()? != 0, term: take_term(from)?, report: take_report(from)? },
-        8 => Message::Resigned { term: take_term(from)?, heir: None },
+        8 => Message::Resigned { term: take_term(from)?, successor: None },
         9 => Message::Order {
             term: take_term(from)?,
             life: from.u64_le()?,

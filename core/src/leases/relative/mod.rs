@@ -111,13 +111,13 @@ impl Leases {
         // Only whether there was a change since the last list counts.
         (seen.changes, seen.listed) = (u64::from(self.changes != self.listed), 0);
         seen.offers_changed = 0;
-        if !self.had {
+        if !self.lease_began {
             // Only who has a lease is given orders, and it is noted anew when that begins.
             seen.leaseless_beat = 0;
         }
-        if !self.free {
+        if !self.by_other_rules {
             // Both are noted anew before they are compared.
-            (seen.free_term, seen.lease_term) = (Term::default(), Term::default());
+            (seen.other_rules_term, seen.lease_term) = (Term::default(), Term::default());
         }
         for report in seen.reports.values_mut() {
             // Only whether it had taken any counts.
@@ -137,7 +137,7 @@ impl Leases {
         self.own.renumber(beats, new);
         self.life = new(Count::Life(me), self.life);
         self.order = new(Count::Order(self.term.leader), self.order);
-        for term in [&mut self.term, &mut self.free_term, &mut self.lease_term, &mut self.resigned] {
+        for term in [&mut self.term, &mut self.other_rules_term, &mut self.lease_term, &mut self.resigned] {
             term.renumber(new);
         }
         for (member, report) in &mut self.reports {

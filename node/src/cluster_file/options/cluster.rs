@@ -125,7 +125,7 @@ pub(super) const CLUSTER: &[OptionSpec] = &[
         takes: metrics::TAKES,
         default: unset!("no metrics", "\"0.0.0.0:4380\""),
         says: &[
-            "Where Prometheus finds the metrics of each node, at /metrics. Who reaches it can read them.",
+            "Where Prometheus finds the metrics of each node, at /metrics. Any host that reaches it can read them.",
         ],
         read: |value, parsed| metrics::read_address(value).map(|address| parsed.file.metrics = Some(address)),
         ..OPTION

@@ -1,8 +1,8 @@
 //! Doing CTDB's actions to a world: `operator` with the stock tool, `files` on disks, `forge`
 //! between daemons, `databases` as programs that keep data there.
 
+mod configure;
 mod databases;
-mod files;
 mod forge;
 mod operator;
 #[cfg(test)]
@@ -29,21 +29,21 @@ fn hosts(cluster: &Cluster, who: Target) -> Vec<HostId> {
 pub(super) fn act(cluster: &Cluster, world: &mut World<Ctdb>, action: &Action) {
     match action {
         Action::Stop(who) => hosts(cluster, *who).into_iter().for_each(|host| world.order(host, Order::Stop)),
-        Action::Reload(who) => files::reload(cluster, world, *who),
-        Action::WriteNodes(who, lines) => files::write_nodes(cluster, world, *who, lines),
+        Action::Reload(who) => configure::reload(cluster, world, *who),
+        Action::WriteNodes(who, lines) => configure::write_nodes(cluster, world, *who, lines),
         Action::Renodes(who, lines) => {
-            files::write_nodes(cluster, world, *who, lines);
-            files::reload(cluster, world, *who);
+            configure::write_nodes(cluster, world, *who, lines);
+            configure::reload(cluster, world, *who);
         }
         Action::Operator(whom, operator) => operator::operate(cluster, world, *whom, operator),
         Action::MoveIp { address, to, on } => operator::move_ip(cluster, world, *address, *to, *on),
-        Action::WriteAddresses(who, file) => files::write_addresses(cluster, world, *who, file),
+        Action::WriteAddresses(who, file) => configure::write_addresses(cluster, world, *who, file),
         Action::ReloadIps(who) => operator::reload_ips(cluster, world, *who),
         Action::Readdress(who, file) => {
-            files::write_addresses(cluster, world, *who, file);
+            configure::write_addresses(cluster, world, *who, file);
             operator::reload_ips(cluster, world, *who);
         }
-        Action::WriteTunables(who, all) => files::write_tunables(cluster, world, *who, all),
+        Action::WriteTunables(who, all) => configure::write_tunables(cluster, world, *who, all),
         Action::ReloadNodes { on } => operator::reload_nodes(cluster, world, *on),
         Action::Ping(from, to) => {
             let number = world.host(*from).machine().and_then(|machine| cluster.number_of(machine, *to));
@@ -51,22 +51,22 @@ pub(super) fn act(cluster: &Cluster, world: &mut World<Ctdb>, action: &Action) {
                 operator::write(cluster, world, *from, Packets::new().ask(number, &RequestData::Ping));
             }
         }
-        Action::StartAs(who, how) => files::start_as(cluster, world, *who, *how),
-        Action::Version(who, version) => files::version(cluster, world, *who, *version),
-        Action::Quorum(who, on) => files::quorum(cluster, world, *who, *on),
+        Action::StartAs(who, how) => configure::start_as(cluster, world, *who, *how),
+        Action::Version(who, version) => configure::version(cluster, world, *who, *version),
+        Action::Quorum(who, on) => configure::quorum(cluster, world, *who, *on),
         Action::Udp(who, on) => world.drop_datagrams(*who, !on),
         Action::Upgrade(who, version) => {
-            files::version(cluster, world, *who, *version);
+            configure::version(cluster, world, *who, *version);
             world.inject(&Fault::Restart(*who));
         }
         Action::RestartCleanly(host, version) => {
             if let Some(version) = version {
-                files::version(cluster, world, Target::One(*host), *version);
+                configure::version(cluster, world, Target::One(*host), *version);
             }
             world.restart_by(*host, Order::Stop);
         }
         Action::RestartNodes(who, lines) => {
-            files::write_nodes(cluster, world, *who, lines);
+            configure::write_nodes(cluster, world, *who, lines);
             world.inject(&Fault::Restart(*who));
         }
         Action::Forge(from, to, forgery) => {
@@ -165,7 +165,7 @@ fn undo_of(cluster: &Cluster, who: Target, operator: &Operator) -> Option<Operat
 /// Files as at the beginning, every fault undone, every daemon told of its files, every node as
 /// configured.
 pub(super) fn heal(cluster: &Cluster, world: &mut World<Ctdb>) {
-    files::restore(cluster, world);
+    configure::restore(cluster, world);
     world.inject(&Fault::Heal);
     // A daemon is of the version that it was started with.
     for host in (0..cluster.members).map(HostId) {
@@ -174,7 +174,7 @@ pub(super) fn heal(cluster: &Cluster, world: &mut World<Ctdb>) {
             world.inject(&Fault::Restart(Target::One(host)));
         }
     }
-    files::reload(cluster, world, Target::All);
+    configure::reload(cluster, world, Target::All);
     operator::restore(cluster, world);
 }
 

@@ -34,7 +34,7 @@ pub(super) struct Elections {
     /// When each last believed that an election began.
     began: SortedMap<HostId, Began>,
     /// The next leader as the last one that left has named it, and when.
-    heir: Option<(HostId, Moment)>,
+    successor: Option<(HostId, Moment)>,
     looked: u64,
 }
 
@@ -62,7 +62,7 @@ struct Began {
 
 impl Elections {
     pub(super) const fn new(cluster: Rc<Cluster>, truth: Shared) -> Self {
-        Self { cluster, truth, able: SortedMap::new(), began: SortedMap::new(), heir: None, looked: 0 }
+        Self { cluster, truth, able: SortedMap::new(), began: SortedMap::new(), successor: None, looked: 0 }
     }
 
     /// A node may lead from now on, or may not any more. Its age is what its daemon says, and that
@@ -94,7 +94,7 @@ impl Elections {
         let Some(Began { at: began, met_nobody }) = self.began.remove(&winner) else { return Ok(()) };
         let Some(&Able { oldest: age, .. }) = self.able.get(&winner) else { return Ok(()) };
         // The word of who left may come amid an election that began just then.
-        if self.heir.is_some_and(|(heir, at)| heir == winner && began < at + THERE_BEFORE) {
+        if self.successor.is_some_and(|(successor, at)| successor == winner && began < at + THERE_BEFORE) {
             return Ok(());
         }
         let there = Moment(began.0.saturating_sub(THERE_BEFORE.0));
@@ -163,12 +163,13 @@ impl Checker<Ctdb> for Elections {
                 self.began.insert(*host, Began { at: world.now(), met_nobody: true });
             }
             // Who leaves names the next leader, and ends what went on.
-            News::Notice(host, Notice::LeaderChanged { to: Some(heir), .. })
+            News::Notice(host, Notice::LeaderChanged { to: Some(successor), .. })
                 if node(world, *host)
                     .is_some_and(|(it, _)| it.gives_away() || it.runstate() == RunState::Shutdown) =>
             {
                 self.began.clear();
-                self.heir = host_of(world, &self.cluster, *host, *heir).map(|heir| (heir, world.now()));
+                self.successor = host_of(world, &self.cluster, *host, *successor)
+                    .map(|successor| (successor, world.now()));
             }
             News::Notice(host, Notice::NodeConnected { pnn }) => self.meet(world, *host, *pnn),
             News::Notice(host, Notice::RecoveryStarted(_)) if leads(world, *host) => {

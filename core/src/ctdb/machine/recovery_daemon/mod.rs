@@ -6,14 +6,14 @@
 //! what concerns both is routed here by the machine, through the doors in this file.
 
 mod database_recovery;
-mod election;
 mod home_nodes;
+mod leader_election;
 mod recovery;
 mod recovery_loop;
 mod rounds;
 mod takeover_run;
 
-use self::election::Election;
+use self::leader_election::Election;
 use self::rounds::{Rounds, Stage};
 use super::super::context::Wake;
 use super::super::notice::Credit;

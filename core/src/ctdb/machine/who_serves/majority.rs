@@ -25,7 +25,7 @@ use crate::host::Job;
 use crate::leases::membership::Membership;
 use crate::leases::message::{Addresses, Lists, Message, Report, Said, Term, VERSION};
 use crate::leases::node_list::NodeList;
-use crate::leases::timing::{FREE, LONGEST, Timing};
+use crate::leases::timing::{LONGEST, OTHER_RULES_WAIT, Timing};
 use crate::leases::{Config, Effect, Input, Leases, Member};
 use crate::time::{Duration, Instant};
 
@@ -193,7 +193,7 @@ impl Ctdb {
         if was || by_ctdb {
             let here = |entry: &&Entry| entry.is_held() || daemon.kernel.holds(entry.address());
             let has = daemon.addresses.iter().filter(here).map(Entry::address).collect();
-            quorum.leases.set_free(now, by_ctdb, has);
+            quorum.leases.set_other_rules(now, by_ctdb, has);
             if was && !by_ctdb {
                 daemon.rules.set_all_leased(quorum.leases.serving());
                 // What is here and is not to be has to go.
@@ -246,7 +246,8 @@ impl Ctdb {
         let lists = report.lists();
         let known = |address: &IpAddr| self.daemon.addresses.get(*address).is_some();
         let is_ours = |all: &Addresses| all.is_empty() || all.iter().any(known);
-        if !self.is_of_two() || *asks >= FREE || !is_ours(&lists.holds) || !is_ours(&lists.offers) {
+        if !self.is_of_two() || *asks >= OTHER_RULES_WAIT || !is_ours(&lists.holds) || !is_ours(&lists.offers)
+        {
             return;
         }
         self.yield_to_leases(now, out, peer.ip(), message);
@@ -264,7 +265,7 @@ impl Ctdb {
     fn yield_to_leases(&mut self, now: Instant, out: Out<'_>, at: IpAddr, message: &Message) {
         let Message::Heartbeat { report, asks, .. } = message else { return };
         let entry = |address: &IpAddr| self.daemon.addresses.get(*address);
-        if *asks >= FREE || !report.lists().holds.iter().any(|address| entry(address).is_some()) {
+        if *asks >= OTHER_RULES_WAIT || !report.lists().holds.iter().any(|address| entry(address).is_some()) {
             return;
         }
         let held = |address: &&IpAddr| {

@@ -1,7 +1,7 @@
 //! A node with four addresses on two interfaces, for the tests of each file.
 
-mod announce;
 mod any;
+mod gratuitous_arp;
 mod release;
 mod table;
 mod takeover;

@@ -15,18 +15,18 @@ use crate::host::Job;
 use crate::time::{Duration, Instant};
 
 /// How often SEND_GRATUITOUS_ARP announces, and how far apart.
-const SHOUTS: u8 = 3;
+const ARP_REQUESTS: u8 = 3;
 
-const SHOUTS_APART: Duration = Duration::from_secs(1);
+const ARP_REQUESTS_APART: Duration = Duration::from_secs(1);
 
 /// Such announcements under way at a time. (Our limit.)
-const SHOUTS_MAX: usize = 1024;
+const ARP_REQUESTS_MAX: usize = 1024;
 
 /// An announcement that an operator asked for; whether the address is here, or ours, is not
 /// asked, as in ctdbd.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Shout {
+pub(super) struct ArpRequest {
     at: Instant,
     left: u8,
     interface: String,
@@ -48,26 +48,35 @@ impl Daemon {
     pub(super) fn gratuitous_arp_asked(&mut self, now: Instant, out: Out<'_>, asked: &AddrInfo) {
         let names = asked.interfaces.as_ref().and_then(Text::as_str).unwrap_or_default();
         let interface = names.split(',').next().unwrap_or_default().to_string();
-        self.shout(now, out, Shout { at: now, left: SHOUTS, interface, address: asked.address.ip() });
+        self.send_requested_arp(
+            now,
+            out,
+            ArpRequest { at: now, left: ARP_REQUESTS, interface, address: asked.address.ip() },
+        );
     }
 
     /// Announces, and remembers when to do so again.
-    fn shout(&mut self, now: Instant, out: Out<'_>, shout: Shout) {
-        let Shout { left, interface, address, .. } = shout;
+    fn send_requested_arp(&mut self, now: Instant, out: Out<'_>, arp_request: ArpRequest) {
+        let ArpRequest { left, interface, address, .. } = arp_request;
         let purpose = Purpose::Announce(address, interface.clone());
         self.jobs.start(out, purpose, Job::Announce { interface: interface.clone(), address });
-        if left > 1 && self.shouts.len() < SHOUTS_MAX {
-            self.shouts.push_back(Shout { at: now + SHOUTS_APART, left: left - 1, interface, address });
+        if left > 1 && self.arp_requests.len() < ARP_REQUESTS_MAX {
+            self.arp_requests.push_back(ArpRequest {
+                at: now + ARP_REQUESTS_APART,
+                left: left - 1,
+                interface,
+                address,
+            });
         }
-        if let Some(next) = self.shouts.front() {
-            self.timers.set(Wake::Shout, next.at);
+        if let Some(next) = self.arp_requests.front() {
+            self.timers.set(Wake::ArpRequest, next.at);
         }
     }
 
-    pub(super) fn shouts_due(&mut self, now: Instant, out: Out<'_>) {
+    pub(super) fn arp_requests_due(&mut self, now: Instant, out: Out<'_>) {
         // All wait for as long, so the first to be due is the first.
-        while let Some(shout) = self.shouts.pop_front_if(|shout| shout.at <= now) {
-            self.shout(now, out, shout);
+        while let Some(arp_request) = self.arp_requests.pop_front_if(|arp_request| arp_request.at <= now) {
+            self.send_requested_arp(now, out, arp_request);
         }
     }
 

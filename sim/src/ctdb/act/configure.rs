@@ -1,4 +1,4 @@
-//! Files on the hosts' disks, and the daemons told of them.
+//! What an operator configures on a host: CTDB's files, and the version and options of its next daemon.
 
 use standin_core::ctdb::{Ctdb, Order};
 

@@ -378,11 +378,12 @@ impl RecoveryDaemon {
             return;
         }
         let ill = |pnn: &Pnn| via.daemon.state.node(*pnn).is_some_and(|node| node.flags.is_disabled());
-        let heir = via.daemon.state.active().filter(|&pnn| via.daemon.state.could_lead(pnn)).min_by_key(ill);
-        let named = heir.filter(|_| via.daemon.config.cluster_lock.is_none());
+        let successor =
+            via.daemon.state.active().filter(|&pnn| via.daemon.state.could_lead(pnn)).min_by_key(ill);
+        let named = successor.filter(|_| via.daemon.config.cluster_lock.is_none());
         self.release_lock(via);
         self.follow(via, named);
-        if heir.is_some() {
+        if successor.is_some() {
             via.daemon.tell(
                 via.out,
                 Pnn::BROADCAST_CONNECTED,

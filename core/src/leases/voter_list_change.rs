@@ -19,7 +19,7 @@ impl Leases {
         let Some(step) = self.voters.iter().chain(wanted).copied().filter(differs).min() else {
             return false;
         };
-        if !self.had {
+        if !self.lease_began {
             // No majority goes by its list: it takes the new one as if it had just started.
             self.voters = wanted.iter().copied().collect();
             (self.voters_changed, self.in_force) = (false, None);
@@ -70,7 +70,7 @@ impl Leases {
             self.begin_life(out);
             (self.contacts, self.granted) = (Contacts::default(), Granted::default());
             self.reports.clear();
-            (self.term, self.resigned, self.vacant, self.heir) =
+            (self.term, self.resigned, self.vacant, self.successor) =
                 (Term::default(), Term::default(), true, None);
             (self.me, self.began, self.born) = (me, now, now);
         }
@@ -105,9 +105,9 @@ impl Leases {
         let able = |(member, report): &(&Member, &Report)| {
             report.leased && may_lead(member) && self.hears(now, **member) && report.reaches.len() >= own
         };
-        let heir = self.reports.iter().filter(able).max_by_key(|(_, report)| report.reaches.len());
-        if let Some(heir) = heir.map(|(member, _)| *member) {
-            self.hand_over(heir, out);
+        let successor = self.reports.iter().filter(able).max_by_key(|(_, report)| report.reaches.len());
+        if let Some(successor) = successor.map(|(member, _)| *member) {
+            self.hand_over(successor, out);
         }
     }
 
