@@ -3,13 +3,13 @@
 //! ChaCha has numbered streams: one more draw in the election leaves every draw elsewhere in
 //! place, so an old seed goes on meaning what it meant.
 
-use chacha20::ChaCha8Rng;
-use chacha20::rand_core::{Rng as _, SeedableRng as _};
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 
 use crate::time::Duration;
 
 /// A seeded source of numbers for one concern.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(from = "Place", into = "Place"))]
 pub struct Rng {
@@ -65,26 +65,16 @@ impl Rng {
     }
 }
 
-impl Clone for Rng {
-    fn clone(&self) -> Self {
-        Place::of(self).into()
-    }
-}
-
-/// Where a stream stands: what is cloned and saved, rather than the numbers drawn in advance.
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+/// Where a stream stands: what is saved, rather than the numbers drawn in advance.
+#[cfg(feature = "serde")]
+#[derive(serde::Serialize, serde::Deserialize)]
 struct Place {
     seed: [u8; 32],
     stream: u64,
     drawn: u128,
 }
 
-impl Place {
-    fn of(Rng { chacha }: &Rng) -> Self {
-        Self { seed: chacha.get_seed(), stream: chacha.get_stream(), drawn: chacha.get_word_pos() }
-    }
-}
-
+#[cfg(feature = "serde")]
 impl From<Place> for Rng {
     fn from(place: Place) -> Self {
         let mut chacha = ChaCha8Rng::from_seed(place.seed);
@@ -96,8 +86,8 @@ impl From<Place> for Rng {
 
 #[cfg(feature = "serde")]
 impl From<Rng> for Place {
-    fn from(rng: Rng) -> Self {
-        Self::of(&rng)
+    fn from(Rng { chacha }: Rng) -> Self {
+        Self { seed: chacha.get_seed(), stream: chacha.get_stream(), drawn: chacha.get_word_pos() }
     }
 }
 

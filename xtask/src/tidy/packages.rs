@@ -5,7 +5,7 @@ use super::{Finding, Repo};
 const CHECK: &str = "packages";
 
 /// All that the protocols may depend on, sorted.
-const CORE: &[&str] = &["bitflags", "chacha20", "fixedbitset", "serde", "sha1_smol"];
+const CORE: &[&str] = &["bitflags", "fixedbitset", "rand_chacha", "serde", "sha1_smol"];
 
 /// Who must not depend on whom, tests included.
 const NEVER: &[(&str, &[&str], &str)] = &[
@@ -113,7 +113,7 @@ mod tests {
     use crate::tidy::said;
 
     const FINE: &str = "[features]\nserde = []\n[dependencies]\nbitflags.workspace = true\n\
-        chacha20 = \"0.10\" # streams\nfixedbitset = \"0.5\"\nserde = { workspace = true, optional = true }\nsha1_smol = \"1\"\n\
+        rand_chacha = \"0.10\" # streams\nfixedbitset = \"0.5\"\nserde = { workspace = true, optional = true }\nsha1_smol = \"1\"\n\
         [dev-dependencies]\nproptest = \"1\"\n[lints]\nworkspace = true\n";
 
     #[test]
