@@ -26,15 +26,11 @@ pub fn meant(args: &[OsString]) -> bool {
 /// Measures and prints; the exit status.
 pub fn run(root: &Path, args: &[OsString]) -> i32 {
     // What stands for the program's name is not looked at.
-    match Args::try_parse_from([OsString::new()].iter().chain(args)) {
+    match crate::parse(&[&[OsString::new()], args].concat()) {
         Ok(Args::Failover(args)) => bench_failover::run(root, &args),
         Ok(Args::Calm(args)) => bench_calm::run(root, &args),
         Ok(Args::Bus(args)) => bench_bus::run(root, args),
-        Err(why) => {
-            // Nothing is left to do about a closed terminal.
-            let _ = why.print();
-            if why.use_stderr() { crate::USAGE } else { 0 }
-        }
+        Err(status) => status,
     }
 }
 

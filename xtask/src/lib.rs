@@ -28,6 +28,18 @@ pub mod tidy;
 /// A command line is not understood: what clap calls 2, which is a status of the simulator's.
 pub const USAGE: i32 = 64;
 
+/// Reads a command line, the program's name first.
+///
+/// # Errors
+/// The exit status, once help or the mistake has been printed.
+pub fn parse<C: clap::Parser>(line: &[std::ffi::OsString]) -> Result<C, i32> {
+    C::try_parse_from(line).map_err(|why| {
+        // Nothing is left to do about a closed terminal.
+        let _ = why.print();
+        if why.use_stderr() { USAGE } else { 0 }
+    })
+}
+
 /// The root of the workspace this was built from.
 pub fn root() -> PathBuf {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));

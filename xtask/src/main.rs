@@ -53,11 +53,7 @@ sim, scenario, bench and allocate otherwise end with the simulator's own status,
 ctdb, shell and test with that of what they ran; 128 and a signal's number when a signal ended it.";
 
 fn main() {
-    let command = parse(std::env::args_os().collect()).unwrap_or_else(|why| {
-        // Nothing is left to do about a closed terminal.
-        let _ = why.print();
-        exit(if why.use_stderr() { xtask::USAGE } else { 0 })
-    });
+    let command = parse(std::env::args_os().collect()).unwrap_or_else(|status| exit(status));
     let root = root();
     exit(match command {
         Command::Sim(args) => simulator::pass(&root, "sim", &args),
@@ -80,8 +76,8 @@ fn main() {
 
 /// Reads the command line; what is the simulator's is taken from it as it stands, because clap
 /// keeps a leading `--` for itself.
-fn parse(mut line: Vec<OsString>) -> Result<Command, clap::Error> {
-    let mut command = Command::try_parse_from(&line)?;
+fn parse(mut line: Vec<OsString>) -> Result<Command, i32> {
+    let mut command = xtask::parse(&line)?;
     match &mut command {
         Command::Sim(args)
         | Command::Scenario(args)
@@ -106,21 +102,8 @@ mod tests {
 
     fn passed(line: &[&str]) -> Vec<String> {
         let line = ["xtask", "sim"].iter().chain(line).map(OsString::from).collect();
-        match parse(line).unwrap_or_else(|why| panic!("{why}")) {
-            Command::Sim(args) => args.args.into_iter().map(|arg| arg.into_string().unwrap()).collect(),
-            Command::Scenario(_)
-            | Command::Bench(_)
-            | Command::Allocate(_)
-            | Command::Cluster(_)
-            | Command::Madsim(_)
-            | Command::Fuzz(_)
-            | Command::Tidy(_)
-            | Command::Test(_)
-            | Command::Package(_)
-            | Command::Ci(_) => {
-                panic!("another command")
-            }
-        }
+        let Ok(Command::Sim(args)) = parse(line) else { panic!("another command") };
+        args.args.into_iter().map(|arg| arg.into_string().unwrap()).collect()
     }
 
     #[test]

@@ -1,26 +1,35 @@
 //! Single words of a scenario.
 
-use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::time::Duration;
 
-/// `n2` of so many.
-pub(super) fn host(word: Option<&str>, nodes: usize) -> Result<usize, String> {
-    let word = word.unwrap_or_default();
-    let number = word.strip_prefix('n').and_then(|number| number.parse().ok());
-    number.filter(|number| *number < nodes).ok_or_else(|| format!("`{word}` is no node of the cluster"))
+/// What a scenario can name. Its addresses stand for the bed's, in their order.
+pub(super) struct Cluster {
+    pub(super) nodes: usize,
+    pub(super) addresses: Vec<String>,
 }
 
-/// A public address as its place among the bed's.
-pub(super) fn place(word: Option<&str>, places: &BTreeMap<IpAddr, usize>) -> Result<usize, String> {
-    let word = word.unwrap_or_default();
-    let found = word.parse().ok().and_then(|address: IpAddr| places.get(&address));
-    found.copied().ok_or_else(|| format!("`{word}` is none of the public addresses the scenario began with"))
+impl Cluster {
+    /// `n2`
+    pub(super) fn host(&self, word: &str) -> Result<usize, String> {
+        (0..self.nodes)
+            .find(|node| word == format!("n{node}"))
+            .ok_or_else(|| format!("`{word}` is no node of the cluster"))
+    }
+
+    /// `n2` or `all`
+    pub(super) fn hosts(&self, word: &str) -> Result<Vec<usize>, String> {
+        Ok(if word == "all" { (0..self.nodes).collect() } else { vec![self.host(word)?] })
+    }
+
+    /// A public address as its place among the bed's.
+    pub(super) fn place(&self, word: &str) -> Result<usize, String> {
+        let found = self.addresses.iter().position(|address| address == word);
+        found.ok_or_else(|| format!("`{word}` is none of the public addresses the scenario began with"))
+    }
 }
 
 /// `1m40s`, `250ms`.
-pub(super) fn span(word: Option<&str>) -> Result<Duration, String> {
-    let word = word.unwrap_or_default();
+pub(super) fn span(word: &str) -> Result<Duration, String> {
     let wrong = || format!("`{word}` is no time: `10s`, `250ms`");
     let (mut total, mut rest) = (Duration::ZERO, word);
     while !rest.is_empty() {
@@ -49,8 +58,8 @@ mod tests {
     #[test]
     fn times_are_read_as_they_print() {
         for (word, millis) in [("1m40s", 100_000), ("250ms", 250), ("1.5s", 1500), ("1h", 3_600_000)] {
-            assert_eq!(span(Some(word)), Ok(Duration::from_millis(millis)), "{word}");
+            assert_eq!(span(word), Ok(Duration::from_millis(millis)), "{word}");
         }
-        assert!(span(Some("10")).is_err() && span(Some("x")).is_err() && span(None).is_err());
+        assert!(span("10").is_err() && span("x").is_err() && span("").is_err());
     }
 }

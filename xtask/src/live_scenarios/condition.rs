@@ -1,9 +1,6 @@
 //! What is expected of a bed, from the words of a scenario, and what has to be asked for it.
 
-use std::collections::BTreeMap;
-use std::net::IpAddr;
-
-use super::arguments::{host, place};
+use super::arguments::Cluster;
 
 /// A condition; addresses are places among the bed's.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,58 +56,38 @@ impl Question {
         [Self::Held, Self::Runs, Self::Flags, Self::Cluster, Self::RunState, Self::Holders];
 }
 
-pub(super) fn read(text: &str, nodes: usize, places: &BTreeMap<IpAddr, usize>) -> Result<Condition, String> {
-    let mut words = text.split(' ');
-    let kind = words.next().unwrap_or_default();
-    Ok(match kind {
-        "running" => Condition::Running(host(words.next(), nodes)?),
-        "connected" => match words.next() {
-            Some("all") => Condition::AllConnected,
-            word => Condition::Connected(host(word, nodes)?, host(words.next(), nodes)?),
-        },
-        "dead" => Condition::Dead(host(words.next(), nodes)?),
-        "flags" => {
-            let (from, of) = (host(words.next(), nodes)?, host(words.next(), nodes)?);
-            let flags = words.next().unwrap_or_default().split('|').filter(|flag| *flag != "ok");
-            let mut flags: Vec<String> = flags.map(str::to_owned).collect();
+pub(super) fn read(text: &str, cluster: &Cluster) -> Result<Condition, String> {
+    let (host, place) = (|word| cluster.host(word), |word| cluster.place(word));
+    let words: Vec<&str> = text.split(' ').collect();
+    Ok(match words[..] {
+        ["running", node] => Condition::Running(host(node)?),
+        ["connected", "all"] => Condition::AllConnected,
+        ["connected", from, to] => Condition::Connected(host(from)?, host(to)?),
+        ["dead", node] => Condition::Dead(host(node)?),
+        ["flags", from, of, flags] => {
+            let mut flags: Vec<_> = flags.split('|').filter(|it| *it != "ok").map(String::from).collect();
             flags.sort_unstable();
-            Condition::Flags(from, of, flags)
+            Condition::Flags(host(from)?, host(of)?, flags)
         }
-        "healthy" | "unhealthy" => Condition::Healthy(host(words.next(), nodes)?, kind == "healthy"),
-        "banned" => Condition::Banned(host(words.next(), nodes)?),
-        "runstate" => {
-            Condition::RunState(host(words.next(), nodes)?, words.next().unwrap_or_default().into())
+        [how @ ("healthy" | "unhealthy"), node] => Condition::Healthy(host(node)?, how == "healthy"),
+        ["banned", node] => Condition::Banned(host(node)?),
+        ["runstate", node, state] => Condition::RunState(host(node)?, state.into()),
+        ["mode", node, mode] => Condition::Recovering(host(node)?, mode == "recovery"),
+        ["leader", node] => Condition::Leader(host(node)?),
+        ["no-leader"] => Condition::NoLeader,
+        ["generation-agreed"] => Condition::GenerationAgreed,
+        ["address", address, "on", node] => Condition::Address(place(address)?, Served::On(host(node)?)),
+        ["address", address, "nowhere"] => Condition::Address(place(address)?, Served::Nowhere),
+        ["address", address, "twice"] => Condition::Address(place(address)?, Served::Twice),
+        ["address", address, "answers"] => Condition::Address(place(address)?, Served::Answers),
+        ["all-served"] => Condition::AllServed,
+        ["balanced"] => Condition::Balanced,
+        ["holds", node, count] => {
+            Condition::Holds(host(node)?, count.parse().map_err(|_| format!("`{count}` is no number"))?)
         }
-        "mode" => Condition::Recovering(host(words.next(), nodes)?, words.next() == Some("recovery")),
-        "leader" => Condition::Leader(host(words.next(), nodes)?),
-        "no-leader" => Condition::NoLeader,
-        "generation-agreed" => Condition::GenerationAgreed,
-        "address" => {
-            let address = place(words.next(), places)?;
-            let served = match words.next() {
-                Some("on") => Served::On(host(words.next(), nodes)?),
-                Some("nowhere") => Served::Nowhere,
-                Some("twice") => Served::Twice,
-                _ => Served::Answers,
-            };
-            Condition::Address(address, served)
-        }
-        "all-served" => Condition::AllServed,
-        "balanced" => Condition::Balanced,
-        "holds" => {
-            let node = host(words.next(), nodes)?;
-            let count = words.next().unwrap_or_default();
-            Condition::Holds(node, count.parse().map_err(|_| format!("`{count}` is no number"))?)
-        }
-        "holder" => {
-            let (at, address) = (host(words.next(), nodes)?, place(words.next(), places)?);
-            let of = match words.next() {
-                Some("nobody") => None,
-                word => Some(host(word, nodes)?),
-            };
-            Condition::Holder(at, address, of)
-        }
-        _ => return Err(format!("`{kind}` cannot be seen on namespaces")),
+        ["holder", at, address, "nobody"] => Condition::Holder(host(at)?, place(address)?, None),
+        ["holder", at, address, of] => Condition::Holder(host(at)?, place(address)?, Some(host(of)?)),
+        _ => return Err(format!("`{}` cannot be seen on namespaces", words[0])),
     })
 }
 
@@ -142,8 +119,7 @@ mod tests {
 
     #[test]
     fn conditions_are_read_from_their_words() {
-        let places: BTreeMap<IpAddr, usize> = [([10, 1, 0, 10].into(), 0)].into();
-        let condition = |text: &str| read(text, 3, &places);
+        let condition = |text: &str| read(text, &Cluster { nodes: 3, addresses: vec!["10.1.0.10".into()] });
         assert_eq!(condition("connected all"), Ok(Condition::AllConnected));
         assert_eq!(condition("connected n0 n2"), Ok(Condition::Connected(0, 2)));
         let flags = Condition::Flags(0, 1, vec!["disabled".into(), "stopped".into()]);

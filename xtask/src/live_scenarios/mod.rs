@@ -14,7 +14,7 @@ use clap::{Parser, ValueEnum};
 use standin_testbed::{Options, has_ctdb, usable};
 
 use crate::cluster::{Daemons, complain_with};
-use crate::{USAGE, build, shell_status, simulator};
+use crate::{build, shell_status, simulator};
 
 mod action;
 mod arguments;
@@ -40,7 +40,7 @@ struct Args {
     daemons: Daemons,
     /// So much later than written may come true what has to within a time: where real scripts take
     /// longer than the rehearsal's.
-    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = tolerance)]
+    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = arguments::span)]
     tolerance: Duration,
     /// The cluster's name, so that several can be played side by side.
     #[arg(long, default_value = "scenario")]
@@ -56,10 +56,6 @@ enum Place {
     Namespaces,
 }
 
-fn tolerance(text: &str) -> Result<Duration, String> {
-    arguments::span(Some(text))
-}
-
 /// Whether these arguments of `scenario` are ours.
 pub fn meant(args: &[OsString]) -> bool {
     let ours = |arg: &OsString| arg == "--on" || arg.to_str().is_some_and(|arg| arg.starts_with("--on="));
@@ -68,30 +64,14 @@ pub fn meant(args: &[OsString]) -> bool {
 
 /// Plays all files; the status is that of the first that failed.
 pub fn run(root: &Path, args: &[OsString]) -> i32 {
-    let args = match read(args) {
-        Ok(args) => args,
-        Err(status) => return status,
-    };
-    match tell(root, &args.files) {
-        Ok(told) => play_all(root, &args, &told),
-        Err(status) => status,
-    }
+    let played =
+        crate::parse(args).and_then(|args: Args| Ok(play_all(root, &args, &tell(root, &args.files)?)));
+    played.unwrap_or_else(|status| status)
 }
 
 /// The same of what a simulator told already; the files are not read.
 pub fn run_told(root: &Path, args: &[OsString], told: &str) -> i32 {
-    match read(args) {
-        Ok(args) => play_all(root, &args, told),
-        Err(status) => status,
-    }
-}
-
-fn read(args: &[OsString]) -> Result<Args, i32> {
-    Args::try_parse_from(args).map_err(|why| {
-        // Nothing is left to do about a closed terminal.
-        let _ = why.print();
-        if why.use_stderr() { USAGE } else { 0 }
-    })
+    crate::parse(args).map_or_else(|status| status, |args| play_all(root, &args, told))
 }
 
 fn play_all(root: &Path, args: &Args, told: &str) -> i32 {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use standin_testbed::{Client, Error, Observer, Options, Testbed};
 
-use super::action::Action;
+use super::action::shared;
 use super::outcome::{Outcome, Played};
 use super::report;
 use super::scenario::{Expectation, Figures, Scenario, Step, When};
@@ -23,9 +23,6 @@ const SILENT: Duration = Duration::from_millis(45);
 
 /// An action that is later than this is said to be.
 const LATE: Duration = Duration::from_millis(50);
-
-/// Until the addresses of a network that restarts are surely gone.
-const FLUSHED: Duration = Duration::from_millis(50);
 
 /// When a step began, and from when on it counts as done.
 #[derive(Clone, Copy)]
@@ -80,11 +77,11 @@ fn follow<'s>(
     thread::scope(|scope| {
         let mut begun = vec![Begun { at: start, settled: Some(start) }];
         let mut open: Vec<OpenExpectation<'_>> = Vec::new();
-        let mut hands: Vec<(usize, thread::ScopedJoinHandle<'_, Result<Instant, Error>>)> = Vec::new();
+        let mut workers: Vec<(usize, thread::ScopedJoinHandle<'_, Result<Instant, Error>>)> = Vec::new();
         let mut status = 0;
         if scenario.starts {
-            let all: Vec<_> = (0..scenario.nodes).map(|node| Action::Start(vec![node])).collect();
-            hands.extend(all.into_iter().map(|action| (0, scope.spawn(move || done(bed, &action)))));
+            let start = move |node| shared(bed).start(node).map(|()| Instant::now());
+            workers.extend((0..scenario.nodes).map(|node| (0, scope.spawn(move || start(node)))));
         }
         let take_up = |open: &mut Vec<OpenExpectation<'s>>, steps: usize| {
             let here = scenario.expectations.iter().filter(|one| one.steps == steps);
@@ -98,18 +95,20 @@ fn follow<'s>(
             let now = Instant::now();
             while let Some(step) = next.filter(|step| start + step.at <= now) {
                 let late = now - (start + step.at);
-                let (place, quick) = (begun.len(), step.actions.iter().all(at_once));
-                let settled = (!quick || step.actions.is_empty()).then(|| now + settling(step));
+                let (place, after) = (begun.len(), step.actions.iter().map(|it| it.counts_after).max());
+                let settled = after.unwrap_or(Some(Duration::ZERO)).map(|after| now + after);
                 begun.push(Begun { at: now, settled });
-                hands.extend(
-                    step.actions.iter().map(|action| (place, scope.spawn(move || done(bed, action)))),
+                workers.extend(
+                    step.actions.iter().map(|action| {
+                        (place, scope.spawn(move || (action.work)(bed).map(|()| Instant::now())))
+                    }),
                 );
                 println!("{}", report::action(step, late.saturating_sub(LATE)));
                 take_up(&mut open, place);
                 next = steps.next();
             }
-            for (place, hand) in hands.extract_if(.., |(_, hand)| hand.is_finished()) {
-                let ended = hand.join().expect("an action does not panic")?;
+            for (place, worker) in workers.extract_if(.., |(_, worker)| worker.is_finished()) {
+                let ended = worker.join().expect("an action does not panic")?;
                 let settled = &mut begun[place].settled;
                 *settled = settled.or(Some(ended));
             }
@@ -128,42 +127,12 @@ fn follow<'s>(
             if open.len() < before {
                 poller.want(open.iter().map(|open| &open.one.condition));
             }
-            if now >= start + scenario.end && open.is_empty() && hands.is_empty() {
+            if now >= start + scenario.end && open.is_empty() && workers.is_empty() {
                 return Ok(status);
             }
             thread::sleep(TICK);
         }
     })
-}
-
-fn done(bed: &RwLock<Testbed>, action: &Action) -> Result<Instant, Error> {
-    action.carry_out(bed)?;
-    Ok(Instant::now())
-}
-
-/// Whether all of it has happened when it is done. What a daemon is asked for takes its time in the
-/// simulator too.
-fn at_once(action: &Action) -> bool {
-    matches!(
-        action,
-        Action::Start(_)
-            | Action::Restart(_)
-            | Action::Crash(_)
-            | Action::PowerOff(_)
-            | Action::PowerOn(_)
-            | Action::Cable(..)
-            | Action::Interface(..)
-            | Action::AddressDel(..)
-            | Action::AddressAdd(..)
-            | Action::OneWay(..)
-            | Action::Sides(_)
-            | Action::Whole
-    )
-}
-
-fn settling(step: &Step) -> Duration {
-    let restarts = step.actions.iter().any(|action| matches!(action, Action::NetworkRestart(..)));
-    if restarts { FLUSHED } else { Duration::ZERO }
 }
 
 /// An expectation that is not decided yet.

@@ -1,15 +1,15 @@
 //! A scenario as the simulator tells it, and what of it real daemons cannot play.
 
-use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::time::Duration;
 
 use serde_json::Value;
 
 use super::action::{self, Action};
+use super::arguments::Cluster;
 use super::condition::{self, Condition};
 
 /// A scenario that can be played on namespaces.
+#[derive(Default)]
 pub(super) struct Scenario {
     pub(super) file: String,
     pub(super) title: String,
@@ -78,18 +78,12 @@ pub(super) struct Figures {
 /// list of complaints instead, with its file and line.
 pub(super) fn read(told: &str) -> (Vec<Scenario>, Vec<String>) {
     let lines: Vec<Value> = told.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
-    let begins = |at: &usize| !lines[*at]["story"].is_null();
-    let starts: Vec<usize> = (0..lines.len()).filter(begins).collect();
-    let (mut scenarios, mut complaints) = (Vec::new(), Vec::new());
-    for (place, &start) in starts.iter().enumerate() {
-        let end = starts.get(place + 1).copied().unwrap_or(lines.len());
-        let said = complaints.len();
-        let scenario = one(&lines[start..end], &mut complaints);
-        if complaints.len() == said {
-            scenarios.push(scenario);
-        }
-    }
-    (scenarios, complaints)
+    let mut complaints = Vec::new();
+    let scenarios = lines.chunk_by(|_, next| next["story"].is_null()).filter_map(|lines| {
+        let before = complaints.len();
+        Some(one(lines, &mut complaints)).filter(|_| complaints.len() == before)
+    });
+    (scenarios.collect(), complaints)
 }
 
 fn one(lines: &[Value], complaints: &mut Vec<String>) -> Scenario {
@@ -100,14 +94,9 @@ fn one(lines: &[Value], complaints: &mut Vec<String>) -> Scenario {
         title: text(&head["title"]),
         nodes,
         starts: head["starts"] == true,
-        lock: false,
-        strict: false,
-        tunables: Vec::new(),
-        steps: Vec::new(),
-        expectations: Vec::new(),
         end: micros(&head["end_us"]),
-        simulated: Simulated::default(),
         file,
+        ..Scenario::default()
     };
     if nodes > 32 {
         complaints.push(format!("{}: {nodes} nodes: there are 32 at most on namespaces", scenario.file));
@@ -123,27 +112,25 @@ fn one(lines: &[Value], complaints: &mut Vec<String>) -> Scenario {
     if let Some(played) = lines.iter().map(|line| &line["played"]).find(|played| !played.is_null()) {
         scenario.simulated = simulated(played);
     }
-    // The rehearsal's addresses stand for the bed's, in their order.
-    let known: Vec<IpAddr> =
-        scenario.simulated.addresses.iter().filter_map(|one| one.address.parse().ok()).collect();
+    let known: Vec<_> = scenario.simulated.addresses.iter().map(|one| one.address.clone()).collect();
     if known.len() > 250 {
         complaints.push(format!("{}: there are 250 public addresses at most on namespaces", scenario.file));
     }
-    if known.iter().any(IpAddr::is_ipv6) {
+    if known.iter().any(|address| address.contains(':')) {
         complaints.push(format!("{}: public addresses are IPv4 on namespaces", scenario.file));
     }
-    let places: BTreeMap<IpAddr, usize> = known.into_iter().zip(0..).collect();
+    let cluster = Cluster { nodes, addresses: known };
     let mut refused = Vec::new();
     for line in lines {
         let (step, expect) = (&line["step"], &line["expect"]);
         if !step.is_null() {
             let words = text(&step["deed"]);
-            match action::read(&words, nodes, &places) {
+            match action::read(&words, &cluster) {
                 Ok(actions) => scenario.steps.push(Step { at: micros(&step["at_us"]), words, actions }),
                 Err(why) => refused.push((number(&step["line"]), why)),
             }
         } else if !expect.is_null() {
-            match condition::read(&text(&expect["fact"]), nodes, &places) {
+            match condition::read(&text(&expect["fact"]), &cluster) {
                 Ok(condition) => scenario.expectations.push(expectation(expect, condition)),
                 Err(why) => refused.push((number(&expect["line"]), why)),
             }

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use standin_testbed::{Client, Testbed};
 
+use super::action::shared;
 use super::condition::{Condition, Question, Served};
 
 /// Between two questions of a kind; the kernel is asked more often, that costs no program.
@@ -74,7 +75,7 @@ pub(super) struct StatePoller<'b> {
 impl<'b> StatePoller<'b> {
     pub(super) fn new(bed: &'b RwLock<Testbed>, client: &'b Client) -> Self {
         let (nodes, addresses) = {
-            let bed = bed.read().expect("no thread panics with the testbed");
+            let bed = shared(bed);
             (bed.len(), bed.addresses().to_vec())
         };
         let (wanted, samples) = (Mutex::default(), Mutex::default());
@@ -125,7 +126,7 @@ impl<'b> StatePoller<'b> {
     fn ask(&self, question: Question, node: usize) -> Answer {
         let args: &[&str] = match question {
             Question::Held => {
-                let held = self.bed.read().expect("no thread panics with the testbed").reachable_on(node);
+                let held = shared(self.bed).reachable_on(node);
                 return Answer::Held(held.unwrap_or_default());
             }
             Question::Runs => &[],
@@ -143,7 +144,7 @@ impl<'b> StatePoller<'b> {
             Question::Held | Question::Runs => None,
         });
         read.unwrap_or_else(|| {
-            let bed = self.bed.read().expect("no thread panics with the testbed");
+            let bed = shared(self.bed);
             match bed.runs(node) {
                 Ok(true) if question == Question::Runs => Answer::Runs,
                 Ok(true) => Answer::Silent,
@@ -154,7 +155,7 @@ impl<'b> StatePoller<'b> {
 
     /// What the tool prints if it ends well. The bed is free while it runs.
     fn tool(&self, node: usize, args: &[&str]) -> Option<String> {
-        let command = self.bed.read().expect("no thread panics with the testbed").command(node, "timeout");
+        let command = shared(self.bed).command(node, "timeout");
         let output =
             command.ok()?.args(["-k", "1", "5", "ctdb"]).args(args).stdin(Stdio::null()).output().ok()?;
         output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
