@@ -343,7 +343,7 @@ impl<T> Events<T> {
         }
     }
 
-    /// Ends what puts an address on, or waits to: after this nothing of ours does.
+    /// Ends the first event that puts an address on, or waits to.
     pub(super) fn cancel_take(&mut self, cx: &mut Cx<'_>, address: IpAddr) -> Option<(Event, T, Ended)> {
         let name = address.to_string();
         let takes = |wanted: &Wanted<T>| {

@@ -322,6 +322,10 @@ impl Leader {
             }
             return false;
         }
+        if is_gone && !is_heard && view.better_leader(voter).is_some() {
+            // It is back where this node does not reach it, and may be the only one that can serve an address.
+            return now.since(*blocked.since.get_or_insert(now)) >= WAIT_MAX;
+        }
         if !waits {
             blocked.since = None;
             return false;

@@ -232,7 +232,7 @@ impl RecoveryDaemon {
                 if via.daemon.config.fixes.offer_when_ready
                     && via.daemon.state.recovery_mode == RecoveryMode::Active =>
             {
-                return Some(self.takeover_failed(via, run));
+                return Some(self.takeover_put_off(via, run));
             }
             TakeoverStep::Available => {
                 run.until = via.now + self.takeover_patience(via).times(3);
@@ -245,7 +245,7 @@ impl RecoveryDaemon {
                 let waits = via.daemon.config.fixes.offer_when_ready && via.daemon.has_just_rejoined(via.now);
                 if (!held || waits) && run.available.iter().all(Vec::is_empty) {
                     if held {
-                        return Some(self.takeover_failed(via, run));
+                        return Some(self.takeover_put_off(via, run));
                     }
                     self.tell_reallocated(via, run);
                 } else {
@@ -398,6 +398,11 @@ impl RecoveryDaemon {
             self.answer_all(via, asked, wire::Answer(-1));
         }
         self.end_round(via);
+    }
+
+    /// The run is repeated after the recovery. A tool that waits for it has done nothing wrong, and is not failed.
+    fn takeover_put_off(&mut self, via: &mut Access<'_>, run: Takeover) -> Over {
+        Over { well: true, ..self.takeover_failed(via, run) }
     }
 
     /// Tells who has asked for a run how it went.

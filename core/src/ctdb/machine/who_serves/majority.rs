@@ -518,8 +518,9 @@ impl Ctdb {
 
     /// Others serve an address by leases, and this node goes by CTDB's rules.
     fn take_off_by_ctdbs_rules(&mut self, now: Instant, out: Out<'_>, address: IpAddr) {
-        let taking = self.daemon.events.cancel_take(&mut cx!(self.daemon, now, out), address);
-        if let Some((event, after, ended)) = taking {
+        while let Some((event, after, ended)) =
+            self.daemon.events.cancel_take(&mut cx!(self.daemon, now, out), address)
+        {
             self.daemon.event_ended(now, out, event, after, ended);
         }
         // From the interface first: scripts may take their time.

@@ -210,9 +210,10 @@ impl Daemon {
         let places = self.kernel.places_of(address);
         let is_known = self.addresses.get(address).is_some();
         if !wanted || !is_known {
-            // The stock script would put on again what it is told of.
-            let told = self.events.cancel_take(&mut cx!(self, now, out), address);
-            self.ended.extend(told);
+            // The stock script would put on again what it is told of, and several events may wait.
+            while let Some(told) = self.events.cancel_take(&mut cx!(self, now, out), address) {
+                self.ended.push_back(told);
+            }
             if places.is_empty() {
                 self.has_left(now, out, address);
                 return Some(Input::TakenOff(address));
