@@ -169,7 +169,7 @@ mod tests {
             ("cluster-replica-validity-factor", "10"),
             ("repl-ping-replica-period", "10"),
             ("cluster-require-full-coverage", "yes"),
-            ("cluster-preferred-endpoint-type", "ip"),
+            ("cluster-preferred-endpoint-type", ""),
             ("cluster-announce-hostname", ""),
         ];
         let now = |name: &str, usual: &str| {

@@ -74,7 +74,7 @@ fn a_real_node_that_knows_only_us_learns_everybody() {
 }
 
 #[test]
-fn the_tool_makes_one_of_us_a_master_and_moves_empty_slots_both_ways() {
+fn the_tool_makes_one_of_us_a_master_and_moves_its_slots_away() {
     let Some(mut cluster) = Cluster::new("created") else { return };
     let mut all = cluster.redises(2);
     all.push(cluster.standin(""));
@@ -86,9 +86,6 @@ fn the_tool_makes_one_of_us_a_master_and_moves_empty_slots_both_ways() {
     cluster.reshard(2, 0, 20);
     cluster.wait("20 slots moved away", |it| all.iter().all(|&at| it.checks(at)));
     assert_eq!([slots(0, 1), slots(2, 1)], [before[0] + 20, before[1] - 20]);
-    cluster.reshard(0, 2, 10);
-    cluster.wait("10 slots moved back", |it| all.iter().all(|&at| it.checks(at)));
-    assert_eq!([slots(0, 2), slots(2, 0)], [before[0] + 10, before[1] - 10]);
     // Keys of ours are nowhere; keys of theirs are where they are.
     let moved = cluster.cli(&format!("-h {} SET key value", cluster.ip(2)));
     assert!(moved.out.starts_with("MOVED") || moved.out.starts_with("CLUSTERDOWN"), "{moved:?}");

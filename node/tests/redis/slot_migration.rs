@@ -37,7 +37,9 @@ fn all_is_well(cluster: &Cluster) {
 
 #[test]
 fn a_slot_with_keys_is_refused_and_closed_without_losing_any() {
-    let Some((cluster, witness)) = with_keys("refused", [0, 5461, 10923]) else { return };
+    let Some((cluster, witness)) = with_keys("refused", [0, 5461, 16383]) else { return };
+    cluster.reshard(witness, 1, 1);
+    cluster.wait("it has no slot", |it| it.checks(0));
     let (from, to) = (cluster.id(0), cluster.id(witness));
     let said = cluster.cli(&format!(
         "--cluster reshard {} --cluster-from {from} --cluster-to {to} --cluster-slots 2 --cluster-yes",
@@ -50,13 +52,13 @@ fn a_slot_with_keys_is_refused_and_closed_without_losing_any() {
     assert_eq!(cluster.ask(0, "GET 3560").as_deref(), Some("value"));
     let asked = cluster.ask(0, "SET {3560}new value").unwrap_or_default();
     assert_eq!(asked, format!("-ASK 0 {}", cluster.address(witness)));
+    // A witness has no keys to move.
+    assert_eq!(cluster.ask(witness, "MIGRATE 10.0.0.1 6379 3560 0 100").as_deref(), Some("NOKEY"));
     // The tool would go on where it stopped, and is refused again.
     let said = cluster.cli(&format!("--cluster fix {}", cluster.address(0)));
     assert!(said.status != 0 && (said.out.contains(REFUSED) || said.err.contains(REFUSED)), "{said:?}");
     [0, 1, witness].into_iter().for_each(|at| cluster.tell(at, "CLUSTER SETSLOT 0 STABLE"));
     all_is_well(&cluster);
-    // A witness's own slots have no keys to move.
-    assert_eq!(cluster.ask(witness, "MIGRATE 10.0.0.1 6379 a 0 100").as_deref(), Some("NOKEY"));
     // A slot that a mistaken tool gives away without its keys stays with who has them.
     let refused = cluster.ask(0, &format!("CLUSTER SETSLOT 0 NODE {to}")).unwrap_or_default();
     assert!(

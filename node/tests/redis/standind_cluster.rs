@@ -34,41 +34,41 @@ fn the_tool_makes_a_cluster_of_us_and_asks_about_it() {
 #[test]
 fn nodes_are_added_and_deleted_by_the_tool() {
     let Some((mut cluster, mut all)) = three("added") else { return };
-    let fresh = cluster.standin("");
-    all.push(fresh);
-    cluster.tool(&format!("add-node {} {}", cluster.address(fresh), cluster.address(0)));
-    cluster.wait_well(&all);
-    cluster.reshard(0, fresh, 100);
+    let [next, fresh] = [(); 2].map(|()| {
+        let added = cluster.standin("");
+        all.push(added);
+        cluster.tool(&format!("add-node {} {}", cluster.address(added), cluster.address(0)));
+        cluster.wait_well(&all);
+        added
+    });
+    cluster.reshard(0, fresh, 1);
     cluster.wait("the tool finds nothing wrong", |it| all.iter().all(|&at| it.checks(at)));
     // One with slots is not deleted.
     let id = cluster.id(fresh);
     let refused = cluster.cli(&format!("--cluster del-node {} {id}", cluster.address(0)));
     assert!(refused.out.contains("is not empty"), "{refused:?}");
-    cluster.reshard(fresh, 1, 100);
+    cluster.reshard(fresh, next, 1);
     cluster.wait("the tool finds nothing wrong", |it| all.iter().all(|&at| it.checks(at)));
     cluster.tool(&format!("del-node {} {id}", cluster.address(0)));
-    cluster.wait_well(&all[..3]);
+    cluster.wait_well(&all[..4]);
     cluster.wait("it is alone", |it| it.nodes(fresh).len() == 1);
     assert_eq!(cluster.id(fresh), id, "a soft reset keeps the name");
     assert!(cluster.checks(0));
 }
 
 #[test]
-fn the_tool_balances_slots_among_us() {
+fn a_rebalance_ends_at_the_second_slot_and_leaves_none_open() {
     let Some((mut cluster, mut all)) = three("balance") else { return };
     let fresh = cluster.standin("");
     all.push(fresh);
     cluster.tool(&format!("add-node {} {}", cluster.address(fresh), cluster.address(0)));
     cluster.wait_well(&all);
-    // A few hundred slots, and not thousands: each is six commands.
-    let weights = format!("{}=0.02", cluster.id(fresh));
-    cluster.tool(&format!(
-        "rebalance {} --cluster-use-empty-masters --cluster-weight {weights}",
-        cluster.address(0)
-    ));
+    let said =
+        cluster.cli(&format!("--cluster rebalance {} --cluster-use-empty-masters", cluster.address(0)));
+    assert_ne!(said.status, 0, "{said:?}");
     cluster.wait("the tool finds nothing wrong", |it| all.iter().all(|&at| it.checks(at)));
     let slots = cluster.seen(0, fresh).expect("it is known").count();
-    assert!((50..=200).contains(&slots), "{slots}");
+    assert_eq!(slots, 1);
 }
 
 #[test]

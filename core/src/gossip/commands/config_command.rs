@@ -104,6 +104,7 @@ static SETTINGS: &[Setting] = &[
         name: "cluster-preferred-endpoint-type",
         tell: |config| {
             String::from(match config.preferred_endpoint {
+                _ if config.adopts_endpoint => "",
                 Preferred::Ip => "ip",
                 Preferred::Hostname => "hostname",
                 Preferred::Unknown => "unknown-endpoint",
@@ -265,7 +266,11 @@ fn get(machine: &mut Gossip, call: &mut Request<'_>) {
         return call.error("too long a pattern");
     }
     let names = SETTINGS.iter().map(|setting| setting.name).chain(FORMER.map(|(former, _)| former));
-    let config = Config { preferred_endpoint: machine.preferred_endpoint(), ..machine.config.clone() };
+    let config = Config {
+        preferred_endpoint: machine.preferred_endpoint(),
+        adopts_endpoint: false,
+        ..machine.config.clone()
+    };
     let told: Vec<(&str, String)> = names
         .filter(|name| *name != "requirepass" || machine.rights(call) == Rights::Operator)
         .filter(|name| patterns.iter().any(|pattern| matches(pattern, name.as_bytes())))

@@ -10,6 +10,18 @@ use super::super::machine::Gossip;
 use super::command_spec::{CommandSpec, Flags};
 use super::{Request, key_commands, shown};
 
+/// Bytes of a name and a password that are passed on.
+const CREDENTIALS_MAX: usize = 16 << 10;
+
+/// What the nodes with data say of a login.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) enum Verdict {
+    Accepted,
+    Refused,
+    NoAnswer,
+}
+
 /// What a client may do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -26,7 +38,7 @@ pub(super) struct Login {
     pub(super) rights: Rights,
     user: Option<String>,
     /// Whether another node accepts what the postponed request says.
-    pub(super) verdict: Option<bool>,
+    pub(super) verdict: Option<Verdict>,
 }
 
 impl Login {
@@ -69,9 +81,12 @@ fn credentials<'a>(command: &str, words: &'a [Vec<u8>]) -> Option<(&'a [u8], &'a
 pub(super) fn log_in(machine: &mut Gossip, call: &mut Request<'_>, user: &[u8], password: &[u8]) -> bool {
     let (is_open, by_file) = (machine.config.password.is_none(), machine.file_admits(call, user, password));
     let Some(login) = machine.clients.all.get_mut(&call.link).map(|it| &mut it.login) else { return false };
-    if login.verdict.take() != Some(true) && !by_file {
+    let verdict = login.verdict.take();
+    if verdict != Some(Verdict::Accepted) && !by_file {
         let names_no_user = call.words.len() == 2;
-        call.reply().error_code(if is_open && names_no_user {
+        call.reply().error_code(if verdict == Some(Verdict::NoAnswer) {
+            "TRYAGAIN This standin node reaches no master that could check the login."
+        } else if is_open && names_no_user {
             "ERR AUTH <password> called without any password configured for the default user. Are you sure \
              your configuration is correct?"
         } else {
@@ -129,13 +144,14 @@ impl Gossip {
         let Some(login) = credentials(row.name, call.words) else { return false };
         let Some(client) = self.clients.all.get(&call.link) else { return false };
         // What came by TLS is not passed on without.
-        if client.login.verdict.is_some() || !client.plain && !self.config.is_tls_cluster() {
+        if login.0.len() + login.1.len() > CREDENTIALS_MAX || !client.plain && !self.config.is_tls_cluster() {
             return false;
         }
-        if self.file_admits(call, login.0, login.1) {
+        let verdict = client.login.verdict;
+        if verdict == Some(Verdict::Accepted) || self.file_admits(call, login.0, login.1) {
             self.ask_if_due(call.now, call.out, Some(login));
             return false;
         }
-        self.try_login(call.now, call.out, call.link, login)
+        verdict.is_none() && self.try_login(call.now, call.out, call.link, login)
     }
 }

@@ -150,6 +150,8 @@ pub(super) struct Clients {
     all: BTreeMap<LinkId, Client>,
     /// Who subscribed to what; true: a channel of a shard.
     subscribers: BTreeSet<(bool, Vec<u8>, LinkId)>,
+    /// Slots that shard channels may be in, once that was looked at.
+    shard_slots: Option<super::slots::SlotSet>,
     /// Who subscribed to which pattern.
     patterns: BTreeSet<(Vec<u8>, LinkId)>,
     /// Who has requests left that could not be served yet.

@@ -12,6 +12,7 @@ use super::super::machine::Gossip;
 use super::super::notice::Notice;
 use super::super::resp::{Replies, Value, command};
 use super::super::table::Ix;
+use super::login::Verdict;
 use crate::machine::{Effect, How, LinkId, Outbox};
 use crate::time::{Duration, Instant};
 
@@ -131,7 +132,6 @@ impl Gossip {
         client: LinkId,
         login: Credentials<'_>,
     ) -> bool {
-        self.ask_if_due(now, out, Some(login));
         if self.questions.are_about(client) {
             return true;
         }
@@ -150,9 +150,10 @@ impl Gossip {
         client: Option<LinkId>,
         login: Option<Credentials<'_>>,
     ) -> bool {
-        let with_data = self.table.iter().filter(|(at, node)| *at != Ix::ME && node.slots().len() > 1);
-        let places: Vec<SocketAddr> = with_data
-            .filter(|(_, node)| !node.is_failing())
+        let with_data = || self.table.iter().filter(|(at, node)| *at != Ix::ME && node.slots().len() > 1);
+        let all_fail = with_data().all(|(_, node)| node.is_failing());
+        let places: Vec<SocketAddr> = with_data()
+            .filter(|(_, node)| !node.is_failing() || all_fail && client.is_some())
             .filter_map(|(_, node)| Some(SocketAddr::new(node.address.ip?, node.address.port)))
             .collect();
         for _ in 0..places.len().min(if client.is_some() { JUDGES } else { 1 }) {
@@ -160,6 +161,10 @@ impl Gossip {
                 Some((user, password)) => command(&[b"HELLO", b"2", b"AUTH", user, password]),
                 None => command(&[b"HELLO", b"2"]),
             };
+            if let (Some(_), Some((b"default", password))) = (client, login) {
+                // A node without a password refuses this form, and would accept any in HELLO.
+                unsent.splice(..0, command(&[b"AUTH", password]));
+            }
             if client.is_none() {
                 unsent.extend(command(&[b"CLUSTER", b"SLOTS"]));
             }
@@ -187,6 +192,7 @@ impl Gossip {
         while question.heard <= HEARD_MAX && !(question.greeted && question.client.is_some()) {
             match question.replies.next() {
                 Ok(None) => return,
+                Ok(Some(Value::Simple(_))) => continue,
                 Ok(Some(Value::Array(hello))) if !question.greeted => {
                     question.greeted = true;
                     let [name, version] = ["server", "version"]
@@ -212,11 +218,16 @@ impl Gossip {
     /// One node that accepts a login is enough; it is refused once all have ended otherwise.
     pub(in super::super) fn question_ended(&mut self, link: LinkId) {
         self.drop_unsent(link);
-        self.clients.waiting.extend(self.questions.queued.pop_first());
-        let Some(Question { client: Some(client), greeted, .. }) = self.questions.open.remove(&link) else {
+        let next = core::iter::from_fn(|| self.questions.queued.pop_first())
+            .find(|it| self.clients.all.contains_key(it));
+        self.clients.waiting.extend(next);
+        let Some(Question { client: Some(client), greeted, heard, .. }) = self.questions.open.remove(&link)
+        else {
             return;
         };
-        if !greeted && self.questions.are_about(client) {
+        if !greeted && let Some(other) = self.questions.open.values_mut().find(|it| it.client == Some(client))
+        {
+            other.heard += heard;
             return;
         }
         // A late answer must not count for the client's next login.
@@ -226,7 +237,11 @@ impl Gossip {
             .filter(|it| it.client == Some(client))
             .for_each(|it| it.client = Some(link));
         if let Some(client) = self.clients.all.get_mut(&client) {
-            client.login.verdict = Some(greeted);
+            client.login.verdict = Some(match heard {
+                _ if greeted => Verdict::Accepted,
+                0 => Verdict::NoAnswer,
+                _ => Verdict::Refused,
+            });
         }
     }
 
@@ -237,6 +252,7 @@ impl Gossip {
             out.push(Effect::Close { link, how: How::Abort });
             self.question_ended(link);
         }
+        self.questions.queued.retain(|it| self.clients.all.contains_key(it));
         if self.questions.open.is_empty() {
             self.clients.waiting.append(&mut self.questions.queued);
         }

@@ -79,6 +79,12 @@ impl Gossip {
     /// Ends subscriptions to channels whose slot has left this shard, so that their clients subscribe anew.
     pub(in super::super) fn end_shard_channels(&mut self) {
         let shard = self.table.me().master.unwrap_or(Ix::ME);
+        let slots = self.table.get(shard).slots();
+        if self.clients.subscribers.is_empty()
+            || self.clients.shard_slots.replace(slots.clone()).as_ref() == Some(slots)
+        {
+            return;
+        }
         let sharded = self.clients.subscribers.range((true, Vec::new(), LinkId(0))..);
         let gone: Vec<_> =
             sharded.filter(|it| self.table.owner(key_slot(&it.1)) != Some(shard)).cloned().collect();
@@ -176,6 +182,9 @@ impl Gossip {
         for name in names {
             if client.channels.insert((sharded, name.clone())) {
                 client.shard_channels += usize::from(sharded);
+                if let Some(slots) = self.clients.shard_slots.as_mut().filter(|_| sharded) {
+                    slots.insert(key_slot(name));
+                }
                 client.channel_bytes += name.len();
                 self.clients.subscribers.insert((sharded, name.clone(), call.link));
             }

@@ -35,9 +35,11 @@ impl Gossip {
     /// Whether a node's known address is better than the one that its connection comes from.
     pub(super) fn keeps_address(&self, now: Instant, at: Ix, seen: Option<IpAddr>) -> bool {
         let node = self.table.get(at);
+        // A node that is back gets time to answer where it did. After that the proxy may be its host's second address.
+        let is_back = node.dialled.get().is_some_and(|at| now.since(at) < self.config.node_timeout.times(4));
         !self.keeps_data()
             && node.address.ip.is_some()
-            && (!is_overdue(now, node) || seen == self.reachability.proxy)
+            && (!is_overdue(now, node) || is_back && seen == self.reachability.proxy)
     }
 
     /// Whether what is sent on our link to a node arrives, as far as we can tell.

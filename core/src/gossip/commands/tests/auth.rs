@@ -149,6 +149,7 @@ fn judge(server: &mut TestServer, answer: &str) -> alloc::string::String {
 #[test]
 fn a_user_of_the_nodes_with_data_logs_in_and_changes_nothing() {
     let mut server = server();
+    server.node.config.adopts_version = true;
     server.other(0, 100);
     let link = server.client();
     assert_eq!(server.ask(link, "AUTH app no\r\nAUTH app yes\r\nACL WHOAMI"), "");
@@ -156,6 +157,11 @@ fn a_user_of_the_nodes_with_data_logs_in_and_changes_nothing() {
     assert!(judge(&mut server, WELCOME).ends_with("app\r\n$3\r\nyes\r\n"));
     assert_eq!(server.told(link), format!("{WRONG}\r\n+OK\r\n$3\r\napp\r\n"));
     assert!(server.ask(link, "INFO server").contains("valkey_version:8.1.8"));
+    server.send(link, b"AUTH any\r\n");
+    assert!(
+        judge(&mut server, &format!("-ERR no password is set\r\n{WELCOME}")).starts_with("*2\r\n$4\r\nAUTH")
+    );
+    assert!(server.told(link).starts_with(WRONG), "an open node vouches for no password");
     for line in ["CLUSTER RESET", "CLUSTER ADDSLOTS 200", "CONFIG SET requirepass x", "CLIENT PAUSE 1"] {
         assert!(server.ask(link, line).starts_with("-NOPERM"), "{line}");
     }
@@ -174,7 +180,7 @@ fn logins_take_turns_and_a_silent_node_accepts_none() {
     server.wait(Duration::from_secs(3));
     let told = links.map(|link| server.told(link));
     assert_eq!(
-        ["+OK", WRONG].map(|answer| told.iter().filter(|it| it.starts_with(answer)).count()),
+        ["+OK", "-TRYAGAIN"].map(|answer| told.iter().filter(|it| it.starts_with(answer)).count()),
         [150, 50]
     );
 }

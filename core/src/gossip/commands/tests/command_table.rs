@@ -97,9 +97,11 @@ fn command_table_matches_redis_server() {
     ours.retain(|name, _| !LATER.iter().any(|row| row.name == name));
     let later = [
         "client|capa",
+        "client|import-source",
         "client|no-touch",
         "client|setinfo",
         "cluster|cancelslotmigrations",
+        "cluster|flushslot",
         "cluster|getslotmigrations",
         "cluster|migrateslots",
         "cluster|migration",
@@ -111,6 +113,7 @@ fn command_table_matches_redis_server() {
         "commandlog|help",
         "commandlog|len",
         "commandlog|reset",
+        "script|show",
         "waitaof",
     ];
     assert_eq!(ours.into_keys().collect::<Vec<_>>(), later);
