@@ -64,9 +64,11 @@ pub fn explore<K: Kit>(plan: &Plan<K::Action>, outcome: &Outcome) -> Option<Bran
         .rev()
         .filter(|(_, it)| it.at <= certain && it.family.is_some() == is_drawn);
     let without_one = faults.take(runs_max.min(12) as usize).map(|(place, step)| {
-        let mut plan = healed_at(plan, outcome.failed_at.unwrap_or(certain));
-        plan.steps.remove(place);
-        (format!("without “{}” at {}", step.deed, Duration(step.at.0)), plan)
+        // Later faults may fail in their own right; a failure that is only delayed still shows.
+        let mut less = healed_at(plan, Moment(outcome.simulated.0) + Duration::from_secs(60));
+        less.steps.remove(place);
+        let healed = if less.heal_at < plan.heal_at { ", healed a minute after the failure" } else { "" };
+        (format!("without “{}” at {}{healed}", step.deed, Duration(step.at.0)), less)
     });
     let healed = avoidable.map(|at| (format!("healed at {}", Duration(at.0)), healed_at(plan, at)));
     let passing =

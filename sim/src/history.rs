@@ -44,24 +44,36 @@ impl<T: Clone + Debug + Default + Eq + Hash> Model for Register<T> {
     }
 }
 
+/// Of what happens at one moment, what was recorded first came first.
+type Stamp = (Moment, usize);
+
 #[derive(Clone, Debug)]
 struct Operation<M: Model> {
-    asked: Moment,
+    asked: Stamp,
     request: M::Request,
-    answered: Moment,
+    answered: Stamp,
     answer: Option<M::Answer>,
 }
 
 /// The operations of all clients.
 #[derive(Clone, Debug, Default)]
-pub struct History<M: Model>(Vec<Operation<M>>);
+pub struct History<M: Model> {
+    operations: Vec<Operation<M>>,
+    recorded: usize,
+}
 
 impl<M: Model> History<M> {
     /// A client asks; returns the operation's number. One that is never answered may take effect at any later
     /// time, or never, which makes the search long: leave out reads without an answer, and what was refused.
     pub fn ask(&mut self, at: Moment, request: M::Request) -> usize {
-        self.0.push(Operation { asked: at, request, answered: Moment::NEVER, answer: None });
-        self.0.len() - 1
+        self.recorded += 1;
+        self.operations.push(Operation {
+            asked: (at, self.recorded),
+            request,
+            answered: (Moment::NEVER, 0),
+            answer: None,
+        });
+        self.operations.len() - 1
     }
 
     /// The operation of this number is answered.
@@ -69,7 +81,8 @@ impl<M: Model> History<M> {
     /// # Panics
     /// If it was not asked by then.
     pub fn answer(&mut self, number: usize, at: Moment, answer: M::Answer) {
-        let operation = &mut self.0[number];
+        self.recorded += 1;
+        let (operation, at) = (&mut self.operations[number], (at, self.recorded));
         assert!(operation.asked <= at, "operation {number} is answered before it was asked");
         (operation.answered, operation.answer) = (at, Some(answer));
     }
@@ -79,9 +92,9 @@ impl<M: Model> History<M> {
     /// # Errors
     /// `linearizable` if no order explains the answers; `history-too-hard` if the search was given up.
     pub fn check(&self) -> Result<(), Violation> {
-        let mut all: Vec<_> = self.0.iter().collect();
+        let mut all: Vec<_> = self.operations.iter().collect();
         all.sort_by_key(|operation| operation.asked);
-        let mut busy = Moment::START;
+        let mut busy = Stamp::default();
         let mut parts = all
             .chunk_by(|before, next| {
                 busy = busy.max(before.answered);
@@ -175,7 +188,7 @@ impl<M: Model> Search<'_, M> {
     }
 
     fn verdict(self, before: &M) -> Result<Vec<M>, Violation> {
-        let (ends, gave_up, since) = (self.ends.take(), self.steps_left.get() == 0, self.part[0].asked);
+        let (ends, gave_up, since) = (self.ends.take(), self.steps_left.get() == 0, self.part[0].asked.0);
         if !ends.is_empty() && (self.is_last || !gave_up) {
             return Ok(ends);
         }
@@ -194,7 +207,7 @@ impl<M: Model> Search<'_, M> {
             )
         };
         let reached = self.reached.get();
-        for Operation { asked, request, answered, answer } in
+        for Operation { asked: (asked, _), request, answered: (answered, _), answer } in
             &self.part[reached.saturating_sub(SHOWN)..=reached]
         {
             let answer = answer.as_ref().map_or("no answer".to_owned(), |it| format!("{it:?} at {answered}"));
@@ -230,6 +243,11 @@ mod tests {
                 verdict
             );
         }
+    }
+
+    #[test]
+    fn a_question_at_the_moment_of_an_answer_comes_after_it() {
+        assert_eq!(judge([(1, 2, Some(1), 1), (2, 3, None, 0)]), "linearizable");
     }
 
     #[test]

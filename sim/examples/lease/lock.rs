@@ -43,8 +43,9 @@ impl Checker<Lease> for LockHistory {
 
     fn news(&mut self, world: &World<Lease>, _: &News<Lease>) -> Result<(), Violation> {
         let before = std::mem::replace(&mut self.holders, holders(world));
-        for host in world.members().filter(|host| before.contains(host) != self.holders.contains(host)) {
-            let request = if before.contains(&host) { Request::Release(host) } else { Request::Take(host) };
+        let released = before.iter().copied().filter(|it| !self.holders.contains(it)).map(Request::Release);
+        let taken = self.holders.iter().copied().filter(|it| !before.contains(it)).map(Request::Take);
+        for request in released.chain(taken) {
             let number = self.history.ask(world.now(), request);
             self.history.answer(number, world.now(), true);
             self.operations += 1;

@@ -84,7 +84,7 @@ fn a_deadline_that_never_comes_is_none_in_any_life() {
 #[test]
 fn work_without_end_fails_the_run() {
     assert_eq!(
-        play("nodes 1\nset echo yes\nend 1h\n", Moment::NEVER).verdict.signature(),
+        play("nodes 1\nset echo yes\nat 1h look\n", Moment::NEVER).verdict.signature(),
         "safety: endless-work"
     );
 }

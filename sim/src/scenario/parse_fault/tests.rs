@@ -53,7 +53,7 @@ fn word(name: &str) -> BoxedStrategy<String> {
         "bits" => "(/([12]?[0-9]|3[0-2]))?".boxed(),
         "switch" => "on|off".boxed(),
         "event" => "any|takeip|monitor".boxed(),
-        "status" => (1..=u8::MAX).prop_map(|status| status.to_string()).boxed(),
+        "status" | "size" => (1..=u8::MAX).prop_map(|status| status.to_string()).boxed(),
         "script" => "( [0-9]{2}\\.[a-z]{1,9})?".boxed(),
         _ => panic!("no word `{name}` is drawn yet"),
     }
