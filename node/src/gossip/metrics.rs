@@ -42,7 +42,7 @@ impl WitnessMetrics {
             let others = machine.table().iter().filter(|(_, node)| !node.flags.contains(NodeFlags::MYSELF));
             let nodes = others.filter_map(|(_, node)| {
                 let name = format!("{}:{}", node.address.ip?, node.address.port);
-                Some((name, node.has_link(), node.flags.contains(NodeFlags::FAIL)))
+                Some((name, machine.is_connected_to(node), node.flags.contains(NodeFlags::FAIL)))
             });
             WitnessState { is_served: machine.state().is_ok(), votes: *votes, nodes: nodes.collect() }
         });

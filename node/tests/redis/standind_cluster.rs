@@ -18,6 +18,7 @@ fn the_tool_makes_a_cluster_of_us_and_asks_about_it() {
         assert!(info.contains(&cluster.address(*at)), "{info}");
     }
     assert!(info.contains("0 keys in 3 "), "{info}");
+    cluster.wait("the log warns of its share", |it| it.log(0).contains("slots-without-keys"));
     let called = cluster.tool(&format!("call {} CLUSTER MYID", cluster.address(1)));
     for at in &all {
         assert!(called.contains(&cluster.id(*at)), "{called}");

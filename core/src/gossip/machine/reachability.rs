@@ -6,6 +6,7 @@ use alloc::string::ToString as _;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use super::super::config::Role;
 use super::super::notice::Notice;
 use super::super::table::{Ix, Node};
 use super::{Gossip, Out};
@@ -25,6 +26,8 @@ pub(super) struct Reachability {
     /// While nodes are heard and not reached: when the log says so.
     warn_at: Option<Instant>,
     told_of_hostname: bool,
+    #[cfg_attr(feature = "serde", serde(default))]
+    told_of_slots: bool,
 }
 
 fn is_overdue(now: Instant, node: &Node) -> bool {
@@ -42,10 +45,15 @@ impl Gossip {
             && (!is_overdue(now, node) || is_back && seen == self.reachability.proxy)
     }
 
+    /// Whether our link to a node is open. CLUSTER NODES says `connected` of a link that is being dialled, too.
+    #[must_use]
+    pub fn is_connected_to(&self, node: &Node) -> bool {
+        node.outbound.and_then(|link| self.links.get(link)).is_some_and(|link| link.open)
+    }
+
     /// Whether what is sent on our link to a node arrives, as far as we can tell.
     pub(super) fn reaches(&self, now: Instant, node: &Node) -> bool {
-        node.outbound.and_then(|link| self.links.get(link)).is_some_and(|link| link.open)
-            && !is_overdue(now, node)
+        self.is_connected_to(node) && !is_overdue(now, node)
     }
 
     /// Once a second.
@@ -75,6 +83,12 @@ impl Gossip {
         }
         if self.lacks_hostname() && !core::mem::replace(&mut self.reachability.told_of_hostname, true) {
             out.notice(Notice::HostnameMissing);
+        }
+        // `redis-cli --cluster create` deals slots out before the nodes meet, and an earlier release took any number.
+        let slots = self.table.me().slots().len();
+        let too_many = self.config.role == Role::Witness && slots > 1;
+        if !core::mem::replace(&mut self.reachability.told_of_slots, too_many) && too_many {
+            out.notice(Notice::SlotsWithoutKeys { slots });
         }
         if self.table.me().hostname != self.own_hostname() {
             self.table.me_mut().hostname = self.own_hostname();

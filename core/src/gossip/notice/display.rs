@@ -118,6 +118,11 @@ impl fmt::Display for Notice {
             Self::PasswordMissing => f.write_str(
                 "other nodes want a login, and any client may change the cluster through this one: set `requirepass`",
             ),
+            Self::SlotsWithoutKeys { slots } => write!(
+                f,
+                "owns {slots} slots and stores no keys, so writes to them fail: move all but one to other \
+                 masters with `redis-cli --cluster reshard`"
+            ),
             Self::NotKnown { of, what } => {
                 write!(f, "{of:.8} sends what this version does not know, and it is ignored: {what}")
             }

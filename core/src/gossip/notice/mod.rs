@@ -134,6 +134,8 @@ pub enum Notice {
     HostnameMissing,
     /// Other nodes want a login, and this one is open to all.
     PasswordMissing,
+    /// This witness owns more slots than the one that it votes with.
+    SlotsWithoutKeys { slots: u32 },
 }
 
 /// Why a node cannot start.
@@ -400,4 +402,5 @@ kinds! {
     "vote-detoured" Warn Self::VoteDetoured { .. },
     "hostname-missing" Warn Self::HostnameMissing,
     "password-missing" Warn Self::PasswordMissing,
+    "slots-without-keys" Warn Self::SlotsWithoutKeys { .. },
 }

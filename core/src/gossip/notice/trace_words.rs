@@ -88,6 +88,7 @@ impl Notice {
             Self::NotReached { nodes, first } => all(&[(*nodes).into(), ip_word(first.ip())]),
             Self::VoteDetoured { to } => all(&[to.word()]),
             Self::HostnameMissing | Self::PasswordMissing => all(&[]),
+            Self::SlotsWithoutKeys { slots } => all(&[(*slots).into()]),
             Self::NotKnown { of, what } => all(&[of.word(), what.word()]),
         }
     }
