@@ -10,6 +10,8 @@ use crate::world::scripted_connection::ScriptedConnectionId;
 pub(super) struct OperatorLog {
     /// Writes, in order.
     pub(super) writes: Vec<ClientWrite>,
+    /// Each FORGET since the last heal: its connection, and the node that it names.
+    pub(super) forgets: Vec<(ScriptedConnectionId, HostId)>,
     /// Slots an operator assigned or freed.
     pub(super) touched: SortedSet<u16>,
     /// Hosts without a running node in their cluster at the heal: no node could meet them, so they may stay alone.

@@ -13,7 +13,7 @@ use super::verbs::{Action, FailoverMode, Ranges, Slot, Write};
 use crate::world::World;
 use crate::world::fault::{Fault, Target};
 use crate::world::ids::{HostId, Net};
-use crate::world::scripted_connection::ScriptedConnectionId;
+use crate::world::scripted_connection::{ConnectionState, ScriptedConnection, ScriptedConnectionId};
 
 /// Nodes a client lets itself be sent to before it gives up.
 const MOVES_MAX: usize = 5;
@@ -67,7 +67,8 @@ pub(super) fn act(cluster: &Cluster, world: &mut World<Gossip>, action: &Action)
         Action::Forget(who, whom) => {
             let line = format!("CLUSTER FORGET {}", name(world, *whom));
             for host in hosts(cluster, *who).into_iter().filter(|host| host != whom) {
-                tell(cluster, world, host, &line);
+                let asked = say(cluster, world, host, Commands::new().say(&line));
+                cluster.operator_log.borrow_mut().forgets.extend(asked.map(|asked| (asked, *whom)));
             }
         }
         Action::Reset(host, hard) => reset(cluster, world, *host, *hard),
@@ -142,11 +143,19 @@ pub(super) fn undo(cluster: &Cluster, action: &Action) -> Option<Action> {
 /// Undoes every fault. Running nodes meet those of their cluster that start only now, and those
 /// that one of the two no longer knows.
 pub(super) fn heal(cluster: &Cluster, world: &mut World<Gossip>) {
+    // A daemon that stood still reads a FORGET only now, and passes it on to all.
+    let is_unread = |asked: &ScriptedConnection| {
+        asked.heard.is_empty() && !matches!(asked.standing, ConnectionState::Closed(_))
+    };
+    let forgets = std::mem::take(&mut cluster.operator_log.borrow_mut().forgets);
+    let unread = forgets.into_iter().filter(|(asked, _)| is_unread(world.scripted_connection(*asked)));
+    let about_to_be_forgotten: Vec<HostId> = unread.map(|(_, whom)| whom).collect();
     world.inject(&Fault::Heal);
     let lost = |world: &World<Gossip>, host: HostId, other: HostId| {
-        up(world, host).is_none_or(|machine| {
-            known(machine, &name_of(cluster, world, other)).is_none_or(|node| node.address.ip.is_none())
-        })
+        about_to_be_forgotten.contains(&other)
+            || up(world, host).is_none_or(|machine| {
+                known(machine, &name_of(cluster, world, other)).is_none_or(|node| node.address.ip.is_none())
+            })
     };
     let running: Vec<HostId> =
         hosts(cluster, Target::All).into_iter().filter(|host| up(world, *host).is_some()).collect();
