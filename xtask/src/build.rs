@@ -7,7 +7,14 @@ use crate::cargo;
 
 /// Builds the simulator in a profile and says where it lies.
 pub(crate) fn simulator(root: &Path, profile: &str) -> Result<PathBuf, String> {
-    program(root, "standin-sim", "standin-sim", profile)
+    // Only daemons that keep real times need `core` optimised in a debug build, and it would take twice as long.
+    let quickly = "--config=profile.dev.package.standin-core.opt-level=0";
+    with(
+        root,
+        "standin-sim",
+        &["--profile", profile, "--package=standin-sim", "--bin=standin-sim", quickly],
+        |_| {},
+    )
 }
 
 /// Builds `bin` of `package` in a profile and says where it lies.

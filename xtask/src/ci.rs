@@ -52,11 +52,12 @@ enum Work {
 }
 
 const STEP: Step = Step { name: "", aliases: &[], work: Work::Tidy, env: &[], tool: None, beside: None };
+const BESIDE: Step = Step { beside: Some(19), ..STEP };
 
 /// What most steps build, and so need not build again.
 pub(crate) const WORKSPACE: &[&str] = &["--workspace", "--exclude", "standin-simulation", "--all-features"];
 
-/// Cheap and telling first.
+/// Most tests wait for real daemons. What only computes runs beside them, with what they leave of the processors.
 const STEPS: &[Step] = &[
     Step { name: "fmt", work: Work::Cargo(&["fmt", "--all", "--check"]), tool: Some("fmt"), ..STEP },
     Step { name: "tidy", work: Work::Tidy, ..STEP },
@@ -72,43 +73,44 @@ const STEPS: &[Step] = &[
             "warnings",
         ]),
         tool: Some("clippy"),
-        ..STEP
+        ..BESIDE
     },
-    // Computes while the daemons of the tests mostly wait.
     Step {
         name: "campaign",
         aliases: &["scenarios", "tuned", "builds"],
-        work: Work::Tests(&["--profile", "sim", "-p", "standin-simulation"]),
-        beside: Some(19),
-        ..STEP
+        work: Work::Tests(&["--profile", "sim", "-p", "standin-simulation", "--no-fail-fast"]),
+        ..BESIDE
     },
-    // Real daemons that have times to keep: before there is much load.
+    Step { name: "madsim", work: Work::Madsim(10), ..BESIDE },
     Step {
-        name: "stories",
-        work: Work::Tests(&[
-            "--workspace",
-            "--exclude",
-            "standin-simulation",
-            "--all-features",
-            "--test",
-            "namespaces",
-        ]),
-        ..STEP
+        name: "doc",
+        work: Work::Cargo(&["doc", "--no-deps", "--workspace"]),
+        env: &[("RUSTDOCFLAGS", "-D warnings")],
+        ..BESIDE
     },
-    Step { name: "madsim", work: Work::Madsim(10), beside: Some(19), ..STEP },
+    Step {
+        name: "core-bare",
+        work: Work::Cargo(&["check", "-p", "standin-sim", "--no-default-features"]),
+        ..BESIDE
+    },
+    Step {
+        name: "node-bare",
+        work: Work::Cargo(&["check", "-p", "standin-node", "--no-default-features"]),
+        ..BESIDE
+    },
+    // Three hosts that mostly wait, and have times to keep: they run while the tests are built.
+    Step { name: "package", work: Work::Package, beside: Some(-10), ..STEP },
+    Step { name: "verdict", work: Work::Run("--bin", "standin-sim", &["sim", "--seed", "42"]), ..STEP },
+    Step { name: "seeds", work: Work::Run("--bin", "standin-sim", &["sim", "--seeds", "6"]), ..STEP },
     Step {
         name: "tests",
+        aliases: &["stories"],
         work: Work::Tests(&[
             "--workspace",
             "--exclude",
             "standin-simulation",
             "--all-features",
             "--no-fail-fast",
-            "--",
-            "--skip",
-            "a_deleted_address_comes_back",
-            "--skip",
-            "a_pulled_cable_moves_addresses",
         ]),
         ..STEP
     },
@@ -124,30 +126,10 @@ const STEPS: &[Step] = &[
         ]),
         ..STEP
     },
-    // Three hosts that mostly wait, and have times to keep.
-    Step { name: "package", work: Work::Package, beside: Some(-10), ..STEP },
-    Step { name: "verdict", work: Work::Run("--bin", "standin-sim", &["sim", "--seed", "42"]), ..STEP },
-    Step { name: "seeds", work: Work::Run("--bin", "standin-sim", &["sim", "--seeds", "6"]), ..STEP },
     Step { name: "example", work: Work::Run("--example", "lease", &["sim", "--seeds", "1000"]), ..STEP },
     Step {
         name: "plays",
         work: Work::Run("--example", "lease", &["scenario", "check", "sim/examples/lease"]),
-        ..STEP
-    },
-    Step {
-        name: "doc",
-        work: Work::Cargo(&["doc", "--no-deps", "--workspace"]),
-        env: &[("RUSTDOCFLAGS", "-D warnings")],
-        ..STEP
-    },
-    Step {
-        name: "core-bare",
-        work: Work::Cargo(&["check", "-p", "standin-sim", "--no-default-features"]),
-        ..STEP
-    },
-    Step {
-        name: "node-bare",
-        work: Work::Cargo(&["check", "-p", "standin-node", "--no-default-features"]),
         ..STEP
     },
 ];
@@ -174,7 +156,9 @@ pub fn run(root: &Path, args: &Args) -> i32 {
     let mut beside = Vec::new();
     for step in STEPS.iter().filter(wanted) {
         println!("── {}: {}", step.name, command_line(step));
-        if let (Some(nice), None) = (step.beside, only) {
+        if let (Some(nice), None) = (step.beside, only)
+            && step.tool.is_none_or(|tool| has_tool(root, tool))
+        {
             println!("── {} runs beside the next steps; what it says comes after them", step.name);
             beside.push(Beside::start(root, step, nice));
             continue;
@@ -219,6 +203,11 @@ impl Beside {
             let mut work = if let Work::Tests(args) = step.work {
                 // cargo-nextest ends its tests when it is ended.
                 tests(root, args)
+            } else if let Work::Cargo(args) = step.work {
+                // Cargo locks its folder: there the tests would wait for what has the least priority.
+                let mut cargo = cargo(root);
+                cargo.args(args).envs(step.env.iter().copied()).env("CARGO_TARGET_DIR", target.join("lint"));
+                cargo
             } else {
                 let mut ours = Command::new(env::current_exe()?);
                 ours.args(

@@ -62,10 +62,13 @@ pub(crate) const NOT_TRIED: i32 = 77;
 #[must_use]
 pub fn run(root: &Path, args: &Args) -> i32 {
     let version = args.version.as_deref().unwrap_or(env!("CARGO_PKG_VERSION"));
-    let made = make(root, args.debug, version);
-    let tried = made.and_then(|package| {
+    let tried = programs(root, args.debug).and_then(|programs| {
+        let package = make(root, &programs, args.debug, version)?;
         println!("{}", package.display());
-        if args.trial { try_out(root, args, &package, version) } else { Ok(0) }
+        if !args.trial {
+            return Ok(0);
+        }
+        try_out(root, &package, &make(root, &programs, args.debug, &format!("{version}+newer"))?)
     });
     match tried {
         Ok(status) => status,
@@ -77,9 +80,8 @@ pub fn run(root: &Path, args: &Args) -> i32 {
 }
 
 /// 0, or that it cannot be tried here.
-fn try_out(root: &Path, args: &Args, package: &Path, version: &str) -> Result<i32, String> {
-    let newer = make(root, args.debug, &format!("{version}+newer"))?;
-    let tried = Command::new(root.join("xtask/package/try")).args([package, &newer]).status();
+fn try_out(root: &Path, package: &Path, newer: &Path) -> Result<i32, String> {
+    let tried = Command::new(root.join("xtask/package/try")).args([package, newer]).status();
     match tried {
         Ok(status) if matches!(status.code(), Some(0 | NOT_TRIED)) => Ok(status.code().unwrap_or_default()),
         Ok(status) => Err(format!("it fails where it is tried: {status}")),
@@ -87,13 +89,12 @@ fn try_out(root: &Path, args: &Args, package: &Path, version: &str) -> Result<i3
     }
 }
 
-fn make(root: &Path, debug: bool, version: &str) -> Result<PathBuf, String> {
-    let programs = programs(root, debug)?;
+fn make(root: &Path, programs: &[PathBuf], debug: bool, version: &str) -> Result<PathBuf, String> {
     let architecture = said("dpkg", &["--print-architecture"])?;
     let target = crate::target(root).join("package");
     let tree = target.join("tree");
     let name = format!("standin_{version}_{architecture}.deb");
-    fill(root, &tree, &programs, version, &architecture)
+    fill(root, &tree, programs, version, &architecture)
         .map_err(|error| format!("{}: {error}", tree.display()))?;
     let package = target.join(name);
     let mut build = Command::new("dpkg-deb");
@@ -111,7 +112,7 @@ fn make(root: &Path, debug: bool, version: &str) -> Result<PathBuf, String> {
 
 fn programs(root: &Path, debug: bool) -> Result<Vec<PathBuf>, String> {
     if debug {
-        let built = |name| build::with(root, name, &[WORKSPACE, &["--bin", name]].concat(), |_| {});
+        let built = |name| build::with(root, name, &[WORKSPACE, &["--bins"]].concat(), |_| {});
         return PROGRAMS.into_iter().map(|(name, _)| built(name)).collect();
     }
     Ok(vec![
