@@ -62,6 +62,27 @@ fn ctdb_seeds_pass_by_leases() {
     }
 }
 
+/// With CTDB's default tunables. An IPv6 address would wait for the stock script's search for duplicates.
+#[test]
+fn no_network_restart_costs_a_fifth_of_a_second() {
+    let settings = "KeepaliveInterval=5 KeepaliveLimit=5 RecoveryBanPeriod=300 IPAllocAlgorithm=2 NoIPTakeover=0 \
+                    NoIPFailback=0 strict=0 quorum=0 ipv6=0 public6=0";
+    let settings = settings.split(' ').filter_map(|setting| setting.split_once('='));
+    let restarts = Overrides {
+        families: Some(vec!["network-restart".into()]),
+        settings: settings.map(|(name, value)| (name.into(), value.into())).collect(),
+        ..Overrides::default()
+    };
+    // In these, two leaders meet when the network is back.
+    let seeds: Vec<u64> = (1..=60).chain([402, 419, 590, 624, 699, 892]).collect();
+    parallel::for_each(&seeds, |&seed| {
+        let outcome = run_seed::<CtdbKit>(seed, &restarts, false).expect("it can be set");
+        passed(seed, &outcome);
+        let worst = outcome.addresses.iter().map(|address| address.out.longest).max();
+        assert!(worst <= Some(Duration::from_millis(200)), "seed {seed}: {worst:?}");
+    });
+}
+
 #[test]
 fn tuned_gossip_seeds_pass() {
     passes_when_tuned::<GossipKit>(15);

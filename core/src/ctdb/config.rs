@@ -309,7 +309,8 @@ pub struct Fixes {
     /// seconds later.
     pub calm_start: bool,
     /// A node in recovery mode offers no addresses, because it could not take one. In ctdbd it
-    /// does, and the run fails after the address was taken from its holder.
+    /// does, and the run fails after the address was taken from its holder. For the same reason no
+    /// address moves for balance in the first seconds after a split has healed.
     pub offer_when_ready: bool,
     /// A node that keeps no databases asks the others for theirs before its first recovery, and is
     /// no location master if there are volatile ones. Otherwise it hears of them in that recovery,

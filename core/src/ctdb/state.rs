@@ -19,6 +19,9 @@ pub(super) struct Node {
     pub(super) capabilities: Capabilities,
     /// Since when it counts as dead, if it has ever been connected.
     pub(super) lost: Option<Instant>,
+    /// When it last came back after that.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) rejoined: Option<Instant>,
 }
 
 impl Node {
@@ -26,7 +29,7 @@ impl Node {
     fn new(address: Option<IpAddr>) -> Self {
         let kind = if address.is_some() { NodeFlags::UNHEALTHY } else { NodeFlags::DELETED };
         let flags = NodeFlags::DISCONNECTED | kind;
-        Self { address, flags, capabilities: Capabilities::empty(), lost: None }
+        Self { address, flags, capabilities: Capabilities::empty(), lost: None, rejoined: None }
     }
 
     pub(super) const fn is_connected(&self) -> bool {

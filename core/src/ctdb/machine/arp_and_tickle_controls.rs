@@ -44,15 +44,23 @@ impl Daemon {
         }
     }
 
-    /// SEND_GRATUITOUS_ARP.
+    /// SEND_GRATUITOUS_ARP. A leader names no interface: the address is announced where it is, if it stays here.
     pub(super) fn gratuitous_arp_asked(&mut self, now: Instant, out: Out<'_>, asked: &AddrInfo) {
         let names = asked.interfaces.as_ref().and_then(Text::as_str).unwrap_or_default();
-        let interface = names.split(',').next().unwrap_or_default().to_string();
-        self.send_requested_arp(
-            now,
-            out,
-            ArpRequest { at: now, left: ARP_REQUESTS, interface, address: asked.address.ip() },
-        );
+        let (interface, address) =
+            (names.split(',').next().unwrap_or_default().to_string(), asked.address.ip());
+        if !interface.is_empty() || !self.config.fixes.announce_kept {
+            self.send_requested_arp(now, out, ArpRequest { at: now, left: ARP_REQUESTS, interface, address });
+        } else if self.kernel.holds(address) && !self.addresses.is_releasing(address) {
+            self.addresses.announce_again(&mut cx!(self, now, out), address);
+        }
+    }
+
+    /// An address leaves. The stock script asks for announcements after `updateip`: the rest would call clients back here.
+    pub(super) fn cancel_requested_arp(&mut self, address: IpAddr) {
+        if self.config.fixes.announce_kept {
+            self.arp_requests.retain(|request| request.address != address);
+        }
     }
 
     /// Announces, and remembers when to do so again.

@@ -189,8 +189,9 @@ impl Daemon {
 
             // Takeover runs and public addresses.
             RequestData::GetPublicIps => {
-                Answer::data(ReplyData::PublicIps(if question.flags.contains(ControlFlags::AVAILABLE_ONLY) {
-                    self.addresses.available(self.could_take())
+                let offers = question.flags.contains(ControlFlags::AVAILABLE_ONLY);
+                Answer::data(ReplyData::PublicIps(if offers {
+                    self.offered()
                 } else {
                     self.addresses.known()
                 }))

@@ -86,7 +86,7 @@ pub(super) struct Daemon {
     /// Troubles that the log has already.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) told: Told,
-    /// Who waits for a take that was under way.
+    /// Takes that wait for a change that was under way.
     pub(super) takes: Vec<(IpAddr, Asker)>,
     /// Releases that wait for a change that was under way: the address, who asked, and whose it
     /// will be.

@@ -59,9 +59,11 @@ impl Daemon {
             After::Release(asker, address, holder) => {
                 let answer = self.release_ended(out, address, holder);
                 self.reply_if(out, asker, &answer);
+                self.take_what_went(now, out, address);
             }
             After::Drop(address) => {
                 self.release_ended(out, address, None);
+                self.take_what_went(now, out, address);
                 self.drop_next(now, out);
             }
             After::Told(address) => {

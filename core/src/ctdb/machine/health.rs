@@ -69,6 +69,9 @@ impl Daemon {
                 out.notice(if up { Notice::LinkUp { interface } } else { Notice::LinkDown { interface } });
             }
         }
+        if self.events.has_address_script() {
+            self.addresses.forget_declared_links();
+        }
         if ended == Ended::Cancelled || self.events.has_address_script() {
             return self.monitored(now, out, ended);
         }

@@ -92,7 +92,8 @@ impl Daemon {
         let Some(node) = self.state.node_mut(pnn) else { return };
         if !node.is_connected() {
             node.flags.remove(NodeFlags::DISCONNECTED);
-            self.rejoined = node.lost.take().map(|_| now).or(self.rejoined);
+            node.rejoined = node.lost.take().map(|_| now);
+            self.rejoined = node.rejoined.or(self.rejoined);
             self.keepalive.forget(pnn);
             self.links.reached(pnn);
             out.notice(Notice::NodeConnected { pnn });

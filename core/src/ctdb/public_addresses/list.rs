@@ -89,6 +89,13 @@ impl Addresses {
         told.collect()
     }
 
+    /// The stock script speaks of every link at each monitor event: what it said does not outlast it.
+    pub(in super::super) fn forget_declared_links(&mut self) {
+        if self.links.iter().any(|link| link.declared_down) {
+            self.links.iter_mut().for_each(|link| link.declared_down = false);
+        }
+    }
+
     /// Every link is up or down as the kernel has it, unless it was declared dead. How many the kernel has up, and down.
     pub(in super::super) fn adopt_links(&mut self, kernel: &Kernel) -> (usize, usize) {
         let is_up = |link: &Link| kernel.is_up(&link.name) && !link.declared_down;

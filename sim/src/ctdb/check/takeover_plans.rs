@@ -10,6 +10,7 @@ use standin_core::ctdb::files::home_nodes;
 use standin_core::ctdb::ipalloc::{Algorithm, NodeView, Problem, allocate_with_homes};
 use standin_core::ctdb::notice::Notice;
 use standin_core::ctdb::types::{NodeFlags, Pnn, RecoveryMode, RunState};
+use standin_core::time::Duration;
 
 use super::super::build::Cluster;
 use super::super::facts::{counts_connected, own_flags};
@@ -20,6 +21,9 @@ use crate::check::{Checker, Violation};
 use crate::world::ids::{HostId, Net};
 use crate::world::time::Moment;
 use crate::world::{News, World};
+
+/// How long after a split moves are put off, by a clock that may be slow.
+pub(super) const SETTLING: Duration = Duration::from_secs(5);
 
 /// An address, from whom and to whom.
 type Move = (IpAddr, Option<Pnn>, Option<Pnn>);
@@ -32,6 +36,8 @@ pub(super) struct Moves {
     hands: Hands,
     /// Runs under way that can be judged, by leader.
     runs: SortedMap<HostId, Run>,
+    /// When a node last found another.
+    connected: Moment,
     looked: u64,
 }
 
@@ -47,7 +53,14 @@ struct Run {
 
 impl Moves {
     pub(super) fn new(cluster: Rc<Cluster>, truth: Shared) -> Self {
-        Self { cluster, truth, hands: Hands::default(), runs: SortedMap::new(), looked: 0 }
+        Self {
+            cluster,
+            truth,
+            hands: Hands::default(),
+            runs: SortedMap::new(),
+            connected: Moment::START,
+            looked: 0,
+        }
     }
 
     /// What the nodes say to `leader` now; nothing if a node may be about to say something else.
@@ -89,6 +102,15 @@ impl Moves {
             others += u32::from(host != leader && !known.is_empty());
             let available = known.iter().map(|(address, _)| *address).filter(|_| offers).collect();
             *nodes.get_mut(own.0 as usize)? = NodeView { known, available };
+        }
+        // After a split, moves are put off.
+        let mut held = SortedSet::new();
+        let twice = (0..).zip(&nodes).any(|(pnn, view)| {
+            view.known.iter().any(|(address, holder)| *holder == Some(Pnn(pnn)) && !held.insert(*address))
+        });
+        let after_split = twice || chief.is_electing() || world.now().since(self.connected) < SETTLING;
+        if after_split && self.cluster.config.fixes.offer_when_ready {
+            return None;
         }
         // Alone, a leader is through with all of it before it can be looked at.
         let tunables = self.cluster.tunables();
@@ -175,6 +197,10 @@ impl Checker<Ctdb> for Moves {
                 if let Some(problem) = self.problem(world, host) {
                     self.runs.insert(host, Run { since: world.now(), problem, left: None });
                 }
+            }
+            Notice::NodeConnected { .. } => {
+                self.connected = world.now();
+                self.runs.retain(|_, run| run.left.is_some());
             }
             Notice::AddressPlanned { address, from, to } => {
                 return self.planned(world, host, (*address, *from, *to));

@@ -16,6 +16,7 @@ use super::SLACK;
 use super::busy_leaders::Busy;
 use super::operator_log::Hands;
 use super::reachability::Shared;
+use super::takeover_plans::SETTLING;
 use super::view::{is_inactive, node, stretched};
 use crate::check::{Checker, Violation};
 use crate::world::ids::HostId;
@@ -44,6 +45,8 @@ pub(super) struct Unfit {
     recovering: SortedMap<HostId, Moment>,
     /// Takeover runs under way, by leader.
     runs: SortedMap<HostId, Run>,
+    /// When each host last found each node.
+    connected: SortedMap<(HostId, Pnn), Moment>,
     busy: Busy,
     looked: u64,
 }
@@ -52,7 +55,7 @@ pub(super) struct Unfit {
 #[derive(Debug)]
 struct Run {
     since: Moment,
-    /// Whom its leader has met since.
+    /// Nodes that its leader has met since, or of whose flags it cannot be sure.
     met: Vec<Pnn>,
     /// Another leader has had one meanwhile.
     disputed: bool,
@@ -68,6 +71,7 @@ impl Unfit {
             dropping: SortedMap::new(),
             normal: SortedMap::new(),
             untimed: SortedSet::new(),
+            connected: SortedMap::new(),
             recovering: SortedMap::new(),
             runs: SortedMap::new(),
             busy: Busy::default(),
@@ -113,6 +117,17 @@ impl Unfit {
                 watched.remove(&host);
             }
         }
+    }
+
+    /// After a split a leader leaves a node its addresses until it knows why that node offers none.
+    fn just_met(&self, world: &World<Ctdb>, leader: HostId) -> Vec<Pnn> {
+        let waits =
+            |at: &Moment| self.cluster.config.fixes.offer_when_ready && world.now().since(*at) < SETTLING;
+        self.connected
+            .iter()
+            .filter(|((by, _), at)| *by == leader && waits(at))
+            .map(|((_, pnn), _)| *pnn)
+            .collect()
     }
 
     fn run_over(&mut self, world: &World<Ctdb>, leader: HostId) -> Result<(), Violation> {
@@ -245,9 +260,10 @@ impl Checker<Ctdb> for Unfit {
                 self.runs.remove(&host);
                 self.runs.values_mut().for_each(|run| run.disputed = true);
                 let (since, disputed) = (world.now(), !self.runs.is_empty());
-                self.runs.insert(host, Run { since, met: Vec::new(), disputed });
+                self.runs.insert(host, Run { since, met: self.just_met(world, host), disputed });
             }
             Notice::NodeConnected { pnn } => {
+                self.connected.insert((host, *pnn), world.now());
                 if let Some(run) = self.runs.get_mut(&host) {
                     run.met.push(*pnn);
                 }

@@ -253,7 +253,9 @@ impl RecoveryDaemon {
         let changed = via.daemon.changed && via.daemon.config.fixes.run_after_change;
         let due = Due {
             runs_off: via.daemon.timers.at(Wake::TakeoverRunsOn).is_some(),
-            requested: changed || !self.rounds.runs_wanted.is_empty(),
+            requested: changed
+                || self.rounds.balance_at.is_some_and(|at| at <= via.now)
+                || !self.rounds.runs_wanted.is_empty(),
             last_failed: self.rounds.run_failed,
         };
         if recovery_triggers::wants_takeover(due) {

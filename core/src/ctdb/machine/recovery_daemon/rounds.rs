@@ -3,6 +3,7 @@
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::net::IpAddr;
 
 use super::super::super::ban_credits::Culprits;
 use super::super::super::context::Wake;
@@ -44,6 +45,12 @@ pub(super) struct Rounds {
     pub(super) unfinished: bool,
     /// The last takeover run failed.
     pub(super) run_failed: bool,
+    /// The last run has left addresses where they are served: the next one is due then.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) balance_at: Option<Instant>,
+    /// Addresses that the last run found on several nodes.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) served_twice: SortedSet<IpAddr>,
     /// Who wants a takeover run.
     pub(super) runs_wanted: Vec<SrvIdMessage>,
     /// Nodes that addresses are to move to.

@@ -2,6 +2,8 @@
 //!
 //! Releases come first: no address is taken while a node may still hold it.
 
+mod after_a_split;
+
 use crate::sorted::SortedSet;
 use alloc::boxed::Box;
 use alloc::vec;
@@ -73,6 +75,7 @@ impl RecoveryDaemon {
     /// Begins a takeover run; it is over at once while runs are off.
     pub(super) fn begin_takeover(&mut self, via: &mut Access<'_>, then: Then) -> Option<Over> {
         via.daemon.changed = false;
+        self.rounds.balance_at = None;
         if via.daemon.timers.at(Wake::TakeoverRunsOn).is_some() {
             via.out.notice(Notice::TakeoverFailed { step: TakeoverStep::Begin, pnn: None });
             self.rounds.run_failed = true;
@@ -156,6 +159,17 @@ impl RecoveryDaemon {
                 if let Some(available) = run.available.get_mut(place) {
                     *available = list.ips.iter().map(|ip| ip.address.0.ip()).collect();
                 }
+                // What the node is releasing for another leader it holds no more.
+                if let Some(known) =
+                    run.known.get_mut(place).filter(|_| via.daemon.config.fixes.offer_when_ready)
+                {
+                    let goes = |held: &PublicIp| list.ips.contains(&PublicIp { pnn: Pnn::UNKNOWN, ..*held });
+                    known
+                        .ips
+                        .iter_mut()
+                        .filter(|ip| ip.pnn == from && goes(ip))
+                        .for_each(|ip| ip.pnn = Pnn::UNKNOWN);
+                }
             }
             TakeoverStep::Begin | TakeoverStep::Prepare | TakeoverStep::Release => {}
             TakeoverStep::Take | TakeoverStep::Reallocated => {}
@@ -191,6 +205,7 @@ impl RecoveryDaemon {
     ) {
         let ip = PublicIp { pnn: holder, address: bare(address) };
         via.daemon.ask(via.now, via.out, holder, &RequestData::TakeoverIp(ip), ticket, patience);
+        self.have_announced(via, address, Some(holder));
     }
 
     /// Every answer of a step is in: the next one, if it was not the last.
@@ -260,7 +275,7 @@ impl RecoveryDaemon {
                 let unassigned = run.plan.iter().filter(|(_, holder)| holder.is_none()).count() as u32;
                 via.out.notice(Notice::TakeoverFinished { moved: run.moved, unassigned });
                 self.rounds.in_vain &= run.moved == 0 && !run.plan.is_empty();
-                if self.rounds.forced == run.forced {
+                if self.rounds.forced == run.forced && self.rounds.balance_at.is_none() {
                     self.rounds.forced.clear();
                 }
                 self.rounds.run_failed = false;
@@ -272,7 +287,7 @@ impl RecoveryDaemon {
     }
 
     /// Who shall hold what.
-    fn plan(&self, via: &mut Access<'_>, run: &mut Takeover) {
+    fn plan(&mut self, via: &mut Access<'_>, run: &mut Takeover) {
         let tunables = &via.daemon.config.tunables;
         let view = |(known, available): (&PublicIpList, &Vec<IpAddr>)| NodeView {
             known: known.ips.iter().map(|ip| (ip.address.0.ip(), ip.pnn.known())).collect(),
@@ -286,6 +301,7 @@ impl RecoveryDaemon {
             nodes: run.known.iter().zip(&run.available).map(view).collect(),
         };
         run.plan = ipalloc::allocate_with_homes(&problem, &self.homes(via).0).assignments;
+        self.mind_a_split(via, run);
         for &(address, to) in &run.plan {
             let claims = |(known, pnn): (&PublicIpList, Pnn)| {
                 known.ips.iter().any(|ip| ip.address.0.ip() == address && ip.pnn == pnn).then_some(pnn)
@@ -320,6 +336,8 @@ impl RecoveryDaemon {
         let mut asked = 0;
         run.unreleased = vec![Some(0); run.plan.len()];
         for (part, &(address, holder)) in run.plan.iter().enumerate() {
+            // Before the others release it, too: an election may end the run early.
+            self.have_announced(via, address, holder);
             for &pnn in nodes.iter().filter(|&&pnn| Some(pnn) != holder) {
                 if !run.known.get(pnn.0 as usize).is_some_and(|known| knows(known, address)) {
                     continue;

@@ -13,7 +13,7 @@ use super::super::super::pending_requests::Asker;
 use super::super::super::plant::Plant;
 use super::super::super::public_addresses::{Release, Released};
 use super::super::super::types::Pnn;
-use super::super::super::wire::{MessageData, PublicIp, Text};
+use super::super::super::wire::{MessageData, PublicIp, PublicIpList, Text};
 use super::super::event_start::After;
 use super::super::{Daemon, Out};
 use crate::time::Instant;
@@ -36,7 +36,30 @@ impl Daemon {
             self.placement.want_no_more(ip.address.ip());
             return Some(Answer::OK);
         }
+        if self.addresses.is_releasing(ip.address.ip()) {
+            // The later order counts.
+            self.answer_takes(out, ip.address.ip(), &Answer::REFUSED);
+        }
         self.give_up(now, out, asker, ip.address.ip(), ip.pnn.known())
+    }
+
+    /// The addresses that a leader may give to this node. It must not count on one that is on its way out.
+    pub(in super::super) fn offered(&self) -> PublicIpList {
+        let mut list = self.addresses.available(self.could_take());
+        for ip in &mut list.ips {
+            if self.config.fixes.offer_when_ready && self.addresses.is_releasing(ip.address.ip()) {
+                ip.pnn = Pnn::UNKNOWN;
+            }
+        }
+        list
+    }
+
+    /// Answers all takes that wait for an address.
+    pub(super) fn answer_takes(&mut self, out: Out<'_>, address: IpAddr, answer: &Answer) {
+        let waiting: Vec<_> = self.takes.extract_if(.., |(of, _)| *of == address).collect();
+        for (_, asker) in waiting {
+            self.reply(out, asker, answer);
+        }
     }
 
     /// Remembers which leader placed an address. One that leads no more counts: its orders may have
@@ -113,6 +136,7 @@ impl Daemon {
             }
             Release::Run { interface, bits } => {
                 out.notice(Notice::Releasing { address });
+                self.cancel_requested_arp(address);
                 let found = self.kernel.places_of(address);
                 let runs = self.want(now, out, Wanted::release(address, bits, interface, found, after));
                 if runs { None } else { Some(self.release_ended(out, address, holder)) }

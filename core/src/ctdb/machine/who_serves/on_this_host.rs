@@ -306,8 +306,7 @@ impl Daemon {
                 out.notice(Notice::Taken { address, interface: to.interface.as_str().into() });
                 let text = Text::from(format!("{address}").as_str());
                 self.tell_clients(out, &MessageData::TakeIp(text));
-                let waiting: Vec<_> = self.takes.extract_if(.., |(of, _)| *of == address).collect();
-                waiting.into_iter().for_each(|(_, asker)| self.reply(out, asker, &Answer::OK));
+                self.answer_takes(out, address, &Answer::OK);
                 self.placement.has_come(address);
                 self.tell_scripts(
                     now,

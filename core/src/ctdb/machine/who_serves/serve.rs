@@ -46,13 +46,18 @@ impl Daemon {
     ) -> Option<Answer> {
         self.placed(asker, address);
         let (me, have) = (self.state.own(), self.have(address));
+        // The kernel has it still, but not for long: it is taken anew once it has gone.
+        if let Some(asker) = asker.filter(|_| to == me && self.take_may_wait())
+            && self.addresses.is_releasing(address)
+        {
+            self.takes.push((address, asker));
+            return None;
+        }
         let after = After::Takeover(asker, address);
         let (event, wanted) = match self.addresses.takeover(me, to, address, have) {
             // It is coming anyway: the asker is told when it is here.
             Takeover::Refused(Refused::Changing)
-                if self.config.fixes.wait_for_changes
-                    && self.takes.len() < WAITING_MAX
-                    && self.addresses.is_taking(address) =>
+                if self.take_may_wait() && self.addresses.is_taking(address) =>
             {
                 self.takes.extend(asker.map(|asker| (address, asker)));
                 return None;
@@ -105,6 +110,26 @@ impl Daemon {
         None
     }
 
+    fn take_may_wait(&self) -> bool {
+        self.config.fixes.wait_for_changes && self.takes.len() < WAITING_MAX
+    }
+
+    /// A release has ended, and meanwhile the address was wanted here again.
+    pub(in super::super) fn take_what_went(&mut self, now: Instant, out: Out<'_>, address: IpAddr) {
+        if self.rules.are_leases() {
+            return;
+        }
+        if self.state.own_flags().is_inactive() || self.standing.gave_up || self.standing.is_dropping() {
+            return self.answer_takes(out, address, &Answer::REFUSED);
+        }
+        let waiting: Vec<_> = self.takes.extract_if(.., |(of, _)| *of == address).collect();
+        for (_, asker) in waiting {
+            if let Some(answer) = self.serve(now, out, Some(asker), (self.state.own(), address)) {
+                self.reply(out, asker, &answer);
+            }
+        }
+    }
+
     fn is_forbidden(&self, event: Event) -> bool {
         !self.may_run(event) && !self.config.plants.has(Plant::NormalModeUnchecked)
     }
@@ -129,10 +154,7 @@ impl Daemon {
     }
 
     fn taken(&mut self, now: Instant, out: Out<'_>, address: IpAddr, status: i32) {
-        let waiting: Vec<_> = self.takes.extract_if(.., |(of, _)| *of == address).collect();
-        for (_, asker) in waiting {
-            self.reply(out, asker, &Answer::status(status));
-        }
+        self.answer_takes(out, address, &Answer::status(status));
         match self.addresses.take_ended(&mut cx!(self, now, out), address, status == 0) {
             Took::Taken { interface } => {
                 out.notice(Notice::Taken { address, interface: interface.as_str().into() });
