@@ -12,6 +12,7 @@
 
 mod error;
 mod frame;
+pub(crate) mod layout;
 mod reader;
 mod writer;
 

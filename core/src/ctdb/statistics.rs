@@ -5,7 +5,7 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use super::types::Operation;
-use super::wire::{Body, Latency, Statistics, TimeVal};
+use super::wire::{Body, Counter as _, Latency, Statistics, TimeVal};
 use crate::time::{Duration, Instant};
 
 /// The counters. What is a state rather than a count is filled in where they are shown.

@@ -15,6 +15,7 @@ pub use super::lists::{Addresses, Lists};
 use super::lists::{put_addresses, take_addresses};
 use super::members::Members;
 use super::node_list::{Made, NodeList};
+use crate::bytes::layout::{By, Form as _, layouts, variants};
 use crate::bytes::{DecodeError, Reader, Writer};
 use crate::time::Duration;
 
@@ -221,73 +222,7 @@ impl Message {
         let mut out = Writer::new(out);
         out.all_u32_le([MAGIC, VERSION, from.0]);
         out.u64_le(voters);
-        match self {
-            Self::Heartbeat { number, asks, term, report, shuns } => {
-                out.u32_le(1);
-                out.u64_le(*number);
-                out.u64_le(asks.0);
-                put_term(&mut out, term);
-                put_members(&mut out, *shuns);
-                put_report(&mut out, report);
-            }
-            Self::Answer { number, life, term, knows } => {
-                out.u32_le(2);
-                out.u64_le(*number);
-                out.u64_le(*life);
-                put_term(&mut out, term);
-                out.u64_le(*knows);
-            }
-            Self::Over { life } => {
-                out.u32_le(3);
-                out.u64_le(*life);
-            }
-            Self::HasEnded { of, number, term, lasts } => {
-                out.all_u32_le([4, of.0]);
-                out.u64_le(*number);
-                put_term(&mut out, term);
-                out.u64_le(lasts.0);
-            }
-            Self::Ended { of, number, term } => {
-                out.all_u32_le([5, of.0]);
-                out.u64_le(*number);
-                put_term(&mut out, term);
-            }
-            Self::Candidate { term, real, reaches } => {
-                out.all_u32_le([6, u32::from(*real), *reaches]);
-                put_term(&mut out, term);
-            }
-            Self::Vote { term, real, report } => {
-                out.all_u32_le([7, u32::from(*real)]);
-                put_term(&mut out, term);
-                put_report(&mut out, report);
-            }
-            Self::Resigned { term, successor } => {
-                out.all_u32_le([8, successor.map_or(u32::MAX, |successor| successor.0)]);
-                put_term(&mut out, term);
-            }
-            Self::Order { term, life, answers, number, addresses } => {
-                out.u32_le(9);
-                put_term(&mut out, term);
-                out.u64_le(*life);
-                out.u64_le(*answers);
-                out.u64_le(*number);
-                put_addresses(&mut out, addresses);
-            }
-            Self::Gone { of, life, term } => {
-                out.all_u32_le([10, of.0]);
-                out.u64_le(*life);
-                put_term(&mut out, term);
-            }
-            Self::ServedElsewhere { by_sender } => out.all_u32_le([11, u32::from(*by_sender)]),
-            Self::Nodes { list, in_use } => {
-                out.all_u32_le([12, u32::from(*in_use)]);
-                list.encode(&mut out);
-            }
-            Self::Kept { made: Made { term, number } } => {
-                out.all_u32_le([13, *number]);
-                put_term(&mut out, term);
-            }
-        }
+        Version2.put(&mut out, self);
     }
 
     /// Of a heartbeat that has lists: their digest, and the same heartbeat for a node that knows them.
@@ -311,91 +246,62 @@ impl Message {
         if magic != MAGIC || !matches!(version, version_1::VERSION | VERSION) {
             return Err(DecodeError::BadValue { field: "version", value: version.into() });
         }
-        let (sender, voters, kind) = (Member(from.u32_le()?), from.u64_le()?, from.u32_le()?);
+        let (sender, voters) = (Member(from.u32_le()?), from.u64_le()?);
         let message = if version == VERSION {
-            Self::read(kind, &mut from)?
+            Version2.take(&mut from)?
         } else {
-            let message = version_1::read(kind, &mut from)?;
+            let message = version_1::Version1.take(&mut from)?;
             from.finish()?;
             message
         };
         Ok(Said { version, from: sender, voters, message })
     }
-
-    fn read(kind: u32, from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(match kind {
-            1 => {
-                let (number, asks, term) = (from.u64_le()?, Duration(from.u64_le()?), take_term(from)?);
-                let shuns = take_members(from)?;
-                Self::Heartbeat { number, asks, term, report: take_report(from)?, shuns }
-            }
-            2 => Self::Answer {
-                number: from.u64_le()?,
-                life: from.u64_le()?,
-                term: take_term(from)?,
-                knows: from.u64_le()?,
-            },
-            3 => Self::Over { life: from.u64_le()? },
-            4 => Self::HasEnded {
-                of: Member(from.u32_le()?),
-                number: from.u64_le()?,
-                term: take_term(from)?,
-                lasts: Duration(from.u64_le()?),
-            },
-            5 => Self::Ended { of: Member(from.u32_le()?), number: from.u64_le()?, term: take_term(from)? },
-            6 => {
-                let (real, reaches) = (from.u32_le()? != 0, from.u32_le()?);
-                Self::Candidate { real, reaches, term: take_term(from)? }
-            }
-            7 => Self::Vote { real: from.u32_le()? != 0, term: take_term(from)?, report: take_report(from)? },
-            8 => {
-                let successor = Some(from.u32_le()?).filter(|successor| *successor != u32::MAX).map(Member);
-                Self::Resigned { successor, term: take_term(from)? }
-            }
-            9 => Self::Order {
-                term: take_term(from)?,
-                life: from.u64_le()?,
-                answers: from.u64_le()?,
-                number: from.u64_le()?,
-                addresses: take_addresses(from)?,
-            },
-            10 => Self::Gone { of: Member(from.u32_le()?), life: from.u64_le()?, term: take_term(from)? },
-            11 => Self::ServedElsewhere { by_sender: from.u32_le()? != 0 },
-            12 => Self::Nodes { in_use: from.u32_le()? != 0, list: Box::new(NodeList::decode(from)?) },
-            13 => {
-                let number = from.u32_le()?;
-                Self::Kept { made: Made { term: take_term(from)?, number } }
-            }
-            _ => return Err(DecodeError::BadValue { field: "kind", value: kind.into() }),
-        })
-    }
 }
 
-pub(super) fn put_term(out: &mut Writer<'_>, term: &Term) {
-    out.u64_le(term.number);
-    out.u32_le(term.leader.0);
-    out.u64_le(term.life);
+variants! {
+    struct Version2 for Message by "kind";
+    1 => Heartbeat { number, asks: MICROS, term, shuns: MEMBERS, report: REPORT };
+    2 => Answer { number, life, term, knows };
+    3 => Over { life };
+    4 => HasEnded { of, number, term, lasts: MICROS };
+    5 => Ended { of, number, term };
+    6 => Candidate { real: YES_OR_NO, reaches, term };
+    7 => Vote { real: YES_OR_NO, term, report: REPORT };
+    8 => Resigned { successor: MEMBER_OR_NONE, term };
+    9 => Order { term, life, answers, number, addresses: By(put_addresses, take_addresses) };
+    10 => Gone { of, life, term };
+    11 => ServedElsewhere { by_sender: YES_OR_NO };
+    12 => Nodes { in_use: YES_OR_NO, list: NODE_LIST };
+    13 => Kept { made };
 }
 
-pub(super) fn take_term(from: &mut Reader<'_>) -> Result<Term, DecodeError> {
-    Ok(Term { number: from.u64_le()?, leader: Member(from.u32_le()?), life: from.u64_le()? })
+layouts! {
+    Member { 0 }
+    Term { number, leader, life }
+    Made { number, term }
 }
 
-fn put_members(out: &mut Writer<'_>, members: Members) {
-    members.0.into_iter().for_each(|word| out.u64_le(word));
-}
-
-fn take_members(from: &mut Reader<'_>) -> Result<Members, DecodeError> {
-    Ok(Members([from.u64_le()?, from.u64_le()?, from.u64_le()?, from.u64_le()?]))
-}
+const MICROS: By<Duration> = By(|out, span| out.u64_le(span.0), |from| from.u64_le().map(Duration));
+const YES_OR_NO: By<bool> = By(|out, yes| out.u32_le(u32::from(*yes)), |from| Ok(from.u32_le()? != 0));
+const MEMBER_OR_NONE: By<Option<Member>> = By(
+    |out, member| out.u32_le(member.map_or(u32::MAX, |member| member.0)),
+    |from| Ok(Some(from.u32_le()?).filter(|member| *member != u32::MAX).map(Member)),
+);
+const MEMBERS: By<Members> = By(
+    |out, members| members.0.into_iter().for_each(|word| out.u64_le(word)),
+    |from| Ok(Members([from.u64_le()?, from.u64_le()?, from.u64_le()?, from.u64_le()?])),
+);
+const NODE_LIST: By<Box<NodeList>> =
+    By(|out, list| list.encode(out), |from| NodeList::decode(from).map(Box::new));
+const REPORT: By<Report> = By(put_report, take_report);
 
 fn put_report(out: &mut Writer<'_>, report: &Report) {
     let Report { life, order, leased, hears, reaches, word, digest, lists } = report;
     out.u64_le(*life);
     out.u64_le(*order);
     out.u32_le(u32::from(*leased));
-    put_members(out, *hears);
-    put_members(out, *reaches);
+    MEMBERS.put(out, hears);
+    MEMBERS.put(out, reaches);
     out.u64_le(*word);
     out.u64_le(*digest);
     // Their length comes first; none at all is shorter than any.
@@ -409,7 +315,7 @@ fn put_report(out: &mut Writer<'_>, report: &Report) {
 
 fn take_report(from: &mut Reader<'_>) -> Result<Report, DecodeError> {
     let (life, order, leased) = (from.u64_le()?, from.u64_le()?, from.u32_le()? != 0);
-    let (hears, reaches) = (take_members(from)?, take_members(from)?);
+    let (hears, reaches) = (MEMBERS.take(from)?, MEMBERS.take(from)?);
     let (word, digest) = (from.u64_le()?, from.u64_le()?);
     let length = from.u32_le()?;
     let lists = from.bytes(from.room_for(length, 1)?)?;

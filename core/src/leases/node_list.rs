@@ -8,8 +8,8 @@ use core::net::IpAddr;
 
 use super::Member;
 use super::lists::digest;
-use super::message::{Term, put_term, take_term};
-use crate::bytes::{DecodeError, Reader, Writer};
+use super::message::Term;
+use crate::bytes::{DecodeError, Reader, Wire as _, Writer};
 
 /// The most nodes that a list can have.
 pub const NODES_MAX: usize = 256;
@@ -121,7 +121,7 @@ impl NodeList {
     }
 
     pub(super) fn encode(&self, out: &mut Writer<'_>) {
-        put_term(out, &self.made.term);
+        self.made.term.encode(out);
         out.all_u32_le([self.made.number, self.nodes.len() as u32]);
         for (member, Entry { address, votes, stays }) in &self.nodes {
             out.u32_le(member.0);
@@ -134,7 +134,7 @@ impl NodeList {
     }
 
     pub(super) fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let made = Made { term: take_term(from)?, number: from.u32_le()? };
+        let made = Made { term: Term::decode(from)?, number: from.u32_le()? };
         let count = from.u32_le()?;
         if count as usize > NODES_MAX {
             return Err(DecodeError::BadValue { field: "nodes", value: count.into() });

@@ -3,8 +3,15 @@
 use alloc::vec::Vec;
 
 use super::super::types::SrvId;
+use super::list::BYTES;
 use super::numbers::Pid;
-use crate::bytes::{DecodeError, Reader, Wire, Writer};
+use crate::bytes::layout::layouts;
+
+layouts! {
+    PidSrvId { pid, srvid }
+    Notify { srvid, data: BYTES }
+    Echo { delay_ms, data: BYTES }
+}
 
 /// A client's process and a server id it is registered for. Packed: 12 bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -14,18 +21,6 @@ pub struct PidSrvId {
     pub pid: Pid,
     /// The server id.
     pub srvid: SrvId,
-}
-
-impl Wire for PidSrvId {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { pid, srvid } = self;
-        pid.encode(out);
-        srvid.encode(out);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { pid: Wire::decode(from)?, srvid: Wire::decode(from)? })
-    }
 }
 
 /// A message to send once the client is gone.
@@ -38,19 +33,6 @@ pub struct Notify {
     pub data: Vec<u8>,
 }
 
-impl Wire for Notify {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { srvid, data } = self;
-        srvid.encode(out);
-        out.count_le(data.len());
-        out.bytes(data);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { srvid: Wire::decode(from)?, data: counted(from)? })
-    }
-}
-
 /// Bytes to send back.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -59,25 +41,6 @@ pub struct Echo {
     pub delay_ms: u32,
     /// What.
     pub data: Vec<u8>,
-}
-
-impl Wire for Echo {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { delay_ms, data } = self;
-        out.u32_le(*delay_ms);
-        out.count_le(data.len());
-        out.bytes(data);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { delay_ms: from.u32_le()?, data: counted(from)? })
-    }
-}
-
-fn counted(from: &mut Reader<'_>) -> Result<Vec<u8>, DecodeError> {
-    let length = from.u32_le()?;
-    let length = from.room_for(length, 1)?;
-    Ok(from.bytes(length)?.to_vec())
 }
 
 #[cfg(test)]

@@ -3,8 +3,20 @@
 use alloc::vec::Vec;
 
 use super::super::types::{DbFlags, DbId, Generation, Pnn, SrvId};
-use super::list::{decode_entries, decode_list, encode_list};
+use super::list::List;
+use crate::bytes::layout::layouts;
 use crate::bytes::{DecodeError, Reader, Wire, Writer};
+
+layouts! {
+    DbEntry { id, flags => pad 3 }
+    DbMap { databases: List(8) }
+    DbStream { id, lmaster, srvid }
+    Traverse { id, reqid, pnn, client_reqid, srvid }
+    TraverseExt { traverse, deleted => pad 7 }
+    DbTransaction { id, generation }
+    LtdbHeader { rsn, dmaster, reserved, flags => pad 4 }
+    RecordBuffer { id, records: List(RECORD_HEAD) }
+}
 
 /// One attached database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -16,38 +28,12 @@ pub struct DbEntry {
     pub flags: DbFlags,
 }
 
-impl Wire for DbEntry {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { id, flags } = self;
-        id.encode(out);
-        out.u8(flags.bits());
-        out.zeros(3);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let entry = Self { id: Wire::decode(from)?, flags: DbFlags::from_bits_retain(from.u8()?) };
-        from.skip(3)?;
-        Ok(entry)
-    }
-}
-
 /// All attached databases.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct DbMap {
     /// The databases.
     pub databases: Vec<DbEntry>,
-}
-
-impl Wire for DbMap {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { databases } = self;
-        encode_list(databases, out);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { databases: decode_list(from, 8)? })
-    }
 }
 
 /// A database and the stream its records travel in.
@@ -60,19 +46,6 @@ pub struct DbStream {
     pub lmaster: Pnn,
     /// Where the messages with the records go.
     pub srvid: SrvId,
-}
-
-impl Wire for DbStream {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { id, lmaster, srvid } = self;
-        id.encode(out);
-        lmaster.encode(out);
-        srvid.encode(out);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { id: Wire::decode(from)?, lmaster: Wire::decode(from)?, srvid: Wire::decode(from)? })
-    }
 }
 
 /// A program walks through a database: every node sends its records to the one that asks.
@@ -91,27 +64,6 @@ pub struct Traverse {
     pub srvid: SrvId,
 }
 
-impl Wire for Traverse {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { id, reqid, pnn, client_reqid, srvid } = self;
-        id.encode(out);
-        out.u32_le(*reqid);
-        pnn.encode(out);
-        out.u32_le(*client_reqid);
-        srvid.encode(out);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            id: Wire::decode(from)?,
-            reqid: from.u32_le()?,
-            pnn: Wire::decode(from)?,
-            client_reqid: from.u32_le()?,
-            srvid: Wire::decode(from)?,
-        })
-    }
-}
-
 /// The same, with deleted records if wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -122,21 +74,6 @@ pub struct TraverseExt {
     pub deleted: u8,
 }
 
-impl Wire for TraverseExt {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { traverse, deleted } = self;
-        traverse.encode(out);
-        out.u8(*deleted);
-        out.zeros(7);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let all = Self { traverse: Wire::decode(from)?, deleted: from.u8()? };
-        from.skip(7)?;
-        Ok(all)
-    }
-}
-
 /// A database and the recovery that changes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -145,18 +82,6 @@ pub struct DbTransaction {
     pub id: DbId,
     /// The recovery's generation.
     pub generation: Generation,
-}
-
-impl Wire for DbTransaction {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { id, generation: Generation(generation) } = self;
-        id.encode(out);
-        out.u32_le(*generation);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { id: Wire::decode(from)?, generation: Generation(from.u32_le()?) })
-    }
 }
 
 /// What CTDB keeps in front of a record's own data.
@@ -171,28 +96,6 @@ pub struct LtdbHeader {
     pub reserved: u32,
     /// Flags of the record.
     pub flags: u32,
-}
-
-impl Wire for LtdbHeader {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { rsn, dmaster, reserved, flags } = self;
-        out.u64_le(*rsn);
-        dmaster.encode(out);
-        out.u32_le(*reserved);
-        out.u32_le(*flags);
-        out.zeros(4);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let header = Self {
-            rsn: from.u64_le()?,
-            dmaster: Wire::decode(from)?,
-            reserved: from.u32_le()?,
-            flags: from.u32_le()?,
-        };
-        from.skip(4)?;
-        Ok(header)
-    }
 }
 
 /// One record in transit.
@@ -265,21 +168,6 @@ pub struct RecordBuffer {
     pub id: DbId,
     /// The records.
     pub records: Vec<Record>,
-}
-
-impl Wire for RecordBuffer {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { id, records } = self;
-        id.encode(out);
-        encode_list(records, out);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let id = Wire::decode(from)?;
-        let count = from.u32_le()?;
-        let count = from.room_for(count, RECORD_HEAD)?;
-        Ok(Self { id, records: decode_entries(from, count)? })
-    }
 }
 
 #[cfg(test)]

@@ -5,9 +5,10 @@
 use alloc::vec::Vec;
 
 use super::super::types::RequestId;
-use super::list::{decode_entries, encode_list};
+use super::list::List;
 use super::status::TimeVal;
-use super::text::Text;
+use super::text::{Counted, Text};
+use crate::bytes::layout::{Form as _, layouts, variants};
 use crate::bytes::{DecodeError, Reader, Wire, Writer};
 
 /// A packet of the event daemon's protocol; all of a frame.
@@ -85,53 +86,23 @@ pub enum EventRequest {
     },
 }
 
+variants! {
+    struct Commands for EventRequest by "command";
+    RUN => Run { component: COMPONENT, event: EVENT, arguments: Counted("arguments"), timeout, flags };
+    STATUS => Status { component: COMPONENT, event: EVENT };
+    SCRIPT => Script { component: COMPONENT, script: Counted("script"), action };
+}
+
+const COMPONENT: Counted = Counted("component");
+const EVENT: Counted = Counted("event");
+
 impl Wire for EventRequest {
     fn encode(&self, out: &mut Writer<'_>) {
-        match self {
-            Self::Run { component, event, arguments, timeout, flags } => {
-                out.u32_le(RUN);
-                for text in [component, event, arguments] {
-                    Text::encode_counted(text.as_ref(), out);
-                }
-                out.u32_le(*timeout);
-                out.u32_le(*flags);
-            }
-            Self::Status { component, event } => {
-                out.u32_le(STATUS);
-                for text in [component, event] {
-                    Text::encode_counted(text.as_ref(), out);
-                }
-            }
-            Self::Script { component, script, action } => {
-                out.u32_le(SCRIPT);
-                for text in [component, script] {
-                    Text::encode_counted(text.as_ref(), out);
-                }
-                out.u32_le(*action);
-            }
-        }
+        Commands.put(out, self);
     }
 
     fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(match from.u32_le()? {
-            RUN => Self::Run {
-                component: Text::decode_counted(from, "component")?,
-                event: Text::decode_counted(from, "event")?,
-                arguments: Text::decode_counted(from, "arguments")?,
-                timeout: from.u32_le()?,
-                flags: from.u32_le()?,
-            },
-            STATUS => Self::Status {
-                component: Text::decode_counted(from, "component")?,
-                event: Text::decode_counted(from, "event")?,
-            },
-            SCRIPT => Self::Script {
-                component: Text::decode_counted(from, "component")?,
-                script: Text::decode_counted(from, "script")?,
-                action: from.u32_le()?,
-            },
-            other => return Err(unknown_command(other)),
-        })
+        Commands.take(from)
     }
 }
 
@@ -190,9 +161,8 @@ impl Wire for EventReply {
         };
         out.u32_le(command);
         out.i32_le(result);
-        if let Self::Status(Ok(EventStatus { summary, scripts })) = self {
-            out.i32_le(*summary);
-            encode_list(scripts, out);
+        if let Self::Status(Ok(status)) = self {
+            status.encode(out);
         }
     }
 
@@ -201,15 +171,10 @@ impl Wire for EventReply {
         let result = from.i32_le()?;
         Ok(match (command, result) {
             (RUN, result) => Self::Run { result },
-            (STATUS, 0) => {
-                let summary = from.i32_le()?;
-                let count = from.u32_le()?;
-                let count = from.room_for(count, SCRIPT_STATUS_MIN)?;
-                Self::Status(Ok(EventStatus { summary, scripts: decode_entries(from, count)? }))
-            }
+            (STATUS, 0) => Self::Status(Ok(Wire::decode(from)?)),
             (STATUS, result) => Self::Status(Err(result)),
             (SCRIPT, result) => Self::Script { result },
-            (other, _) => return Err(unknown_command(other)),
+            (other, _) => return Err(DecodeError::BadValue { field: "command", value: other.into() }),
         })
     }
 }
@@ -217,29 +182,9 @@ impl Wire for EventReply {
 /// Two times, two lengths and a result.
 const SCRIPT_STATUS_MIN: usize = 44;
 
-impl Wire for ScriptStatus {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { name, begin, end, result, output } = self;
-        Text::encode_counted(name.as_ref(), out);
-        begin.encode(out);
-        end.encode(out);
-        out.i32_le(*result);
-        Text::encode_counted(output.as_ref(), out);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            name: Text::decode_counted(from, "script")?,
-            begin: Wire::decode(from)?,
-            end: Wire::decode(from)?,
-            result: from.i32_le()?,
-            output: Text::decode_counted(from, "output")?,
-        })
-    }
-}
-
-fn unknown_command(command: u32) -> DecodeError {
-    DecodeError::BadValue { field: "command", value: command.into() }
+layouts! {
+    EventStatus { summary, scripts: List(SCRIPT_STATUS_MIN) }
+    ScriptStatus { name: Counted("script"), begin, end, result, output: Counted("output") }
 }
 
 #[cfg(test)]

@@ -2,36 +2,38 @@
 
 use alloc::vec::Vec;
 
+use crate::bytes::layout::{By, Form};
 use crate::bytes::{DecodeError, Reader, Wire, Writer};
 
-pub(super) fn encode_list<T: Wire>(entries: &[T], out: &mut Writer<'_>) {
-    out.count_le(entries.len());
-    for entry in entries {
-        entry.encode(out);
+/// A list whose entries take at least so many bytes each.
+pub(super) struct List(pub(super) usize);
+
+impl<T: Wire> Form<Vec<T>> for List {
+    fn put(&self, out: &mut Writer<'_>, entries: &Vec<T>) {
+        out.count_le(entries.len());
+        for entry in entries {
+            entry.encode(out);
+        }
+    }
+
+    fn take(&self, from: &mut Reader<'_>) -> Result<Vec<T>, DecodeError> {
+        let count = from.u32_le()?;
+        let count = from.room_for(count, self.0)?;
+        decode_entries(from, count)
     }
 }
 
-/// `size` is what an entry takes at least, in bytes.
-pub(super) fn decode_list<T: Wire>(from: &mut Reader<'_>, size: usize) -> Result<Vec<T>, DecodeError> {
-    let count = from.u32_le()?;
-    let count = from.room_for(count, size)?;
-    decode_entries(from, count)
-}
-
-/// As [`decode_list`], of at most `most` entries.
-pub(super) fn decode_limited<T: Wire>(
-    from: &mut Reader<'_>,
-    size: usize,
-    most: usize,
-    field: &'static str,
-) -> Result<Vec<T>, DecodeError> {
-    let count = from.u32_le()?;
-    let entries = from.room_for(count, size)?;
-    if entries > most {
-        return Err(DecodeError::BadValue { field, value: count.into() });
-    }
-    decode_entries(from, entries)
-}
+/// A list of bytes.
+pub(super) const BYTES: By<Vec<u8>> = By(
+    |out, bytes| {
+        out.count_le(bytes.len());
+        out.bytes(bytes);
+    },
+    |from| {
+        let length = from.u32_le()?;
+        Ok(from.bytes(from.room_for(length, 1)?)?.to_vec())
+    },
+);
 
 /// As many entries as there is room for.
 pub(super) fn decode_entries<T: Wire>(from: &mut Reader<'_>, count: usize) -> Result<Vec<T>, DecodeError> {

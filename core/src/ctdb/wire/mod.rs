@@ -53,6 +53,7 @@ pub use self::public_ips::{
 pub use self::recovery::{Answer, Disable, Election, SrvIdMessage};
 pub use self::reply::ReplyData;
 pub use self::request::RequestData;
+pub(super) use self::status::Counter;
 pub use self::status::{
     ClientPackets, Latency, Locks, NodePackets, Statistics, StatisticsList, TimeVal, Timeouts, Uptime,
 };

@@ -4,9 +4,10 @@
 use alloc::vec::Vec;
 
 use super::super::types::Pnn;
+use super::list::List;
 use super::public_ips::PublicIpList;
-use super::text::Text;
-use crate::bytes::{DecodeError, Reader, Wire, Writer};
+use super::text::{Counted, Text};
+use crate::bytes::layout::{By, Form, layouts};
 
 /// A node as it sees itself. Later versions may append to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,73 +33,51 @@ pub struct NodeReport {
     pub unheard: Vec<Pnn>,
 }
 
-/// "None" where a number is expected.
-const NONE: u32 = u32::MAX;
-
-impl Wire for NodeReport {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self {
-            leader,
-            majority,
-            drained_for,
-            failed_check,
-            links_down,
-            check_output,
-            moved,
-            other_nodes,
-            unheard,
-        } = self;
-        out.u32_le(leader.map_or(NONE, |leader| leader.0));
-        out.u32_le(majority.map_or(NONE, u32::from));
-        out.u32_le(drained_for.unwrap_or(NONE));
-        Text::encode_counted(failed_check.as_ref(), out);
-        out.count_le(links_down.len());
-        links_down.iter().for_each(|link| Text::encode_counted(Some(link), out));
-        Text::encode_counted(check_output.as_ref(), out);
-        moved.encode(out);
-        for nodes in [other_nodes, unheard] {
-            out.count_le(nodes.len());
-            nodes.iter().for_each(|node| out.u32_le(node.0));
-        }
+layouts! {
+    NodeReport {
+        leader: LEADER, majority: MAJORITY, drained_for: NUMBER, failed_check: Counted("failed check"),
+        links_down: LINKS, check_output: Counted("output of a check"), moved, other_nodes: List(4), unheard: LAST
     }
+}
 
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let mut number = || from.u32_le().map(|number| Some(number).filter(|number| *number != NONE));
-        let (leader, majority, drained_for) = (number()?.map(Pnn), number()?.map(|yes| yes != 0), number()?);
-        let failed_check = Text::decode_counted(from, "failed check")?;
-        let links = from.u32_le()?;
-        let links = 0..from.room_for(links, 4)?;
-        let links_down = links.map(|_| Text::decode_present(from, "interface")).collect::<Result<_, _>>()?;
-        let check_output = Text::decode_counted(from, "output of a check")?;
-        let moved = PublicIpList::decode(from)?;
-        let other_nodes = decode_nodes(from)?;
-        // Version 0.2.0 ends here.
-        let unheard = if from.is_empty() { Vec::new() } else { decode_nodes(from)? };
+/// A number, or `u32::MAX` for none.
+const NUMBER: By<Option<u32>> = By(
+    |out, number| out.u32_le(number.unwrap_or(u32::MAX)),
+    |from| Ok(Some(from.u32_le()?).filter(|number| *number != u32::MAX)),
+);
+
+const LEADER: By<Option<Pnn>> =
+    By(|out, leader| NUMBER.put(out, &leader.map(|pnn| pnn.0)), |from| Ok(NUMBER.take(from)?.map(Pnn)));
+
+const MAJORITY: By<Option<bool>> =
+    By(|out, yes| NUMBER.put(out, &yes.map(u32::from)), |from| Ok(NUMBER.take(from)?.map(|yes| yes != 0)));
+
+const LINKS: By<Vec<Text>> = By(
+    |out, links| {
+        out.count_le(links.len());
+        links.iter().for_each(|link| Counted("interface").put(out, link));
+    },
+    |from| {
+        let count = from.u32_le()?;
+        (0..from.room_for(count, 4)?).map(|_| Form::<Text>::take(&Counted("interface"), from)).collect()
+    },
+);
+
+/// The last list of nodes. Version 0.2.0 ends before it, and what later versions append is passed over.
+const LAST: By<Vec<Pnn>> = By(
+    |out, nodes| List(4).put(out, nodes),
+    |from| {
+        let nodes = if from.is_empty() { Vec::new() } else { List(4).take(from)? };
         from.rest();
-        Ok(Self {
-            leader,
-            majority,
-            drained_for,
-            failed_check,
-            links_down,
-            check_output,
-            moved,
-            other_nodes,
-            unheard,
-        })
-    }
-}
-
-fn decode_nodes(from: &mut Reader<'_>) -> Result<Vec<Pnn>, DecodeError> {
-    let count = from.u32_le()?;
-    let count = 0..from.room_for(count, 4)?;
-    count.map(|_| from.u32_le().map(Pnn)).collect()
-}
+        Ok(nodes)
+    },
+);
 
 #[cfg(test)]
 mod tests {
     use super::super::{PublicIp, WireAddr};
     use super::*;
+    use crate::bytes::Wire as _;
     use crate::bytes::check::{any_bytes, few, round_trip, survives};
     use proptest::prelude::*;
 

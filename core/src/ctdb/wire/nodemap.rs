@@ -4,8 +4,16 @@ use alloc::vec::Vec;
 
 use super::super::types::{Generation, NodeFlags, Pnn};
 use super::address::WireAddr;
-use super::list::{decode_list, encode_list};
+use super::list::List;
+use crate::bytes::layout::layouts;
 use crate::bytes::{DecodeError, Reader, Wire, Writer};
+
+layouts! {
+    NodeMap { nodes: List(NodeEntry::SIZE) }
+    VnnMap { generation, map: List(4) }
+    NodeFlagChange { pnn, new, old }
+    BanState { pnn, seconds }
+}
 
 /// One node of a node map.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -50,17 +58,6 @@ pub struct NodeMap {
     pub nodes: Vec<NodeEntry>,
 }
 
-impl Wire for NodeMap {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { nodes } = self;
-        encode_list(nodes, out);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { nodes: decode_list(from, NodeEntry::SIZE)? })
-    }
-}
-
 /// The generation and which nodes are location masters.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -69,18 +66,6 @@ pub struct VnnMap {
     pub generation: Generation,
     /// The location masters; a record's hash modulo their number picks one.
     pub map: Vec<Pnn>,
-}
-
-impl Wire for VnnMap {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { generation: Generation(generation), map } = self;
-        out.u32_le(*generation);
-        encode_list(map, out);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { generation: Generation(from.u32_le()?), map: decode_list(from, 4)? })
-    }
 }
 
 /// A node's flags before and after.
@@ -95,19 +80,6 @@ pub struct NodeFlagChange {
     pub old: NodeFlags,
 }
 
-impl Wire for NodeFlagChange {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { pnn, new, old } = self;
-        pnn.encode(out);
-        new.encode(out);
-        old.encode(out);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { pnn: Wire::decode(from)?, new: Wire::decode(from)?, old: Wire::decode(from)? })
-    }
-}
-
 /// A ban, or its end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -116,18 +88,6 @@ pub struct BanState {
     pub pnn: Pnn,
     /// For how many seconds from the start of the ban; 0: unban, not banned.
     pub seconds: u32,
-}
-
-impl Wire for BanState {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { pnn, seconds } = self;
-        pnn.encode(out);
-        out.u32_le(*seconds);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { pnn: Wire::decode(from)?, seconds: from.u32_le()? })
-    }
 }
 
 #[cfg(test)]

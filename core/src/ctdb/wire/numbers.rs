@@ -1,8 +1,10 @@
 //! Payloads that are one number.
 
 use super::super::types::{
-    Capabilities, ControlFlags, DbId, NodeFlags, Opcode, Pnn, RecoveryMode, RunState, SrvId, TunnelId,
+    Capabilities, ControlFlags, DbFlags, DbId, Generation, NodeFlags, Opcode, Pnn, RecoveryMode, RunState,
+    SrvId, TunnelId,
 };
+use crate::bytes::layout::layouts;
 use crate::bytes::{DecodeError, Reader, Wire, Writer};
 
 /// A process, by its number.
@@ -63,60 +65,45 @@ pub struct SeqNum(pub u64);
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct WideDbId(pub DbId);
 
-/// A newtype that is its number on the wire.
-macro_rules! plain {
-    ($($name:ident: $number:ident;)*) => {$(
-        impl Wire for $name {
-            #[inline]
-            fn encode(&self, out: &mut Writer<'_>) {
-                let Self(number) = self;
-                out.$number(*number);
-            }
-
-            #[inline]
-            fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-                Ok(Self(from.$number()?))
-            }
-        }
-    )*};
-}
-
-plain! {
-    Pnn: u32_le;
-    DbId: u32_le;
-    SrvId: u64_le;
-    TunnelId: u64_le;
-    Opcode: u32_le;
-    Pid: i32_le;
-    DebugLevel: i32_le;
-    Waited: f64_le;
-    TunableValue: u32_le;
-    RecordCount: u32_le;
-    Seconds: u32_le;
-    SeqNum: u64_le;
+layouts! {
+    Pnn { 0 }
+    Generation { 0 }
+    DbId { 0 }
+    SrvId { 0 }
+    TunnelId { 0 }
+    Opcode { 0 }
+    Pid { 0 }
+    DebugLevel { 0 }
+    Waited { 0 }
+    TunableValue { 0 }
+    RecordCount { 0 }
+    Seconds { 0 }
+    SeqNum { 0 }
+    WideDbId { 0 => pad 4 }
 }
 
 /// Flags that keep unknown bits.
 macro_rules! flags {
-    ($($name:ident;)*) => {$(
+    ($($name:ident: $number:ident;)*) => {$(
         impl Wire for $name {
             #[inline]
             fn encode(&self, out: &mut Writer<'_>) {
-                out.u32_le(self.bits());
+                out.$number(self.bits());
             }
 
             #[inline]
             fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-                Ok(Self::from_bits_retain(from.u32_le()?))
+                Ok(Self::from_bits_retain(from.$number()?))
             }
         }
     )*};
 }
 
 flags! {
-    NodeFlags;
-    Capabilities;
-    ControlFlags;
+    NodeFlags: u32_le;
+    Capabilities: u32_le;
+    ControlFlags: u32_le;
+    DbFlags: u8;
 }
 
 /// States that have a number.
@@ -149,20 +136,6 @@ impl Wire for RoleSwitch {
 
     fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Ok(Self(from.u32_le()? != 0))
-    }
-}
-
-impl Wire for WideDbId {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self(database) = self;
-        database.encode(out);
-        out.u32_le(0);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let database = DbId::decode(from)?;
-        from.skip(4)?;
-        Ok(Self(database))
     }
 }
 

@@ -5,9 +5,18 @@ use core::fmt;
 
 use super::super::types::Pnn;
 use super::address::WireAddr;
-use super::list::{decode_limited, decode_list, encode_list};
-use super::text::Text;
+use super::list::{List, decode_entries};
+use super::text::{Counted, Text};
+use crate::bytes::layout::{Form as _, layouts};
 use crate::bytes::{DecodeError, Reader, Wire, Writer};
+
+layouts! {
+    PublicIp { pnn, address }
+    Interface { name, link_state, references }
+    InterfaceList { interfaces: List(24) }
+    PublicIpInfo { ip, active, interfaces: List(24) }
+    AddrInfo { address, mask, interfaces: Counted("interfaces") }
+}
 
 /// A public address and who holds it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -19,17 +28,8 @@ pub struct PublicIp {
     pub address: WireAddr,
 }
 
-impl Wire for PublicIp {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { pnn, address } = self;
-        pnn.encode(out);
-        address.encode(out);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { pnn: Wire::decode(from)?, address: Wire::decode(from)? })
-    }
-}
+/// Bytes of a [`PublicIp`].
+const PUBLIC_IP_SIZE: usize = 32;
 
 /// Addresses in a list; a longer one is refused. (Our limit: CTDB has none.)
 pub const PUBLIC_IPS_MAX: usize = 16_384;
@@ -45,12 +45,16 @@ pub struct PublicIpList {
 impl Wire for PublicIpList {
     fn encode(&self, out: &mut Writer<'_>) {
         let Self { ips } = self;
-        encode_list(ips, out);
+        List(PUBLIC_IP_SIZE).put(out, ips);
     }
 
     fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let ips = decode_limited(from, 32, PUBLIC_IPS_MAX, "number of public addresses")?;
-        Ok(Self { ips })
+        let said = from.u32_le()?;
+        let count = from.room_for(said, PUBLIC_IP_SIZE)?;
+        if count > PUBLIC_IPS_MAX {
+            return Err(DecodeError::BadValue { field: "number of public addresses", value: said.into() });
+        }
+        Ok(Self { ips: decode_entries(from, count)? })
     }
 }
 
@@ -122,36 +126,12 @@ pub struct Interface {
     pub references: u32,
 }
 
-impl Wire for Interface {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { name, link_state, references } = self;
-        name.encode(out);
-        out.u16_le(*link_state);
-        out.u32_le(*references);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { name: Wire::decode(from)?, link_state: from.u16_le()?, references: from.u32_le()? })
-    }
-}
-
 /// Interfaces.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct InterfaceList {
     /// The interfaces.
     pub interfaces: Vec<Interface>,
-}
-
-impl Wire for InterfaceList {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { interfaces } = self;
-        encode_list(interfaces, out);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { interfaces: decode_list(from, 24)? })
-    }
 }
 
 /// One public address and its interfaces.
@@ -166,19 +146,6 @@ pub struct PublicIpInfo {
     pub interfaces: Vec<Interface>,
 }
 
-impl Wire for PublicIpInfo {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { ip, active, interfaces } = self;
-        ip.encode(out);
-        out.u32_le(*active);
-        encode_list(interfaces, out);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { ip: Wire::decode(from)?, active: from.u32_le()?, interfaces: decode_list(from, 24)? })
-    }
-}
-
 /// A public address as the administrator writes it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -189,23 +156,6 @@ pub struct AddrInfo {
     pub mask: u32,
     /// Interfaces, separated by commas; none to delete.
     pub interfaces: Option<Text>,
-}
-
-impl Wire for AddrInfo {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { address, mask, interfaces } = self;
-        address.encode(out);
-        out.u32_le(*mask);
-        Text::encode_counted(interfaces.as_ref(), out);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            address: Wire::decode(from)?,
-            mask: from.u32_le()?,
-            interfaces: Text::decode_counted(from, "interfaces")?,
-        })
-    }
 }
 
 #[cfg(test)]

@@ -2,7 +2,14 @@
 
 use super::super::types::{NodeFlags, Pnn, SrvId};
 use super::status::TimeVal;
-use crate::bytes::{DecodeError, Reader, Wire, Writer};
+use crate::bytes::layout::layouts;
+
+layouts! {
+    Election { connected => pad 4, priority, pnn, flags }
+    SrvIdMessage { pnn => pad 4, srvid }
+    Disable { answer_to, seconds => pad 4 }
+    Answer { 0 }
+}
 
 /// A vote. An inactive sender loses; else the earlier priority wins, the lower number among equals.
 /// The number of connections is told, not compared.
@@ -19,24 +26,6 @@ pub struct Election {
     pub flags: NodeFlags,
 }
 
-impl Wire for Election {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { connected, priority, pnn, flags } = self;
-        out.u32_le(*connected);
-        out.zeros(4);
-        priority.encode(out);
-        pnn.encode(out);
-        flags.encode(out);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let connected = from.u32_le()?;
-        from.skip(4)?;
-        let priority = Wire::decode(from)?;
-        Ok(Self { connected, priority, pnn: Wire::decode(from)?, flags: Wire::decode(from)? })
-    }
-}
-
 /// A question and where its answer goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -47,21 +36,6 @@ pub struct SrvIdMessage {
     pub srvid: SrvId,
 }
 
-impl Wire for SrvIdMessage {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { pnn, srvid } = self;
-        pnn.encode(out);
-        out.zeros(4);
-        srvid.encode(out);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let pnn = Wire::decode(from)?;
-        from.skip(4)?;
-        Ok(Self { pnn, srvid: Wire::decode(from)? })
-    }
-}
-
 /// Switches something off for a while, or on again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -70,21 +44,6 @@ pub struct Disable {
     pub answer_to: SrvIdMessage,
     /// For how many seconds; 0: on again.
     pub seconds: u32,
-}
-
-impl Wire for Disable {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { answer_to, seconds } = self;
-        answer_to.encode(out);
-        out.u32_le(*seconds);
-        out.zeros(4);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let disable = Self { answer_to: Wire::decode(from)?, seconds: from.u32_le()? };
-        from.skip(4)?;
-        Ok(disable)
-    }
 }
 
 /// The answer to [`SrvIdMessage`] or [`Disable`]: a node's number, or a negative errno.
@@ -103,20 +62,10 @@ impl Answer {
     }
 }
 
-impl Wire for Answer {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self(number) = self;
-        out.i32_le(*number);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self(from.i32_le()?))
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::bytes::Wire as _;
     use crate::bytes::check::{any_bytes, few, fixture, round_trip, survives};
     use proptest::prelude::*;
 

@@ -3,7 +3,14 @@
 use alloc::vec::Vec;
 
 use super::list::decode_entries;
+use crate::bytes::layout::layouts;
 use crate::bytes::{DecodeError, Reader, Wire, Writer};
+
+layouts! {
+    TimeVal { seconds, micros }
+    Uptime { now, started, recovery_started, recovery_finished }
+    Latency { count => pad 4, min, max, total }
+}
 
 /// A wall-clock time; all zero for "never".
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -13,18 +20,6 @@ pub struct TimeVal {
     pub seconds: i64,
     /// Microseconds, 0–999999 if the sender is right.
     pub micros: i64,
-}
-
-impl Wire for TimeVal {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { seconds, micros } = self;
-        out.i64_le(*seconds);
-        out.i64_le(*micros);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { seconds: from.i64_le()?, micros: from.i64_le()? })
-    }
 }
 
 /// A daemon's past.
@@ -41,24 +36,6 @@ pub struct Uptime {
     pub recovery_finished: TimeVal,
 }
 
-impl Wire for Uptime {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { now, started, recovery_started, recovery_finished } = self;
-        for time in [now, started, recovery_started, recovery_finished] {
-            time.encode(out);
-        }
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            now: Wire::decode(from)?,
-            started: Wire::decode(from)?,
-            recovery_started: Wire::decode(from)?,
-            recovery_finished: Wire::decode(from)?,
-        })
-    }
-}
-
 /// How long something took, in seconds, over all times it happened.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -73,88 +50,26 @@ pub struct Latency {
     pub total: f64,
 }
 
-impl Wire for Latency {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { count, min, max, total } = self;
-        out.i32_le(*count);
-        out.zeros(4);
-        out.f64_le(*min);
-        out.f64_le(*max);
-        out.f64_le(*total);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let count = from.i32_le()?;
-        from.skip(4)?;
-        Ok(Self { count, min: from.f64_le()?, max: from.f64_le()?, total: from.f64_le()? })
-    }
+/// An entry of the statistics: a number, an array of them, or a structure.
+pub(in crate::ctdb) trait Counter {
+    /// What was counted since the entry was `before`.
+    fn counted_since(&self, before: &Self) -> Self;
 }
 
-/// What one entry of the statistics is on the wire: a number, an array of them, or a structure.
-trait Field: Sized {
-    fn put(&self, out: &mut Writer<'_>);
-    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError>;
-    /// What was counted since it was `before`.
-    fn since(&self, before: &Self) -> Self;
-}
-
-impl Field for u32 {
-    fn put(&self, out: &mut Writer<'_>) {
-        out.u32_le(*self);
-    }
-
-    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        from.u32_le()
-    }
-
-    fn since(&self, before: &Self) -> Self {
+impl Counter for u32 {
+    fn counted_since(&self, before: &Self) -> Self {
         self.saturating_sub(*before)
     }
 }
 
-impl<const N: usize> Field for [u32; N] {
-    fn put(&self, out: &mut Writer<'_>) {
-        self.iter().for_each(|number| number.put(out));
-    }
-
-    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let mut numbers = [0; N];
-        for number in &mut numbers {
-            *number = u32::take(from)?;
-        }
-        Ok(numbers)
-    }
-
-    fn since(&self, before: &Self) -> Self {
-        let mut counted = *self;
-        counted.iter_mut().zip(before).for_each(|(count, before)| *count = count.since(before));
-        counted
+impl<const N: usize> Counter for [u32; N] {
+    fn counted_since(&self, before: &Self) -> Self {
+        core::array::from_fn(|at| self[at].counted_since(&before[at]))
     }
 }
 
-/// A structure that is on the wire by itself.
-macro_rules! part {
-    ($($name:ident)*) => {$(
-        impl Field for $name {
-            fn put(&self, out: &mut Writer<'_>) {
-                self.encode(out);
-            }
-
-            fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-                Self::decode(from)
-            }
-
-            fn since(&self, before: &Self) -> Self {
-                self.counted_since(before)
-            }
-        }
-    )*};
-}
-
-part! { Latency TimeVal NodePackets ClientPackets Timeouts Locks }
-
-impl Latency {
-    /// What was added since it was `before`; the shortest and the longest are those of all.
+/// The shortest and the longest are those of all times.
+impl Counter for Latency {
     fn counted_since(&self, before: &Self) -> Self {
         match self.count.saturating_sub(before.count) {
             0 => Self::default(),
@@ -163,9 +78,9 @@ impl Latency {
     }
 }
 
-impl TimeVal {
-    /// A time is not counted.
-    const fn counted_since(&self, _: &Self) -> Self {
+/// A time is not counted.
+impl Counter for TimeVal {
+    fn counted_since(&self, _: &Self) -> Self {
         *self
     }
 }
@@ -178,24 +93,13 @@ macro_rules! counters {
         #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
         pub struct $name { $($(#[$doc])* pub $field: $kind,)* }
 
-        impl $name {
-            /// What was counted since the counters were as in `before`; times are this one's.
-            pub(in crate::ctdb) fn counted_since(&self, before: &Self) -> Self {
-                Self { $($field: Field::since(&self.$field, &before.$field)),* }
+        impl Counter for $name {
+            fn counted_since(&self, before: &Self) -> Self {
+                Self { $($field: self.$field.counted_since(&before.$field)),* }
             }
         }
 
-        impl Wire for $name {
-            fn encode(&self, out: &mut Writer<'_>) {
-                let Self { $($field),* } = self;
-                $($field.put(out); $(out.zeros($pad);)?)*
-            }
-
-            fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-                $(let $field = Field::take(from)?; $(from.skip($pad)?;)?)*
-                Ok(Self { $($field),* })
-            }
-        }
+        layouts! { $name { $($field $(=> pad $pad)?),* } }
     )*};
 }
 

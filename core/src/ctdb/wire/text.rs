@@ -4,6 +4,7 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use core::fmt;
 
+use crate::bytes::layout::Form;
 use crate::bytes::{DecodeError, Reader, Wire, Writer};
 
 /// A text without NUL. UTF-8 in all but the output of scripts and hostile names, so not required.
@@ -26,35 +27,6 @@ impl Text {
         core::str::from_utf8(&self.0).ok()
     }
 
-    /// Takes the length (u32, the NUL included, 0 for no text) and the text.
-    pub(super) fn decode_counted(
-        from: &mut Reader<'_>,
-        field: &'static str,
-    ) -> Result<Option<Self>, DecodeError> {
-        let length = from.u32_le()?;
-        let length = from.room_for(length, 1)?;
-        if length == 0 {
-            return Ok(None);
-        }
-        Self::terminated(from.bytes(length)?, field).map(Some)
-    }
-
-    /// As [`decode_counted`](Self::decode_counted), where no text is an error.
-    pub(super) fn decode_present(from: &mut Reader<'_>, field: &'static str) -> Result<Self, DecodeError> {
-        Self::decode_counted(from, field)?.ok_or(DecodeError::BadText { field })
-    }
-
-    /// Appends the length (u32, the NUL included, 0 for no text) and the text.
-    pub(super) fn encode_counted(text: Option<&Self>, out: &mut Writer<'_>) {
-        match text {
-            Some(text) => {
-                out.count_le(text.0.len() + 1);
-                text.encode(out);
-            }
-            None => out.u32_le(0),
-        }
-    }
-
     fn terminated(bytes: &[u8], field: &'static str) -> Result<Self, DecodeError> {
         match bytes.split_last() {
             Some((0, text)) if !text.contains(&0) => Ok(Self(text.into())),
@@ -72,6 +44,40 @@ impl Wire for Text {
 
     fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Self::terminated(from.rest(), "text")
+    }
+}
+
+/// A text behind its length (u32, the NUL included, 0 for no text), and the field's name for errors.
+pub(super) struct Counted(pub(super) &'static str);
+
+impl Form<Option<Text>> for Counted {
+    fn put(&self, out: &mut Writer<'_>, text: &Option<Text>) {
+        match text {
+            Some(text) => self.put(out, text),
+            None => out.u32_le(0),
+        }
+    }
+
+    fn take(&self, from: &mut Reader<'_>) -> Result<Option<Text>, DecodeError> {
+        let length = from.u32_le()?;
+        let length = from.room_for(length, 1)?;
+        if length == 0 {
+            return Ok(None);
+        }
+        Text::terminated(from.bytes(length)?, self.0).map(Some)
+    }
+}
+
+/// Here no text is an error.
+impl Form<Text> for Counted {
+    fn put(&self, out: &mut Writer<'_>, text: &Text) {
+        out.count_le(text.0.len() + 1);
+        text.encode(out);
+    }
+
+    fn take(&self, from: &mut Reader<'_>) -> Result<Text, DecodeError> {
+        let text: Option<Text> = self.take(from)?;
+        text.ok_or(DecodeError::BadText { field: self.0 })
     }
 }
 

@@ -3,8 +3,13 @@
 use alloc::vec::Vec;
 
 use super::address::WireAddr;
-use super::list::{decode_list, encode_list};
-use crate::bytes::{DecodeError, Reader, Wire, Writer};
+use super::list::List;
+use crate::bytes::layout::layouts;
+
+layouts! {
+    Connection { client, server }
+    TickleList { address, connections: List(56) }
+}
 
 /// A client's connection to a public address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -16,18 +21,6 @@ pub struct Connection {
     pub server: WireAddr,
 }
 
-impl Wire for Connection {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { client, server } = self;
-        client.encode(out);
-        server.encode(out);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { client: Wire::decode(from)?, server: Wire::decode(from)? })
-    }
-}
-
 /// The connections to one public address.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -36,18 +29,6 @@ pub struct TickleList {
     pub address: WireAddr,
     /// The connections to it.
     pub connections: Vec<Connection>,
-}
-
-impl Wire for TickleList {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { address, connections } = self;
-        address.encode(out);
-        encode_list(connections, out);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { address: Wire::decode(from)?, connections: decode_list(from, 56)? })
-    }
 }
 
 #[cfg(test)]

@@ -1,7 +1,14 @@
 //! Tunables by name, and all at once.
 
-use super::text::Text;
-use crate::bytes::{DecodeError, Reader, Wire, Writer};
+use super::text::{Counted, Text};
+use crate::bytes::layout::layouts;
+
+layouts! {
+    TunableSet { value, name: Counted("tunable") }
+    TunableName { name: Counted("tunable") }
+    TunableNames { names: Counted("tunables") }
+    AllTunables { 0 }
+}
 
 /// A tunable to set.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -13,35 +20,12 @@ pub struct TunableSet {
     pub name: Text,
 }
 
-impl Wire for TunableSet {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { value, name } = self;
-        out.u32_le(*value);
-        Text::encode_counted(Some(name), out);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { value: from.u32_le()?, name: Text::decode_present(from, "tunable")? })
-    }
-}
-
 /// A tunable asked for.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct TunableName {
     /// Its name, in any case.
     pub name: Text,
-}
-
-impl Wire for TunableName {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { name } = self;
-        Text::encode_counted(Some(name), out);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { name: Text::decode_present(from, "tunable")? })
-    }
 }
 
 /// The names of all tunables that are not obsolete.
@@ -52,17 +36,6 @@ pub struct TunableNames {
     pub names: Text,
 }
 
-impl Wire for TunableNames {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self { names } = self;
-        Text::encode_counted(Some(names), out);
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { names: Text::decode_present(from, "tunables")? })
-    }
-}
-
 /// The value of every tunable, obsolete ones included, in CTDB's order.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct AllTunables(pub [u32; AllTunables::COUNT]);
@@ -70,23 +43,6 @@ pub struct AllTunables(pub [u32; AllTunables::COUNT]);
 impl AllTunables {
     /// How many tunables there are.
     pub const COUNT: usize = 62;
-}
-
-impl Wire for AllTunables {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let Self(values) = self;
-        for value in values {
-            out.u32_le(*value);
-        }
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let mut values = [0; Self::COUNT];
-        for value in &mut values {
-            *value = from.u32_le()?;
-        }
-        Ok(Self(values))
-    }
 }
 
 /// A sequence: serde itself knows arrays of at most 32.
@@ -115,6 +71,7 @@ mod as_sequence {
 mod tests {
     use super::super::text::tests::texts;
     use super::*;
+    use crate::bytes::Wire as _;
     use crate::bytes::check::{any_bytes, few, fixture, round_trip, survives};
     use proptest::prelude::*;
 

@@ -7,9 +7,9 @@ use core::net::IpAddr;
 
 use super::super::members::Members;
 use super::super::timing::PROMISE;
-use super::{Addresses, Lists, MAGIC, Member, Message, Report, put_term, take_term};
+use super::{Addresses, Lists, MAGIC, MICROS, Member, Message, Report, Term, YES_OR_NO};
+use crate::bytes::layout::{By, Form as _, variants};
 use crate::bytes::{DecodeError, Reader, Writer};
-use crate::time::Duration;
 
 pub(in super::super) const VERSION: u32 = 1;
 /// The most addresses a datagram may name: more do not fit into one.
@@ -27,108 +27,29 @@ impl Message {
         let mut out = Writer::new(out);
         out.all_u32_le([MAGIC, VERSION, from.0]);
         out.u64_le(voters);
-        match self {
-            Self::Heartbeat { number, asks, term, report, .. } => {
-                out.u32_le(1);
-                out.u64_le(*number);
-                out.u64_le(asks.0);
-                put_term(&mut out, term);
-                put_report(&mut out, report);
-            }
-            Self::Answer { number, life, term, .. } => {
-                out.u32_le(2);
-                out.u64_le(*number);
-                out.u64_le(*life);
-                put_term(&mut out, term);
-            }
-            Self::Over { life } => {
-                out.u32_le(3);
-                out.u64_le(*life);
-            }
-            Self::HasEnded { of, number, term, .. } => {
-                out.all_u32_le([4, of.0]);
-                out.u64_le(*number);
-                put_term(&mut out, term);
-            }
-            Self::Ended { of, number, term } => {
-                out.all_u32_le([5, of.0]);
-                out.u64_le(*number);
-                out.u64_le(term.life);
-            }
-            Self::Candidate { term, real, .. } => {
-                out.all_u32_le([6, u32::from(*real)]);
-                put_term(&mut out, term);
-            }
-            Self::Vote { term, real, report } => {
-                out.all_u32_le([7, u32::from(*real)]);
-                put_term(&mut out, term);
-                put_report(&mut out, report);
-            }
-            Self::Resigned { term, .. } => {
-                out.u32_le(8);
-                put_term(&mut out, term);
-            }
-            Self::Order { term, life, number, addresses, .. } => {
-                out.u32_le(9);
-                put_term(&mut out, term);
-                out.u64_le(*life);
-                out.u64_le(*number);
-                put_addresses(&mut out, addresses);
-            }
-            Self::Gone { of, life, term } => {
-                out.all_u32_le([10, of.0]);
-                out.u64_le(*life);
-                put_term(&mut out, term);
-            }
-            Self::ServedElsewhere { by_sender } => out.all_u32_le([11, u32::from(*by_sender)]),
-            Self::Nodes { .. } | Self::Kept { .. } => {}
-        }
+        Version1.put(&mut out, self);
     }
 }
 
-/// What version 1 does not say is taken for what does no harm: its sender hears all, and has a lease.
-pub(super) fn read(kind: u32, from: &mut Reader<'_>) -> Result<Message, DecodeError> {
-    Ok(match kind {
-        1 => Message::Heartbeat {
-            number: from.u64_le()?,
-            asks: Duration(from.u64_le()?),
-            term: take_term(from)?,
-            report: take_report(from)?,
-            shuns: Members::default(),
-        },
-        2 => {
-            Message::Answer { number: from.u64_le()?, life: from.u64_le()?, term: take_term(from)?, knows: 0 }
-        }
-        3 => Message::Over { life: from.u64_le()? },
-        4 => Message::HasEnded {
-            of: Member(from.u32_le()?),
-            number: from.u64_le()?,
-            term: take_term(from)?,
-            lasts: PROMISE,
-        },
-        5 => {
-            let (of, number) = (Member(from.u32_le()?), from.u64_le()?);
-            Message::Ended {
-                of,
-                number,
-                term: super::Term { life: from.u64_le()?, ..super::Term::default() },
-            }
-        }
-        6 => Message::Candidate { real: from.u32_le()? != 0, term: take_term(from)?, reaches: u32::MAX },
-        7 => Message::Vote { real: from.u32_le()? != 0, term: take_term(from)?, report: take_report(from)? },
-        8 => Message::Resigned { term: take_term(from)?, successor: None },
-        9 => Message::Order {
-            term: take_term(from)?,
-            life: from.u64_le()?,
-            answers: u64::MAX,
-            number: from.u64_le()?,
-            addresses: take_addresses(from)?,
-        },
-        10 => Message::Gone { of: Member(from.u32_le()?), life: from.u64_le()?, term: take_term(from)? },
-        11 => Message::ServedElsewhere { by_sender: from.u32_le()? != 0 },
-        _ => return Err(DecodeError::BadValue { field: "kind", value: kind.into() }),
-    })
+// What version 1 does not say is taken for what does no harm: its sender hears all, and has a lease.
+variants! {
+    pub(super) struct Version1 for Message by "kind", never Nodes, Kept;
+    1 => Heartbeat { number, asks: MICROS, term, report: REPORT } lacks { shuns: Members::default() };
+    2 => Answer { number, life, term } lacks { knows: 0 };
+    3 => Over { life };
+    4 => HasEnded { of, number, term } lacks { lasts: PROMISE };
+    5 => Ended { of, number, term: ONLY_ITS_LIFE };
+    6 => Candidate { real: YES_OR_NO, term } lacks { reaches: u32::MAX };
+    7 => Vote { real: YES_OR_NO, term, report: REPORT };
+    8 => Resigned { term } lacks { successor: None };
+    9 => Order { term, life, number, addresses: By(put_addresses, take_addresses) } lacks { answers: u64::MAX };
+    10 => Gone { of, life, term };
+    11 => ServedElsewhere { by_sender: YES_OR_NO };
 }
+
+const ONLY_ITS_LIFE: By<Term> =
+    By(|out, term| out.u64_le(term.life), |from| Ok(Term { life: from.u64_le()?, ..Term::default() }));
+const REPORT: By<Report> = By(put_report, take_report);
 
 fn put_report(out: &mut Writer<'_>, report: &Report) {
     let lists = report.lists();
