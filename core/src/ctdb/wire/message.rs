@@ -6,6 +6,7 @@ use super::super::types::{DbId, Pnn, SrvId};
 use super::database::RecordBuffer;
 use super::nodemap::NodeFlagChange;
 use super::numbers::Seconds;
+use super::payloads::payloads;
 use super::public_ips::PublicIp;
 use super::recovery::{Disable, Election, SrvIdMessage};
 use super::text::Text;
@@ -45,81 +46,10 @@ impl<'a> Message<'a> {
     }
 }
 
-/// Builds [`MessageData`] from two lists: server ids without and with a payload.
-macro_rules! messages {
-    (
-        without { $($(#[$bare_doc:meta])* $bare:ident = $bare_srvid:ident,)* }
-        with { $($(#[$doc:meta])* $name:ident($data:ty) = $srvid:ident,)* }
-    ) => {
-        /// What a message says. Each variant is the server id of that name.
-        #[derive(Clone, Debug, PartialEq, Eq)]
-        #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-        pub enum MessageData {
-            $($(#[$bare_doc])* $bare,)*
-            $($(#[$doc])* $name($data),)*
-            /// Records of a database, during recovery.
-            Records {
-                /// The stream they belong to.
-                srvid: SrvId,
-                /// The records.
-                records: RecordBuffer,
-            },
-            /// Between clients, an answer, or unknown here.
-            Raw {
-                /// Where it goes.
-                srvid: SrvId,
-                /// The payload as it came.
-                data: Vec<u8>,
-            },
-        }
-
-        impl MessageData {
-            /// Where the message goes within the node.
-            #[must_use]
-            pub const fn srvid(&self) -> SrvId {
-                match self {
-                    $(Self::$bare => SrvId::$bare_srvid,)*
-                    $(Self::$name(_) => SrvId::$srvid,)*
-                    Self::Records { srvid, .. } | Self::Raw { srvid, .. } => *srvid,
-                }
-            }
-
-            /// Appends the payload.
-            pub fn encode(&self, out: &mut Writer<'_>) {
-                match self {
-                    $(Self::$bare => {})*
-                    $(Self::$name(data) => data.encode(out),)*
-                    Self::Records { records, .. } => records.encode(out),
-                    Self::Raw { data, .. } => out.bytes(data),
-                }
-            }
-
-            /// Reads all of a payload.
-            ///
-            /// # Errors
-            /// If the payload is not what belongs to this server id.
-            pub fn decode(srvid: SrvId, data: &[u8]) -> Result<Self, DecodeError> {
-                Ok(match srvid {
-                    $(SrvId::$bare_srvid => {
-                        Reader::new(data).finish()?;
-                        Self::$bare
-                    })*
-                    $(SrvId::$srvid => Self::$name(Wire::from_bytes(data)?),)*
-                    _ if srvid.is_recovery_stream() => {
-                        Self::Records { srvid, records: Wire::from_bytes(data)? }
-                    }
-                    _ => Self::Raw { srvid, data: data.to_vec() },
-                })
-            }
-        }
-
-        /// Every server id that has a variant.
-        #[cfg(test)]
-        const KNOWN: &[SrvId] = &[$(SrvId::$bare_srvid,)* $(SrvId::$srvid,)*];
-    };
-}
-
-messages! {
+payloads! {
+    /// What a message says. Each variant is the server id of that name; `Raw` is between clients, an answer, or unknown.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    pub enum MessageData by srvid: SrvId;
     without {
         /// Read the nodes again: a daemon to its own recovery daemon.
         ReloadNodes = RELOAD_NODES,
@@ -157,6 +87,10 @@ messages! {
         DetachDatabase(DbId) = DETACH_DATABASE,
         /// Please send a picture of the memory, as text.
         MemDump(SrvIdMessage) = MEM_DUMP,
+    }
+    streams {
+        /// Records of a database, during recovery.
+        Records if is_recovery_stream
     }
 }
 

@@ -22,6 +22,7 @@ mod message;
 mod node_report;
 mod nodemap;
 mod numbers;
+mod payloads;
 mod public_ips;
 mod recovery;
 mod reply;

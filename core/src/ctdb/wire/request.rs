@@ -8,76 +8,17 @@ use super::clients::{Echo, Notify, PidSrvId};
 use super::database::{DbStream, DbTransaction, Record, RecordBuffer, Traverse, TraverseExt};
 use super::nodemap::{BanState, NodeFlagChange, VnnMap};
 use super::numbers::{DebugLevel, Pid, RoleSwitch, Waited, WideDbId};
+use super::payloads::payloads;
 use super::public_ips::{AddrInfo, Interface, PublicIp};
 use super::text::Text;
 use super::tickle::{Connection, TickleList};
 use super::tunables::{TunableName, TunableSet};
 use crate::bytes::{DecodeError, Reader, Wire, Writer};
 
-/// Builds [`RequestData`] from two lists: opcodes without and with a payload.
-macro_rules! requests {
-    (
-        without { $($bare:ident = $bare_opcode:ident,)* }
-        with { $($name:ident($data:ty) = $opcode:ident,)* }
-    ) => {
-        /// What a control asks. Each variant is the opcode of that name; see there.
-        #[derive(Clone, Debug, PartialEq)]
-        #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-        pub enum RequestData {
-            $(#[doc = concat!("[`", stringify!($bare_opcode), "`](Opcode::", stringify!($bare_opcode), ")")] $bare,)*
-            $(#[doc = concat!("[`", stringify!($opcode), "`](Opcode::", stringify!($opcode), ")")] $name($data),)*
-            /// An opcode that is unknown here.
-            Raw {
-                /// Its number.
-                opcode: Opcode,
-                /// The payload as it came.
-                data: Vec<u8>,
-            },
-        }
-
-        impl RequestData {
-            /// Which control this is.
-            #[must_use]
-            pub const fn opcode(&self) -> Opcode {
-                match self {
-                    $(Self::$bare => Opcode::$bare_opcode,)*
-                    $(Self::$name(_) => Opcode::$opcode,)*
-                    Self::Raw { opcode, .. } => *opcode,
-                }
-            }
-
-            /// Appends the payload.
-            pub fn encode(&self, out: &mut Writer<'_>) {
-                match self {
-                    $(Self::$bare => {})*
-                    $(Self::$name(data) => data.encode(out),)*
-                    Self::Raw { data, .. } => out.bytes(data),
-                }
-            }
-
-            /// Reads all of a payload. ctdbd answers -1 to a wrong size, so it is an error here.
-            ///
-            /// # Errors
-            /// If the payload is not exactly what the opcode needs.
-            pub fn decode(opcode: Opcode, data: &[u8]) -> Result<Self, DecodeError> {
-                Ok(match opcode {
-                    $(Opcode::$bare_opcode => {
-                        Reader::new(data).finish()?;
-                        Self::$bare
-                    })*
-                    $(Opcode::$opcode => Self::$name(Wire::from_bytes(data)?),)*
-                    _ => Self::Raw { opcode, data: data.to_vec() },
-                })
-            }
-        }
-
-        /// Every opcode that has a variant.
-        #[cfg(test)]
-        const KNOWN: &[Opcode] = &[$(Opcode::$bare_opcode,)* $(Opcode::$opcode,)*];
-    };
-}
-
-requests! {
+payloads! {
+    /// What a control asks. Each variant is the opcode of that name; see there.
+    #[derive(Clone, Debug, PartialEq)]
+    pub enum RequestData by opcode: Opcode;
     without {
         Ping = PING,
         GetPid = GET_PID,
