@@ -1,4 +1,4 @@
-//! How a machine's notices get their names, levels and numbers: one table a machine.
+//! How a machine's notices get their names, levels and numbers (one table a machine), and their texts.
 
 /// Name, level and pattern of each kind, in the order of their numbers.
 macro_rules! kinds {
@@ -29,24 +29,30 @@ macro_rules! kinds {
     };
 }
 
-pub(crate) use kinds;
+/// Implements `Display` for each enum: a row is a pattern, and what `write!` takes for it.
+macro_rules! texts {
+    ($($(#[$doc:meta])* $name:ident { $($pattern:pat => $text:literal $(, $value:expr)*;)* })*) => {$(
+        $(#[$doc])*
+        impl core::fmt::Display for $name {
+            fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+                match self {
+                    $($pattern => write!(f, $text $(, $value)*),)*
+                }
+            }
+        }
+    )*};
+}
+
+pub(crate) use {kinds, texts};
 
 /// The number of a name.
 pub(crate) const fn place(names: &[&str], name: &str) -> usize {
     let mut at = 0;
     while at < names.len() {
-        if same(names[at].as_bytes(), name.as_bytes()) {
+        if names[at].eq_ignore_ascii_case(name) {
             return at;
         }
         at += 1;
     }
     panic!("every kind has a name")
-}
-
-const fn same(one: &[u8], other: &[u8]) -> bool {
-    let mut at = 0;
-    while at < one.len() && at < other.len() && one[at] == other[at] {
-        at += 1;
-    }
-    at == one.len() && at == other.len()
 }

@@ -238,25 +238,11 @@ impl Tunables {
 /// compile.
 const fn place(name: &str) -> usize {
     let mut at = 0;
-    while !same(TUNABLES[at].name.as_bytes(), name.as_bytes()) {
+    while !TUNABLES[at].name.eq_ignore_ascii_case(name) {
         at += 1;
     }
     assert!(!TUNABLES[at].obsolete, "obsolete tunables decide nothing");
     at
-}
-
-const fn same(one: &[u8], other: &[u8]) -> bool {
-    if one.len() != other.len() {
-        return false;
-    }
-    let mut at = 0;
-    while at < one.len() {
-        if one[at] != other[at] {
-            return false;
-        }
-        at += 1;
-    }
-    true
 }
 
 /// Values by meaning: one method a tunable, with the unit in its type.

@@ -1,6 +1,6 @@
 //! Why an operator's command is refused, in Redis' words.
 
-use core::fmt;
+use crate::kinds::texts;
 
 /// Why a command is refused; prints as the text after `-ERR `. Those of an unknown node lack its
 /// name, which need not be one: the caller, which has the request's words, adds it.
@@ -35,52 +35,37 @@ pub enum Denied {
     RoleFixed(&'static str),
 }
 
-impl fmt::Display for Denied {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::SlotBusy(slot) => write!(f, "Slot {slot} is already busy"),
-            Self::SlotUnassigned(slot) => write!(f, "Slot {slot} is already unassigned"),
-            Self::SlotTwice(slot) => write!(f, "Slot {slot} specified multiple times"),
-            Self::RangeReversed(first, last) => {
-                write!(f, "start slot number {first} is greater than end slot number {last}")
-            }
-            Self::NotOwner(slot) => write!(f, "I'm not the owner of hash slot {slot}"),
-            Self::AlreadyOwner(slot) => write!(f, "I'm already the owner of hash slot {slot}"),
-            Self::SlotsWithoutKeys => f.write_str(
-                "A witness takes one slot and stores no keys: keys of further slots could not be written. \
-                 For `redis-cli --cluster rebalance` give each master its number of slots as its weight; for `fix` \
-                 stop the witness, and start it again afterwards.",
-            ),
-            Self::UnknownNode => f.write_str("Unknown node"),
-            Self::DontKnow => f.write_str("I don't know about node"),
-            Self::SetSlotAtReplica => f.write_str("Please use SETSLOT only with masters."),
-            Self::TargetNotMaster => f.write_str("Target node is not a master"),
-            Self::KeysLeft(slot) => {
-                write!(
-                    f,
-                    "Can't assign hashslot {slot} to a different node while I still hold keys for this hash slot."
-                )
-            }
-            Self::ReplicateMyself => f.write_str("Can't replicate myself"),
-            Self::ReplicateReplica => f.write_str("I can only replicate a master, not a replica."),
-            Self::NotEmpty => {
-                f.write_str("To set a master the node must be empty and without assigned slots.")
-            }
-            Self::ForgetMyself => f.write_str("I tried hard but I can't forget myself..."),
-            Self::ForgetMaster => f.write_str("Can't forget my master!"),
-            Self::EpochNotAlone => f.write_str(
-                "The user can assign a config epoch only when the node does not know any other node.",
-            ),
-            Self::EpochSet => f.write_str("Node config epoch is already non-zero"),
-            Self::FailoverAtMaster => f.write_str("You should send CLUSTER FAILOVER to a replica"),
-            Self::MasterUnknown => f.write_str("I'm a replica but my master is unknown to me"),
-            Self::MasterDown => f.write_str("Master is down or failed, please use CLUSTER FAILOVER FORCE"),
-            Self::ResetWithKeys => {
-                f.write_str("CLUSTER RESET can't be called with master nodes containing keys")
-            }
-            Self::RoleFixed(role) => {
-                write!(f, "This node is a standin {role}: it stores no keys and keeps its role")
-            }
-        }
+texts! {
+    Denied {
+        Self::SlotBusy(slot) => "Slot {slot} is already busy";
+        Self::SlotUnassigned(slot) => "Slot {slot} is already unassigned";
+        Self::SlotTwice(slot) => "Slot {slot} specified multiple times";
+        Self::RangeReversed(first, last) =>
+            "start slot number {first} is greater than end slot number {last}";
+        Self::NotOwner(slot) => "I'm not the owner of hash slot {slot}";
+        Self::AlreadyOwner(slot) => "I'm already the owner of hash slot {slot}";
+        Self::SlotsWithoutKeys =>
+            "A witness takes one slot and stores no keys: keys of further slots could not be written. \
+             For `redis-cli --cluster rebalance` give each master its number of slots as its weight; for `fix` \
+             stop the witness, and start it again afterwards.";
+        Self::UnknownNode => "Unknown node";
+        Self::DontKnow => "I don't know about node";
+        Self::SetSlotAtReplica => "Please use SETSLOT only with masters.";
+        Self::TargetNotMaster => "Target node is not a master";
+        Self::KeysLeft(slot) =>
+            "Can't assign hashslot {slot} to a different node while I still hold keys for this hash slot.";
+        Self::ReplicateMyself => "Can't replicate myself";
+        Self::ReplicateReplica => "I can only replicate a master, not a replica.";
+        Self::NotEmpty => "To set a master the node must be empty and without assigned slots.";
+        Self::ForgetMyself => "I tried hard but I can't forget myself...";
+        Self::ForgetMaster => "Can't forget my master!";
+        Self::EpochNotAlone =>
+            "The user can assign a config epoch only when the node does not know any other node.";
+        Self::EpochSet => "Node config epoch is already non-zero";
+        Self::FailoverAtMaster => "You should send CLUSTER FAILOVER to a replica";
+        Self::MasterUnknown => "I'm a replica but my master is unknown to me";
+        Self::MasterDown => "Master is down or failed, please use CLUSTER FAILOVER FORCE";
+        Self::ResetWithKeys => "CLUSTER RESET can't be called with master nodes containing keys";
+        Self::RoleFixed(role) => "This node is a standin {role}: it stores no keys and keeps its role";
     }
 }
