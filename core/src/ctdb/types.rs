@@ -14,6 +14,36 @@ pub use self::state::{
 
 use core::fmt;
 
+/// The constants of a type and their names, in one list. Behind `else` stands how a number without a name prints.
+macro_rules! numbers {
+    ($of:ident, else $nameless:literal { $($(#[$doc:meta])* $name:ident = $value:literal;)* }) => {
+        impl $of {
+            $($(#[$doc])* pub const $name: Self = Self($value);)*
+
+            /// The name of a number that has one, as its constant is spelt.
+            #[must_use]
+            pub const fn name(self) -> Option<&'static str> {
+                match self {
+                    $(Self::$name => Some(stringify!($name)),)*
+                    _ => None,
+                }
+            }
+        }
+
+        /// The name, or the number where there is none.
+        impl core::fmt::Display for $of {
+            fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+                match self.name() {
+                    Some(name) => f.write_str(name),
+                    None => write!(f, $nameless, self.0),
+                }
+            }
+        }
+    };
+}
+
+use numbers;
+
 /// A node: its line in the nodes file, counted from 0. Prints as `n3`.
 ///
 /// The numbers from [`CURRENT_NODE`](Self::CURRENT_NODE) on are no nodes but directions to a

@@ -1,6 +1,6 @@
 //! What packets and controls are for.
 
-use core::fmt;
+use super::numbers;
 
 /// What a packet is: the fifth number of its header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -49,35 +49,7 @@ impl Opcode {
     }
 }
 
-/// The constants and their names, in one list.
-macro_rules! numbers {
-    ($of:ident { $($(#[$doc:meta])* $name:ident = $value:literal;)* }) => {
-        impl $of {
-            $($(#[$doc])* pub const $name: Self = Self($value);)*
-
-            /// The name of a number that has one, as CTDB's own sources spell it.
-            #[must_use]
-            pub const fn name(self) -> Option<&'static str> {
-                match self {
-                    $(Self::$name => Some(stringify!($name)),)*
-                    _ => None,
-                }
-            }
-        }
-
-        /// The name, or the number where there is none.
-        impl fmt::Display for $of {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                match self.name() {
-                    Some(name) => f.write_str(name),
-                    None => write!(f, "{}", self.0),
-                }
-            }
-        }
-    };
-}
-
-numbers! { Operation {
+numbers! { Operation, else "{}" {
     /// Run a call on a record.
     REQ_CALL = 0;
     /// Its answer.
@@ -100,7 +72,7 @@ numbers! { Operation {
     REQ_TUNNEL = 10;
 }}
 
-numbers! { Opcode {
+numbers! { Opcode, else "{}" {
     /// Is this a connected client's process?
     PROCESS_EXISTS = 0;
     /// The counters.

@@ -1,31 +1,13 @@
 //! Where messages go.
 
-use core::fmt;
+use super::numbers;
 
 /// A message's address within a node: clients register for it, and every daemon knows a few.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct SrvId(pub u64);
 
-/// The constants and their names, in one list.
-macro_rules! srvids {
-    ($($(#[$doc:meta])* $name:ident = $value:literal;)*) => {
-        impl SrvId {
-            $($(#[$doc])* pub const $name: Self = Self($value);)*
-
-            /// The name of a number that has one: `LEADER`.
-            #[must_use]
-            pub const fn name(self) -> Option<&'static str> {
-                match self {
-                    $(Self::$name => Some(stringify!($name)),)*
-                    _ => None,
-                }
-            }
-        }
-    };
-}
-
-srvids! {
+numbers! { SrvId, else "0x{:016x}" {
     /// An election message; only without a cluster lock.
     ELECTION = 0xf100_0000_0000_0000;
     /// The leader, once a second, or "an election has begun".
@@ -76,7 +58,7 @@ srvids! {
     LEASES = 0x534c_4541_0000_0001;
     /// Registered by a client that wants every message.
     ALL = 0xffff_ffff_ffff_ffff;
-}
+}}
 
 impl SrvId {
     /// The prefix of database streams during recovery; a counter from 1 follows.
@@ -90,14 +72,5 @@ impl SrvId {
     #[inline]
     pub const fn is_recovery_stream(self) -> bool {
         self.0 >> 48 == Self::RECOVERY_PREFIX.0 >> 48
-    }
-}
-
-impl fmt::Display for SrvId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.name() {
-            Some(name) => f.write_str(name),
-            None => write!(f, "0x{:016x}", self.0),
-        }
     }
 }
