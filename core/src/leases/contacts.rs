@@ -1,13 +1,11 @@
 //! Which nodes hear each other: to hear a node is not to be heard by it, and each needs both to count on the other.
 
-#[path = "relative/contacts.rs"]
-mod relative;
-
 use alloc::sync::Arc;
 
 use super::Member;
 use super::members::Members;
 use super::message::{Lists, Report};
+use super::relative::Shift;
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 
@@ -96,5 +94,21 @@ impl Contacts {
     /// Another leads.
     pub(super) fn forget_shuns(&mut self) {
         self.shuns = (Members::default(), Instant::START);
+    }
+}
+
+/// For the model checker: see [`relative`](super::relative).
+impl Contacts {
+    pub(super) fn shift(&mut self, shift: &Shift) {
+        for contact in self.members.values_mut() {
+            if let Some(at) = &mut contact.heard {
+                shift.moment(at);
+            }
+        }
+        if self.shuns.1 <= shift.now {
+            self.forget_shuns();
+        } else {
+            shift.moment(&mut self.shuns.1);
+        }
     }
 }

@@ -1,13 +1,11 @@
 //! Elections: a majority that no longer waits for the former leader votes for another.
 
-#[path = "relative/candidacy.rs"]
-mod relative;
-
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use super::leader::Leader;
 use super::message::{Message, Report, Term};
+use super::relative::{Renumber, Shift};
 use super::timing::{PROMISE, with_drift};
 use super::{Effect, Leases, Member};
 use crate::time::{Duration, Instant};
@@ -176,6 +174,23 @@ impl Leases {
         self.offers_changed += 1;
         self.leader = Some(leader);
         self.lead(now, out);
+    }
+}
+
+/// For the model checker: see [`relative`](super::relative).
+impl Candidacy {
+    /// None if no vote counts for it any more.
+    pub(super) fn shifted(mut self, shift: &Shift) -> Option<Self> {
+        let counts = shift.is_within(PROMISE, self.since);
+        shift.moment(&mut self.since);
+        counts.then_some(self)
+    }
+
+    pub(super) fn renumber(&mut self, new: &mut Renumber<'_>) {
+        for (member, report) in &mut self.votes {
+            report.renumber(*member, self.term.leader, new);
+        }
+        self.term.renumber(new);
     }
 }
 

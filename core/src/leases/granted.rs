@@ -1,11 +1,9 @@
 //! What this node has promised others: how long it waits for each, and what it has said of them.
 
-#[path = "relative/granted.rs"]
-mod relative;
-
 use alloc::collections::BTreeSet;
 
 use super::Member;
+use super::relative::{Count, Renumber, Shift};
 use super::timing::{OTHER_RULES_WAIT, with_drift};
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
@@ -122,6 +120,25 @@ impl Granted {
     /// Of two nodes the other leads now, and decides whose life is over.
     pub(super) fn forgive(&mut self, member: Member) {
         self.ended.retain(|(of, _)| *of != member);
+    }
+}
+
+/// For the model checker: see [`relative`](super::relative).
+impl Granted {
+    pub(super) fn shift(&mut self, shift: &Shift) {
+        for grant in self.members.values_mut() {
+            shift.deadline(&mut grant.until);
+            shift.deadline(&mut grant.silent_until);
+        }
+    }
+
+    pub(super) fn renumber(&mut self, new: &mut Renumber<'_>) {
+        for (member, grant) in &mut self.members {
+            grant.number = new(Count::Heartbeat(*member, grant.life), grant.number);
+            grant.life = new(Count::Life(*member), grant.life);
+        }
+        let ended = core::mem::take(&mut self.ended).into_iter();
+        self.ended = ended.map(|(member, life)| (member, new(Count::Life(member), life))).collect();
     }
 }
 

@@ -3,9 +3,6 @@
 //! It waits for no node for ever. Who reaches others and not the leader makes it give way to one that reaches more; where
 //! there is none, and where a node takes no orders, all others shun that node until its lease is over.
 
-#[path = "relative/leader.rs"]
-mod relative;
-
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -15,6 +12,7 @@ use super::granted::Granted;
 use super::members::Members;
 use super::message::{Addresses, Message, Report, Term};
 use super::own_lease::OwnLease;
+use super::relative::{Count, Renumber, Shift};
 use super::timing::{LONGEST, PROMISE, PROMISE_MAX, Timing};
 use super::{Effect, Member, Plant, Plants};
 use crate::time::{Duration, Instant};
@@ -469,6 +467,46 @@ impl Leader {
             out.extend(
                 others.map(|voter| Effect::Send(*voter, Message::HasEnded { of, number, term, lasts })),
             );
+        }
+    }
+}
+
+/// For the model checker: see [`relative`](super::relative).
+impl Leader {
+    pub(super) fn shift(&mut self, shift: &Shift) {
+        for question in self.questions.values_mut() {
+            shift.moment(&mut question.asked);
+            shift.moment(&mut question.sent);
+        }
+        for blocked in self.blocked.values_mut() {
+            blocked.since.iter_mut().for_each(|at| shift.moment(at));
+            blocked.shunned_until.iter_mut().for_each(|at| shift.deadline(at));
+        }
+        self.since.iter_mut().for_each(|at| shift.moment(at));
+        self.sent.retain(|_, at| shift.is_within(ORDER_AGAIN, *at));
+        self.sent.values_mut().for_each(|at| shift.moment(at));
+        self.gone.retain(|(.., at)| shift.is_within(LONGEST, *at));
+        self.gone.iter_mut().for_each(|(.., at)| shift.moment(at));
+        shift.moment(&mut self.due);
+    }
+
+    pub(super) fn renumber(&mut self, me: Member, new: &mut Renumber<'_>) {
+        self.term.renumber(new);
+        for (member, entry) in &mut self.table {
+            entry.life = entry.life.map(|life| new(Count::Life(*member), life));
+            entry.order = new(Count::Order(me), entry.order);
+        }
+        for ((member, life), mut orders) in core::mem::take(&mut self.orders) {
+            for (number, _) in &mut orders {
+                *number = new(Count::Order(me), *number);
+            }
+            self.orders.insert((member, new(Count::Life(member), life)), orders);
+        }
+        for question in self.questions.values_mut() {
+            question.number = new(Count::Order(me), question.number);
+        }
+        for (member, life, _) in &mut self.gone {
+            *life = new(Count::Life(*member), *life);
         }
     }
 }

@@ -1,12 +1,10 @@
 //! This node's own lease: until when a majority has promised to wait for it.
 
-#[path = "relative/own_lease.rs"]
-mod relative;
-
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use super::Member;
+use super::relative::{Count, Renumber, Shift};
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 
@@ -84,5 +82,24 @@ impl OwnLease {
         self.moments.clear();
         self.sent.clear();
         self.former = None;
+    }
+}
+
+/// For the model checker: see [`relative`](super::relative).
+impl OwnLease {
+    pub(super) fn shift(&mut self, shift: &Shift) {
+        // An answer to an older heartbeat would renew nothing.
+        self.sent.retain(|(_, at)| shift.is_within(shift.lease, *at));
+        self.sent.iter_mut().for_each(|(_, at)| shift.moment(at));
+        for at in self.answered.values_mut().chain(&mut self.moments) {
+            shift.moment_within(shift.lease, at);
+        }
+        self.former.iter_mut().for_each(|at| shift.moment(at));
+    }
+
+    pub(super) fn renumber(&mut self, beats: Count, new: &mut Renumber<'_>) {
+        for (number, _) in &mut self.sent {
+            *number = new(beats, *number);
+        }
     }
 }

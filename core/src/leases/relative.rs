@@ -1,12 +1,10 @@
 //! A node's state so that equal situations are equal whenever they come: a model checker has to know what it saw.
 //!
 //! [`Leases::seen_from`] moves all moments to one present and leaves out what has no effect any more.
-//! [`Leases::renumber`] is for numbers that only grow. The parts of a node are next to this file, each a child of the
-//! module whose fields it reads.
+//! [`Leases::renumber`] is for numbers that only grow. Each part of a node has its `shift` and `renumber` at the end of
+//! its own file.
 
-mod message;
-
-use super::message::{Report, Term};
+use super::message::{Message, Report, Term};
 use super::timing::with_drift;
 use super::{Leases, Member};
 use crate::time::{Duration, Instant};
@@ -149,6 +147,47 @@ impl Leases {
         }
         if let Some(leader) = &mut self.leader {
             leader.renumber(me, new);
+        }
+    }
+}
+
+impl Message {
+    /// Gives each number of a message under way another value, as [`Leases::renumber`] does.
+    pub fn renumber(&mut self, from: Member, to: Member, new: &mut dyn FnMut(Count, u64) -> u64) {
+        match self {
+            Self::Heartbeat { number, term, report, .. } => {
+                *number = new(Count::Heartbeat(from, report.life), *number);
+                report.renumber(from, term.leader, new);
+                term.renumber(new);
+            }
+            Self::Answer { number, life, term, .. } => {
+                *number = new(Count::Heartbeat(to, *life), *number);
+                *life = new(Count::Life(to), *life);
+                term.renumber(new);
+            }
+            Self::Over { life } => *life = new(Count::Life(to), *life),
+            Self::HasEnded { number, term, .. } | Self::Ended { number, term, .. } => {
+                *number = new(Count::Order(term.leader), *number);
+                term.renumber(new);
+            }
+            Self::Candidate { term, .. } | Self::Resigned { term, .. } => term.renumber(new),
+            Self::Vote { term, report, .. } => {
+                report.renumber(from, term.leader, new);
+                term.renumber(new);
+            }
+            Self::Gone { of, life, term } => {
+                *life = new(Count::Life(*of), *life);
+                term.renumber(new);
+            }
+            Self::Kept { made } => made.term.renumber(new),
+            Self::Nodes { list, .. } => list.made.term.renumber(new),
+            Self::ServedElsewhere { .. } => {}
+            Self::Order { term, life, answers, number, .. } => {
+                *answers = new(Count::Heartbeat(to, *life), *answers);
+                *life = new(Count::Life(to), *life);
+                *number = new(Count::Order(term.leader), *number);
+                term.renumber(new);
+            }
         }
     }
 }
