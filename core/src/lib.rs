@@ -19,6 +19,8 @@ pub mod bytes;
 #[cfg(feature = "protocols")]
 pub mod ctdb;
 #[cfg(feature = "protocols")]
+mod former_names;
+#[cfg(feature = "protocols")]
 pub mod gossip;
 pub mod host;
 #[cfg(feature = "protocols")]

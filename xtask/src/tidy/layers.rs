@@ -101,13 +101,15 @@ const TABLE: &[Row] = &[
     Row { module: "ctdb::database_stub", may: &[BELOW, SHARED, &["ctdb::control_answers"]] },
     Row { module: "ctdb::simulated_databases", may: &[BELOW, SHARED, &["ctdb::control_answers"]] },
     Row { module: "ctdb::*", may: &[BELOW, SHARED] },
+    Row { module: "former_names", may: &[&["gossip"]] },
     Row { module: "gossip", may: &[BELOW] },
     Row { module: "gossip::machine", may: &[BELOW, &["gossip"]] },
     Row { module: "gossip::commands", may: &[BELOW, &["gossip"]] },
     Row { module: "gossip::types", may: &[BELOW] },
     Row { module: "gossip::slots", may: &[BELOW, &["gossip::types"]] },
-    Row { module: "gossip::wire", may: &[&["bytes", "gossip::types", "gossip::slots"]] },
-    Row { module: "gossip::resp", may: &[BELOW] },
+    Row { module: "gossip::wire", may: &[&["bytes", "gossip::types", "gossip::slots", "former_names"]] },
+    Row { module: "gossip::resp", may: &[BELOW, &["former_names"]] },
+    Row { module: "gossip::notice", may: &[BELOW, WORDS, &["former_names"]] },
     // The file is text; its tests draw on the codecs' few cases.
     Row {
         module: "gossip::nodes_conf",

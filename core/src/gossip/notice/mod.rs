@@ -8,6 +8,7 @@ use core::net::{IpAddr, SocketAddr};
 use super::config::Role;
 use super::types::{Epoch, NodeId};
 use crate::bytes::DecodeError;
+pub use crate::former_names::gossip_notice::*;
 use crate::host::FileError;
 use crate::kinds::kinds;
 use crate::machine::Why;
@@ -322,26 +323,6 @@ pub enum UnknownFeature {
     /// This bit among the flags of a packet.
     PacketFlag(u8),
 }
-
-/// The earlier name.
-#[deprecated(note = "now `PacketProblem`")]
-pub type Oddity = PacketProblem;
-
-/// The earlier name.
-#[deprecated(note = "now `ForgetCause`")]
-pub type Forgot = ForgetCause;
-
-/// The earlier name.
-#[deprecated(note = "now `NoElectionCause`")]
-pub type Barred = NoElectionCause;
-
-/// The earlier name.
-#[deprecated(note = "now `PreviousRole`")]
-pub type Was = PreviousRole;
-
-/// The earlier name.
-#[deprecated(note = "now `FailoverMode`")]
-pub type Manual = FailoverMode;
 
 kinds! {
     "listening" Info Self::Listening { .. },

@@ -13,6 +13,7 @@ pub use self::replies::{DEPTH_MAX, REPLY_BYTES_MAX, Replies, VALUES_MAX, Value};
 pub use self::requests::{ARGUMENT_COST, ARGUMENTS_MAX, LINE_BYTES_MAX, REQUEST_BYTES_MAX, Requests};
 pub use self::write::ReplyWriter;
 pub(crate) use self::write::command;
+pub use crate::former_names::gossip_resp::*;
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -27,10 +28,6 @@ pub enum Resp {
     /// RESP3: with maps, a null and texts for people.
     Three,
 }
-
-/// The earlier name.
-#[deprecated(note = "now `ReplyWriter`")]
-pub type Out<'a> = ReplyWriter<'a>;
 
 /// Why a stream cannot continue. Prints as Redis' error, without the `-ERR ` before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

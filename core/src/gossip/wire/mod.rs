@@ -23,21 +23,7 @@ pub use self::write::{
     finish, push_entries, push_fail, push_forgotten, push_hostname, push_module, push_publish, push_shard_id,
     push_template, push_update, push_zone, set_kind, set_mflags,
 };
-
-/// The earlier name.
-#[deprecated(note = "now `PacketError`")]
-pub type Refused = PacketError;
-
-/// The earlier name.
-#[deprecated(note = "now `EntryTemplate`")]
-pub type Card = EntryTemplate;
-
-/// The earlier name.
-#[deprecated(note = "now `EntryChanges`")]
-pub type Fares = EntryChanges;
-
-#[doc(hidden)]
-pub use self::write::push_template as push_card;
+pub use crate::former_names::gossip_wire::*;
 
 /// Bytes of the header every packet begins with.
 pub const HEADER: usize = 2256;
