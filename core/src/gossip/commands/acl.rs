@@ -55,18 +55,14 @@ fn getuser(machine: &mut Gossip, call: &mut Request<'_>) {
     }
     let mut reply = call.reply();
     reply.map(6);
-    reply.bulk("flags");
-    reply.set(2);
+    reply.key("flags").set(2);
     reply.bulk("on");
     reply.bulk("nopass");
-    reply.bulk("passwords");
-    reply.array(0);
+    reply.key("passwords").array(0);
     for (what, rule) in [("commands", "+@all"), ("keys", "~*"), ("channels", "&*")] {
-        reply.bulk(what);
-        reply.bulk(rule);
+        reply.key(what).bulk(rule);
     }
-    reply.bulk("selectors");
-    reply.array(0);
+    reply.key("selectors").array(0);
 }
 
 /// `ACL DELUSER name …`

@@ -72,23 +72,15 @@ pub(super) fn hello(machine: &mut Gossip, call: &mut Request<'_>) {
     call.resp = resp;
     let mut reply = call.reply();
     reply.map(7 + usize::from(machine.config.zone.is_some()));
-    reply.bulk("server");
-    reply.bulk(if machine.server().is_valkey { "valkey" } else { "redis" });
-    reply.bulk("version");
-    reply.bulk(&*machine.server().version);
-    reply.bulk("proto");
-    reply.integer(if resp == Resp::Three { 3 } else { 2 });
-    reply.bulk("id");
-    reply.integer(id as i64);
-    reply.bulk("mode");
-    reply.bulk("cluster");
-    reply.bulk("role");
-    reply.bulk(if is_master { "master" } else { "replica" });
-    reply.bulk("modules");
-    reply.array(0);
+    reply.key("server").bulk(if machine.server().is_valkey { "valkey" } else { "redis" });
+    reply.key("version").bulk(&*machine.server().version);
+    reply.key("proto").integer(if resp == Resp::Three { 3 } else { 2 });
+    reply.key("id").integer(id as i64);
+    reply.key("mode").bulk("cluster");
+    reply.key("role").bulk(if is_master { "master" } else { "replica" });
+    reply.key("modules").array(0);
     if let Some(zone) = &machine.config.zone {
-        reply.bulk("availability_zone");
-        reply.bulk(zone.as_bytes());
+        reply.key("availability_zone").bulk(zone.as_bytes());
     }
 }
 

@@ -265,11 +265,9 @@ pub(super) fn trackinginfo(machine: &mut Gossip, call: &mut Request<'_>) {
     }
     let mut reply = call.reply();
     reply.map(3);
-    reply.bulk("flags");
-    reply.set(flags.len());
+    reply.key("flags").set(flags.len());
     flags.iter().for_each(|flag| reply.bulk(flag));
-    reply.bulk("redirect");
-    reply.integer(tracking.map_or(-1, |tracking| tracking.redirect as i64));
+    reply.key("redirect").integer(tracking.map_or(-1, |tracking| tracking.redirect as i64));
     reply.bulk("prefixes");
     let none = BTreeSet::new();
     let prefixes = tracking.map_or(&none, |tracking| &tracking.prefixes);

@@ -56,9 +56,7 @@ pub(super) fn replicas(machine: &mut Gossip, call: &mut Request<'_>) {
     let kind = machine.client_kind(call);
     let lines: Vec<String> =
         machine.table.replicas_of(master).map(|(at, node)| line(machine, kind, at, node)).collect();
-    let mut reply = call.reply();
-    reply.array(lines.len());
-    lines.iter().for_each(|line| reply.bulk(line));
+    call.reply().bulks(&lines);
 }
 
 pub(super) fn count_failure_reports(machine: &mut Gossip, call: &mut Request<'_>) {
@@ -170,20 +168,17 @@ fn slot_node(machine: &Gossip, reply: &mut ReplyWriter<'_>, node: &Node, kind: C
     let other_ip = preferred != Preferred::Ip;
     reply.map(usize::from(other_ip) + usize::from(hostname.is_some()) + usize::from(node.zone.is_some()));
     if other_ip {
-        reply.bulk("ip");
-        reply.bulk(client_ip(node, kind));
+        reply.key("ip").bulk(client_ip(node, kind));
     }
     if let Some(hostname) = hostname {
-        reply.bulk("hostname");
-        reply.bulk(hostname);
+        reply.key("hostname").bulk(hostname);
     }
     zone(reply, node);
 }
 
 fn zone(reply: &mut ReplyWriter<'_>, node: &Node) {
     if let Some(zone) = &node.zone {
-        reply.bulk("availability-zone");
-        reply.bulk(zone.as_bytes());
+        reply.key("availability-zone").bulk(zone.as_bytes());
     }
 }
 
@@ -201,20 +196,17 @@ pub(super) fn shards(machine: &mut Gossip, call: &mut Request<'_>) {
     for (at, master) in masters {
         let shard_id = master.shard_id.as_deref().filter(|_| !machine.keeps_data());
         reply.map(2 + usize::from(shard_id.is_some()));
-        reply.bulk("slots");
-        reply.array(2 * master.slots().ranges().len());
+        reply.key("slots").array(2 * master.slots().ranges().len());
         for &(first, last) in master.slots().ranges() {
             reply.integer(first.into());
             reply.integer(last.into());
         }
         let replicas: Vec<(Ix, &Node)> = machine.table.replicas_of(at).collect();
-        reply.bulk("nodes");
-        reply.array(1 + replicas.len());
+        reply.key("nodes").array(1 + replicas.len());
         shard_node(machine, &mut reply, at, master, kind);
         replicas.iter().for_each(|&(at, node)| shard_node(machine, &mut reply, at, node, kind));
         if let Some(id) = shard_id {
-            reply.bulk("id");
-            reply.bulk(id.bytes());
+            reply.key("id").bulk(id.bytes());
         }
     }
 }
@@ -238,26 +230,18 @@ fn shard_node(machine: &Gossip, reply: &mut ReplyWriter<'_>, at: Ix, node: &Node
     reply.map(
         6 + ports.clone().count() + usize::from(node.hostname.is_some()) + usize::from(node.zone.is_some()),
     );
-    reply.bulk("id");
-    reply.bulk(node.id.bytes());
+    reply.key("id").bulk(node.id.bytes());
     for (name, port) in ports {
-        reply.bulk(name);
-        reply.integer(port.into());
+        reply.key(name).integer(port.into());
     }
-    reply.bulk("ip");
-    reply.bulk(client_ip(node, kind));
-    reply.bulk("endpoint");
-    reply.bulk(machine.endpoint(node, kind).unwrap_or_default());
+    reply.key("ip").bulk(client_ip(node, kind));
+    reply.key("endpoint").bulk(machine.endpoint(node, kind).unwrap_or_default());
     if let Some(hostname) = &node.hostname {
-        reply.bulk("hostname");
-        reply.bulk(hostname.as_bytes());
+        reply.key("hostname").bulk(hostname.as_bytes());
     }
-    reply.bulk("role");
-    reply.bulk(if is_replica { "replica" } else { "master" });
-    reply.bulk("replication-offset");
-    reply.integer(i64::try_from(offset).unwrap_or(i64::MAX));
-    reply.bulk("health");
-    reply.bulk(health);
+    reply.key("role").bulk(if is_replica { "replica" } else { "master" });
+    reply.key("replication-offset").integer(i64::try_from(offset).unwrap_or(i64::MAX));
+    reply.key("health").bulk(health);
     zone(reply, node);
 }
 
@@ -274,17 +258,11 @@ pub(super) fn links(machine: &mut Gossip, call: &mut Request<'_>) {
     reply.array(known.len());
     for (link, node) in known {
         reply.map(6);
-        reply.bulk("direction");
-        reply.bulk(if link.inbound { "from" } else { "to" });
-        reply.bulk("node");
-        reply.bulk(machine.table.get(node).id.bytes());
-        reply.bulk("create-time");
-        reply.integer(i64::try_from(machine.wall.millis(link.since)).unwrap_or_default());
-        reply.bulk("events");
-        reply.bulk("r");
-        reply.bulk("send-buffer-allocated");
-        reply.integer(0);
-        reply.bulk("send-buffer-used");
-        reply.integer(0);
+        reply.key("direction").bulk(if link.inbound { "from" } else { "to" });
+        reply.key("node").bulk(machine.table.get(node).id.bytes());
+        reply.key("create-time").integer(i64::try_from(machine.wall.millis(link.since)).unwrap_or_default());
+        reply.key("events").bulk("r");
+        reply.key("send-buffer-allocated").integer(0);
+        reply.key("send-buffer-used").integer(0);
     }
 }

@@ -92,9 +92,7 @@ fn getkeys(_: &mut Gossip, call: &mut Request<'_>) {
     if keys.is_empty() && !row.flags.contains(Flags::NO_MANDATORY_KEYS) {
         return call.error("Invalid arguments specified for command");
     }
-    let mut reply = call.reply();
-    reply.array(keys.len());
-    keys.iter().for_each(|key| reply.bulk(key));
+    call.reply().bulks(&keys);
 }
 
 /// Name, arity, flags, first key, last key, step; then categories, hints and key specifications,

@@ -279,8 +279,7 @@ fn get(machine: &mut Gossip, call: &mut Request<'_>) {
     let mut reply = call.reply();
     reply.map(told.len());
     for (name, value) in told {
-        reply.bulk(name);
-        reply.bulk(value);
+        reply.key(name).bulk(value);
     }
 }
 

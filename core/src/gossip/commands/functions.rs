@@ -204,12 +204,9 @@ fn crc64(bytes: &[u8]) -> u64 {
 fn stats(_: &mut Gossip, call: &mut Request<'_>) {
     let mut reply = call.reply();
     reply.map(2);
-    reply.bulk("running_script");
-    reply.null();
-    reply.bulk("engines");
-    reply.map(1);
-    reply.bulk("LUA");
-    reply.map(2);
+    reply.key("running_script").null();
+    reply.key("engines").map(1);
+    reply.key("LUA").map(2);
     for counted in ["libraries_count", "functions_count"] {
         reply.bulk(counted);
         reply.integer(0);

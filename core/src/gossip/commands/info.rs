@@ -144,8 +144,7 @@ pub(super) fn memory_stats(machine: &mut Gossip, call: &mut Request<'_>) {
     let mut reply = call.reply();
     reply.map(measured.len() + none.len());
     for (name, value) in measured.into_iter().chain(none.map(|name| (name, 0))) {
-        reply.bulk(name);
-        reply.integer(value as i64);
+        reply.key(name).integer(value as i64);
     }
 }
 

@@ -44,8 +44,7 @@ pub(super) fn slot_stats(machine: &mut Gossip, call: &mut Request<'_>) {
         reply.array(2);
         reply.integer(slot.into());
         reply.map(1);
-        reply.bulk("key-count");
-        reply.integer(keys);
+        reply.key("key-count").integer(keys);
     }
 }
 

@@ -95,6 +95,18 @@ impl<'a> ReplyWriter<'a> {
         }
     }
 
+    /// A key of a map; its value is to follow.
+    pub(crate) fn key(&mut self, key: &str) -> &mut Self {
+        self.bulk(key);
+        self
+    }
+
+    /// An array of bulks.
+    pub(crate) fn bulks(&mut self, all: &[impl AsRef<[u8]>]) {
+        self.array(all.len());
+        all.iter().for_each(|bytes| self.bulk(bytes));
+    }
+
     /// A text for people: `=6`, `txt:` and two bytes; in RESP2 `$2`.
     pub fn verbatim(&mut self, text: &str) {
         if self.resp == Resp::Two {
