@@ -35,6 +35,29 @@ const B: &str = "10.0.0.2";
 const C: &str = "10.0.0.3";
 const D: &str = "fd00::4";
 
+/// Whether the kernel has an address.
+const IN_KERNEL: bool = true;
+const MISSING: bool = false;
+
+/// The node that holds an address, and the interface that the address is assigned to.
+type State = (Option<Pnn>, Option<&'static str>);
+const NOBODY: State = (None, None);
+const ELSEWHERE: State = (Some(OTHER), None);
+const ETH0: State = (Some(ME), Some("eth0"));
+const ETH1: State = (Some(ME), Some("eth1"));
+
+/// What leads to a situation. A step that names no address is about `A`.
+enum Step {
+    Hold(&'static str),
+    Elsewhere,
+    /// An interface loses its link.
+    Down(&'static str),
+    /// A take begins, with the address in the kernel or not.
+    Taking(bool),
+    Releasing,
+    Deleting,
+}
+
 fn ip(text: &str) -> IpAddr {
     text.parse().unwrap()
 }
@@ -76,6 +99,21 @@ impl Bench {
             jobs: Jobs::default(),
             out: Out::new(),
         }
+    }
+
+    fn after(steps: &[Step]) -> Self {
+        let mut bench = Self::new();
+        for step in steps {
+            match *step {
+                Step::Hold(address) => bench.hold(address),
+                Step::Elsewhere => bench.elsewhere(A),
+                Step::Down(interface) => assert_eq!(bench.table.set_link(interface, false), Some(true)),
+                Step::Taking(have) => drop(bench.takeover(A, have)),
+                Step::Releasing => drop(bench.release(A, Some(OTHER), IN_KERNEL)),
+                Step::Deleting => assert_eq!(bench.table.delete(ip(A)), Deleted::Marked),
+            }
+        }
+        bench
     }
 
     /// Calls the table with a context.

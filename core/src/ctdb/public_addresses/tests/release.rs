@@ -1,48 +1,34 @@
 //! RELEASE_IP and dropping all: one row a situation.
 
+use super::Step::{Elsewhere, Hold, Releasing, Taking};
 use super::*;
-
-type Setting = fn(&mut Bench);
-type State = (Option<Pnn>, Option<&'static str>);
-
-const IN_KERNEL: bool = true;
-const MISSING: bool = false;
-const NOBODY: State = (None, None);
-const ELSEWHERE: State = (Some(OTHER), None);
-const ETH0: State = (Some(ME), Some("eth0"));
 
 fn run(interface: Option<&str>) -> Release {
     Release::Run { interface: interface.map(Into::into), bits: 24 }
 }
 
 /// The situation, what is done to reach it, what the kernel has, the answer, the state behind.
-type Row = (&'static str, Setting, bool, Release, State);
+type Row = (&'static str, &'static [Step], bool, Release, State);
 
 fn rows() -> [Row; 9] {
-    let taking: Setting = |b| drop(b.takeover(A, false));
-    let releasing: Setting = |b| {
-        b.hold(A);
-        b.release(A, Some(OTHER), true);
-    };
     [
-        ("held, in kernel", |b| b.hold(A), IN_KERNEL, run(Some("eth0")), ETH0),
-        ("held, missing", |b| b.hold(A), MISSING, Release::Redundant, NOBODY),
-        ("unknown, in kernel", |_| {}, IN_KERNEL, run(None), NOBODY),
-        ("unknown, missing", |_| {}, MISSING, Release::Redundant, NOBODY),
-        ("elsewhere, in kernel", |b| b.elsewhere(A), IN_KERNEL, run(None), ELSEWHERE),
-        ("being taken, in kernel", taking, IN_KERNEL, Release::Busy, ETH0),
-        ("being taken, missing", taking, MISSING, Release::Redundant, NOBODY),
-        ("being released, in kernel", releasing, IN_KERNEL, Release::Busy, ETH0),
-        ("being released, missing", releasing, MISSING, Release::Redundant, NOBODY),
+        ("held, in kernel", &[Hold(A)], IN_KERNEL, run(Some("eth0")), ETH0),
+        ("held, missing", &[Hold(A)], MISSING, Release::Redundant, NOBODY),
+        ("unknown, in kernel", &[], IN_KERNEL, run(None), NOBODY),
+        ("unknown, missing", &[], MISSING, Release::Redundant, NOBODY),
+        ("elsewhere, in kernel", &[Elsewhere], IN_KERNEL, run(None), ELSEWHERE),
+        ("being taken, in kernel", &[Taking(MISSING)], IN_KERNEL, Release::Busy, ETH0),
+        ("being taken, missing", &[Taking(MISSING)], MISSING, Release::Redundant, NOBODY),
+        ("being released, in kernel", &[Hold(A), Releasing], IN_KERNEL, Release::Busy, ETH0),
+        ("being released, missing", &[Hold(A), Releasing], MISSING, Release::Redundant, NOBODY),
     ]
 }
 
 #[test]
 fn every_situation_has_its_answer() {
-    for (what, set, have, answer, state) in rows() {
+    for (what, steps, have, answer, state) in rows() {
         for holder in [Some(Pnn(2)), None, Some(ME)] {
-            let mut bench = Bench::new();
-            set(&mut bench);
+            let mut bench = Bench::after(steps);
             assert_eq!(bench.release(A, holder, have), answer, "{what}");
             // A redundant release tells us the holder; that it is us only we can say.
             let told = (holder.filter(|&holder| holder != ME), None);
@@ -55,9 +41,8 @@ fn every_situation_has_its_answer() {
 
 #[test]
 fn all_are_dropped_one_after_another() {
-    for (what, set, have, answer, after) in rows() {
-        let mut bench = Bench::new();
-        set(&mut bench);
+    for (what, steps, have, answer, after) in rows() {
+        let mut bench = Bench::after(steps);
         assert_eq!(bench.with(|table, cx| table.drop_one(cx, ip(A), have)), answer, "{what}");
         assert_eq!(bench.state(A), after, "{what}");
     }
@@ -72,18 +57,15 @@ fn all_are_dropped_one_after_another() {
 
 #[test]
 fn a_release_ends_as_the_kernel_says() {
-    let held: Setting = |b| b.hold(A);
-    let elsewhere: Setting = |b| b.elsewhere(A);
     for (before, holder, still_there, end, after) in [
-        (held, Some(Pnn(2)), false, Released::Done { deleted: false }, (Some(Pnn(2)), None)),
-        (held, None, false, Released::Done { deleted: false }, NOBODY),
-        (held, Some(ME), false, Released::Done { deleted: false }, NOBODY),
-        (held, Some(Pnn(2)), true, Released::Stays, ETH0),
-        (elsewhere, None, false, Released::Done { deleted: false }, NOBODY),
-        (elsewhere, Some(Pnn(2)), true, Released::Stays, ELSEWHERE),
+        (Hold(A), Some(Pnn(2)), false, Released::Done { deleted: false }, (Some(Pnn(2)), None)),
+        (Hold(A), None, false, Released::Done { deleted: false }, NOBODY),
+        (Hold(A), Some(ME), false, Released::Done { deleted: false }, NOBODY),
+        (Hold(A), Some(Pnn(2)), true, Released::Stays, ETH0),
+        (Elsewhere, None, false, Released::Done { deleted: false }, NOBODY),
+        (Elsewhere, Some(Pnn(2)), true, Released::Stays, ELSEWHERE),
     ] {
-        let mut bench = Bench::new();
-        before(&mut bench);
+        let mut bench = Bench::after(&[before]);
         assert!(matches!(bench.release(A, holder, true), Release::Run { .. }));
         assert_eq!(bench.release_ended(A, holder, still_there), end);
         assert_eq!(bench.state(A), after);

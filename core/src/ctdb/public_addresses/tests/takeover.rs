@@ -1,9 +1,9 @@
 //! TAKEOVER_IP: one row a situation.
 
+use super::Step::{Deleting, Down, Elsewhere, Hold, Releasing, Taking};
 use super::*;
 
 type Setting = fn(&mut Bench);
-type State = (Option<Pnn>, Option<&'static str>);
 
 fn take(interface: &str) -> Takeover {
     Takeover::Take { interface: interface.into(), bits: 24 }
@@ -13,166 +13,91 @@ fn update(from: Option<&str>, to: &str) -> Takeover {
     Takeover::Update { from: from.map(Into::into), to: to.into(), bits: 24 }
 }
 
-fn link(bench: &mut Bench, name: &str, up: bool) {
-    assert_eq!(bench.table.set_link(name, up), Some(true));
-}
-
-const NOBODY: State = (None, None);
-const ELSEWHERE: State = (Some(OTHER), None);
-const ETH0: State = (Some(ME), Some("eth0"));
-const ETH1: State = (Some(ME), Some("eth1"));
-
 #[test]
 fn every_situation_has_its_answer() {
-    const IN_KERNEL: bool = true;
-    const MISSING: bool = false;
     let refused = Takeover::Refused;
-    let rows: &[(&str, Setting, bool, Takeover, State)] = &[
+    let rows: &[(&str, &[Step], bool, Takeover, State)] = &[
         // The measured table.
-        ("held, in kernel, interface fine", |b| b.hold(A), IN_KERNEL, Takeover::Held, ETH0),
-        ("held, missing in kernel", |b| b.hold(A), MISSING, take("eth0"), ETH0),
+        ("held, in kernel, interface fine", &[Hold(A)], IN_KERNEL, Takeover::Held, ETH0),
+        ("held, missing in kernel", &[Hold(A)], MISSING, take("eth0"), ETH0),
         (
             "held, its interface down, another up",
-            |b| {
-                b.hold(A);
-                link(b, "eth0", false);
-            },
+            &[Hold(A), Down("eth0")],
             IN_KERNEL,
             update(Some("eth0"), "eth1"),
             ETH1,
         ),
         (
             "held, another interface has two addresses less",
-            |b| {
-                b.hold(A);
-                b.hold(B);
-            },
+            &[Hold(A), Hold(B)],
             IN_KERNEL,
             update(Some("eth0"), "eth1"),
             ETH1,
         ),
-        ("in kernel, holder unknown", |_| {}, IN_KERNEL, update(None, "eth0"), ETH0),
+        ("in kernel, holder unknown", &[], IN_KERNEL, update(None, "eth0"), ETH0),
         (
             "in kernel, holder another node",
-            |b| b.elsewhere(A),
+            &[Elsewhere],
             IN_KERNEL,
             Takeover::Conflict { holder: OTHER },
             ELSEWHERE,
         ),
-        (
-            "being released, still in kernel",
-            |b| {
-                b.hold(A);
-                b.release(A, Some(OTHER), true);
-            },
-            IN_KERNEL,
-            Takeover::Held,
-            ETH0,
-        ),
+        ("being released, still in kernel", &[Hold(A), Releasing], IN_KERNEL, Takeover::Held, ETH0),
         // The rest.
-        ("unknown, not in kernel", |_| {}, MISSING, take("eth0"), ETH0),
-        ("elsewhere, not in kernel", |b| b.elsewhere(A), MISSING, take("eth0"), ETH0),
-        ("fewest addresses", |b| b.hold(B), MISSING, take("eth1"), ETH1),
-        ("first interface down", |b| link(b, "eth0", false), MISSING, take("eth1"), ETH1),
-        (
-            "all down",
-            |b| {
-                link(b, "eth0", false);
-                link(b, "eth1", false);
-            },
-            MISSING,
-            refused(Refused::NoInterface),
-            NOBODY,
-        ),
+        ("unknown, not in kernel", &[], MISSING, take("eth0"), ETH0),
+        ("elsewhere, not in kernel", &[Elsewhere], MISSING, take("eth0"), ETH0),
+        ("fewest addresses", &[Hold(B)], MISSING, take("eth1"), ETH1),
+        ("first interface down", &[Down("eth0")], MISSING, take("eth1"), ETH1),
+        ("all down", &[Down("eth0"), Down("eth1")], MISSING, refused(Refused::NoInterface), NOBODY),
         (
             "held, all down",
-            |b| {
-                b.hold(A);
-                link(b, "eth0", false);
-                link(b, "eth1", false);
-            },
+            &[Hold(A), Down("eth0"), Down("eth1")],
             IN_KERNEL,
             refused(Refused::NoInterface),
             ETH0,
         ),
         (
             "held, another interface has one address less",
-            |b| {
-                b.hold(A);
-                b.hold(B);
-                b.hold(D);
-            },
+            &[Hold(A), Hold(B), Hold(D)],
             IN_KERNEL,
             Takeover::Held,
             ETH0,
         ),
-        (
-            "held, missing, its interface down",
-            |b| {
-                b.hold(A);
-                link(b, "eth0", false);
-            },
-            MISSING,
-            take("eth1"),
-            ETH1,
-        ),
+        ("held, missing, its interface down", &[Hold(A), Down("eth0")], MISSING, take("eth1"), ETH1),
         (
             "held, missing, another interface has two addresses less",
-            |b| {
-                b.hold(A);
-                b.hold(B);
-            },
+            &[Hold(A), Hold(B)],
             MISSING,
             take("eth1"),
             ETH1,
         ),
-        (
-            "held, missing, to be deleted",
-            |b| {
-                b.hold(A);
-                assert_eq!(b.table.delete(ip(A)), Deleted::Marked);
-            },
-            MISSING,
-            take("eth0"),
-            ETH0,
-        ),
+        ("held, missing, to be deleted", &[Hold(A), Deleting], MISSING, take("eth0"), ETH0),
         (
             "being released, gone from the kernel",
-            |b| {
-                b.hold(A);
-                b.release(A, Some(OTHER), true);
-            },
+            &[Hold(A), Releasing],
             MISSING,
             refused(Refused::Changing),
             ETH0,
         ),
         (
             "being released, gone from the kernel, its interface down",
-            |b| {
-                b.hold(A);
-                b.release(A, Some(OTHER), true);
-                link(b, "eth0", false);
-            },
+            &[Hold(A), Releasing, Down("eth0")],
             MISSING,
             refused(Refused::Changing),
             ETH0,
         ),
-        ("being taken", |b| drop(b.takeover(A, false)), MISSING, refused(Refused::Changing), ETH0),
-        ("being taken, there already", |b| drop(b.takeover(A, false)), IN_KERNEL, Takeover::Held, ETH0),
+        ("being taken", &[Taking(MISSING)], MISSING, refused(Refused::Changing), ETH0),
+        ("being taken, there already", &[Taking(MISSING)], IN_KERNEL, Takeover::Held, ETH0),
         (
             "being moved, and the new interface down",
-            |b| {
-                b.takeover(A, true);
-                link(b, "eth0", false);
-            },
+            &[Taking(IN_KERNEL), Down("eth0")],
             IN_KERNEL,
             refused(Refused::Changing),
             ETH0,
         ),
     ];
-    for (what, set, have, answer, after) in rows {
-        let mut bench = Bench::new();
-        set(&mut bench);
+    for (what, steps, have, answer, after) in rows {
+        let mut bench = Bench::after(steps);
         assert_eq!(bench.takeover(A, *have), *answer, "{what}");
         assert_eq!(bench.state(A), *after, "{what}");
         let runs = matches!(answer, Takeover::Take { .. } | Takeover::Update { .. });
