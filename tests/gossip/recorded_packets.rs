@@ -80,13 +80,9 @@ fn kinds(packets: &[Vec<u8>]) -> Vec<Kind> {
 
 /// What the machine said to a node on its own stream to it.
 fn told(node: &mut TestNode, id: NodeId) -> Vec<Vec<u8>> {
-    let sent = std::mem::take(&mut node.sent);
     let table = node.machine.table();
     let link = table.get(table.find(&id).unwrap()).link().unwrap();
-    let (those, others) = sent.into_iter().partition(|sent| sent.link == link);
-    node.sent = others;
-    let those: Vec<super::test_node::Sent> = those;
-    those.into_iter().map(|sent| sent.bytes).collect()
+    node.said(link)
 }
 
 fn flags(node: &TestNode, id: NodeId) -> NodeFlags {

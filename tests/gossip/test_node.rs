@@ -9,18 +9,12 @@ use standin_core::machine::{
 };
 use standin_core::time::{Duration, Instant};
 
-/// What the machine did on its streams.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Sent {
-    pub(crate) link: LinkId,
-    pub(crate) bytes: Vec<u8>,
-}
-
 pub(crate) struct TestNode {
     pub(crate) machine: Gossip,
     out: Outbox<Gossip>,
     pub(crate) now: Instant,
-    pub(crate) sent: Vec<Sent>,
+    /// What the machine sent, and on which stream.
+    pub(crate) sent: Vec<(LinkId, Vec<u8>)>,
     pub(crate) notices: Vec<Notice>,
     pub(crate) dials: Vec<(LinkId, SocketAddr)>,
     pub(crate) closed: Vec<LinkId>,
@@ -66,7 +60,7 @@ impl TestNode {
                     later.push(Input::Port(port, Ok(Endpoint::Tcp(at))));
                 }
                 Effect::Dial { link, to, .. } => self.dials.push((link, to)),
-                Effect::Send { link, bytes } => self.sent.push(Sent { link, bytes }),
+                Effect::Send { link, bytes } => self.sent.push((link, bytes)),
                 Effect::Close { link, .. } => self.closed.push(link),
                 Effect::Start { job, what: Job::ReadFile { .. } } => {
                     let read = self.file.clone().ok_or(FileError::Missing);
@@ -134,10 +128,7 @@ impl TestNode {
 
     /// What a stream had to say since the last time.
     pub(crate) fn said(&mut self, link: LinkId) -> Vec<Vec<u8>> {
-        let (those, others) = std::mem::take(&mut self.sent).into_iter().partition(|sent| sent.link == link);
-        self.sent = others;
-        let those: Vec<Sent> = those;
-        those.into_iter().map(|sent| sent.bytes).collect()
+        self.sent.extract_if(.., |(on, _)| *on == link).map(|(_, bytes)| bytes).collect()
     }
 
     /// A command on a client's stream, in one line; the reply as text.

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use crate::test_cluster::client::Client;
+use crate::test_cluster::node_messages::{Instead, Rule};
 use crate::test_cluster::{SECOND, TestCluster};
 use standin_core::ctdb::config::Config;
 use standin_core::ctdb::types::{ControlFlags, Opcode, Pnn, SrvId, TunnelId};
@@ -17,9 +18,8 @@ const PROCESS: Pid = Pid(1_002);
 const STOPPED: [RequestData; 2] = [RequestData::StopNode, RequestData::ContinueNode];
 
 fn statistics(cluster: &mut TestCluster, client: Client) -> Statistics {
-    let reply = cluster.call(client, &RequestData::Statistics);
-    let read = ReplyData::decode(Opcode::STATISTICS, reply.status, &reply.data);
-    let Ok(ReplyData::Statistics(statistics)) = read else { panic!("no statistics but {read:?}") };
+    let read = cluster.read(client, &RequestData::Statistics);
+    let ReplyData::Statistics(statistics) = read else { panic!("no statistics but {read:?}") };
     *statistics
 }
 
@@ -126,10 +126,7 @@ fn an_unanswered_control_counts_as_a_timeout() {
     let mut cluster = TestCluster::settled(&Config::default());
     let client = cluster.client(1);
     let before = statistics(&mut cluster, client).timeouts.control;
-    cluster.wire.rules.push(crate::test_cluster::node_messages::Rule {
-        instead: crate::test_cluster::node_messages::Instead::Silence,
-        ..crate::test_cluster::node_messages::Rule::refuse(2, None, |asked| asked.opcode == Opcode::PING)
-    });
+    cluster.wire.rules.push(Rule::answer(2, None, Opcode::PING, Instead::Silence));
     let asked = cluster.ask(client, Pnn(2), &RequestData::Ping, ControlFlags::empty());
     cluster.run(61 * SECOND);
     assert_eq!(cluster.replies(client, asked)[0].error, "ctdb_control timed out");
@@ -140,13 +137,9 @@ fn an_unanswered_control_counts_as_a_timeout() {
 fn the_log_level_is_what_was_last_set() {
     let mut cluster = TestCluster::settled(&Config::default());
     let client = cluster.client(1);
-    let level = |cluster: &mut TestCluster| {
-        let reply = cluster.call(client, &RequestData::GetDebug);
-        ReplyData::decode(Opcode::GET_DEBUG, reply.status, &reply.data)
-    };
-    assert_eq!(level(&mut cluster), Ok(ReplyData::DebugLevel(DebugLevel::NOTICE)));
+    assert_eq!(cluster.read(client, &RequestData::GetDebug), ReplyData::DebugLevel(DebugLevel::NOTICE));
     assert_eq!(cluster.call(client, &RequestData::SetDebug(DebugLevel::DEBUG)).status, 0);
-    assert_eq!(level(&mut cluster), Ok(ReplyData::DebugLevel(DebugLevel::DEBUG)));
+    assert_eq!(cluster.read(client, &RequestData::GetDebug), ReplyData::DebugLevel(DebugLevel::DEBUG));
     assert_eq!(cluster.machine(1).config().debug_level, DebugLevel::DEBUG);
     assert_eq!(cluster.machine(0).config().debug_level, DebugLevel::NOTICE);
 }
@@ -272,11 +265,8 @@ fn a_clients_connections_are_forgotten_with_it_where_the_address_is() {
         |port| Connection { client: WireAddr(SocketAddr::from(([192, 168, 7, 7], port))), server };
     let known = |cluster: &mut TestCluster, pnn| {
         let client = cluster.client(pnn);
-        let reply = cluster.call(client, &RequestData::GetTcpTickleList(server));
-        let Ok(ReplyData::Tickles(list)) = ReplyData::decode(Opcode::GET_TCP_TICKLE_LIST, 0, &reply.data)
-        else {
-            panic!("no list")
-        };
+        let read = cluster.read(client, &RequestData::GetTcpTickleList(server));
+        let ReplyData::Tickles(list) = read else { panic!("no list but {read:?}") };
         list.connections
     };
     let (samba, other) = (cluster.client(1), cluster.client(1));

@@ -2,7 +2,7 @@
 
 #![expect(clippy::wildcard_enum_match_arm, reason = "a test looks at what concerns it")]
 
-use crate::test_cluster::node_messages::{During, Instead, Rule, What};
+use crate::test_cluster::node_messages::{During, Instead, Rule, What, Which};
 use crate::test_cluster::{FOUR, SECOND, TestCluster};
 use standin_core::bytes::Wire as _;
 use standin_core::ctdb::config::{Config, Databases};
@@ -11,12 +11,9 @@ use standin_core::ctdb::types::{
     Capabilities, ControlFlags, DbFlags, DbId, Opcode, Pnn, RecoveryMode, SrvId,
 };
 use standin_core::ctdb::wire::{
-    ControlRequest, DbEntry, DbMap, DbStream, LtdbHeader, MessageData, Record, RecordBuffer, RecordCount,
-    ReplyData, RequestData, RoleSwitch, Text, Traverse, TraverseExt,
+    DbEntry, DbMap, DbStream, LtdbHeader, MessageData, Record, RecordBuffer, RecordCount, ReplyData,
+    RequestData, RoleSwitch, Text, Traverse, TraverseExt,
 };
-
-/// Which controls a rule is about.
-type Which = fn(&ControlRequest<'_>) -> bool;
 
 const LEADER: Pnn = Pnn(0);
 const VOLATILE: &str = "vol.tdb";
@@ -25,9 +22,7 @@ const PERSISTENT: &str = "pers.tdb";
 /// Three healthy nodes; each that keeps databases has one of each kind.
 fn cluster_of(roles: [Databases; 3], bytes_max: usize) -> TestCluster {
     let config = |databases| Config { databases, database_bytes_max: bytes_max, ..Config::default() };
-    let mut cluster = TestCluster::open_each(0, FOUR, &roles.map(config));
-    cluster.run(45 * SECOND);
-    cluster.assert_settled();
+    let mut cluster = TestCluster::settled_each(FOUR, &roles.map(config));
     for (pnn, role) in (0..).zip(roles) {
         if role == Databases::Rehearses {
             let client = cluster.client(pnn);
@@ -63,9 +58,8 @@ fn write(
 ) {
     let header = LtdbHeader { rsn, dmaster: Pnn(dmaster), reserved: 0, flags: 0 };
     let records = vec![Record::with_header(key, header, data)];
-    let client = cluster.client(pnn);
     let update = RequestData::UpdateRecord(RecordBuffer { id: DbId::of(database), records });
-    assert_eq!(cluster.call(client, &update).status, 0);
+    cluster.command(pnn, &update);
 }
 
 fn number(cluster: &mut TestCluster, pnn: u32, number: u64) {
@@ -84,25 +78,16 @@ fn copies(cluster: &TestCluster, pnn: u32, database: &str) -> Vec<(String, u64, 
 
 fn recover(cluster: &mut TestCluster, seconds: u64) -> usize {
     let from = cluster.wire.notices.len();
-    let client = cluster.client(1);
-    assert_eq!(cluster.call(client, &RequestData::SetRecMode(RecoveryMode::Active)).status, 0);
+    cluster.command(1, &RequestData::SetRecMode(RecoveryMode::Active));
     cluster.run(seconds * SECOND);
     from
 }
 
-fn noticed(cluster: &TestCluster, from: usize) -> impl Iterator<Item = &Notice> {
-    cluster.wire.notices[from..].iter().filter(|(_, who, _)| *who == LEADER).map(|(_, _, notice)| notice)
-}
-
 fn failures(cluster: &TestCluster, from: usize) -> Vec<(DatabaseStep, Pnn)> {
-    let failed = noticed(cluster, from).filter_map(|notice| {
+    let failed = cluster.noticed(from).filter_map(|notice| {
         if let Notice::DatabaseFailed { step, pnn, .. } = notice { Some((*step, *pnn)) } else { None }
     });
     failed.collect()
-}
-
-fn has_recovered(cluster: &TestCluster, from: usize) -> bool {
-    noticed(cluster, from).any(|notice| matches!(notice, Notice::RecoveryFinished { .. }))
 }
 
 #[test]
@@ -170,12 +155,11 @@ fn every_node_has_the_latest_of_each_record_and_of_each_database() {
         write(&mut cluster, pnn, PERSISTENT, b"k", (10 - latest, pnn), data.as_bytes());
     }
     // A database that one node alone has written to.
-    let client = cluster.client(2);
-    assert_eq!(cluster.call(client, &RequestData::DbAttachReplicated(Text::from("repl.tdb"))).status, 0);
+    cluster.command(2, &RequestData::DbAttachReplicated(Text::from("repl.tdb")));
     write(&mut cluster, 2, "repl.tdb", b"r", (1, 2), b"seen");
     write(&mut cluster, 2, "repl.tdb", b"__db_sequence_number__\0", (1, 2), &1_u64.to_le_bytes());
     let from = recover(&mut cluster, 5);
-    assert!(has_recovered(&cluster, from) && failures(&cluster, from).is_empty());
+    assert!(cluster.has_recovered(from) && failures(&cluster, from).is_empty());
     cluster.assert_settled();
     for pnn in [1, 2] {
         let volatile = [("a", 3, 1, "of n1"), ("b", 5, 2, "of n2"), ("d", 9 + (1 << 20), 2, "left behind")];
@@ -260,7 +244,7 @@ fn a_node_that_lacks_a_database_attaches_it_for_the_recovery() {
     let mut cluster = cluster_of([Databases::Recovers, Databases::Rehearses, Databases::None], usize::MAX);
     write(&mut cluster, 1, VOLATILE, b"a", (3, 1), b"one");
     let from = (cluster.wire.said.len(), recover(&mut cluster, 15));
-    assert!(has_recovered(&cluster, from.1));
+    assert!(cluster.has_recovered(from.1));
     let attached: Vec<_> = cluster.wire.said[from.0..]
         .iter()
         .filter_map(|said| match &said.what {
@@ -306,7 +290,7 @@ fn a_step_that_is_refused_is_tried_again_and_nothing_is_lost() {
         cluster.wire.rules.push(Rule { most: 1, ..Rule::refuse(2, Some(During::Recovery), which) });
         let from = recover(&mut cluster, 5);
         assert_eq!(failures(&cluster, from), [(step, Pnn(2))], "{step:?}");
-        assert!(has_recovered(&cluster, from), "{step:?}");
+        assert!(cluster.has_recovered(from), "{step:?}");
         cluster.assert_settled();
         assert_eq!(copies(&cluster, 1, VOLATILE).len(), 2, "{step:?}");
         assert_eq!(copies(&cluster, 1, VOLATILE), copies(&cluster, 2, VOLATILE), "{step:?}");
@@ -320,10 +304,10 @@ fn a_step_that_is_refused_is_tried_again_and_nothing_is_lost() {
             .iter()
             .any(|(_, who, notice)| *who == Pnn(2) && matches!(notice, Notice::Banned { .. }));
         assert_eq!(banned, blamed, "{step:?}");
-        assert_eq!(has_recovered(&cluster, from), blamed, "the others go on without the banned: {step:?}");
+        assert_eq!(cluster.has_recovered(from), blamed, "the others go on without the banned: {step:?}");
         cluster.wire.rules.clear();
         cluster.run(3 * SECOND);
-        assert!(has_recovered(&cluster, from), "{step:?}");
+        assert!(cluster.has_recovered(from), "{step:?}");
         assert_eq!(copies(&cluster, 1, VOLATILE)[0].0, "a", "{step:?}");
     }
 }
@@ -333,6 +317,7 @@ fn answers_that_cannot_be_so_are_failures() {
     let opened = cluster();
     let entry = |name: &str, flags| DbEntry { id: DbId::of(name), flags };
     let counted = |count| Instead::Data(ReplyData::RecordCount(RecordCount(count)));
+    let listed = |databases| Instead::Data(ReplyData::DbMap(DbMap { databases }));
     let answers: [(Opcode, Instead, Option<DatabaseStep>); 7] = [
         (Opcode::GET_DBNAME, Instead::Data(ReplyData::Text(Text::from("other"))), Some(DatabaseStep::Name)),
         (Opcode::DB_PULL, counted(9), Some(DatabaseStep::Pull)),
@@ -340,30 +325,12 @@ fn answers_that_cannot_be_so_are_failures() {
         (Opcode::GET_DB_SEQNUM, Instead::Status(0), Some(DatabaseStep::SeqNum)),
         (Opcode::DB_PULL, Instead::Silence, Some(DatabaseStep::Pull)),
         // Another kind than the same database has elsewhere, and one twice.
-        (
-            Opcode::GET_DBMAP,
-            Instead::Data(ReplyData::DbMap(DbMap { databases: vec![entry(VOLATILE, DbFlags::PERSISTENT)] })),
-            None,
-        ),
-        (
-            Opcode::GET_DBMAP,
-            Instead::Data(ReplyData::DbMap(DbMap { databases: vec![entry("x", DbFlags::empty()); 2] })),
-            None,
-        ),
+        (Opcode::GET_DBMAP, listed(vec![entry(VOLATILE, DbFlags::PERSISTENT)]), None),
+        (Opcode::GET_DBMAP, listed(vec![entry("x", DbFlags::empty()); 2]), None),
     ];
-    // A rule's test has no captures.
-    let whiches: [Which; 7] = [
-        |asked| asked.opcode == Opcode::GET_DBNAME,
-        |asked| asked.opcode == Opcode::DB_PULL,
-        |asked| asked.opcode == Opcode::DB_PUSH_CONFIRM,
-        |asked| asked.opcode == Opcode::GET_DB_SEQNUM,
-        |asked| asked.opcode == Opcode::DB_PULL,
-        |asked| asked.opcode == Opcode::GET_DBMAP,
-        |asked| asked.opcode == Opcode::GET_DBMAP,
-    ];
-    for ((opcode, instead, step), which) in answers.into_iter().zip(whiches) {
+    for (opcode, instead, step) in answers {
         let mut cluster = opened.clone();
-        cluster.wire.rules.push(Rule { instead, most: 1, ..Rule::refuse(2, Some(During::Recovery), which) });
+        cluster.wire.rules.push(Rule { most: 1, ..Rule::answer(2, Some(During::Recovery), opcode, instead) });
         let from = recover(&mut cluster, 40);
         match step {
             Some(step) => assert_eq!(failures(&cluster, from)[0], (step, Pnn(2)), "{opcode}"),
@@ -372,12 +339,12 @@ fn answers_that_cannot_be_so_are_failures() {
                 let failed = |notice: &Notice| {
                     matches!(notice, Notice::RecoveryFailed { step: RecoveryStep::Databases, .. })
                 };
-                assert!(noticed(&cluster, from).any(failed), "{opcode}");
+                assert!(cluster.noticed(from).any(failed), "{opcode}");
             }
         }
         cluster.wire.rules.clear();
         cluster.run(5 * SECOND);
-        assert!(has_recovered(&cluster, from), "{opcode}");
+        assert!(cluster.has_recovered(from), "{opcode}");
     }
 }
 
@@ -388,7 +355,7 @@ fn a_large_database_goes_in_messages_that_are_awaited_one_by_one() {
         write(&mut cluster, 1 + u32::from(number % 2), VOLATILE, &[number], (1, 1), &vec![number; 300_000]);
     }
     let from = (cluster.wire.said.len(), recover(&mut cluster, 5));
-    assert!(has_recovered(&cluster, from.1));
+    assert!(cluster.has_recovered(from.1));
     for pnn in [1, 2] {
         assert!(copies(&cluster, pnn, VOLATILE).iter().map(|copy| copy.3.len()).eq([300_000; 12]));
     }
@@ -403,7 +370,7 @@ fn a_large_database_goes_in_messages_that_are_awaited_one_by_one() {
         .collect();
     // The last is the persistent one's, which has no records.
     assert_eq!(sent, [0, 4, 0, 4, 0, 4], "between two messages all are asked whether they have read it");
-    let told = noticed(&cluster, from.1).find(|notice| {
+    let told = cluster.noticed(from.1).find(|notice| {
         matches!(notice, Notice::DatabaseRecovered { name, records: 12, messages: 3, .. } if **name == *VOLATILE)
     });
     assert!(told.is_some());
@@ -418,8 +385,8 @@ fn a_database_beyond_the_memory_limit_makes_another_node_lead() {
     let from = recover(&mut cluster, 3);
     let told =
         Notice::DatabaseTooLarge { id: DbId::of(VOLATILE), record: false, bytes_max: 1_000, another: true };
-    assert_eq!(noticed(&cluster, from).filter(|notice| **notice == told).count(), 1);
-    assert!(!has_recovered(&cluster, from), "what cannot be recovered is not declared recovered");
+    assert_eq!(cluster.noticed(from).filter(|notice| **notice == told).count(), 1);
+    assert!(!cluster.has_recovered(from), "what cannot be recovered is not declared recovered");
     assert_eq!(copies(&cluster, 1, VOLATILE).len(), 1, "and nothing of it is lost");
     assert!(!cluster.machine(0).config().capabilities.contains(Capabilities::LEADER));
 }
@@ -428,10 +395,9 @@ fn a_database_beyond_the_memory_limit_makes_another_node_lead() {
 fn without_a_location_master_a_node_with_data_stands_in() {
     let roles = [Databases::Recovers, Databases::Rehearses, Databases::Recovers];
     let mut cluster = cluster_of(roles, usize::MAX);
-    let client = cluster.client(1);
     let master = RequestData::SetLmasterRole(RoleSwitch(false));
-    assert_eq!(cluster.call(client, &master).status, 0);
+    cluster.command(1, &master);
     let from = recover(&mut cluster, 5);
-    assert!(has_recovered(&cluster, from));
+    assert!(cluster.has_recovered(from));
     assert!((0..3).all(|pnn| cluster.machine(pnn).vnn_map() == [Pnn(1)]));
 }

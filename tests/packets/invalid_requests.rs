@@ -257,8 +257,7 @@ fn a_ban_as_long_as_can_be_said_is_a_ban_that_can_be_ended() {
     assert_eq!(status(&replies), 0);
     assert_eq!(cluster.hosts[1].served().count(), 0);
     let client = cluster.client(HERE.0);
-    let told = cluster.call(client, &RequestData::GetBanState);
-    let told = ReplyData::decode(Opcode::GET_BAN_STATE, told.status, &told.data).expect("a ban");
+    let told = cluster.read(client, &RequestData::GetBanState);
     assert_eq!(told, ReplyData::BanState(BanState { pnn: HERE, seconds: u32::MAX }));
     assert_eq!(cluster.call(client, &ban(HERE.0, 0)).status, 0);
     cluster.run(15 * SECOND);
@@ -362,8 +361,7 @@ fn the_echo_control_returns_the_same_bytes() {
     let mut cluster = TestCluster::settled(&Config::default());
     let client = cluster.client(1);
     let echo = Echo { delay_ms: u32::MAX, data: (0..=255).collect() };
-    let reply = cluster.call(client, &RequestData::EchoData(echo.clone()));
-    assert_eq!(ReplyData::decode(Opcode::ECHO_DATA, reply.status, &reply.data), Ok(ReplyData::Echo(echo)));
+    assert_eq!(cluster.read(client, &RequestData::EchoData(echo.clone())), ReplyData::Echo(echo));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::ops::Range;
 
-use crate::test_cluster::node_messages::{During, Instead, NodeMessage, Rule, What};
+use crate::test_cluster::node_messages::{During, Instead, NodeMessage, Rule, What, Which};
 use crate::test_cluster::{FOUR, SECOND, TestCluster};
 use standin_core::ctdb::config::{Config, Fixes};
 use standin_core::ctdb::notice::{Credit, Notice, RecoveryStep, TakeoverStep};
@@ -14,16 +14,13 @@ use standin_core::ctdb::wire::{
 };
 use standin_core::host::ScriptEnd;
 
-/// A leader's way to say no; the node that refuses is always n2.
-type Which = fn(&ControlRequest<'_>) -> bool;
-
 const LEADER: Pnn = Pnn(0);
+/// The node that refuses.
 const CULPRIT: Pnn = Pnn(2);
 
 /// Has a client ask for a recovery, as `ctdb recover` does.
 fn ask_for_recovery(cluster: &mut TestCluster) {
-    let client = cluster.client(1);
-    assert_eq!(cluster.call(client, &RequestData::SetRecMode(RecoveryMode::Active)).status, 0);
+    cluster.command(1, &RequestData::SetRecMode(RecoveryMode::Active));
 }
 
 /// Has a client ask for a takeover run, without waiting for its result.
@@ -41,22 +38,14 @@ fn run_watched(cluster: &mut TestCluster, seconds: u64) {
     }
 }
 
-/// What the leader noticed, from a place in the list on.
-fn noticed(cluster: &TestCluster, from: usize) -> impl Iterator<Item = &Notice> {
-    cluster.wire.notices[from..].iter().filter(|(_, who, _)| *who == LEADER).map(|(_, _, notice)| notice)
-}
-
 fn recoveries_failed(cluster: &TestCluster, from: usize) -> Vec<(RecoveryStep, Option<Pnn>)> {
-    noticed(cluster, from)
+    cluster
+        .noticed(from)
         .filter_map(|notice| {
             let Notice::RecoveryFailed { step, pnn } = notice else { return None };
             Some((*step, *pnn))
         })
         .collect()
-}
-
-fn has_recovered(cluster: &TestCluster, from: usize) -> bool {
-    noticed(cluster, from).any(|notice| matches!(notice, Notice::RecoveryFinished { .. }))
 }
 
 #[test]
@@ -89,10 +78,10 @@ fn a_recovery_that_fails_at_a_step_is_tried_again_and_succeeds_once_the_step_wor
         assert!(failed.iter().all(|&failed| failed == (step, Some(CULPRIT))), "{step:?}: {failed:?}");
         let attempts = if silent { 1..=1 } else { 4..=10 };
         assert!(attempts.contains(&failed.len()), "{step:?}: {} attempts", failed.len());
-        assert!(!has_recovered(&cluster, from), "{step:?}");
+        assert!(!cluster.has_recovered(from), "{step:?}");
         cluster.wire.rules.clear();
         run_watched(&mut cluster, if silent { 33 } else { 3 });
-        assert!(has_recovered(&cluster, from), "{step:?}");
+        assert!(cluster.has_recovered(from), "{step:?}");
         cluster.assert_settled();
         assert_ne!(cluster.machine(0).generation(), before, "{step:?}");
         let masters = [Pnn(0), Pnn(1), Pnn(2)];
@@ -112,10 +101,7 @@ fn a_leader_without_databases_steps_down_for_a_node_with_one() {
     let from = cluster.wire.notices.len();
     let databases = vec![DbEntry { id: DbId::of("ctdb.tdb"), flags: DbFlags::PERSISTENT }];
     let instead = Instead::Data(ReplyData::DbMap(DbMap { databases }));
-    cluster
-        .wire
-        .rules
-        .push(Rule { instead, ..Rule::refuse(2, None, |asked| asked.opcode == Opcode::GET_DBMAP) });
+    cluster.wire.rules.push(Rule::answer(2, None, Opcode::GET_DBMAP, instead));
     ask_for_recovery(&mut cluster);
     run_watched(&mut cluster, 60);
     let failed = recoveries_failed(&cluster, from);
@@ -203,9 +189,8 @@ fn two_takeover_runs_that_fail_because_of_a_node_ban_it() {
         run_watched(&mut cluster, 3);
         let served: usize = cluster.hosts[..2].iter().map(|host| host.served().count()).sum();
         assert_eq!(served, 4, "{step:?}");
-        let client = cluster.client(2);
         let unban = RequestData::SetBanState(BanState { pnn: CULPRIT, seconds: 0 });
-        assert_eq!(cluster.call(client, &unban).status, 0);
+        cluster.command(2, &unban);
         run_watched(&mut cluster, 15);
         cluster.assert_settled();
     }
@@ -217,9 +202,7 @@ fn nodes_prepare_before_addresses_move_if_their_version_can() {
     config.tunables.set("AllowMixedVersions", 1).expect("a tunable");
     let versions = [LATEST, 0x0004_0015, 0x0004_0014];
     let configs = versions.map(|version| Config { version, ..config.clone() });
-    let mut cluster = TestCluster::open_each(0, FOUR, &configs);
-    cluster.run(45 * SECOND);
-    cluster.assert_settled();
+    let mut cluster = TestCluster::settled_each(FOUR, &configs);
     assert_eq!(cluster.leader(), LEADER);
     let from = cluster.wire.said.len();
     ask_for_run(&mut cluster);
@@ -247,8 +230,7 @@ fn a_node_prepares_by_an_event_whose_status_it_tells() {
     let mut cluster = TestCluster::open(0, 3, FOUR, &Config::default());
     cluster.hosts[1].script = Some(script);
     cluster.run(2 * SECOND);
-    let client = cluster.client(1);
-    assert_eq!(cluster.call(client, &RequestData::StartIpReallocate).status, 0);
+    cluster.command(1, &RequestData::StartIpReallocate);
 }
 
 #[test]
@@ -285,7 +267,7 @@ fn each_take_that_fails_counts_and_the_node_with_most_of_them_is_to_blame() {
         cluster.wire.rules.push(Rule::refuse(worst, Some(During::Takeover), take));
         ask_for_run(&mut cluster);
         cluster.run(SECOND / 2);
-        let blamed = noticed(&cluster, from).find_map(|notice| {
+        let blamed = cluster.noticed(from).find_map(|notice| {
             let Notice::TakeoverFailed { step: TakeoverStep::Take, pnn } = notice else { return None };
             *pnn
         });
@@ -372,8 +354,7 @@ fn a_recovery_asks_in_the_order_of_the_protocol_and_waits_for_every_answer() {
 fn a_takeover_run_as_ctdbd_has_it_releases_everything_before_it_takes_anything() {
     let fixes = Fixes { prompt_rounds: false, ..Fixes::ALL };
     let mut cluster = TestCluster::settled(&Config { fixes, ..Config::default() });
-    let client = cluster.client(2);
-    assert_eq!(cluster.call(client, &RequestData::DisableNode).status, 0);
+    cluster.command(2, &RequestData::DisableNode);
     cluster.run(3 * SECOND);
     let said = cluster.wire.said.len();
     ask_for_run(&mut cluster);
@@ -416,10 +397,9 @@ fn a_takeover_run_as_ctdbd_has_it_releases_everything_before_it_takes_anything()
 
 /// The leader's own check finds an unassigned address, in every round.
 fn add_unassigned(cluster: &mut TestCluster) {
-    let client = cluster.client(0);
     let address = WireAddr::from(SocketAddr::from(([10, 1, 0, 9], 0)));
     let add = AddrInfo { address, mask: 24, interfaces: Some(Text::from("eth1")) };
-    assert_eq!(cluster.call(client, &RequestData::AddPublicIp(add)).status, 0);
+    cluster.command(0, &RequestData::AddPublicIp(add));
 }
 
 #[test]
@@ -428,10 +408,7 @@ fn a_leader_that_wants_a_run_itself_does_not_spin_while_runs_fail() {
     config.tunables.set("EnableBans", 0).expect("a tunable");
     let mut cluster = TestCluster::settled(&config);
     let from = cluster.wire.notices.len();
-    cluster
-        .wire
-        .rules
-        .push(Rule::refuse(2, Some(During::Takeover), |asked| asked.opcode == Opcode::RELEASE_IP));
+    cluster.wire.rules.push(Rule::answer(2, Some(During::Takeover), Opcode::RELEASE_IP, Instead::Status(-1)));
     add_unassigned(&mut cluster);
     run_watched(&mut cluster, 10);
     let failed = failed_runs(&cluster, from..cluster.wire.notices.len()).failed;

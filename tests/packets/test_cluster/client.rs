@@ -4,7 +4,7 @@ use standin_core::ctdb::types::{
     ClientId, ControlFlags, Generation, Opcode, Pnn, RequestId, SrvId, TunnelId,
 };
 use standin_core::ctdb::wire::{
-    Asked, Body, ControlRequest, Header, MessageData, Pdu, RequestData, Tunnel, encode_message,
+    Asked, Body, ControlRequest, Header, MessageData, Pdu, ReplyData, RequestData, Tunnel, encode_message,
     encode_request,
 };
 use standin_core::machine::PortId;
@@ -41,6 +41,13 @@ impl TestCluster {
         }
     }
 
+    fn send(&mut self, client: Client, to: Pnn, body: Body<'_>) -> RequestId {
+        let (header, mut bytes) = (self.header(to), Vec::new());
+        Pdu { header, body }.encode(&mut bytes);
+        self.write(client, &bytes);
+        header.reqid
+    }
+
     /// Asks; the number to look for the answer under.
     pub(crate) fn ask(
         &mut self,
@@ -69,12 +76,7 @@ impl TestCluster {
 
     /// Asks with a payload that need not make sense.
     pub(crate) fn ask_raw(&mut self, client: Client, to: Pnn, opcode: Opcode, payload: &[u8]) -> RequestId {
-        let header = self.header(to);
-        let mut bytes = Vec::new();
-        let request = ControlRequest::new(opcode, payload);
-        Pdu { header, body: Body::ControlRequest(request) }.encode(&mut bytes);
-        self.write(client, &bytes);
-        header.reqid
+        self.send(client, to, Body::ControlRequest(ControlRequest::new(opcode, payload)))
     }
 
     /// Sends a message.
@@ -87,10 +89,7 @@ impl TestCluster {
 
     /// Sends into a tunnel.
     pub(crate) fn dig(&mut self, client: Client, to: Pnn, tunnel: Tunnel<'_>) {
-        let header = self.header(to);
-        let mut bytes = Vec::new();
-        Pdu { header, body: Body::Tunnel(tunnel) }.encode(&mut bytes);
-        self.write(client, &bytes);
+        self.send(client, to, Body::Tunnel(tunnel));
     }
 
     /// What came through tunnels so far: from whom, which tunnel, what.
@@ -135,5 +134,18 @@ impl TestCluster {
         let answered = self.run_until(61 * SECOND, |cluster| !cluster.replies(client, asked).is_empty());
         assert!(answered, "no answer to {data:?}");
         self.replies(client, asked).remove(0)
+    }
+
+    /// The same, and what the answer's payload means.
+    pub(crate) fn read(&mut self, client: Client, data: &RequestData) -> ReplyData {
+        let reply = self.call(client, data);
+        ReplyData::decode(data.opcode(), reply.status, &reply.data).expect("an answer that makes sense")
+    }
+
+    /// A new client of a node has it do something, which succeeds.
+    #[track_caller]
+    pub(crate) fn command(&mut self, pnn: u32, data: &RequestData) {
+        let client = self.client(pnn);
+        assert_eq!(self.call(client, data).status, 0, "{data:?}");
     }
 }

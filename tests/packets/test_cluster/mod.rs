@@ -10,6 +10,7 @@ use std::ops::{Deref, DerefMut};
 
 use standin_core::ctdb::Ctdb;
 use standin_core::ctdb::config::Config;
+use standin_core::ctdb::notice::Notice;
 use standin_core::ctdb::types::{Generation, NodeFlags, Pnn, RecoveryMode, RunState};
 use standin_core::host::{Fact, Placed};
 use standin_core::machine::PortId;
@@ -65,7 +66,12 @@ impl TestCluster {
 
     /// The same with other addresses.
     pub(crate) fn settled_with(public: &str, config: &Config) -> Self {
-        let mut cluster = Self::open(0, 3, public, config);
+        Self::settled_each(public, &vec![config.clone(); 3])
+    }
+
+    /// The same, each node configured for itself.
+    pub(crate) fn settled_each(public: &str, configs: &[Config]) -> Self {
+        let mut cluster = Self::open_each(0, public, configs);
         cluster.run(45 * SECOND);
         cluster.assert_settled();
         cluster
@@ -106,6 +112,16 @@ impl TestCluster {
     pub(crate) fn leader(&self) -> Pnn {
         let leader = self.machine(self.hosts.len() as u32 - 1).leader();
         leader.expect("a leader")
+    }
+
+    /// What the first node noticed, from a place in the list on.
+    pub(crate) fn noticed(&self, from: usize) -> impl Iterator<Item = &Notice> {
+        self.wire.notices[from..].iter().filter(|(_, who, _)| *who == Pnn(0)).map(|(_, _, notice)| notice)
+    }
+
+    /// Whether the first node has finished a recovery since then.
+    pub(crate) fn has_recovered(&self, from: usize) -> bool {
+        self.noticed(from).any(|notice| matches!(notice, Notice::RecoveryFinished { .. }))
     }
 
     /// All nodes are healthy: one leader, one generation, everything served once.

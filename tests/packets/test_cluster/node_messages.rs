@@ -1,9 +1,11 @@
 //! What crosses the links between nodes: written down, and answered in a node's stead where a
 //! rule says so.
 
+use std::rc::Rc;
+
 use standin_core::ctdb::Ctdb;
 use standin_core::ctdb::notice::Notice;
-use standin_core::ctdb::types::{ControlFlags, Generation, Pnn, RequestId};
+use standin_core::ctdb::types::{ControlFlags, Generation, Opcode, Pnn, RequestId};
 use standin_core::ctdb::wire::{
     Body, ControlRequest, Header, MessageData, Pdu, ReplyData, RequestData, encode_reply,
 };
@@ -65,7 +67,7 @@ pub(crate) struct Rule {
     pub(crate) to: Pnn,
     /// Only while the leader does this; None: always.
     pub(crate) during: Option<During>,
-    pub(crate) which: fn(&ControlRequest<'_>) -> bool,
+    pub(crate) which: Rc<dyn Fn(&ControlRequest<'_>) -> bool>,
     /// So many of them pass, anew in each recovery or run.
     pub(crate) pass: u32,
     /// And then so many are answered.
@@ -75,10 +77,23 @@ pub(crate) struct Rule {
     pub(crate) seen: u32,
 }
 
+/// Which controls a rule is about.
+pub(crate) type Which = fn(&ControlRequest<'_>) -> bool;
+
 impl Rule {
     /// A node refuses some controls.
-    pub(crate) fn refuse(to: u32, during: Option<During>, which: fn(&ControlRequest<'_>) -> bool) -> Self {
+    pub(crate) fn refuse(to: u32, during: Option<During>, which: Which) -> Self {
+        let which = Rc::new(which);
         Self { to: Pnn(to), during, which, pass: 0, most: u32::MAX, instead: Instead::Status(-1), seen: 0 }
+    }
+
+    /// Something else comes of a node's controls of one kind.
+    pub(crate) fn answer(to: u32, during: Option<During>, opcode: Opcode, instead: Instead) -> Self {
+        Self {
+            instead,
+            which: Rc::new(move |asked| asked.opcode == opcode),
+            ..Self::refuse(to, during, |_| true)
+        }
     }
 }
 
