@@ -14,6 +14,7 @@ use standin_core::time::Duration;
 
 pub use self::addresses::{Addresses, Worst};
 use crate::check::Violation;
+pub use crate::former_names::campaign::*;
 use crate::kit::{Kit, WrongSetting};
 use crate::outcome::{Outcome, Verdict};
 use crate::plan::{Generator, Overrides, Plan, expand};
@@ -380,14 +381,6 @@ impl Percentiles {
         Some(Self { n, min, median: rank(50)?, p99: rank(99)?, max })
     }
 }
-
-/// Former name.
-#[deprecated(note = "now `Percentiles`")]
-pub type Spread = Percentiles;
-
-/// Former name.
-#[deprecated(note = "now `ReorderBuffer`")]
-pub type InOrder<T> = ReorderBuffer<T>;
 
 #[cfg(test)]
 mod tests {

@@ -4,6 +4,7 @@ pub(crate) mod backlog;
 
 use standin_core::machine::Machine;
 
+pub use crate::former_names::check::*;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -176,7 +177,3 @@ fn bounded<M: Machine>(world: &World<M>, host: HostId) -> Result<(), Violation> 
     }
     Ok(())
 }
-
-/// Former name.
-#[deprecated(note = "now `BoundedWork`")]
-pub type Manners = BoundedWork;

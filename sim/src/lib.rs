@@ -18,6 +18,7 @@ pub mod check;
 pub mod cli;
 #[cfg(feature = "protocols")]
 pub mod ctdb;
+mod former_names;
 #[cfg(feature = "protocols")]
 pub mod gossip;
 pub mod history;

@@ -9,6 +9,7 @@ use standin_core::rng::Rng;
 use standin_core::time::Duration;
 
 use self::fault_families::general;
+pub use crate::former_names::plan::*;
 use crate::world::fault::Fault;
 use crate::world::time::Moment;
 
@@ -268,15 +269,3 @@ impl<A: Display> Display for Plan<A> {
         writeln!(f, "at {} heal", Duration(self.heal_at.0))
     }
 }
-
-/// Former name.
-#[deprecated(note = "now `StepAction`")]
-pub type Deed<A> = StepAction<A>;
-
-/// Former name.
-#[deprecated(note = "now `Overrides`")]
-pub type Wishes = Overrides;
-
-/// Former name.
-#[deprecated(note = "now `Generator`")]
-pub type Drawn<A> = Generator<A>;

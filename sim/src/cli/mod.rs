@@ -33,15 +33,10 @@ mod trace_view;
 pub mod wall_clock;
 mod workers;
 
-/// Former names of modules.
-#[doc(hidden)]
-pub use self::{
-    campaign as many, option_values as values, output_file as file, report as show, wall_clock as wall,
-};
-
 pub use self::options::Sim;
 pub use self::program::{Program, Protocol, main};
 pub use self::scenario::Scenario;
+pub use crate::former_names::cli::*;
 
 /// A command line that is not understood: what clap calls 2, which is a liveness failure here.
 pub const USAGE: u8 = 64;

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process;
 
 use super::Refusal;
+pub use crate::former_names::output_file::*;
 
 /// A file that appears under its name once it is complete.
 #[derive(Debug)]
@@ -58,10 +59,6 @@ impl Drop for AtomicFile {
         }
     }
 }
-
-/// Former name.
-#[deprecated(note = "now `AtomicFile`")]
-pub type Aside = AtomicFile;
 
 #[cfg(test)]
 mod tests {

@@ -10,6 +10,7 @@ use standin_core::gossip::table::Node;
 use standin_core::gossip::types::{Epoch, NodeFlags, NodeId};
 
 use super::cluster_setup::Cluster;
+pub use crate::former_names::gossip_facts::*;
 use crate::world::World;
 use crate::world::fault::Target;
 use crate::world::ids::HostId;
@@ -92,10 +93,6 @@ pub enum PeerState {
     /// Failed.
     Fail,
 }
-
-/// The earlier name.
-#[deprecated(note = "now `PeerState`")]
-pub type Sight = PeerState;
 
 /// States, with their words.
 pub(super) const STATES: [(State, &str); 2] = [(State::Ok, "ok"), (State::Down, "down")];

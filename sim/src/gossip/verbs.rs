@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+pub use crate::former_names::gossip_verbs::*;
 use crate::world::fault::Target;
 use crate::world::ids::HostId;
 
@@ -93,10 +94,6 @@ pub enum FailoverMode {
     /// Without votes.
     Takeover,
 }
-
-/// The earlier name.
-#[deprecated(note = "now `FailoverMode`")]
-pub type How = FailoverMode;
 
 /// What becomes of a slot in a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

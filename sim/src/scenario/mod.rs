@@ -18,14 +18,11 @@ pub mod words;
 #[cfg(test)]
 mod tests;
 
-/// Former names of modules.
-#[doc(hidden)]
-pub use self::{json as told, line_diff as difference, parse_fault as faults};
-
 use std::fmt;
 
 use standin_core::time::Duration;
 
+pub use crate::former_names::scenario::*;
 use crate::plan::{Setup, Step};
 use crate::world::time::Moment;
 

@@ -81,12 +81,6 @@ impl Trace {
         self.line(at, None, verb, || text.to_owned(), columns);
     }
 
-    #[doc(hidden)]
-    #[deprecated(note = "now `world_event`")]
-    pub fn befell(&mut self, at: Moment, verb: &str, text: &str, columns: impl FnOnce() -> String) {
-        self.world_event(at, verb, text, columns);
-    }
-
     /// A machine noticed something.
     pub fn noticed<N: Noticed>(
         &mut self,

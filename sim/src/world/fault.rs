@@ -11,6 +11,7 @@ use super::disk::DiskFault;
 use super::ids::{HostId, Net};
 use super::network::Weather;
 use super::scripts::ScriptFault;
+pub use crate::former_names::fault::*;
 
 /// A word for every event.
 pub const ANY_EVENT: &str = "any";
@@ -394,15 +395,3 @@ impl fmt::Display for CutScope {
         }
     }
 }
-
-/// Former name.
-#[deprecated(note = "now `Target`")]
-pub type Who = Target;
-
-/// Former name.
-#[deprecated(note = "now `CutScope`")]
-pub type Ways = CutScope;
-
-/// Former name.
-#[deprecated(note = "now `AddressRef`")]
-pub type Which = AddressRef;

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+pub use crate::former_names::ids::*;
+
 /// A computer of the world, numbered from 0. Prints as `n3`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
 pub struct HostId(pub u32);
@@ -23,8 +25,6 @@ impl fmt::Display for HostId {
 /// A connection of the world, numbered from 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ScriptedConnectionId(pub u32);
-#[doc(hidden)]
-pub use ScriptedConnectionId as PuppetId;
 
 /// A network of the world; each interface of a host is plugged into one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]

@@ -25,6 +25,7 @@ use standin_core::host::{AddressError, Fact, Placed};
 use self::routes::PrefixRoute;
 use super::ids::Net;
 use super::time::Moment;
+pub use crate::former_names::kernel::*;
 
 /// The network side of one host's kernel. A host that boots gets a new one.
 #[derive(Clone, Debug)]
@@ -418,10 +419,6 @@ fn same_subnet(one: &InterfaceAddress, other: &InterfaceAddress) -> bool {
     let mask = u32::MAX.checked_shl(32 - u32::from(one.prefix)).unwrap_or(0);
     one.prefix == other.prefix && (a.to_bits() ^ b.to_bits()) & mask == 0
 }
-
-/// Former name.
-#[deprecated(note = "now `InterfaceAddress`")]
-pub type Held = InterfaceAddress;
 
 #[cfg(test)]
 mod tests;

@@ -11,7 +11,6 @@ mod dispatch;
 mod endpoint;
 pub mod fault;
 mod fault_injection;
-mod former_names;
 mod guard;
 pub mod host;
 mod idle_faults;
@@ -32,19 +31,6 @@ pub mod scripts;
 mod tcp;
 pub mod time;
 
-/// Former names of modules.
-#[doc(hidden)]
-pub use self::{
-    availability as client, availability as onlooker, neighbour_table as lan, scripted_connection as puppet,
-};
-
-/// The former module of what is in [`ids`] and [`time`].
-#[doc(hidden)]
-pub mod moment {
-    pub use super::ids::*;
-    pub use super::time::*;
-}
-
 use std::fmt::Debug;
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -64,6 +50,7 @@ use self::schedule::Schedule;
 use self::scripted_connection::ScriptedConnection;
 use self::tcp::{Conns, Piece};
 use self::time::Moment;
+pub use crate::former_names::world::*;
 
 /// How a protocol's machine fits a simulated host: how one starts, and which jobs, answers and facts of
 /// the host its own stand for.

@@ -10,10 +10,9 @@ use standin_core::machine::{Endpoint, How, Machine, Why};
 use super::World;
 use super::endpoint::{EndRef, Owner};
 use super::ids::HostId;
-#[doc(hidden)]
-pub use super::ids::PuppetId;
 pub use super::ids::ScriptedConnectionId;
 use super::time::Moment;
+pub use crate::former_names::scripted_connection::*;
 
 /// How far a connection has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -154,11 +153,3 @@ impl<M: Machine> World<M> {
         self.scripted[id.0 as usize].standing = ConnectionState::Closed(why);
     }
 }
-
-/// Former name.
-#[deprecated(note = "now `ScriptedConnection`")]
-pub type Puppet = ScriptedConnection;
-
-/// Former name.
-#[deprecated(note = "now `ConnectionState`")]
-pub type Standing = ConnectionState;

@@ -16,6 +16,7 @@ use super::disk::Disk;
 use super::ids::HostId;
 use super::kernel::Kernel;
 use super::time::Moment;
+pub use crate::former_names::scripts::*;
 
 /// How long a script takes at least and at most.
 const TAKES: (Duration, Duration) = (Duration::from_millis(3), Duration::from_millis(15));
@@ -240,14 +241,6 @@ impl Scripts {
         hit.then_some(fault.trouble)
     }
 }
-
-/// Former name.
-#[deprecated(note = "now `ScriptFault`")]
-pub type Trouble = ScriptFault;
-
-/// Former name.
-#[deprecated(note = "now `ScriptAction`")]
-pub type Act = ScriptAction;
 
 #[cfg(test)]
 mod tests {
