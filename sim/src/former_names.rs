@@ -57,6 +57,12 @@ pub(crate) mod cli {
     };
 }
 
+#[cfg(feature = "protocols")]
+pub(crate) mod interface_script {
+    #[doc(hidden)]
+    pub use crate::world::scripts::ScriptAction as ScriptAct;
+}
+
 pub(crate) mod scenario {
     #[doc(hidden)]
     pub use crate::scenario::{json as told, line_diff as difference, parse_fault as faults};

@@ -13,7 +13,7 @@ use standin_core::host::ScriptEnd;
 use standin_core::text::{Piece, Problems, decode, lines};
 use standin_core::time::Duration;
 
-use super::interface_script::{self, ScriptAct};
+use super::interface_script;
 use super::packet_text;
 use super::public_addresses::{Public, SECOND, Wish};
 use super::settings::tunable_range;
@@ -24,7 +24,7 @@ use crate::world::disk::Disk;
 use crate::world::fault::{Target, interface_name};
 use crate::world::ids::{HostId, Net};
 use crate::world::kernel::Kernel;
-use crate::world::scripts::{ScriptAction, ScriptOutcome, ScriptRun, ScriptView};
+use crate::world::scripts::{ScriptOutcome, ScriptRun, ScriptView};
 use crate::world::{Boot, World};
 
 /// What all daemons of a run have in common.
@@ -341,19 +341,9 @@ impl Boot<Ctdb> for Cluster {
         };
         let ran = interface_script::run(run.event, run.arguments, &found);
         let end = if ran.status == 0 { ScriptEnd::Ok } else { ScriptEnd::Failed(ran.status) };
-        let acts: Vec<_> = ran.acts.into_iter().map(act_of).collect();
         let takes =
             (ran.longer > Duration::ZERO).then(|| (ran.longer, ran.longer + Duration::from_millis(500)));
-        ScriptOutcome { acts, end, takes }
-    }
-}
-
-fn act_of(act: ScriptAct) -> ScriptAction {
-    match act {
-        ScriptAct::InterfaceUp(name) => ScriptAction::InterfaceUp(name),
-        ScriptAct::Add(placed) => ScriptAction::Add(placed),
-        ScriptAct::Drop(placed) => ScriptAction::Drop(placed),
-        ScriptAct::Say(socket, bytes) => ScriptAction::Say(socket, bytes),
+        ScriptOutcome { acts: ran.acts, end, takes }
     }
 }
 

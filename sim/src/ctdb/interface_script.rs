@@ -14,30 +14,19 @@ use standin_core::machine::Endpoint;
 use standin_core::time::Duration;
 
 use super::tool::Packets;
+pub use crate::former_names::interface_script::*;
 use crate::world::ids::HostId;
 use crate::world::kernel::Kernel;
+use crate::world::scripts::ScriptAction;
 
 /// How much longer a new IPv6 address takes: the script waits until it is no duplicate.
 pub const DUPLICATE_DETECTION: Duration = Duration::from_millis(1_500);
-
-/// Something the script does to its host.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ScriptAct {
-    /// An interface is set up; nothing if it is.
-    InterfaceUp(String),
-    /// An address is put on an interface.
-    Add(Placed),
-    /// An address is taken off an interface.
-    Drop(Placed),
-    /// The stock tool connects to the daemon's control socket and writes this.
-    Say(Endpoint, Vec<u8>),
-}
 
 /// What comes of one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Outcome {
     /// What it does, in order.
-    pub acts: Vec<ScriptAct>,
+    pub acts: Vec<ScriptAction>,
     /// Its exit status.
     pub status: u8,
     /// How much longer than usual it takes.
@@ -116,24 +105,24 @@ fn places(kernel: &Kernel, address: IpAddr) -> impl Iterator<Item = Placed> {
 
 fn drop_all(found: &Found<'_>) -> Outcome {
     let all = found.entries.iter().flat_map(|entry| places(found.kernel, entry.address));
-    Outcome { acts: all.map(ScriptAct::Drop).collect(), ..Outcome::default() }
+    Outcome { acts: all.map(ScriptAction::Drop).collect(), ..Outcome::default() }
 }
 
 fn take(found: &Found<'_>, to: Placed) -> Outcome {
     if found.kernel.interface(&to.interface).is_none() {
         return Outcome { status: 1, ..Outcome::default() };
     }
-    let mut acts = vec![ScriptAct::InterfaceUp(to.interface.clone())];
+    let mut acts = vec![ScriptAction::InterfaceUp(to.interface.clone())];
     let there = places(found.kernel, to.address).any(|place| place.interface == to.interface);
     let longer = if there { Duration::ZERO } else { settles(to.address) };
     if !there {
-        acts.push(ScriptAct::Add(to));
+        acts.push(ScriptAction::Add(to));
     }
     Outcome { acts, status: 0, longer }
 }
 
 fn release(found: &Found<'_>, address: IpAddr) -> Outcome {
-    Outcome { acts: places(found.kernel, address).map(ScriptAct::Drop).collect(), ..Outcome::default() }
+    Outcome { acts: places(found.kernel, address).map(ScriptAction::Drop).collect(), ..Outcome::default() }
 }
 
 fn update(found: &Found<'_>, to: Placed) -> Outcome {
@@ -150,8 +139,8 @@ fn update(found: &Found<'_>, to: Placed) -> Outcome {
         interfaces: Some(Text::from(to.interface.as_str())),
     };
     let longer = settles(to.address);
-    let mut acts: Vec<_> = places.into_iter().map(ScriptAct::Drop).collect();
-    acts.extend([ScriptAct::InterfaceUp(to.interface.clone()), ScriptAct::Add(to)]);
+    let mut acts: Vec<_> = places.into_iter().map(ScriptAction::Drop).collect();
+    acts.extend([ScriptAction::InterfaceUp(to.interface.clone()), ScriptAction::Add(to)]);
     acts.push(say(found, &RequestData::SendGratuitousArp(announcement)));
     Outcome { acts, status: 0, longer }
 }
@@ -178,9 +167,9 @@ fn monitor(found: &Found<'_>) -> Outcome {
     Outcome { acts, status: u8::from(!enough), longer: Duration::ZERO }
 }
 
-fn say(found: &Found<'_>, data: &RequestData) -> ScriptAct {
+fn say(found: &Found<'_>, data: &RequestData) -> ScriptAction {
     let bytes = Packets::new().ask(Pnn::CURRENT_NODE, data).into_bytes();
-    ScriptAct::Say(Endpoint::Unix(found.socket.into()), bytes)
+    ScriptAction::Say(Endpoint::Unix(found.socket.into()), bytes)
 }
 
 const fn settles(address: IpAddr) -> Duration {
@@ -221,16 +210,16 @@ mod tests {
         run(&event, &words.collect::<Vec<_>>(), &found)
     }
 
-    fn acts(held: &[Placed], event: &str) -> Vec<ScriptAct> {
+    fn acts(held: &[Placed], event: &str) -> Vec<ScriptAction> {
         let outcome = run_on(&kernel(held), false, event);
         assert_eq!(outcome.status, 0);
         outcome.acts
     }
 
     /// The controls that were said.
-    fn said(acts: &[ScriptAct]) -> Vec<RequestData> {
-        let request = |act: &ScriptAct| {
-            let ScriptAct::Say(to, bytes) = act else { return None };
+    fn said(acts: &[ScriptAction]) -> Vec<RequestData> {
+        let request = |act: &ScriptAction| {
+            let ScriptAction::Say(to, bytes) = act else { return None };
             assert_eq!(*to, Endpoint::Unix("socket".into()));
             let Body::ControlRequest(request) = Pdu::decode(bytes).unwrap().body else { return None };
             request.decode_data().ok()
@@ -243,7 +232,10 @@ mod tests {
         let (four, six) = (at("eth2", "10.1.0.10", 16), at("eth1", "fd01::10", 64));
         let held = [four.clone(), at("eth1", "10.1.0.77", 16), six.clone()];
         for event in ["init", "shutdown"] {
-            assert_eq!(acts(&held, event), [ScriptAct::Drop(four.clone()), ScriptAct::Drop(six.clone())]);
+            assert_eq!(
+                acts(&held, event),
+                [ScriptAction::Drop(four.clone()), ScriptAction::Drop(six.clone())]
+            );
             assert_eq!(acts(&[], event), []);
         }
     }
@@ -251,8 +243,8 @@ mod tests {
     #[test]
     fn takeip_sets_up_and_adds_and_is_content_with_what_is_there() {
         let four = at("eth1", "10.1.0.10", 16);
-        let up = ScriptAct::InterfaceUp("eth1".to_owned());
-        let both = [up.clone(), ScriptAct::Add(four.clone())];
+        let up = ScriptAction::InterfaceUp("eth1".to_owned());
+        let both = [up.clone(), ScriptAction::Add(four.clone())];
         assert_eq!(acts(&[], "takeip eth1 10.1.0.10 16"), both);
         assert_eq!(acts(&[four], "takeip eth1 10.1.0.10 16"), [up]);
     }
@@ -272,7 +264,7 @@ mod tests {
     fn releaseip_finds_the_interface_itself() {
         let four = at("eth2", "10.1.0.10", 16);
         for event in ["releaseip __none__ 10.1.0.10 16", "releaseip eth1 10.1.0.10 16"] {
-            assert_eq!(acts(std::slice::from_ref(&four), event), [ScriptAct::Drop(four.clone())]);
+            assert_eq!(acts(std::slice::from_ref(&four), event), [ScriptAction::Drop(four.clone())]);
             assert_eq!(acts(&[], event), []);
         }
     }
@@ -281,8 +273,8 @@ mod tests {
     fn updateip_moves_and_announces_unless_nothing_changes() {
         let (here, there) = (at("eth1", "10.1.0.10", 16), at("eth2", "10.1.0.10", 16));
         let moved = acts(std::slice::from_ref(&here), "updateip eth1 eth2 10.1.0.10 16");
-        let up = ScriptAct::InterfaceUp("eth2".to_owned());
-        assert_eq!(moved[..3], [ScriptAct::Drop(here), up, ScriptAct::Add(there.clone())]);
+        let up = ScriptAction::InterfaceUp("eth2".to_owned());
+        assert_eq!(moved[..3], [ScriptAction::Drop(here), up, ScriptAction::Add(there.clone())]);
         let announcement = AddrInfo {
             address: WireAddr::public(there.address),
             mask: 0,
