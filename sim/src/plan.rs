@@ -84,6 +84,17 @@ pub struct Family<A: 'static> {
     pub draw: fn(&mut Rng, &Setup) -> Option<StepAction<A>>,
 }
 
+impl<A> Family<A> {
+    /// A row of a table of families.
+    pub(crate) const fn new(
+        name: &'static str,
+        lasts: (Duration, Duration),
+        draw: fn(&mut Rng, &Setup) -> Option<StepAction<A>>,
+    ) -> Self {
+        Self { name, lasts, draw }
+    }
+}
+
 /// What of a plan is given; the seed draws the rest.
 #[derive(Clone, Debug, Default)]
 pub struct Overrides {

@@ -6,7 +6,7 @@ use standin_core::time::Duration;
 
 use super::build::{Cluster, QUORUM};
 use super::verbs::{Action, AddressesFile, AddressesLine, Forgery, NodesLine, Operator, StartAs, Whom};
-use crate::plan::fault_families::{host, one, s};
+use crate::plan::fault_families::{host, one, s, two};
 use crate::plan::{Family, Setup, StepAction, Tuning};
 use crate::world::fault::{AddressRef, Fault, Target, interface_name};
 use crate::world::ids::{HostId, Net};
@@ -86,216 +86,128 @@ fn edited(rng: &mut Rng, cluster: &Cluster) -> AddressesFile {
 
 /// Append only: a family's place is its stream.
 pub(super) const FAMILIES: &[Family<Action>] = &[
-    Family {
-        name: "clean-stop",
-        lasts: (Duration::from_millis(500), s(90)),
-        draw: |rng, setup| drawn(Action::Stop(one(rng, setup))),
-    },
-    Family {
-        name: "reload",
-        lasts: (s(5), s(120)),
-        draw: |rng, setup| {
-            let who = if rng.chance(700_000) { Target::All } else { one(rng, setup) };
-            let mut lines = Cluster::new(setup).ok()?.nodes_lines();
-            let touched = host(rng, setup);
-            let place = lines.iter().position(|line| *line == NodesLine::Node(touched))?;
-            match rng.below(6) {
-                0 => lines[place] = NodesLine::Deleted(touched),
-                1 => lines.insert(place, NodesLine::Blank),
-                2 => lines.push(NodesLine::Text(format!("10.0.251.{}", rng.between(1, 250)))),
-                3 => lines[place] = NodesLine::Text("10.0.0.300".to_owned()),
-                4 => drop(lines.pop()),
-                _ => {}
-            }
-            drawn(Action::Renodes(who, lines))
-        },
-    },
-    Family {
-        name: "operator",
-        lasts: (s(2), s(60)),
-        draw: |rng, setup| {
-            let operator = if rng.chance(500_000) { Operator::Disable } else { Operator::StopNode };
-            on_one(rng, setup, operator)
-        },
-    },
-    Family {
-        name: "ping",
-        lasts: (Duration::from_millis(100), s(2)),
-        draw: |rng, setup| {
-            let (from, to) = (host(rng, setup), host(rng, setup));
-            drawn(Action::Ping(from, to))
-        },
-    },
-    Family {
-        name: "start-as",
-        lasts: (s(20), s(300)),
-        draw: |rng, setup| {
-            let how = if rng.chance(500_000) { StartAs::Stopped } else { StartAs::Disabled };
-            drawn(Action::StartAs(one(rng, setup), how))
-        },
-    },
-    Family {
-        name: "forged",
-        lasts: (s(0), s(0)),
-        draw: |rng, setup| {
-            if setup.nodes < 2 {
-                return None;
-            }
-            let from = host(rng, setup);
-            let step = rng.between(1, u64::from(setup.nodes) - 1) as u32;
-            let to = HostId((from.0 + step) % setup.nodes);
-            let forgeries: Vec<_> =
-                Forgery::ALL.iter().filter(|(forgery, _)| *forgery != Forgery::ForeignVersion).collect();
-            let (forgery, _) = forgeries[rng.below(forgeries.len() as u64) as usize];
-            drawn(Action::Forge(from, to, *forgery))
-        },
-    },
-    Family {
-        name: "ban",
-        lasts: (s(2), s(150)),
-        draw: |rng, setup| {
-            let ban = ban(rng);
-            on_one(rng, setup, ban)
-        },
-    },
-    Family { name: "moveip", lasts: (s(0), s(0)), draw: |rng, setup| move_ip(rng, setup).and_then(drawn) },
-    Family {
-        name: "addip",
-        lasts: (s(5), s(120)),
-        draw: |rng, setup| {
-            let added = fresh(rng);
-            let everywhere = rng.chance(600_000);
-            let who = one(rng, setup);
-            drawn(at(Whom::Who(if everywhere { Target::All } else { who }), Operator::AddIp(added)))
-        },
-    },
-    Family {
-        name: "delip",
-        lasts: (s(5), s(120)),
-        draw: |rng, setup| {
-            let gone = public(rng, &Cluster::new(setup).ok()?);
-            let everywhere = rng.chance(400_000);
-            let who = one(rng, setup);
-            let whom = Whom::Who(if everywhere { Target::All } else { who });
-            drawn(at(whom, Operator::DelIp(gone?.address)))
-        },
-    },
-    Family {
-        name: "reloadips",
-        lasts: (s(5), s(180)),
-        draw: |rng, setup| {
-            let file = edited(rng, &Cluster::new(setup).ok()?);
-            let everywhere = rng.chance(600_000);
-            let who = one(rng, setup);
-            drawn(Action::Readdress(if everywhere { Target::All } else { who }, file))
-        },
-    },
-    Family {
-        name: "ipreallocate",
-        lasts: (s(0), s(0)),
-        draw: |rng, setup| on_one(rng, setup, Operator::IpReallocate),
-    },
-    Family { name: "recover", lasts: (s(0), s(0)), draw: |rng, setup| on_one(rng, setup, Operator::Recover) },
-    Family {
-        name: "setifacelink",
-        lasts: (s(1), s(90)),
-        draw: |rng, setup| {
-            let down = Operator::SetIfaceLink(interface_name(Net::Public).to_owned(), false);
-            on_one(rng, setup, down)
-        },
-    },
+    Family::new("clean-stop", (Duration::from_millis(500), s(90)), |rng, setup| {
+        drawn(Action::Stop(one(rng, setup)))
+    }),
+    Family::new("reload", (s(5), s(120)), |rng, setup| {
+        let who = if rng.chance(700_000) { Target::All } else { one(rng, setup) };
+        let mut lines = Cluster::new(setup).ok()?.nodes_lines();
+        let touched = host(rng, setup);
+        let place = lines.iter().position(|line| *line == NodesLine::Node(touched))?;
+        match rng.below(6) {
+            0 => lines[place] = NodesLine::Deleted(touched),
+            1 => lines.insert(place, NodesLine::Blank),
+            2 => lines.push(NodesLine::Text(format!("10.0.251.{}", rng.between(1, 250)))),
+            3 => lines[place] = NodesLine::Text("10.0.0.300".to_owned()),
+            4 => drop(lines.pop()),
+            _ => {}
+        }
+        drawn(Action::Renodes(who, lines))
+    }),
+    Family::new("operator", (s(2), s(60)), |rng, setup| {
+        let operator = if rng.chance(500_000) { Operator::Disable } else { Operator::StopNode };
+        on_one(rng, setup, operator)
+    }),
+    Family::new("ping", (Duration::from_millis(100), s(2)), |rng, setup| {
+        let (from, to) = (host(rng, setup), host(rng, setup));
+        drawn(Action::Ping(from, to))
+    }),
+    Family::new("start-as", (s(20), s(300)), |rng, setup| {
+        let how = if rng.chance(500_000) { StartAs::Stopped } else { StartAs::Disabled };
+        drawn(Action::StartAs(one(rng, setup), how))
+    }),
+    Family::new("forged", (s(0), s(0)), |rng, setup| {
+        let (from, to) = two(rng, setup)?;
+        let forgeries: Vec<_> =
+            Forgery::ALL.iter().filter(|(forgery, _)| *forgery != Forgery::ForeignVersion).collect();
+        let (forgery, _) = forgeries[rng.below(forgeries.len() as u64) as usize];
+        drawn(Action::Forge(from, to, *forgery))
+    }),
+    Family::new("ban", (s(2), s(150)), |rng, setup| {
+        let ban = ban(rng);
+        on_one(rng, setup, ban)
+    }),
+    Family::new("moveip", (s(0), s(0)), |rng, setup| move_ip(rng, setup).and_then(drawn)),
+    Family::new("addip", (s(5), s(120)), |rng, setup| {
+        let added = fresh(rng);
+        let everywhere = rng.chance(600_000);
+        let who = one(rng, setup);
+        drawn(at(Whom::Who(if everywhere { Target::All } else { who }), Operator::AddIp(added)))
+    }),
+    Family::new("delip", (s(5), s(120)), |rng, setup| {
+        let gone = public(rng, &Cluster::new(setup).ok()?);
+        let everywhere = rng.chance(400_000);
+        let who = one(rng, setup);
+        let whom = Whom::Who(if everywhere { Target::All } else { who });
+        drawn(at(whom, Operator::DelIp(gone?.address)))
+    }),
+    Family::new("reloadips", (s(5), s(180)), |rng, setup| {
+        let file = edited(rng, &Cluster::new(setup).ok()?);
+        let everywhere = rng.chance(600_000);
+        let who = one(rng, setup);
+        drawn(Action::Readdress(if everywhere { Target::All } else { who }, file))
+    }),
+    Family::new("ipreallocate", (s(0), s(0)), |rng, setup| on_one(rng, setup, Operator::IpReallocate)),
+    Family::new("recover", (s(0), s(0)), |rng, setup| on_one(rng, setup, Operator::Recover)),
+    Family::new("setifacelink", (s(1), s(90)), |rng, setup| {
+        let down = Operator::SetIfaceLink(interface_name(Net::Public).to_owned(), false);
+        on_one(rng, setup, down)
+    }),
     // The node stays away until something starts it.
-    Family {
-        name: "shutdown",
-        lasts: (s(120), s(600)),
-        draw: |rng, setup| on_one(rng, setup, Operator::Shutdown),
-    },
-    Family {
-        name: "bad-moment",
-        lasts: (Duration::from_millis(50), s(20)),
-        draw: |rng, setup| {
-            let (first, second) = (hasty(rng, setup), hasty(rng, setup));
-            match (first, second) {
-                (Some(first), Some(second)) => drawn(Action::Together(vec![first, second])),
-                (first, second) => first.or(second).and_then(drawn),
-            }
-        },
-    },
-    Family {
-        name: "records",
-        lasts: (s(0), s(0)),
-        draw: |rng, setup| {
-            // Copies of different age, on hosts that may be the same.
-            let mut all: Vec<_> = (0..6).map(|_| copy(rng, setup)).collect();
-            let recovered = rng.chance(500_000);
-            if Cluster::new(setup).ok()?.databases.is_empty() {
-                return None;
-            }
-            // Mostly nothing else makes the cluster look at them.
-            all.extend(recovered.then(|| at(Whom::Leader, Operator::Recover)));
-            drawn(Action::Together(all))
-        },
-    },
-    Family {
-        name: "address-mask",
-        lasts: (s(1), s(120)),
-        draw: |rng, setup| {
-            let who = one(rng, setup);
-            let address = public(rng, &Cluster::new(setup).ok()?)?.address;
-            // Mostly the mask was left out.
-            let (bare, other) = if address.is_ipv4() { (32, 24) } else { (128, 96) };
-            let bits = if rng.chance(700_000) { bare } else { other };
-            Some(StepAction::Fault(Fault::AddressAdd(
-                who,
-                Net::Public,
-                AddressRef::Given(address),
-                Some(bits),
-            )))
-        },
-    },
+    Family::new("shutdown", (s(120), s(600)), |rng, setup| on_one(rng, setup, Operator::Shutdown)),
+    Family::new("bad-moment", (Duration::from_millis(50), s(20)), |rng, setup| {
+        let (first, second) = (hasty(rng, setup), hasty(rng, setup));
+        match (first, second) {
+            (Some(first), Some(second)) => drawn(Action::Together(vec![first, second])),
+            (first, second) => first.or(second).and_then(drawn),
+        }
+    }),
+    Family::new("records", (s(0), s(0)), |rng, setup| {
+        // Copies of different age, on hosts that may be the same.
+        let mut all: Vec<_> = (0..6).map(|_| copy(rng, setup)).collect();
+        let recovered = rng.chance(500_000);
+        if Cluster::new(setup).ok()?.databases.is_empty() {
+            return None;
+        }
+        // Mostly nothing else makes the cluster look at them.
+        all.extend(recovered.then(|| at(Whom::Leader, Operator::Recover)));
+        drawn(Action::Together(all))
+    }),
+    Family::new("address-mask", (s(1), s(120)), |rng, setup| {
+        let who = one(rng, setup);
+        let address = public(rng, &Cluster::new(setup).ok()?)?.address;
+        // Mostly the mask was left out.
+        let (bare, other) = if address.is_ipv4() { (32, 24) } else { (128, 96) };
+        let bits = if rng.chance(700_000) { bare } else { other };
+        Some(StepAction::Fault(Fault::AddressAdd(who, Net::Public, AddressRef::Given(address), Some(bits))))
+    }),
     // A node that is upgraded, or all at once; and back.
-    Family {
-        name: "upgrade",
-        lasts: (s(20), s(600)),
-        draw: |rng, setup| {
-            let (everywhere, who, minor) = (rng.chance(300_000), one(rng, setup), rng.between(18, 25));
-            drawn(Action::Upgrade(if everywhere { Target::All } else { who }, 0x0004_0000 | minor as u32))
-        },
-    },
+    Family::new("upgrade", (s(20), s(600)), |rng, setup| {
+        let (everywhere, who, minor) = (rng.chance(300_000), one(rng, setup), rng.between(18, 25));
+        drawn(Action::Upgrade(if everywhere { Target::All } else { who }, 0x0004_0000 | minor as u32))
+    }),
     // A node that goes by a nodes file of its own.
-    Family {
-        name: "other-nodes",
-        lasts: (s(20), s(300)),
-        draw: |rng, setup| {
-            let (who, touched) = (one(rng, setup), host(rng, setup));
-            let mut lines = Cluster::new(setup).ok()?.nodes_lines();
-            let place = lines.iter().position(|line| *line == NodesLine::Node(touched))?;
-            match rng.below(3) {
-                0 => lines[place] = NodesLine::Deleted(touched),
-                1 => lines.push(NodesLine::Text(format!("10.0.251.{}", rng.between(1, 250)))),
-                _ => drop(lines.pop()),
-            }
-            drawn(Action::RestartNodes(who, lines))
-        },
-    },
+    Family::new("other-nodes", (s(20), s(300)), |rng, setup| {
+        let (who, touched) = (one(rng, setup), host(rng, setup));
+        let mut lines = Cluster::new(setup).ok()?.nodes_lines();
+        let place = lines.iter().position(|line| *line == NodesLine::Node(touched))?;
+        match rng.below(3) {
+            0 => lines[place] = NodesLine::Deleted(touched),
+            1 => lines.push(NodesLine::Text(format!("10.0.251.{}", rng.between(1, 250)))),
+            _ => drop(lines.pop()),
+        }
+        drawn(Action::RestartNodes(who, lines))
+    }),
     // All nodes one after the other, by the impatient too; some to another version.
-    Family {
-        name: "rolling-restart",
-        lasts: (s(2), s(90)),
-        draw: |rng, _| {
-            let (other, minor) = (rng.chance(300_000), rng.between(18, 25) as u32);
-            drawn(Action::RestartCleanly(HostId(0), other.then_some(0x0004_0000 | minor)))
-        },
-    },
+    Family::new("rolling-restart", (s(2), s(90)), |rng, _| {
+        let (other, minor) = (rng.chance(300_000), rng.between(18, 25) as u32);
+        drawn(Action::RestartCleanly(HostId(0), other.then_some(0x0004_0000 | minor)))
+    }),
     // A host that can have no further address, where addresses go by leases.
-    Family {
-        name: "refusal",
-        lasts: (s(5), s(180)),
-        draw: |rng, setup| {
-            let fault = StepAction::Fault(Fault::AddressesRefuse(one(rng, setup)));
-            Some(fault).filter(|_| setup.settings.iter().any(|(name, value)| name == QUORUM && value != "0"))
-        },
-    },
+    Family::new("refusal", (s(5), s(180)), |rng, setup| {
+        let fault = StepAction::Fault(Fault::AddressesRefuse(one(rng, setup)));
+        Some(fault).filter(|_| setup.settings.iter().any(|(name, value)| name == QUORUM && value != "0"))
+    }),
 ];
 
 /// What a program leaves on a host: mostly a record of the volatile database.

@@ -24,69 +24,36 @@ fn step(action: Action) -> Option<StepAction<Action>> {
 
 /// Append only: a family's place is its stream.
 pub(super) const FAMILIES: &[Family<Action>] = &[
-    Family {
-        name: "write",
-        lasts: (s(0), s(5)),
-        draw: |rng, setup| {
-            let slot = (rng.below(WRITTEN) * u64::from(SLOTS) / WRITTEN) as u16;
-            let (value, times, at) = (rng.below(1_000), rng.between(1, 30) as u32, host(rng, setup));
-            step(Action::Write(Write { slot, value, times, at: Some(at) }))
-        },
-    },
-    Family {
-        name: "failover",
-        lasts: (s(1), s(30)),
-        draw: |rng, setup| {
-            let host = host(rng, setup);
-            let how =
-                [FailoverMode::Default, FailoverMode::Default, FailoverMode::Force, FailoverMode::Takeover]
-                    [rng.below(4) as usize];
-            step(Action::Failover(host, how))
-        },
-    },
-    Family {
-        name: "meet",
-        lasts: (s(0), s(0)),
-        draw: |rng, setup| {
-            let (one, other) = two(rng, setup)?;
-            step(Action::Meet(one, other))
-        },
-    },
-    Family {
-        name: "forget",
-        lasts: (s(5), s(90)),
-        draw: |rng, setup| {
-            let everywhere = rng.chance(300_000);
-            let (one, whom) = two(rng, setup)?;
-            step(Action::Forget(if everywhere { Target::All } else { Target::One(one) }, whom))
-        },
-    },
-    Family {
-        name: "retire",
-        lasts: (s(5), s(90)),
-        draw: |rng, setup| {
-            let (host, hard) = (host(rng, setup), rng.chance(300_000));
-            step(Action::Retire(host, hard))
-        },
-    },
-    Family {
-        name: "import",
-        lasts: (s(1), s(20)),
-        draw: |rng, setup| {
-            let (slot, to) = (rng.between(100, 120) * 111 + 3, host(rng, setup));
-            step(Action::Import(slot as u16, to))
-        },
-    },
-    Family {
-        name: "bumpepoch",
-        lasts: (s(0), s(0)),
-        draw: |rng, setup| step(Action::BumpEpoch(host(rng, setup))),
-    },
-    Family {
-        name: "clean-stop",
-        lasts: (s(10), s(60)),
-        draw: |rng, setup| step(Action::Stop(Target::One(host(rng, setup)))),
-    },
+    Family::new("write", (s(0), s(5)), |rng, setup| {
+        let slot = (rng.below(WRITTEN) * u64::from(SLOTS) / WRITTEN) as u16;
+        let (value, times, at) = (rng.below(1_000), rng.between(1, 30) as u32, host(rng, setup));
+        step(Action::Write(Write { slot, value, times, at: Some(at) }))
+    }),
+    Family::new("failover", (s(1), s(30)), |rng, setup| {
+        let host = host(rng, setup);
+        let how = [FailoverMode::Default, FailoverMode::Default, FailoverMode::Force, FailoverMode::Takeover]
+            [rng.below(4) as usize];
+        step(Action::Failover(host, how))
+    }),
+    Family::new("meet", (s(0), s(0)), |rng, setup| {
+        let (one, other) = two(rng, setup)?;
+        step(Action::Meet(one, other))
+    }),
+    Family::new("forget", (s(5), s(90)), |rng, setup| {
+        let everywhere = rng.chance(300_000);
+        let (one, whom) = two(rng, setup)?;
+        step(Action::Forget(if everywhere { Target::All } else { Target::One(one) }, whom))
+    }),
+    Family::new("retire", (s(5), s(90)), |rng, setup| {
+        let (host, hard) = (host(rng, setup), rng.chance(300_000));
+        step(Action::Retire(host, hard))
+    }),
+    Family::new("import", (s(1), s(20)), |rng, setup| {
+        let (slot, to) = (rng.between(100, 120) * 111 + 3, host(rng, setup));
+        step(Action::Import(slot as u16, to))
+    }),
+    Family::new("bumpepoch", (s(0), s(0)), |rng, setup| step(Action::BumpEpoch(host(rng, setup)))),
+    Family::new("clean-stop", (s(10), s(60)), |rng, setup| step(Action::Stop(Target::One(host(rng, setup))))),
 ];
 
 /// Node timeouts from a second to the usual fifteen, two masters to five, a witness now and

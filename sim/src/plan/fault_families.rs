@@ -92,193 +92,101 @@ impl<A> Family<A> {
         Self::optional("disk-damage", |rng, setup| fault(Fault::DiskDamage(one(rng, setup))));
 
     const fn optional(name: &'static str, draw: fn(&mut Rng, &Setup) -> Option<StepAction<A>>) -> Self {
-        Self { name, lasts: (s(5), s(120)), draw }
+        Self::new(name, (s(5), s(120)), draw)
     }
 }
 
 /// The families every protocol meets. Append only: a family's place is its stream.
 pub(super) fn general<A>() -> Vec<Family<A>> {
     vec![
-        Family {
-            name: "power",
-            lasts: (s(1), s(180)),
-            draw: |rng, setup| fault(Fault::PowerOff(one(rng, setup))),
-        },
-        Family {
-            name: "crash",
-            lasts: (s(0), s(60)),
-            draw: |rng, setup| fault(Fault::Crash(one(rng, setup))),
-        },
-        Family {
-            name: "restart",
-            lasts: (s(0), s(0)),
-            draw: |rng, setup| fault(Fault::Restart(one(rng, setup))),
-        },
-        Family {
-            name: "hang",
-            lasts: (s(1), s(120)),
-            draw: |rng, setup| fault(Fault::Hang(one(rng, setup))),
-        },
-        Family {
-            name: "pause",
-            lasts: (s(1), s(60)),
-            draw: |rng, setup| fault(Fault::Pause(one(rng, setup))),
-        },
-        Family {
-            name: "suspend",
-            lasts: (s(1), s(120)),
-            draw: |rng, setup| fault(Fault::Suspend(one(rng, setup))),
-        },
-        Family {
-            name: "slow",
-            lasts: (s(5), s(120)),
-            draw: |rng, setup| {
-                let late = rng.span(Duration::from_millis(5), s(35));
-                fault(Fault::Slow(one(rng, setup), late))
-            },
-        },
-        Family {
-            name: "clock-rate",
-            lasts: (s(30), s(600)),
-            draw: |rng, setup| {
-                let ppm = rng.between(1, 100_000) as i32 - 50_000;
-                fault(Fault::ClockRate(one(rng, setup), ppm))
-            },
-        },
-        Family {
-            name: "clock-jump",
-            lasts: (s(0), s(0)),
-            draw: |rng, setup| {
-                let ahead = rng.span(s(1), s(90));
-                fault(Fault::ClockJump(one(rng, setup), ahead))
-            },
-        },
-        Family {
-            name: "network-restart",
-            lasts: (s(1), s(5)),
-            draw: |rng, setup| {
-                let gap = rng.span(Duration::from_millis(200), s(45));
-                fault(Fault::NetworkRestart(one(rng, setup), Net::Private, gap))
-            },
-        },
-        Family {
-            name: "interface",
-            lasts: (s(1), s(90)),
-            draw: |rng, setup| fault(Fault::InterfaceDown(one(rng, setup), Net::Private)),
-        },
-        Family {
-            name: "cable",
-            lasts: (s(1), s(90)),
-            draw: |rng, setup| fault(Fault::CablePull(one(rng, setup), Net::Private)),
-        },
-        Family {
-            name: "partition",
-            lasts: (s(1), s(180)),
-            draw: |rng, setup| fault(Fault::Cut(Net::Private, sides(rng, setup)?)),
-        },
-        Family {
-            name: "one-way",
-            lasts: (s(1), s(120)),
-            draw: |rng, setup| {
-                let (from, to) = two(rng, setup)?;
-                fault(Fault::Cut(Net::Private, CutScope::OneWay(from, to)))
-            },
-        },
-        Family {
-            name: "partial",
-            lasts: (s(1), s(120)),
-            draw: |rng, setup| {
-                let (from, to) = two(rng, setup)?;
-                fault(Fault::Cut(Net::Private, CutScope::Between(from, to)))
-            },
-        },
-        Family {
-            name: "flap",
-            lasts: (s(10), s(180)),
-            draw: |rng, setup| {
-                let ways = sides(rng, setup)?;
-                let (down, up) = (rng.span(Duration::from_millis(100), s(40)), rng.span(s(1), s(40)));
-                fault(Fault::Flap { net: Net::Private, ways, down, up })
-            },
-        },
-        Family {
-            name: "weather",
-            lasts: (s(5), s(180)),
-            draw: |rng, setup| {
-                let who = if rng.chance(500_000) { Target::All } else { one(rng, setup) };
-                let latency = Duration::from_micros(rng.below(50_000));
-                let jitter = Duration::from_micros(rng.below(100_000));
-                let loss_ppm = if rng.chance(500_000) { rng.below(300_000) as u32 } else { 0 };
-                fault(Fault::Weather(Net::Private, who, Weather { latency, jitter, loss_ppm }))
-            },
-        },
-        Family {
-            name: "stranger",
-            lasts: (s(0), s(0)),
-            draw: |rng, setup| fault(Fault::Knock(one(rng, setup))),
-        },
-        Family {
-            name: "garbage",
-            lasts: (s(0), s(0)),
-            draw: |rng, setup| {
-                let (from, to) = two(rng, setup)?;
-                fault(Fault::Garbage(from, to))
-            },
-        },
-        Family {
-            name: "disk",
-            lasts: (s(5), s(120)),
-            draw: |rng, setup| fault(Fault::DiskFull(one(rng, setup))),
-        },
-        Family { name: "blackout", lasts: (s(1), s(120)), draw: |_, _| fault(Fault::PowerOff(Target::All)) },
-        Family {
-            name: "public-restart",
-            lasts: (s(1), s(5)),
-            draw: |rng, setup| {
-                let gap = rng.span(Duration::from_millis(200), s(45));
-                fault(Fault::NetworkRestart(one(rng, setup), Net::Public, gap))
-            },
-        },
-        Family {
-            name: "public-interface",
-            lasts: (s(1), s(120)),
-            draw: |rng, setup| fault(Fault::InterfaceDown(one(rng, setup), Net::Public)),
-        },
-        Family {
-            name: "public-cable",
-            lasts: (s(1), s(120)),
-            draw: |rng, setup| fault(Fault::CablePull(one(rng, setup), Net::Public)),
-        },
-        Family {
-            name: "address-del",
-            lasts: (s(1), s(60)),
-            // On all hosts: where the address is not, nothing is deleted.
-            draw: |rng, _| fault(Fault::AddressDel(Target::All, watched(rng))),
-        },
-        Family {
-            name: "address-add",
-            lasts: (s(1), s(120)),
-            draw: |rng, setup| fault(Fault::AddressAdd(one(rng, setup), Net::Public, watched(rng), None)),
-        },
-        Family {
-            name: "scripts",
-            lasts: (s(5), s(120)),
-            draw: |rng, setup| {
-                let trouble = match rng.below(5) {
-                    0 => ScriptFault::Hangs,
-                    1 => ScriptFault::Fails(1),
-                    2 => ScriptFault::FailsLate(1),
-                    _ => ScriptFault::Slow(rng.span(Duration::from_millis(100), s(40))),
-                };
-                fault(Fault::Script(one(rng, setup), None, trouble, None))
-            },
-        },
-        Family { name: "lock-lost", lasts: (s(0), s(0)), draw: |_, _| fault(Fault::LockLost) },
-        Family { name: "lock-stall", lasts: (s(1), s(90)), draw: |_, _| fault(Fault::LockStall) },
-        Family {
-            name: "lock-reach",
-            lasts: (s(1), s(120)),
-            draw: |rng, setup| fault(Fault::LockUnreachable(one(rng, setup))),
-        },
+        Family::new("power", (s(1), s(180)), |rng, setup| fault(Fault::PowerOff(one(rng, setup)))),
+        Family::new("crash", (s(0), s(60)), |rng, setup| fault(Fault::Crash(one(rng, setup)))),
+        Family::new("restart", (s(0), s(0)), |rng, setup| fault(Fault::Restart(one(rng, setup)))),
+        Family::new("hang", (s(1), s(120)), |rng, setup| fault(Fault::Hang(one(rng, setup)))),
+        Family::new("pause", (s(1), s(60)), |rng, setup| fault(Fault::Pause(one(rng, setup)))),
+        Family::new("suspend", (s(1), s(120)), |rng, setup| fault(Fault::Suspend(one(rng, setup)))),
+        Family::new("slow", (s(5), s(120)), |rng, setup| {
+            let late = rng.span(Duration::from_millis(5), s(35));
+            fault(Fault::Slow(one(rng, setup), late))
+        }),
+        Family::new("clock-rate", (s(30), s(600)), |rng, setup| {
+            let ppm = rng.between(1, 100_000) as i32 - 50_000;
+            fault(Fault::ClockRate(one(rng, setup), ppm))
+        }),
+        Family::new("clock-jump", (s(0), s(0)), |rng, setup| {
+            let ahead = rng.span(s(1), s(90));
+            fault(Fault::ClockJump(one(rng, setup), ahead))
+        }),
+        Family::new("network-restart", (s(1), s(5)), |rng, setup| {
+            let gap = rng.span(Duration::from_millis(200), s(45));
+            fault(Fault::NetworkRestart(one(rng, setup), Net::Private, gap))
+        }),
+        Family::new("interface", (s(1), s(90)), |rng, setup| {
+            fault(Fault::InterfaceDown(one(rng, setup), Net::Private))
+        }),
+        Family::new("cable", (s(1), s(90)), |rng, setup| {
+            fault(Fault::CablePull(one(rng, setup), Net::Private))
+        }),
+        Family::new("partition", (s(1), s(180)), |rng, setup| {
+            fault(Fault::Cut(Net::Private, sides(rng, setup)?))
+        }),
+        Family::new("one-way", (s(1), s(120)), |rng, setup| {
+            let (from, to) = two(rng, setup)?;
+            fault(Fault::Cut(Net::Private, CutScope::OneWay(from, to)))
+        }),
+        Family::new("partial", (s(1), s(120)), |rng, setup| {
+            let (from, to) = two(rng, setup)?;
+            fault(Fault::Cut(Net::Private, CutScope::Between(from, to)))
+        }),
+        Family::new("flap", (s(10), s(180)), |rng, setup| {
+            let ways = sides(rng, setup)?;
+            let (down, up) = (rng.span(Duration::from_millis(100), s(40)), rng.span(s(1), s(40)));
+            fault(Fault::Flap { net: Net::Private, ways, down, up })
+        }),
+        Family::new("weather", (s(5), s(180)), |rng, setup| {
+            let who = if rng.chance(500_000) { Target::All } else { one(rng, setup) };
+            let latency = Duration::from_micros(rng.below(50_000));
+            let jitter = Duration::from_micros(rng.below(100_000));
+            let loss_ppm = if rng.chance(500_000) { rng.below(300_000) as u32 } else { 0 };
+            fault(Fault::Weather(Net::Private, who, Weather { latency, jitter, loss_ppm }))
+        }),
+        Family::new("stranger", (s(0), s(0)), |rng, setup| fault(Fault::Knock(one(rng, setup)))),
+        Family::new("garbage", (s(0), s(0)), |rng, setup| {
+            let (from, to) = two(rng, setup)?;
+            fault(Fault::Garbage(from, to))
+        }),
+        Family::new("disk", (s(5), s(120)), |rng, setup| fault(Fault::DiskFull(one(rng, setup)))),
+        Family::new("blackout", (s(1), s(120)), |_, _| fault(Fault::PowerOff(Target::All))),
+        Family::new("public-restart", (s(1), s(5)), |rng, setup| {
+            let gap = rng.span(Duration::from_millis(200), s(45));
+            fault(Fault::NetworkRestart(one(rng, setup), Net::Public, gap))
+        }),
+        Family::new("public-interface", (s(1), s(120)), |rng, setup| {
+            fault(Fault::InterfaceDown(one(rng, setup), Net::Public))
+        }),
+        Family::new("public-cable", (s(1), s(120)), |rng, setup| {
+            fault(Fault::CablePull(one(rng, setup), Net::Public))
+        }),
+        // On all hosts: where the address is not, nothing is deleted.
+        Family::new("address-del", (s(1), s(60)), |rng, _| {
+            fault(Fault::AddressDel(Target::All, watched(rng)))
+        }),
+        Family::new("address-add", (s(1), s(120)), |rng, setup| {
+            fault(Fault::AddressAdd(one(rng, setup), Net::Public, watched(rng), None))
+        }),
+        Family::new("scripts", (s(5), s(120)), |rng, setup| {
+            let trouble = match rng.below(5) {
+                0 => ScriptFault::Hangs,
+                1 => ScriptFault::Fails(1),
+                2 => ScriptFault::FailsLate(1),
+                _ => ScriptFault::Slow(rng.span(Duration::from_millis(100), s(40))),
+            };
+            fault(Fault::Script(one(rng, setup), None, trouble, None))
+        }),
+        Family::new("lock-lost", (s(0), s(0)), |_, _| fault(Fault::LockLost)),
+        Family::new("lock-stall", (s(1), s(90)), |_, _| fault(Fault::LockStall)),
+        Family::new("lock-reach", (s(1), s(120)), |rng, setup| {
+            fault(Fault::LockUnreachable(one(rng, setup)))
+        }),
     ]
 }
