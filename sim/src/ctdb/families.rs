@@ -6,7 +6,7 @@ use standin_core::time::Duration;
 
 use super::build::{Cluster, QUORUM};
 use super::verbs::{Action, AddressesFile, AddressesLine, Forgery, NodesLine, Operator, StartAs, Whom};
-use crate::plan::fault_families::{host, one, s, two};
+use crate::plan::fault_families::{host, one, s, settings_on, two};
 use crate::plan::{Family, Setup, StepAction, Tuning};
 use crate::world::fault::{AddressRef, Fault, Target, interface_name};
 use crate::world::ids::{HostId, Net};
@@ -220,75 +220,30 @@ fn copy(rng: &mut Rng, setup: &Setup) -> Action {
 /// One seed in three runs with tunables of its own, some with deleted lines, some strict; most
 /// serve addresses, and four in ten have a lock.
 pub(super) fn draw_settings(rng: &mut Rng) -> Vec<(String, String)> {
-    let mut settings = Vec::new();
-    let mut set = |name: &str, value: String| settings.push((name.to_owned(), value));
-    let (tuned, interval, limit) = (rng.chance(330_000), rng.between(1, 10), rng.between(3, 8));
-    if tuned {
-        set("KeepaliveInterval", interval.to_string());
-        set("KeepaliveLimit", limit.to_string());
-    }
-    let (deleted, line) = (rng.chance(250_000), rng.below(4));
-    if deleted {
-        set("deleted", line.to_string());
-    }
-    let (ipv6, strict, listen) = (rng.chance(200_000), rng.chance(150_000), rng.chance(500_000));
-    if ipv6 {
-        set("ipv6", "1".to_owned());
-    }
-    if strict {
-        set("strict", "1".to_owned());
-    }
-    if listen {
-        set("listen", "configured".to_owned());
-    }
-    // Hardly ever none: addresses are what it is all about.
-    let (lock, each, mixed, six) =
-        (rng.chance(400_000), rng.below(20).div_ceil(6), rng.chance(200_000), rng.between(1, 4));
-    if lock {
-        set("lock", "1".to_owned());
-    }
-    set("public-per-node", each.to_string());
-    if mixed {
-        set("public6", six.to_string());
-    }
-    let (two, without, host) = (rng.chance(150_000), rng.chance(100_000), rng.below(4));
-    if two {
-        set("public-interfaces", "2".to_owned());
-    }
-    if without {
-        set("publicless", host.to_string());
-    }
-    let (no_leader, host, no_lmaster, other) =
-        (rng.chance(100_000), rng.below(4), rng.chance(100_000), rng.below(4));
-    if no_leader {
-        set("no-leader", host.to_string());
-    }
-    if no_lmaster {
-        set("no-lmaster", other.to_string());
-    }
-    let (partial, builtin) = (rng.chance(150_000), rng.chance(200_000));
-    if partial {
-        set("partial", "1".to_owned());
-    }
-    if builtin {
-        set("scripts", "builtin".to_owned());
-    }
-    let (stay, never) = (rng.chance(100_000), rng.chance(30_000));
-    if stay {
-        set("NoIPFailback", "1".to_owned());
-    }
-    if never {
-        set("NoIPTakeover", "1".to_owned());
-    }
-    // A ban of the usual five minutes would outlast most runs.
-    let (other_algorithm, algorithm, short) = (rng.chance(300_000), rng.below(2), rng.chance(900_000));
-    if other_algorithm {
-        set("IPAllocAlgorithm", algorithm.to_string());
-    }
-    if short {
-        set("RecoveryBanPeriod", "30".to_owned());
-    }
-    settings
+    let tuned = rng.chance(330_000);
+    settings_on([
+        (tuned, "KeepaliveInterval", rng.between(1, 10).to_string()),
+        (tuned, "KeepaliveLimit", rng.between(3, 8).to_string()),
+        (rng.chance(250_000), "deleted", rng.below(4).to_string()),
+        (rng.chance(200_000), "ipv6", "1".into()),
+        (rng.chance(150_000), "strict", "1".into()),
+        (rng.chance(500_000), "listen", "configured".into()),
+        (rng.chance(400_000), "lock", "1".into()),
+        // Hardly ever none: addresses are what it is all about.
+        (true, "public-per-node", rng.below(20).div_ceil(6).to_string()),
+        (rng.chance(200_000), "public6", rng.between(1, 4).to_string()),
+        (rng.chance(150_000), "public-interfaces", "2".into()),
+        (rng.chance(100_000), "publicless", rng.below(4).to_string()),
+        (rng.chance(100_000), "no-leader", rng.below(4).to_string()),
+        (rng.chance(100_000), "no-lmaster", rng.below(4).to_string()),
+        (rng.chance(150_000), "partial", "1".into()),
+        (rng.chance(200_000), "scripts", "builtin".into()),
+        (rng.chance(100_000), "NoIPFailback", "1".into()),
+        (rng.chance(30_000), "NoIPTakeover", "1".into()),
+        (rng.chance(300_000), "IPAllocAlgorithm", rng.below(2).to_string()),
+        // A ban of the usual five minutes would outlast most runs.
+        (rng.chance(900_000), "RecoveryBanPeriod", "30".into()),
+    ])
 }
 
 /// One seed in seven has data to lose, on all of the first four hosts or all but one, who may neither
@@ -296,19 +251,12 @@ pub(super) fn draw_settings(rng: &mut Rng) -> Vec<(String, String)> {
 pub(super) fn draw_later_settings(rng: &mut Rng) -> Vec<(String, String)> {
     let (databases, every, without) = (rng.chance(150_000), rng.chance(400_000), rng.below(4));
     let keeps = (0..4).filter(|host| every || *host != without).map(|host| host.to_string());
-    let value = || keeps.collect::<Vec<_>>().join(",");
-    let mut settings = Vec::new();
-    if databases {
-        settings.push(("databases".to_owned(), value()));
-        if !every && rng.chance(600_000) {
-            settings.push(("stub".to_owned(), without.to_string()));
-        }
-    }
-    let (adopts, binds) = (rng.chance(400_000), rng.chance(100_000));
-    for (name, _) in [("adopt-version", adopts), ("ip_nonlocal_bind", binds)].iter().filter(|(_, on)| *on) {
-        settings.push(((*name).to_owned(), "1".to_owned()));
-    }
-    settings
+    settings_on([
+        (databases, "databases", keeps.collect::<Vec<_>>().join(",")),
+        (databases && !every && rng.chance(600_000), "stub", without.to_string()),
+        (rng.chance(400_000), "adopt-version", "1".into()),
+        (rng.chance(100_000), "ip_nonlocal_bind", "1".into()),
+    ])
 }
 
 /// Seeds that manuals and tests name, with what they leave: they go by CTDB's rules.
@@ -329,11 +277,7 @@ pub(super) fn draw_quorum(rng: &mut Rng, setup: &Setup) -> Vec<(String, String)>
         _ => false,
     };
     let can_be = setup.nodes >= 3 && setup.plant.is_none() && !setup.settings.iter().any(excludes);
-    if drawn && can_be && !is_recorded(setup.seed) {
-        vec![("quorum".to_owned(), "1".to_owned())]
-    } else {
-        Vec::new()
-    }
+    settings_on([(drawn && can_be && !is_recorded(setup.seed), "quorum", "1".into())])
 }
 
 /// Tunables as operators have them: each end of what can be lived with, and something between. What

@@ -4,7 +4,7 @@ use standin_core::gossip::slots::SLOTS;
 use standin_core::rng::Rng;
 
 use super::verbs::{Action, FailoverMode, Write};
-use crate::plan::fault_families::{self, host, s};
+use crate::plan::fault_families::{self, host, s, settings_on};
 use crate::plan::{Family, Setup, StepAction, Tuning};
 use crate::world::fault::Target;
 use crate::world::ids::HostId;
@@ -59,39 +59,26 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
 /// Node timeouts from a second to the usual fifteen, two masters to five, a witness now and
 /// then, one cluster in four begun from nothing.
 pub(super) fn draw_settings(rng: &mut Rng) -> Vec<(String, String)> {
-    let mut settings = Vec::new();
-    let mut set = |name: &str, value: String| settings.push((name.to_owned(), value));
-    let timeout = [1_000, 2_000, 2_000, 5_000, 5_000, 15_000][rng.below(6) as usize];
-    set("node-timeout", timeout.to_string());
-    let (masters, witness) = ([2, 3, 3, 3, 4, 5][rng.below(6) as usize], rng.chance(200_000));
-    set("masters", masters.to_string());
-    if witness {
-        set("witnesses", "1".to_owned());
-    }
-    let (fresh, random, two) = (rng.chance(250_000), rng.chance(500_000), rng.chance(70_000));
-    if fresh {
-        set("start", "fresh".to_owned());
-    }
-    if random {
-        set("names", "random".to_owned());
-    }
-    if two {
-        set("clusters", "2".to_owned());
-    }
-    let (partial, stays, barrier) = (rng.chance(200_000), rng.chance(200_000), rng.chance(200_000));
-    if partial {
-        set("full-coverage", "0".to_owned());
-    }
-    if stays {
-        set("migration", "0".to_owned());
-    } else if barrier {
-        set("migration-barrier", "0".to_owned());
-    }
-    let (ageless, ping) = (rng.chance(250_000), rng.between(1, 10));
-    if ageless {
-        set("validity-factor", "0".to_owned());
-    }
-    set("repl-ping", ping.to_string());
+    let mut settings = settings_on([
+        (
+            true,
+            "node-timeout",
+            [1_000, 2_000, 2_000, 5_000, 5_000, 15_000][rng.below(6) as usize].to_string(),
+        ),
+        (true, "masters", [2, 3, 3, 3, 4, 5][rng.below(6) as usize].to_string()),
+        (rng.chance(200_000), "witnesses", "1".into()),
+        (rng.chance(250_000), "start", "fresh".into()),
+        (rng.chance(500_000), "names", "random".into()),
+        (rng.chance(70_000), "clusters", "2".into()),
+        (rng.chance(200_000), "full-coverage", "0".into()),
+    ]);
+    let stays = rng.chance(200_000);
+    settings.extend(settings_on([
+        (stays, "migration", "0".into()),
+        (rng.chance(200_000) && !stays, "migration-barrier", "0".into()),
+        (rng.chance(250_000), "validity-factor", "0".into()),
+        (true, "repl-ping", rng.between(1, 10).to_string()),
+    ]));
     settings
 }
 

@@ -36,6 +36,11 @@ pub(crate) fn two(rng: &mut Rng, setup: &Setup) -> Option<(HostId, HostId)> {
     Some((first, HostId((first.0 + step) % setup.nodes)))
 }
 
+/// The settings of the rows that are on. A row is (on, name, value); rows draw in their order, whether on or not.
+pub(crate) fn settings_on<const N: usize>(rows: [(bool, &str, String); N]) -> Vec<(String, String)> {
+    rows.into_iter().filter(|(on, ..)| *on).map(|(_, name, value)| (name.to_owned(), value)).collect()
+}
+
 fn sides(rng: &mut Rng, setup: &Setup) -> Option<CutScope> {
     if setup.nodes < 2 {
         return None;
