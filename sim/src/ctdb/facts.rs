@@ -7,7 +7,7 @@ use standin_core::ctdb::Ctdb;
 use standin_core::ctdb::types::{Generation, NodeFlags, Pnn, RecoveryMode, RunState};
 
 use super::build::Cluster;
-use super::verbs::word_of;
+use crate::scenario::words::word_of;
 use crate::world::World;
 use crate::world::ids::{HostId, Net};
 

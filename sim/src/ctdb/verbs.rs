@@ -7,6 +7,7 @@ use std::net::IpAddr;
 use standin_core::ctdb::files::public_addresses::PublicAddress;
 use standin_core::time::Duration;
 
+use crate::scenario::words::word_of;
 use crate::world::fault::Target;
 use crate::world::ids::HostId;
 
@@ -270,10 +271,6 @@ pub(super) const SWITCHED: [(bool, &str); 2] = [(true, "on"), (false, "off")];
 /// Ways to start, with their words.
 pub(super) const STARTS: [(StartAs, &str); 3] =
     [(StartAs::Normal, "normal"), (StartAs::Stopped, "stopped"), (StartAs::Disabled, "disabled")];
-
-pub(super) fn word_of<T: PartialEq>(table: &[(T, &'static str)], value: &T) -> &'static str {
-    table.iter().find(|(held, _)| held == value).map_or("", |(_, word)| word)
-}
 
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

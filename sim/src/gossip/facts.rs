@@ -11,6 +11,7 @@ use standin_core::gossip::types::{Epoch, NodeFlags, NodeId};
 
 use super::cluster_setup::Cluster;
 pub use crate::former_names::gossip_facts::*;
+use crate::scenario::words::word_of;
 use crate::world::World;
 use crate::world::fault::Target;
 use crate::world::ids::HostId;
@@ -126,10 +127,6 @@ impl fmt::Display for Fact {
             Self::Noticed(host, kind) => write!(f, "noticed {host} {kind}"),
         }
     }
-}
-
-fn word_of<T: PartialEq>(table: &[(T, &'static str)], value: &T) -> &'static str {
-    table.iter().find(|(held, _)| held == value).map_or("", |(_, word)| word)
 }
 
 /// The machine of a daemon that has read its state and listens.

@@ -7,7 +7,7 @@ use standin_core::text::{Piece, Problem, nearest};
 
 use super::facts::{FACTS, Fact, PEER_STATES, STATES};
 use super::verbs::{Action, FailoverMode, HOWS, Ranges, Slot, VERBS, Write};
-use crate::scenario::words::Words;
+use crate::scenario::words::{Words, unknown};
 use crate::world::fault::Target;
 
 /// Reads an action.
@@ -110,20 +110,11 @@ pub(super) fn fact(words: &[Piece<'_>], hosts: u32) -> Result<Fact, Problem> {
         }
         "holds-writes" => Fact::HoldsWrites(words.host()?),
         "running" => Fact::Running(words.host()?),
-        "noticed" => {
-            let host = words.host()?;
-            let kinds: Vec<_> = Notice::KINDS.iter().map(|kind| (*kind, *kind)).collect();
-            Fact::Noticed(host, words.one_of("a kind of notice", &kinds)?.to_owned())
-        }
+        "noticed" => Fact::Noticed(words.host()?, words.notice_kind(Notice::KINDS)?),
         _ => return Err(unknown(first, "a fact", FACTS)),
     };
     words.end()?;
     Ok(fact)
-}
-
-fn unknown(word: Piece<'_>, what: &str, known: &[&'static str]) -> Problem {
-    let problem = word.problem(format!("{} is not {what}", word.quoted()), known.join(", "));
-    problem.or_nearest(nearest(word.text, known.iter().copied()))
 }
 
 fn slot(words: &mut Words<'_, '_>) -> Result<u16, Problem> {

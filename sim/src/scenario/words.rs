@@ -170,6 +170,12 @@ impl<'s, 't> Words<'s, 't> {
         one_of(word, what, table)
     }
 
+    /// Takes one of a protocol's kinds of notices.
+    pub(crate) fn notice_kind(&mut self, kinds: &[&'static str]) -> Result<String, Problem> {
+        let table: Vec<_> = kinds.iter().map(|kind| (*kind, *kind)).collect();
+        self.one_of("a kind of notice", &table).map(str::to_owned)
+    }
+
     /// There must be no more words.
     ///
     /// # Errors
@@ -194,6 +200,17 @@ pub fn one_of<T: Copy>(word: Piece<'_>, what: &str, table: &[(T, &'static str)])
         word.problem(format!("{} is not {what}", word.quoted()), listed(what, table))
             .or_nearest(nearest(word.text, table.iter().map(|(_, name)| *name)))
     })
+}
+
+/// The word that a table has for a value.
+pub(crate) fn word_of<T: PartialEq>(table: &[(T, &'static str)], value: &T) -> &'static str {
+    table.iter().find(|(held, _)| held == value).map_or("", |(_, word)| word)
+}
+
+/// That a word is none of the known ones. `what` says what these are: `a verb`.
+pub(crate) fn unknown(word: Piece<'_>, what: &str, known: &[&'static str]) -> Problem {
+    let problem = word.problem(format!("{} is not {what}", word.quoted()), known.join(", "));
+    problem.or_nearest(nearest(word.text, known.iter().copied()))
 }
 
 /// `a flag: ok, stopped, banned`.

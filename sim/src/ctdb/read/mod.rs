@@ -9,7 +9,7 @@ use standin_core::ctdb::notice::Notice;
 use standin_core::ctdb::tunables;
 use standin_core::ctdb::types::NodeFlags;
 use standin_core::machine::Noticed;
-use standin_core::text::{Piece, Problem, nearest};
+use standin_core::text::{Piece, Problem};
 use standin_core::time::Duration;
 
 use super::facts::{FACTS, FLAG_WORDS, Fact, MODES, RUNSTATES, SERVED, Served};
@@ -17,7 +17,7 @@ use super::settings::tunable_range;
 use super::verbs::{
     Action, AddressesFile, Forgery, LINKS, NodesLine, OPERATORS, Operator, STARTS, SWITCHED, VERBS, Whom,
 };
-use crate::scenario::words::{Words, host, one_of};
+use crate::scenario::words::{Words, host, one_of, unknown};
 use crate::world::fault::Target;
 use crate::world::ids::HostId;
 
@@ -153,11 +153,7 @@ pub(super) fn fact(words: &[Piece<'_>], hosts: u32) -> Result<Fact, Problem> {
             let (host, to) = (words.host()?, addresses::address(&mut words)?);
             Fact::Source(host, to, addresses::address(&mut words)?)
         }
-        "noticed" => {
-            let host = words.host()?;
-            let kinds: Vec<_> = Notice::KINDS.iter().map(|kind| (*kind, *kind)).collect();
-            Fact::Noticed(host, words.one_of("a kind of notice", &kinds)?.to_owned())
-        }
+        "noticed" => Fact::Noticed(words.host()?, words.notice_kind(Notice::KINDS)?),
         _ => return Err(unknown(first, "a fact", FACTS)),
     };
     words.end()?;
@@ -235,11 +231,6 @@ fn key(words: &mut Words<'_, '_>) -> Result<u32, Problem> {
     let word = words.take("a key: `k7`")?;
     let number = word.text.strip_prefix('k').and_then(|number| number.parse().ok());
     number.ok_or_else(|| word.problem(format!("{} is not a key", word.quoted()), "a key: `k7`"))
-}
-
-fn unknown(word: Piece<'_>, what: &str, known: &[&'static str]) -> Problem {
-    let problem = word.problem(format!("{} is not {what}", word.quoted()), known.join(", "));
-    problem.or_nearest(nearest(word.text, known.iter().copied()))
 }
 
 fn number(words: &mut Words<'_, '_>) -> Result<u32, Problem> {
