@@ -28,7 +28,7 @@ use crate::world::scripts::{ScriptOutcome, ScriptRun, ScriptView};
 use crate::world::{Boot, World};
 
 /// What all daemons of a run have in common.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Cluster {
     /// Hosts that run a daemon.
     pub members: u32,
@@ -76,9 +76,10 @@ pub struct Cluster {
 }
 
 /// What holds a host to its lease's end.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Fence {
     /// Its kernel drops the packets of public addresses.
+    #[default]
     Packets,
     /// Its guard takes the addresses off.
     Guard,

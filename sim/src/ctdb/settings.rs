@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
-use standin_core::ctdb::config::{Config, Fixes};
+use standin_core::ctdb::config::Fixes;
 use standin_core::ctdb::files::nodes::Nodes;
 use standin_core::ctdb::plant::{Plant, Plants};
 use standin_core::ctdb::tunables;
@@ -12,8 +12,7 @@ use standin_core::leases::timing::Timing;
 use standin_core::time::Duration;
 
 use super::build::{Cluster, Fence, LOCK, usual_address};
-use super::interface_script::LastRead;
-use super::public_addresses::{self, PER_NODE_MAX, PUBLIC_MAX, Wish};
+use super::public_addresses::{self, PER_NODE_MAX, PUBLIC_MAX};
 use crate::kit::WrongSetting;
 use crate::plan::Setup;
 use crate::world::ids::Net;
@@ -74,28 +73,9 @@ impl Cluster {
     pub(crate) fn new(setup: &Setup) -> Result<Self, WrongSetting> {
         let mut cluster = Self {
             members: setup.nodes,
-            config: Config::default(),
-            listen: false,
-            nonlocal_bind: false,
-            duplicate_detection: false,
-            home_nodes: String::new(),
             addresses: (0..setup.nodes).map(|host| usual_address(Net::Private, false, host)).collect(),
-            return_home_after: Duration::ZERO,
-            prefer: Vec::new(),
-            groups: Vec::new(),
-            deleted: Vec::new(),
-            public: Vec::new(),
-            wish: Wish::default(),
-            no_quorum: Vec::new(),
-            leases_version_1: Vec::new(),
-            fence: Fence::Packets,
-            no_leader: Vec::new(),
-            no_lmaster: Vec::new(),
-            databases: Vec::new(),
-            stub: Vec::new(),
-            last_read: LastRead::default(),
-            partial: false,
             stock_scripts: true,
+            ..Self::default()
         };
         for (name, value) in &setup.settings {
             cluster.set(name, value)?;

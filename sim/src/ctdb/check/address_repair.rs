@@ -26,7 +26,7 @@ const LOOK: Duration = Duration::from_secs(1);
 const UNSEEN_MAX: Duration = Duration::from_secs(6);
 
 /// The checker.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Repaired {
     cluster: Rc<Cluster>,
     truth: Shared,
@@ -42,15 +42,7 @@ pub(super) struct Repaired {
 
 impl Repaired {
     pub(super) fn new(cluster: Rc<Cluster>, truth: Shared) -> Self {
-        Self {
-            cluster,
-            truth,
-            wrong: SortedMap::new(),
-            kernels: SortedMap::new(),
-            busy: Busy::default(),
-            next: None,
-            looked: 0,
-        }
+        Self { cluster, truth, ..Self::default() }
     }
 
     fn compare_all(&mut self, world: &World<Ctdb>, host: HostId) {

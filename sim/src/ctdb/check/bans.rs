@@ -26,7 +26,7 @@ const OWN_PARTS: [DatabaseStep; 4] =
     [DatabaseStep::Name, DatabaseStep::Attach, DatabaseStep::Freeze, DatabaseStep::Pull];
 
 /// The checker.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Bans {
     cluster: Rc<Cluster>,
     truth: Shared,
@@ -48,18 +48,7 @@ pub(super) struct Bans {
 
 impl Bans {
     pub(super) fn new(cluster: Rc<Cluster>, truth: Shared) -> Self {
-        Self {
-            cluster,
-            truth,
-            hands: Hands::default(),
-            earned: SortedMap::new(),
-            failed: SortedMap::new(),
-            databases: SortedMap::new(),
-            away: SortedMap::new(),
-            ashamed: SortedMap::new(),
-            banned: SortedMap::new(),
-            looked: 0,
-        }
+        Self { cluster, truth, ..Self::default() }
     }
 
     fn credited(

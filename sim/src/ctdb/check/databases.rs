@@ -45,7 +45,7 @@ struct Passage {
 }
 
 /// The checker.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Databases {
     cluster: Rc<Cluster>,
     /// What a host had when it was last looked at, as long as its programs wait.
@@ -117,14 +117,8 @@ fn lost(copies: &[(Pnn, &Copy)], after: Option<&Copy>) -> Option<String> {
 }
 
 impl Databases {
-    pub(super) const fn new(cluster: Rc<Cluster>) -> Self {
-        Self {
-            cluster,
-            waiting: BTreeMap::new(),
-            thawed: BTreeMap::new(),
-            passages: BTreeMap::new(),
-            looked: 0,
-        }
+    pub(super) fn new(cluster: Rc<Cluster>) -> Self {
+        Self { cluster, ..Self::default() }
     }
 
     fn keeps(&self, host: HostId) -> bool {

@@ -83,7 +83,7 @@ struct Double {
 }
 
 /// The checker.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Twice {
     cluster: Rc<Cluster>,
     truth: Shared,
@@ -97,16 +97,7 @@ pub(super) struct Twice {
 
 impl Twice {
     pub(super) fn new(cluster: Rc<Cluster>, truth: Shared) -> Self {
-        Self {
-            cluster,
-            truth,
-            hands: Hands::default(),
-            busy: Busy::default(),
-            open: SortedMap::new(),
-            lasted: SortedMap::new(),
-            next: None,
-            looked: 0,
-        }
+        Self { cluster, truth, ..Self::default() }
     }
 
     /// What allows `address` to be on all of `holders`; `since` is how long nothing may have been wrong.

@@ -19,7 +19,7 @@ use crate::world::time::Moment;
 use crate::world::{News, World};
 
 /// The checker.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Detection {
     cluster: Rc<Cluster>,
     /// Kept here for all checkers: this one is asked first.
@@ -46,22 +46,8 @@ pub(super) struct Detection {
 }
 
 impl Detection {
-    pub(super) const fn new(cluster: Rc<Cluster>, truth: Shared) -> Self {
-        Self {
-            cluster,
-            truth,
-            looked: 0,
-            due: None,
-            silences: Vec::new(),
-            closings: Vec::new(),
-            returns: Vec::new(),
-            apart: Vec::new(),
-            exits: SortedMap::new(),
-            met: SortedMap::new(),
-            counting: SortedMap::new(),
-            refused: SortedSet::new(),
-            parted: SortedMap::new(),
-        }
+    pub(super) fn new(cluster: Rc<Cluster>, truth: Shared) -> Self {
+        Self { cluster, truth, ..Self::default() }
     }
 
     /// The latest time at which `one` may still count the silent `other` as connected.

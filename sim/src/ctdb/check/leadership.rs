@@ -28,7 +28,7 @@ const HOARDED_MAX: Duration = Duration::from_secs(3);
 const WORD_EVERY: Duration = Duration::from_secs(1);
 
 /// The checker.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Leadership {
     cluster: Rc<Cluster>,
     truth: Shared,
@@ -46,16 +46,7 @@ pub(super) struct Leadership {
 
 impl Leadership {
     pub(super) fn new(cluster: Rc<Cluster>, truth: Shared) -> Self {
-        Self {
-            cluster,
-            truth,
-            usurping: SortedMap::new(),
-            hoarding: SortedMap::new(),
-            changed: Moment::START,
-            leaderless: Vec::new(),
-            busy: Busy::default(),
-            looked: 0,
-        }
+        Self { cluster, truth, ..Self::default() }
     }
 
     fn can_lead(&self, world: &World<Ctdb>, host: HostId) -> bool {

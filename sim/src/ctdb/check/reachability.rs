@@ -79,7 +79,7 @@ impl Standing {
 pub(super) type Shared = Rc<RefCell<Truth>>;
 
 /// All pairs.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Truth {
     cluster: Rc<Cluster>,
     members: u32,

@@ -16,7 +16,7 @@ use crate::world::time::Moment;
 use crate::world::{News, World};
 
 /// The checker.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Recoveries {
     cluster: Rc<Cluster>,
     truth: Shared,
@@ -30,15 +30,8 @@ pub(super) struct Recoveries {
 }
 
 impl Recoveries {
-    pub(super) const fn new(cluster: Rc<Cluster>, truth: Shared) -> Self {
-        Self {
-            cluster,
-            truth,
-            ending: SortedSet::new(),
-            resting: SortedMap::new(),
-            blamed: SortedMap::new(),
-            looked: 0,
-        }
+    pub(super) fn new(cluster: Rc<Cluster>, truth: Shared) -> Self {
+        Self { cluster, truth, ..Self::default() }
     }
 
     fn started(&mut self, world: &World<Ctdb>, host: HostId, trigger: Trigger) -> Result<(), Violation> {

@@ -198,7 +198,7 @@ fn majority_of(hosts: &[HostId], majority: usize, is_cut: impl Fn(HostId, HostId
 }
 
 /// The checker.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Meanwhile {
     cluster: Rc<Cluster>,
     public: BTreeMap<IpAddr, PublicAddress>,
@@ -217,19 +217,8 @@ pub(super) struct Meanwhile {
 
 impl Meanwhile {
     pub(super) fn new(cluster: Rc<Cluster>) -> Self {
-        let conditions = (Conditions::default(), Moment::START);
         let public = cluster.public().iter().map(|public| (public.entry.address, public.entry.clone()));
-        Self {
-            public: public.collect(),
-            cluster,
-            out: BTreeMap::new(),
-            conditions,
-            leader: None,
-            retries: BTreeMap::new(),
-            due: None,
-            looked: 0,
-            outages: Vec::new(),
-        }
+        Self { public: public.collect(), cluster, ..Self::default() }
     }
 
     /// Notes which addresses are out.

@@ -20,7 +20,7 @@ use crate::world::time::Moment;
 use crate::world::{News, World};
 
 /// The checker.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Order {
     cluster: Rc<Cluster>,
     hands: Hands,
@@ -45,15 +45,7 @@ struct Run {
 
 impl Order {
     pub(super) fn new(cluster: Rc<Cluster>) -> Self {
-        Self {
-            cluster,
-            hands: Hands::default(),
-            runs: SortedMap::new(),
-            releasing: SortedSet::new(),
-            mending: None,
-            normal: SortedSet::new(),
-            looked: 0,
-        }
+        Self { cluster, ..Self::default() }
     }
 
     fn gone(&mut self, host: HostId) {

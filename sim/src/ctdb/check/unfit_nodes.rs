@@ -27,7 +27,7 @@ use crate::world::{News, World};
 const NORMAL_MAX: Duration = Duration::from_millis(2_500);
 
 /// The checker.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Unfit {
     cluster: Rc<Cluster>,
     truth: Shared,
@@ -63,20 +63,7 @@ struct Run {
 
 impl Unfit {
     pub(super) fn new(cluster: Rc<Cluster>, truth: Shared) -> Self {
-        Self {
-            cluster,
-            truth,
-            hands: Hands::default(),
-            unfit: SortedMap::new(),
-            dropping: SortedMap::new(),
-            normal: SortedMap::new(),
-            untimed: SortedSet::new(),
-            connected: SortedMap::new(),
-            recovering: SortedMap::new(),
-            runs: SortedMap::new(),
-            busy: Busy::default(),
-            looked: 0,
-        }
+        Self { cluster, truth, ..Self::default() }
     }
 
     fn gone(&mut self, host: HostId) {
