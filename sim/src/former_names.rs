@@ -81,6 +81,22 @@ pub(crate) mod world {
     }
 }
 
+/// Checks that were renamed: protocol, former name, present name. Programs that read a campaign's JSON find both.
+pub(crate) const CHECKS: &[(&str, &str, &str)] = &[
+    ("ctdb", "repaired", "address-repair"),
+    ("ctdb", "served", "addresses-served"),
+    ("ctdb", "announced", "announcements"),
+    ("ctdb", "links", "connections"),
+    ("ctdb", "twice", "duplicate-addresses"),
+    ("ctdb", "detection", "failure-detection"),
+    ("ctdb", "numbers", "node-numbers"),
+    ("ctdb", "asks", "operator-questions"),
+    ("ctdb", "order", "takeover-order"),
+    ("ctdb", "moves", "takeover-plans"),
+    ("ctdb", "unfit", "unfit-nodes"),
+    ("ctdb", "maps", "vnn-maps"),
+];
+
 #[doc(hidden)]
 impl Trace {
     #[deprecated(note = "now `world_event`")]

@@ -7,6 +7,7 @@ use standin_core::text::nearest;
 use super::report::facts;
 use super::{Program, Protocol, Refusal, print};
 use crate::check::{BoundedWork, Checker, OF_EVERY_RUN, Promise};
+use crate::former_names;
 use crate::kit::Kit;
 use crate::plan::Setup;
 
@@ -38,7 +39,11 @@ pub(super) fn of<K: Kit>() -> Result<Vec<Check>, Refusal> {
     let mut add = |checkers: Vec<Box<dyn Checker<K::Machine>>>| {
         for checker in checkers {
             if !checks.iter().any(|check| check.name == checker.name()) {
-                let (name, former_name) = (checker.name(), checker.former_name());
+                let name = checker.name();
+                let renamed = former_names::CHECKS
+                    .iter()
+                    .find(|(protocol, _, now)| (*protocol, *now) == (K::NAME, name));
+                let former_name = renamed.map(|(_, former, _)| *former).or(checker.former_name());
                 checks.push(Check { name, former_name, promise: checker.promise() });
             }
         }

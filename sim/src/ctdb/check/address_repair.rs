@@ -92,10 +92,6 @@ impl Checker<Ctdb> for Repaired {
         "address-repair"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("repaired")
-    }
-
     fn promise(&self) -> &'static str {
         "An address missing from a kernel, or wrongly there, is noticed within two rounds."
     }

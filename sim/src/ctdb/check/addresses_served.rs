@@ -124,10 +124,6 @@ impl Checker<Ctdb> for Served {
         "addresses-served"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("served")
-    }
-
     fn promise(&self) -> &'static str {
         "Healed, every address that can be served is served by exactly one node."
     }

@@ -54,10 +54,6 @@ impl Checker<Ctdb> for Announced {
         "announcements"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("announced")
-    }
-
     fn promise(&self) -> &'static str {
         "A taken address is announced, so that clients find its new host."
     }

@@ -59,10 +59,6 @@ impl Checker<Ctdb> for Links {
         "connections"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("links")
-    }
-
     fn promise(&self) -> &'static str {
         "Two connected nodes hold one link in each direction, and no node one to itself."
     }

@@ -199,10 +199,6 @@ impl Checker<Ctdb> for Twice {
         "duplicate-addresses"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("twice")
-    }
-
     fn promise(&self) -> &'static str {
         "Two hosts serve one address only while a rule of CTDB allows it."
     }

@@ -161,10 +161,6 @@ impl Checker<Ctdb> for Detection {
         "failure-detection"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("detection")
-    }
-
     fn promise(&self) -> &'static str {
         "A silent node counts as dead in time and not before; a reachable one never does."
     }

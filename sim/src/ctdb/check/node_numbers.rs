@@ -59,10 +59,6 @@ impl Checker<Ctdb> for Numbers {
         "node-numbers"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("numbers")
-    }
-
     fn promise(&self) -> &'static str {
         "A node's number is its line in the nodes file, for as long as it runs."
     }

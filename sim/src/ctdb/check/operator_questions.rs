@@ -148,10 +148,6 @@ impl Checker<Ctdb> for Asks {
         "operator-questions"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("asks")
-    }
-
     fn promise(&self) -> &'static str {
         "Every command of an operator is answered in time."
     }

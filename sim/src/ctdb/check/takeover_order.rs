@@ -118,10 +118,6 @@ impl Checker<Ctdb> for Order {
         "takeover-order"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("order")
-    }
-
     fn promise(&self) -> &'static str {
         "In a takeover run, every node releases an address before any node takes it."
     }

@@ -173,10 +173,6 @@ impl Checker<Ctdb> for Moves {
         "takeover-plans"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("moves")
-    }
-
     fn promise(&self) -> &'static str {
         "A takeover run moves the addresses that CTDB's allocation moves, and no others."
     }

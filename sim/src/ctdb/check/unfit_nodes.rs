@@ -186,10 +186,6 @@ impl Checker<Ctdb> for Unfit {
         "unfit-nodes"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("unfit")
-    }
-
     fn promise(&self) -> &'static str {
         "A banned, stopped or long recovering node gives its addresses up."
     }

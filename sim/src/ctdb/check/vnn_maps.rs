@@ -81,10 +81,6 @@ impl Checker<Ctdb> for Maps {
         "vnn-maps"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("maps")
-    }
-
     fn promise(&self) -> &'static str {
         "Generation and location masters change in recovery mode only; healed, all nodes agree."
     }
