@@ -9,6 +9,7 @@ use std::fs;
 use std::process::{Command, Stdio};
 
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 use standin_core::time::Duration;
 use standin_sim::campaign::run_plan;
 use standin_sim::ctdb::CtdbKit;
@@ -119,54 +120,65 @@ struct Row {
     what: String,
 }
 
+/// What a bench ends with: its exit status, and its figures for `--json`.
+type Measured = (u8, Value);
+
 /// Does what `bench` was asked for.
 pub(crate) fn run(args: &Bench) -> Result<u8, Refusal> {
-    if args.allocation {
-        let (cpu, cores) = machine();
-        return allocation::run(&format!("{cpu}, {cores} cores"), args.json.as_deref());
-    }
-    if args.figures {
-        return figures::run(args.seeds, args.json.as_deref());
-    }
-    if let Some(parts) = &args.gossip {
-        let (cpu, cores) = machine();
-        return gossip::run(&format!("{cpu}, {cores} cores"), parts, args);
-    }
-    if let Some(sizes) = &args.membership {
-        return membership::run(sizes, args.json.as_deref());
-    }
     if let Some(nodes) = args.one {
-        let span = span(args, nodes);
-        let row = if args.protocol == GossipKit::NAME {
-            measure::<GossipKit>(nodes, span)?
-        } else {
-            measure::<CtdbKit>(nodes, span)?
-        };
-        print(&format!("{}\n", serde_json::json!(row)));
+        let measure =
+            if args.protocol == GossipKit::NAME { measure::<GossipKit> } else { measure::<CtdbKit> };
+        print(&format!("{}\n", json!(measure(nodes, span(args, nodes))?)));
         return Ok(0);
     }
-    let json = args.json.as_deref().map(AtomicFile::begin).transpose()?;
+    let file = args.json.as_deref().map(AtomicFile::begin).transpose()?;
     let (cpu, cores) = machine();
+    let machine = format!("{cpu}, {cores} cores");
+    let (status, all) = if args.allocation {
+        allocation::run(&machine)
+    } else if args.figures {
+        figures::run(args.seeds)
+    } else if let Some(parts) = &args.gossip {
+        gossip::run(&machine, parts, args)
+    } else if let Some(sizes) = &args.membership {
+        membership::run(sizes)?
+    } else {
+        speed(args, &cpu, cores)?
+    };
+    if let Some(file) = file {
+        file.finish(|out| writeln!(out, "{all:#}"))?;
+    }
+    Ok(status)
+}
+
+/// Does some work, with a sign of life on a terminal meanwhile.
+fn with_spinner<T>(message: &str, work: impl FnOnce() -> T) -> T {
+    let spinner = spinner(message.to_owned());
+    let done = work();
+    spinner.finish_and_clear();
+    done
+}
+
+/// Rows in columns under their headings.
+fn table(headings: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> String {
+    let headings = headings.iter().map(|&heading| heading.to_owned()).collect();
+    columns(&[headings].into_iter().chain(rows).collect::<Vec<_>>())
+}
+
+/// Measures the simulator's speed at each size and prints the tables.
+fn speed(args: &Bench, cpu: &str, cores: usize) -> Result<Measured, Refusal> {
     let paint = Paint::stdout();
     print(&format!(
         "{}\n{cpu}, {cores} cores, {}\na host without power for 60s every 10m\n\n",
         paint.bold(&format!("{} bench", args.protocol)),
         if cfg!(debug_assertions) { "assertions on" } else { "assertions off" },
     ));
-    let mut table = vec![HEADINGS.map(str::to_owned).to_vec()];
-    let mut idle = vec![IDLE_HEADINGS.map(str::to_owned).to_vec()];
-    let mut rows = Vec::new();
-    for &nodes in if args.nodes.is_empty() { &[3, 16, 64] } else { &args.nodes[..] } {
-        let spinner = spinner(format!("{nodes} nodes run"));
-        let row = child(args, nodes);
-        spinner.finish_and_clear();
-        let row = row?;
-        table.push(cells(&row));
-        idle.push(idle_cells(&row));
-        rows.push(row);
-    }
-    print(&columns(&table));
-    print(&section(paint, "packets a second between idle nodes", &columns(&idle)));
+    let sizes = if args.nodes.is_empty() { &[3, 16, 64] } else { &args.nodes[..] };
+    let rows = sizes.iter().map(|&nodes| with_spinner(&format!("{nodes} nodes run"), || child(args, nodes)));
+    let rows: Vec<Row> = rows.collect::<Result<_, _>>()?;
+    print(&table(&HEADINGS, rows.iter().map(cells)));
+    let idle = table(&IDLE_HEADINGS, rows.iter().map(idle_cells));
+    print(&section(paint, "packets a second between idle nodes", &idle));
     let mut status = 0;
     for row in &rows {
         let what = if row.status != 0 {
@@ -179,14 +191,10 @@ pub(crate) fn run(args: &Bench) -> Result<u8, Refusal> {
         print(&format!("\n{}  {} nodes: {what}\n", paint.bad("FAILED"), row.nodes));
         status = status.max(row.status.max(1));
     }
-    if let Some(json) = json {
-        let all = serde_json::json!({
-            "protocol": args.protocol, "cpu": cpu, "cores": cores, "rows": rows,
-            "assertions": cfg!(debug_assertions),
-        });
-        json.finish(|out| writeln!(out, "{all:#}"))?;
-    }
-    Ok(status)
+    let all = json!({
+        "protocol": args.protocol, "cpu": cpu, "cores": cores, "rows": rows, "assertions": cfg!(debug_assertions),
+    });
+    Ok((status, all))
 }
 
 /// How much is simulated.

@@ -1,16 +1,16 @@
 //! How long LCP2 takes: a cluster's first allocation, and the one after it lost a node.
 
 use std::net::{IpAddr, Ipv4Addr};
-use std::path::Path;
 use std::time::Duration;
 
 use serde::Serialize;
 use standin_core::ctdb::ipalloc::{Algorithm, NodeView, Plan, Problem, allocate};
 use standin_core::ctdb::types::Pnn;
 
-use standin_sim::cli::output_file::AtomicFile;
-use standin_sim::cli::report::{Paint, columns};
-use standin_sim::cli::{Refusal, print, wall_clock};
+use standin_sim::cli::report::Paint;
+use standin_sim::cli::{print, wall_clock};
+
+use super::{Measured, table};
 
 /// A cluster's size, and the seconds CTDB takes for it: its own allocation code (samba 4.17.12) on
 /// one core, as measured when its behaviour was recorded. `~` marks an estimate.
@@ -43,20 +43,14 @@ struct Row {
 }
 
 /// Measures every size and prints the table.
-pub(super) fn run(machine: &str, json: Option<&Path>) -> Result<u8, Refusal> {
-    let json = json.map(AtomicFile::begin).transpose()?;
+pub(super) fn run(machine: &str) -> Measured {
     print(&format!(
         "{}\n{machine}\nLCP2 on one core, seconds of CPU time, the least of {REPEATS}; beside it CTDB's own\n\n",
         Paint::stdout().bold("allocation bench"),
     ));
     let rows: Vec<Row> = SIZES.iter().map(measure).collect();
-    let table = [HEADINGS.map(str::to_owned).to_vec()].into_iter().chain(rows.iter().map(cells));
-    print(&columns(&table.collect::<Vec<_>>()));
-    if let Some(json) = json {
-        let all = serde_json::json!({ "machine": machine, "repeats": REPEATS, "rows": rows });
-        json.finish(|out| writeln!(out, "{all:#}"))?;
-    }
-    Ok(0)
+    print(&table(&HEADINGS, rows.iter().map(cells)));
+    (0, serde_json::json!({ "machine": machine, "repeats": REPEATS, "rows": rows }))
 }
 
 const HEADINGS: [&str; 6] = ["nodes", "addresses", "from nothing", "CTDB", "after a loss", "CTDB"];

@@ -3,16 +3,16 @@
 
 use std::fmt::Write as _;
 use std::num::NonZero;
-use std::path::Path;
 use std::thread;
 
 use serde_json::{Value, json};
 use standin_sim::ctdb::figures::{Figure, Missed, Real, SITUATIONS, Situation, Unit};
 
 use standin_sim::cli::campaign::fan_out;
-use standin_sim::cli::output_file::AtomicFile;
-use standin_sim::cli::report::{Paint, columns, indented, seeds as seeds_of, spinner};
-use standin_sim::cli::{Refusal, print};
+use standin_sim::cli::print;
+use standin_sim::cli::report::{Paint, columns, indented, seeds as seeds_of};
+
+use super::{Measured, with_spinner};
 
 /// A situation could not be arranged: something did not happen in time.
 const NOT_ARRANGED: u8 = 2;
@@ -63,22 +63,16 @@ enum Mark {
 type Table = Vec<Vec<[Samples; 2]>>;
 
 /// Plays every situation with every seed, strict and fixed, and prints the table.
-pub(super) fn run(seeds: u64, json: Option<&Path>) -> Result<u8, Refusal> {
-    let json = json.map(AtomicFile::begin).transpose()?;
-    let spinner = spinner(format!("{} situations, {} each", SITUATIONS.len(), seeds_of(seeds)));
-    let (table, missed) = play(SITUATIONS, seeds);
-    spinner.finish_and_clear();
+pub(super) fn run(seeds: u64) -> Measured {
+    let message = format!("{} situations, {} each", SITUATIONS.len(), seeds_of(seeds));
+    let (table, missed) = with_spinner(&message, || play(SITUATIONS, seeds));
     print(&report(Paint::stdout(), SITUATIONS, seeds, &table));
     for Missing { situation, seed, strict, missed } in &missed {
         let kind = if *strict { "strict" } else { "fixed" };
         let name = SITUATIONS[*situation].name;
         eprintln!("{name}, seed {seed}, {kind}: could not be arranged: {}", missed.what);
     }
-    if let Some(json) = json {
-        let all = as_json(SITUATIONS, seeds, &table);
-        json.finish(|out| writeln!(out, "{all:#}"))?;
-    }
-    Ok(if missed.is_empty() { 0 } else { NOT_ARRANGED })
+    (if missed.is_empty() { 0 } else { NOT_ARRANGED }, as_json(SITUATIONS, seeds, &table))
 }
 
 /// A run that came to nothing.

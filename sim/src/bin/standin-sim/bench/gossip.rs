@@ -17,9 +17,10 @@ use standin_sim::world::ids::HostId;
 use standin_sim::world::time::Moment;
 use standin_sim::world::{News, World};
 
-use standin_sim::cli::output_file::AtomicFile;
-use standin_sim::cli::report::{Paint, columns, grouped, section, spinner};
-use standin_sim::cli::{Refusal, print, wall_clock};
+use standin_sim::cli::report::{Paint, grouped, section};
+use standin_sim::cli::{print, wall_clock};
+
+use super::{Measured, table, with_spinner};
 
 /// A load as it was measured on real nodes: nodes, node timeout in seconds, messages a second sent
 /// by a node, bytes a message, kB a second on the wire.
@@ -99,61 +100,50 @@ pub(super) enum Part {
 }
 
 /// Measures what was asked for and prints the tables.
-pub(super) fn run(machine: &str, parts: &[Part], args: &super::Bench) -> Result<u8, Refusal> {
+pub(super) fn run(machine: &str, parts: &[Part], args: &super::Bench) -> Measured {
     let seeds = args.seeds;
-    let json = args.json.as_deref().map(AtomicFile::begin).transpose()?;
     let paint = Paint::stdout();
     print(&format!("{}\n{machine}\n", paint.bold("gossip bench")));
     let wanted = |part| parts.contains(&part);
     let mut all = serde_json::json!({ "machine": machine });
     if wanted(Part::Rest) {
-        let busy = spinner("clusters at rest".to_owned());
-        let loads: Vec<Load> = if args.nodes.is_empty() {
-            LOADS.iter().map(|&(nodes, timeout, ..)| load(nodes, timeout)).collect()
+        let sizes: Vec<(u32, u64)> = if args.nodes.is_empty() {
+            LOADS.iter().map(|&(nodes, timeout, ..)| (nodes, timeout)).collect()
         } else {
-            args.nodes.iter().map(|&nodes| load(nodes, args.node_timeout)).collect()
+            args.nodes.iter().map(|&nodes| (nodes, args.node_timeout)).collect()
         };
-        busy.finish_and_clear();
+        let loads = sizes.into_iter().map(|(nodes, timeout)| load(nodes, timeout));
+        let loads: Vec<Load> = with_spinner("clusters at rest", || loads.collect());
         let title = "the bus at rest, sent by a node; Redis as measured";
-        print(&section(paint, title, &columns(&load_rows(&loads))));
+        print(&section(paint, title, &load_table(&loads)));
         print(&claim(&loads));
         all["loads"] = serde_json::json!(loads);
     }
     if wanted(Part::Deaths) {
-        let busy = spinner("masters die".to_owned());
-        let deaths: Vec<Death> = DEATHS.iter().map(|&(timeout, ..)| death(timeout, seeds)).collect();
-        busy.finish_and_clear();
+        let deaths = with_spinner("masters die", || DEATHS.map(|(timeout, ..)| death(timeout, seeds)));
         let title =
             format!("a master is killed, 3 masters with a replica each, {seeds} seeds: min / median / max");
-        print(&section(paint, &title, &columns(&death_rows(&deaths))));
+        print(&section(paint, &title, &death_table(&deaths)));
         all["deaths"] = serde_json::json!(deaths);
     }
     if wanted(Part::Packets) {
         let packets: Vec<(usize, f64)> = [6, 100, 200].into_iter().map(packet).collect();
-        print(&section(paint, "a PONG: decoded and handled", &columns(&packet_rows(&packets))));
+        print(&section(paint, "a PONG: decoded and handled", &packet_table(&packets)));
         all["packets"] = serde_json::json!(packets);
     }
     if wanted(Part::Large) {
-        let busy = spinner("large clusters".to_owned());
-        let rules =
-            [300, 600].into_iter().flat_map(|nodes| [false, true].map(|sparing| large(nodes, sparing)));
-        let large: Vec<Large> = rules.collect();
-        busy.finish_and_clear();
+        let sizes = [(300, false), (300, true), (600, false), (600, true)];
+        let large = with_spinner("large clusters", || sizes.map(|(nodes, sparing)| large(nodes, sparing)));
         let title = "large clusters, node timeout 15 s: sent by a node; 3 masters killed one after another";
-        print(&section(paint, title, &columns(&large_rows(&large))));
+        print(&section(paint, title, &large_table(&large)));
         all["large"] = serde_json::json!(large);
     }
     if wanted(Part::Thousand) {
-        let busy = spinner("a thousand nodes".to_owned());
-        let thousand = thousand(1_000, 600);
-        busy.finish_and_clear();
+        let thousand = with_spinner("a thousand nodes", || thousand(1_000, 600));
         print(&section(paint, "a thousand nodes, ten minutes", &thousand_rows(&thousand)));
         all["thousand"] = serde_json::json!(thousand);
     }
-    if let Some(json) = json {
-        json.finish(|out| writeln!(out, "{all:#}"))?;
-    }
-    Ok(0)
+    (0, all)
 }
 
 /// A formed cluster as it was measured of Redis, on one machine. Every daemon is started at a moment
@@ -239,14 +229,13 @@ fn load(nodes: u32, timeout: u64) -> Load {
     }
 }
 
-fn load_rows(loads: &[Load]) -> Vec<Vec<String>> {
+fn load_table(loads: &[Load]) -> String {
     let head =
         ["nodes", "node timeout", "messages/s", "Redis", "bytes each", "Redis", "kB/s on the wire", "Redis"];
-    let mut rows = vec![head.map(str::to_owned).to_vec()];
-    for load in loads {
+    let row = |load: &Load| {
         let measured = LOADS.into_iter().find(|it| (it.0, it.1) == (load.nodes, load.node_timeout_s));
         let (.., messages, bytes, wire) = measured.unwrap_or((0, 0, "-", "-", "-"));
-        rows.push(vec![
+        vec![
             load.nodes.to_string(),
             format!("{} s", load.node_timeout_s),
             format!("{:.2}", load.messages_a_second),
@@ -255,9 +244,9 @@ fn load_rows(loads: &[Load]) -> Vec<Vec<String>> {
             bytes.to_owned(),
             format!("{:.1}", load.wire_kb_a_second),
             wire.to_owned(),
-        ]);
-    }
-    rows
+        ]
+    };
+    table(&head, loads.iter().map(row))
 }
 
 /// The claim that the project began with, unit by unit.
@@ -274,19 +263,15 @@ fn claim(loads: &[Load]) -> String {
         };
         vec![what.to_owned(), figure(node), figure(bound)]
     };
-    let rows = vec![
-        vec!["reading".to_owned(), "simulated".to_owned(), "upper bound of the ping rule".to_owned()],
+    let rows = [
         row("a node, sent", 1.0, "Mbit/s"),
         row("a machine of ten nodes, one direction", 10.0, "Mbit/s"),
         row("a machine of ten nodes, both directions", 20.0, "Mbit/s"),
         row("the cluster, counted once", 200.0, "MB/s"),
         row("the cluster, sent and received", 400.0, "MB/s"),
     ];
-    section(
-        Paint::stdout(),
-        "\"200 nodes on 20 machines, 15 s heartbeat: about 25 M\", payload",
-        &columns(&rows),
-    )
+    let table = table(&["reading", "simulated", "upper bound of the ping rule"], rows);
+    section(Paint::stdout(), "\"200 nodes on 20 machines, 15 s heartbeat: about 25 M\", payload", &table)
 }
 
 fn death(timeout: u64, seeds: u64) -> Death {
@@ -318,20 +303,19 @@ fn death(timeout: u64, seeds: u64) -> Death {
     Death { node_timeout_s: timeout, fail_us: fails, promoted_us: promotions }
 }
 
-fn death_rows(deaths: &[Death]) -> Vec<Vec<String>> {
+fn death_table(deaths: &[Death]) -> String {
     let head = ["node timeout", "FAIL at all five", "Redis", "promoted", "Redis", "of"];
-    let mut rows = vec![head.map(str::to_owned).to_vec()];
-    for (death, (_, fail, promoted)) in deaths.iter().zip(DEATHS) {
-        rows.push(vec![
+    let row = |(death, (_, fail, promoted)): (&Death, (u64, &str, &str))| {
+        vec![
             format!("{} s", death.node_timeout_s),
             spread(&death.fail_us),
             fail.to_owned(),
             spread(&death.promoted_us),
             promoted.to_owned(),
             death.promoted_us.len().to_string(),
-        ]);
-    }
-    rows
+        ]
+    };
+    table(&head, deaths.iter().zip(DEATHS).map(row))
 }
 
 /// Seconds, of sorted microseconds: the least, the middle one and the most.
@@ -367,7 +351,7 @@ fn packet(nodes: usize) -> (usize, f64) {
         mflags: [0; 3],
     };
     wire::begin(&mut bytes, &header, node.slots());
-    let told = table.iter().skip(2).take((nodes / 10).max(3).min(nodes - 2));
+    let told = table.iter().skip(2).take(entries(nodes));
     let entry = |other: &Node| NewEntry {
         id: other.id,
         ping_sent: 0,
@@ -393,13 +377,15 @@ fn packet(nodes: usize) -> (usize, f64) {
     (nodes, took.as_nanos() as f64 / f64::from(rounds))
 }
 
-fn packet_rows(packets: &[(usize, f64)]) -> Vec<Vec<String>> {
-    let mut rows = vec![["nodes", "gossip entries", "ns"].map(str::to_owned).to_vec()];
-    for (nodes, ns) in packets {
-        let entries = (nodes / 10).max(3).min(nodes - 2);
-        rows.push(vec![nodes.to_string(), entries.to_string(), format!("{ns:.0}")]);
-    }
-    rows
+fn packet_table(packets: &[(usize, f64)]) -> String {
+    let row =
+        |&(nodes, ns): &(usize, f64)| vec![nodes.to_string(), entries(nodes).to_string(), format!("{ns:.0}")];
+    table(&["nodes", "gossip entries", "ns"], packets.iter().map(row))
+}
+
+/// How many nodes a packet tells of.
+fn entries(nodes: usize) -> usize {
+    (nodes / 10).max(3).min(nodes - 2)
 }
 
 fn large(nodes: u32, sparing: bool) -> Large {
@@ -442,19 +428,18 @@ fn until_failed(world: &mut World<Gossip>, host: HostId, others: u32) -> Option<
     last.map(|at| at.since(died).as_micros())
 }
 
-fn large_rows(all: &[Large]) -> Vec<Vec<String>> {
+fn large_table(all: &[Large]) -> String {
     let head = ["nodes", "rules", "messages/s", "payload kB/s", "FAIL at all others"];
-    let mut rows = vec![head.map(str::to_owned).to_vec()];
-    for large in all {
-        rows.push(vec![
+    let row = |large: &Large| {
+        vec![
             large.nodes.to_string(),
             if large.sparing { "sparing" } else { "Redis'" }.to_owned(),
             format!("{:.1}", large.messages_a_second),
             format!("{:.0}", large.bytes_a_second / 1e3),
             spread(&large.fail_us),
-        ]);
-    }
-    rows
+        ]
+    };
+    table(&head, all.iter().map(row))
 }
 
 fn thousand(nodes: u32, seconds: u64) -> Thousand {

@@ -1,13 +1,12 @@
 //! What it costs to find each other: each topology at each size, from nothing.
 
-use std::path::Path;
-
 use serde::Serialize;
 use standin_sim::membership::{Spreading, Topology, WAYS, search, spread};
 
-use standin_sim::cli::output_file::AtomicFile;
-use standin_sim::cli::report::{Paint, columns, section, spinner};
+use standin_sim::cli::report::{Paint, section};
 use standin_sim::cli::{Refusal, print};
+
+use super::{Measured, table, with_spinner};
 
 #[derive(Serialize)]
 struct Row {
@@ -18,8 +17,7 @@ struct Row {
 }
 
 /// Runs every topology at every size and prints the table.
-pub(super) fn run(sizes: &[u32], json: Option<&Path>) -> Result<u8, Refusal> {
-    let json = json.map(AtomicFile::begin).transpose()?;
+pub(super) fn run(sizes: &[u32]) -> Result<Measured, Refusal> {
     let searches = searches(sizes)?;
     print(&format!(
         "\n{}\nall nodes start at once; payload of TCP, without its headers; one seed\n\n",
@@ -30,30 +28,24 @@ pub(super) fn run(sizes: &[u32], json: Option<&Path>) -> Result<u8, Refusal> {
     let mut rows = Vec::new();
     for topology in Topology::ALL {
         for &nodes in sizes {
-            let busy = spinner(format!("{}, {nodes} nodes", topology.name()));
-            let spreading = topology.runs(nodes).then(|| spread(topology, nodes, 1));
-            busy.finish_and_clear();
+            let message = format!("{}, {nodes} nodes", topology.name());
+            let spreading =
+                with_spinner(&message, || topology.runs(nodes).then(|| spread(topology, nodes, 1)));
             let row = Row { topology: topology.name(), nodes, spreading };
             print(&line(&cells(&row)));
             rows.push(row);
         }
     }
-    if let Some(json) = json {
-        let all = serde_json::json!({ "rows": rows, "searches": searches });
-        json.finish(|out| writeln!(out, "{all:#}"))?;
-    }
-    Ok(0)
+    Ok((0, serde_json::json!({ "rows": rows, "searches": searches })))
 }
 
 /// Prints the table of the ways to look one node up, and returns its rows.
 fn searches(sizes: &[u32]) -> Result<Vec<serde_json::Value>, Refusal> {
     let head =
         "way,nodes,joined,sent till then,at rest,busiest,a search,found,10 % loss,20 % dead,60 s later";
-    let (mut table, mut rows) = (vec![head.split(',').map(str::to_owned).collect()], Vec::new());
+    let (mut lines, mut rows) = (Vec::new(), Vec::new());
     for (way, &nodes) in WAYS.iter().flat_map(|way| sizes.iter().map(move |nodes| (way, nodes))) {
-        let busy = spinner(format!("{way}, {nodes} nodes"));
-        let it = search(way, nodes, 1)?;
-        busy.finish_and_clear();
+        let it = with_spinner(&format!("{way}, {nodes} nodes"), || search(way, nodes, 1))?;
         let joined = it.joined_s.map_or("never".to_owned(), |seconds| format!("{seconds} s"));
         let [mean, most] = it.idle_bytes_a_second.map(|bytes| size(bytes) + "/s");
         let mut cells = vec![
@@ -66,10 +58,11 @@ fn searches(sizes: &[u32]) -> Result<Vec<serde_json::Value>, Refusal> {
             size(it.search_bytes),
         ];
         cells.extend(it.found.map(|found| format!("{found} %")));
-        table.push(cells);
+        lines.push(cells);
         rows.push(serde_json::json!({ "way": way, "nodes": nodes, "measured": it }));
     }
-    print(&section(Paint::stdout(), "membership bench: one node looks another up", &columns(&table)));
+    let table = table(&Vec::from_iter(head.split(',')), lines);
+    print(&section(Paint::stdout(), "membership bench: one node looks another up", &table));
     Ok(rows)
 }
 
