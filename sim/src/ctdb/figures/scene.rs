@@ -51,6 +51,13 @@ pub(super) struct Scene {
     twice_max: usize,
 }
 
+/// Which node a fault hits.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    Leader,
+    Follower,
+}
+
 /// The time without an answer of one address.
 #[derive(Clone, Copy, Debug, Default)]
 struct Gap {
@@ -121,14 +128,13 @@ impl Scene {
             && self.all_answer()
     }
 
-    /// The leader.
-    pub(super) fn leader(&self) -> Result<HostId, Missed> {
-        leads(&self.world).ok_or_else(|| Missed::new("there is no leader"))
-    }
-
-    /// A node that is not the leader, drawn.
-    pub(super) fn follower(&mut self) -> Result<HostId, Missed> {
-        let leader = self.leader()?;
+    /// Settles the cluster and names the node that a fault is to hit. Of the followers one is drawn.
+    pub(super) fn settled(&mut self, role: Role) -> Result<HostId, Missed> {
+        self.settle()?;
+        let leader = leads(&self.world).ok_or_else(|| Missed::new("there is no leader"))?;
+        if role == Role::Leader {
+            return Ok(leader);
+        }
         let others: Vec<HostId> = self.world.members().filter(|host| *host != leader).collect();
         let place = self.rng.below(others.len() as u64) as usize;
         others.get(place).copied().ok_or_else(|| Missed::new("there is no follower"))

@@ -4,7 +4,7 @@
 use standin_core::time::Duration;
 
 use super::Missed;
-use super::scene::Scene;
+use super::scene::{Role, Scene};
 use crate::ctdb::verbs::{Action, Operator, Whom};
 use crate::world::fault::{AddressRef, CutScope, Fault, Target};
 use crate::world::ids::{HostId, Net};
@@ -42,8 +42,7 @@ pub(super) fn cold_start(scene: &mut Scene) -> Figures {
 
 /// A node is shut down by its operator, and starts again.
 pub(super) fn clean_stop(scene: &mut Scene) -> Figures {
-    scene.settle()?;
-    let node = scene.follower()?;
+    let node = scene.settled(Role::Follower)?;
     scene.act(&Action::Operator(Whom::Who(Target::One(node)), Operator::Shutdown));
     scene.wait(WATCHED);
     let (dead, outage) = (scene.marked_dead(node).last().copied(), scene.outage());
@@ -60,27 +59,18 @@ fn rejoin(scene: &mut Scene, how: &Fault, node: HostId) -> [Option<u64>; 2] {
     [times(holds), times(scene.outage())]
 }
 
-/// A follower loses power.
-pub(super) fn power_loss(scene: &mut Scene) -> Figures {
-    scene.settle()?;
-    let node = scene.follower()?;
+/// A node loses power.
+pub(super) fn power_loss(scene: &mut Scene, role: Role) -> Figures {
+    let node = scene.settled(role)?;
     Ok(lose_power(scene, node))
 }
 
 /// A follower loses power, and returns a minute later.
 pub(super) fn power_loss_and_return(scene: &mut Scene) -> Figures {
-    scene.settle()?;
-    let node = scene.follower()?;
+    let node = scene.settled(Role::Follower)?;
     let mut figures = lose_power(scene, node);
     figures.extend(rejoin(scene, &Fault::PowerOn(Target::One(node)), node));
     Ok(figures)
-}
-
-/// The leader loses power.
-pub(super) fn leader_power_loss(scene: &mut Scene) -> Figures {
-    scene.settle()?;
-    let node = scene.leader()?;
-    Ok(lose_power(scene, node))
 }
 
 /// When the first and the last survivor mark it dead, and what that costs clients.
@@ -94,8 +84,7 @@ fn lose_power(scene: &mut Scene, node: HostId) -> Vec<Option<u64>> {
 
 /// A public address is deleted by hand on its holder.
 pub(super) fn address_deleted(scene: &mut Scene) -> Figures {
-    scene.settle()?;
-    let node = scene.follower()?;
+    let node = scene.settled(Role::Follower)?;
     let address = *scene.held_by(node).first().ok_or_else(|| Missed::new("a node holds no address"))?;
     scene.inject(&Fault::AddressDel(Target::One(node), AddressRef::Given(address)));
     scene.pass(secs(30));
@@ -104,8 +93,7 @@ pub(super) fn address_deleted(scene: &mut Scene) -> Figures {
 
 /// The public interface is flushed and set down, a second later set up with the host's own address.
 pub(super) fn interface_restarted(scene: &mut Scene) -> Figures {
-    scene.settle()?;
-    let node = scene.follower()?;
+    let node = scene.settled(Role::Follower)?;
     let who = Target::One(node);
     for address in scene.held_by(node) {
         scene.inject(&Fault::AddressDel(who, AddressRef::Given(address)));
@@ -120,8 +108,7 @@ pub(super) fn interface_restarted(scene: &mut Scene) -> Figures {
 
 /// The public cable is pulled, and put back.
 pub(super) fn cable(scene: &mut Scene) -> Figures {
-    scene.settle()?;
-    let node = scene.follower()?;
+    let node = scene.settled(Role::Follower)?;
     scene.inject(&Fault::CablePull(Target::One(node), Net::Public));
     scene.wait(WATCHED);
     let outage = scene.outage();
@@ -151,8 +138,7 @@ fn heal(scene: &mut Scene, mend: &Fault) -> [Option<u64>; 2] {
 
 /// A follower's private network is cut for a minute.
 pub(super) fn follower_cut(scene: &mut Scene) -> Figures {
-    scene.settle()?;
-    let node = scene.follower()?;
+    let node = scene.settled(Role::Follower)?;
     let mend = cut(scene, node);
     scene.wait(secs(60));
     let (dead, since, twice) = (scene.first_death(), scene.twice_since(), scene.twice_max());
@@ -162,8 +148,7 @@ pub(super) fn follower_cut(scene: &mut Scene) -> Figures {
 
 /// The leader's private network is cut for a minute.
 pub(super) fn leader_cut(scene: &mut Scene) -> Figures {
-    scene.settle()?;
-    let node = scene.leader()?;
+    let node = scene.settled(Role::Leader)?;
     let mend = cut(scene, node);
     scene.wait(secs(60));
     let twice = scene.twice_max();
@@ -173,8 +158,7 @@ pub(super) fn leader_cut(scene: &mut Scene) -> Figures {
 
 /// With a lock, a follower's private network is cut for longer than it keeps its addresses.
 pub(super) fn follower_cut_long(scene: &mut Scene) -> Figures {
-    scene.settle()?;
-    let node = scene.follower()?;
+    let node = scene.settled(Role::Follower)?;
     let mend = cut(scene, node);
     let [since, twice, ended, _] = long_cut(scene, &[]);
     let [_, outage] = heal(scene, &mend);
@@ -183,8 +167,7 @@ pub(super) fn follower_cut_long(scene: &mut Scene) -> Figures {
 
 /// With a lock, the leader's private network is cut for as long.
 pub(super) fn leader_cut_long(scene: &mut Scene) -> Figures {
-    scene.settle()?;
-    let node = scene.leader()?;
+    let node = scene.settled(Role::Leader)?;
     let majority: Vec<HostId> = scene.world.members().filter(|host| *host != node).collect();
     let mend = cut(scene, node);
     let [_, twice, ended, serves] = long_cut(scene, &majority);
@@ -204,21 +187,9 @@ fn long_cut(scene: &mut Scene, hosts: &[HostId]) -> [Option<u64>; 4] {
     [times(since), count(scene.twice_max()), times(ended), count(serves)]
 }
 
-/// The leader's daemon is killed; its host stays up.
-pub(super) fn leader_killed(scene: &mut Scene) -> Figures {
-    scene.settle()?;
-    let node = scene.leader()?;
-    killed(scene, node)
-}
-
-/// A follower's daemon is killed; its host stays up.
-pub(super) fn follower_killed(scene: &mut Scene) -> Figures {
-    scene.settle()?;
-    let node = scene.follower()?;
-    killed(scene, node)
-}
-
-fn killed(scene: &mut Scene, node: HostId) -> Figures {
+/// A node's daemon is killed; its host stays up.
+pub(super) fn killed(scene: &mut Scene, role: Role) -> Figures {
+    let node = scene.settled(role)?;
     let held = scene.held_by(node);
     scene.inject(&Fault::Crash(Target::One(node)));
     let taken = scene.until_within(WATCHED, |scene| scene.elsewhere(&held, node));

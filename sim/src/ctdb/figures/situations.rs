@@ -2,6 +2,7 @@
 //! addresses, in network namespaces: n, then the least, the one in the middle and the most, in
 //! thousandths of the figure's unit.
 
+use super::scene::Role;
 use super::{Figure, Real, Situation, Unit, script};
 
 type Settings = &'static [(&'static str, &'static str)];
@@ -188,7 +189,7 @@ pub const SITUATIONS: &[Situation] = &[
             seconds("worst outage", 3, [34_300, 36_000, 36_500]),
         ],
         settings: STOCK,
-        script: script::leader_power_loss,
+        script: |scene| script::power_loss(scene, Role::Leader),
     },
     Situation {
         name: "power loss of the leader, lock",
@@ -198,7 +199,7 @@ pub const SITUATIONS: &[Situation] = &[
             seconds("worst outage", 3, [31_000, 35_200, 35_400]),
         ],
         settings: LOCK,
-        script: script::leader_power_loss,
+        script: |scene| script::power_loss(scene, Role::Leader),
     },
     Situation {
         name: "leader's daemon killed",
@@ -208,7 +209,7 @@ pub const SITUATIONS: &[Situation] = &[
             number("hosted twice 40 s later, of 2", 8, [2_000, 2_000, 2_000]),
         ],
         settings: STOCK,
-        script: script::leader_killed,
+        script: |scene| script::killed(scene, Role::Leader),
     },
     Situation {
         name: "follower's daemon killed",
@@ -218,7 +219,7 @@ pub const SITUATIONS: &[Situation] = &[
             number("hosted twice 40 s later, of 2", 8, [2_000, 2_000, 2_000]),
         ],
         settings: STOCK,
-        script: script::follower_killed,
+        script: |scene| script::killed(scene, Role::Follower),
     },
     Situation {
         name: "tuned: power loss of a follower",
@@ -228,7 +229,7 @@ pub const SITUATIONS: &[Situation] = &[
             seconds("worst outage", 3, [3_900, 4_000, 4_100]).but(DETECTION),
         ],
         settings: TUNED,
-        script: script::power_loss,
+        script: |scene| script::power_loss(scene, Role::Follower),
     },
     Situation {
         name: "tuned: power loss of the leader",
@@ -238,7 +239,7 @@ pub const SITUATIONS: &[Situation] = &[
             seconds("worst outage", 3, [8_100, 8_100, 8_200]).but(DETECTION),
         ],
         settings: TUNED,
-        script: script::leader_power_loss,
+        script: |scene| script::power_loss(scene, Role::Leader),
     },
     Situation {
         name: "idle",
