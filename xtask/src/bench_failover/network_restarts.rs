@@ -7,7 +7,7 @@ use standin_testbed::{Client, Error, Network, Options, Program, Testbed};
 
 use super::Args;
 use super::by_file::side_by_side;
-use super::situations::{FORM, HEALED, Situation, settled};
+use super::situations::{FORM, HEALED, Situation, settled, worst_outage};
 use super::tables::seconds;
 
 /// In words; how often addresses are flushed; for how many seconds the link is down after the last time.
@@ -58,9 +58,7 @@ fn outages(bed: &Testbed, network: Network) -> Result<Vec<f64>, Error> {
         }
         sleep(if down > 1 { HEALED } else { Duration::from_secs(5) });
         well()?;
-        Ok(client
-            .worst_gap(bed.addresses(), begun, Instant::now())
-            .map_or(0.0, |(_, gap)| gap.length().as_secs_f64()))
+        Ok(worst_outage(&client, bed.addresses(), begun, Instant::now()))
     };
     RESTARTS.into_iter().map(restart).collect()
 }

@@ -98,6 +98,9 @@ impl Figure {
 /// Figures of a situation's runs; infinity is never.
 pub(super) type Row = (Situation, Figure, Vec<f64>);
 
+/// The figures of one run.
+type Figures = Result<Vec<(Figure, f64)>, Error>;
+
 /// How long a cluster may take to form, to serve all, to be as before.
 pub(super) const FORM: Duration = Duration::from_secs(120);
 const SERVE: Duration = Duration::from_secs(60);
@@ -133,11 +136,8 @@ pub(super) fn measure(
         bed.import(&files?, &nodes.collect::<Vec<_>>())?;
     }
     let (client, observer) = (Client::start(&bed)?, Observer::start(&bed)?);
-    let started = Instant::now();
-    bed.start_all()?;
-    let served = client.wait(started, FORM, |all| all.iter().all(|(_, who)| who.is_some()))?;
-    bed.wait_healthy(bed.len(), FORM)?;
-    eprintln!("{}: cold start: all addresses answer after {:.1} s", bed.name(), served.as_secs_f64());
+    let served = start(&bed, &client)?;
+    eprintln!("{}: cold start: all addresses answer after {served:.1} s", bed.name());
     for &situation in situations {
         // A cluster by its own file has no counterpart that runs ctdbd, and does not tell ctdb's tool who leads.
         let by_ctdb = situation == Situation::ToCtdbd || situation.hits_leader();
@@ -145,16 +145,13 @@ pub(super) fn measure(
             continue;
         }
         for run in 1..=args.runs {
-            let figures = if situation == Situation::Idle {
-                idle(&bed)?
-            } else if situation == Situation::ColdStart {
-                cold_start(&bed, &client)?
-            } else if matches!(situation, Situation::Part | Situation::PartLeader) {
-                parted(&bed, &client, &observer, situation)?
-            } else if matches!(situation, Situation::Rolling | Situation::ToCtdbd) {
-                rolling(&mut bed, &client, &observer, situation)?
-            } else {
-                once(&mut bed, &client, &observer, situation)?
+            #[expect(clippy::wildcard_enum_match_arm, reason = "all others are one fault and its undoing")]
+            let figures = match situation {
+                Situation::Idle => idle(&bed)?,
+                Situation::ColdStart => cold_start(&bed, &client)?,
+                Situation::Part | Situation::PartLeader => parted(&bed, &client, &observer, situation)?,
+                Situation::Rolling | Situation::ToCtdbd => rolling(&mut bed, &client, &observer, situation)?,
+                _ => once(&mut bed, &client, &observer, situation)?,
             };
             let told: Vec<String> = figures
                 .iter()
@@ -173,12 +170,7 @@ pub(super) fn measure(
 }
 
 /// One run, from all well to all well.
-fn once(
-    bed: &mut Testbed,
-    client: &Client,
-    observer: &Observer,
-    situation: Situation,
-) -> Result<Vec<(Figure, f64)>, Error> {
+fn once(bed: &mut Testbed, client: &Client, observer: &Observer, situation: Situation) -> Figures {
     let node = settled(bed, situation)?;
     let mut touched = client.of(node);
     if situation == Situation::Address {
@@ -190,22 +182,7 @@ fn once(
 
     let monitor = (situation == Situation::Address).then(|| Monitor::start(bed, node)).transpose()?;
     let fault = Instant::now();
-    match situation {
-        Situation::CleanStop | Situation::StopLeader => bed.stop(node)?,
-        Situation::Power | Situation::PowerLeader => bed.power_off(node)?,
-        Situation::Address => bed.address_delete(node, first)?,
-        Situation::Cable => bed.cable(node, Network::Public, false)?,
-        Situation::Interface => bed.interface(node, Network::Public, false)?,
-        Situation::Restart => bed.restart_network(node, Network::Public)?,
-        Situation::Kill9 => bed.kill(node)?,
-        Situation::Hang => bed.pause(node, true)?,
-        Situation::Rolling
-        | Situation::ToCtdbd
-        | Situation::Part
-        | Situation::PartLeader
-        | Situation::ColdStart
-        | Situation::Idle => {}
-    }
+    inject(bed, situation, node, first, false)?;
     let moves = situation.moves();
     if !moves {
         // The same node may serve it again: that it fell silent has to be seen first.
@@ -217,10 +194,8 @@ fn once(
     let served = client.wait(fault, SERVE, |all| all.iter().all(fine));
     thread::sleep(AFTER);
     let watched = Instant::now();
-    let gap = client.worst_gap(&touched, fault, watched);
-    let outage = gap.map_or(0.0, |(_, gap)| gap.length().as_secs_f64());
+    let outage = worst_outage(client, &touched, fault, watched);
     let served = served.map_or(f64::INFINITY, |after| after.as_secs_f64());
-    let twice = touched.iter().map(|&address| observer.twice_for(address, fault, watched)).max();
     let mut figures = vec![(Figure::Outage, if served.is_finite() { outage } else { served })];
     if let Some(monitor) = monitor {
         figures.push((Figure::Gone, monitor.gone(first).map_or(f64::INFINITY, |gone| gone.as_secs_f64())));
@@ -228,27 +203,10 @@ fn once(
     if moves {
         figures.push((Figure::Served, served));
     }
-    figures.push((Figure::Twice, twice.unwrap_or_default().as_secs_f64()));
+    figures.push((Figure::Twice, worst_twice(observer, &touched, fault, watched)));
 
     let undone = Instant::now();
-    match situation {
-        Situation::CleanStop | Situation::StopLeader | Situation::Kill9 => bed.start(node)?,
-        Situation::Power | Situation::PowerLeader => {
-            bed.power_on(node)?;
-            bed.start(node)?;
-        }
-        Situation::Hang => bed.pause(node, false)?,
-        Situation::Cable => bed.cable(node, Network::Public, true)?,
-        Situation::Interface => bed.interface(node, Network::Public, true)?,
-        Situation::Address
-        | Situation::Restart
-        | Situation::Rolling
-        | Situation::ToCtdbd
-        | Situation::Part
-        | Situation::PartLeader
-        | Situation::ColdStart
-        | Situation::Idle => {}
-    }
+    inject(bed, situation, node, first, true)?;
     if moves {
         // A killed daemon left addresses behind: not before its own start removed them.
         let early = Duration::from_secs(1);
@@ -256,27 +214,60 @@ fn once(
         let again = client.wait(undone, FORM, |all| undone.elapsed() > early && has(all));
         bed.wait_healthy(bed.len(), FORM)?;
         thread::sleep(AFTER);
-        let gap = client.worst_gap(bed.addresses(), undone, Instant::now());
         figures.push((Figure::Again, again.map_or(f64::INFINITY, |after| after.as_secs_f64())));
-        figures.push((Figure::Back, gap.map_or(0.0, |(_, gap)| gap.length().as_secs_f64())));
+        figures.push((Figure::Back, worst_outage(client, bed.addresses(), undone, Instant::now())));
     }
     bed.wait_healthy(bed.len(), FORM)?;
     Ok(figures)
 }
 
-/// How long it takes until every address answers.
-fn cold_start(bed: &Testbed, client: &Client) -> Result<Vec<(Figure, f64)>, Error> {
+/// Carries out the fault of a situation, or undoes it.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "the others need no undoing, or have functions of their own"
+)]
+fn inject(
+    bed: &mut Testbed,
+    situation: Situation,
+    node: usize,
+    address: Ipv4Addr,
+    undo: bool,
+) -> Result<(), Error> {
+    match situation {
+        Situation::CleanStop | Situation::StopLeader | Situation::Kill9 if undo => bed.start(node),
+        Situation::CleanStop | Situation::StopLeader => bed.stop(node),
+        Situation::Kill9 => bed.kill(node),
+        Situation::Power | Situation::PowerLeader if undo => {
+            bed.power_on(node).and_then(|()| bed.start(node))
+        }
+        Situation::Power | Situation::PowerLeader => bed.power_off(node),
+        Situation::Hang => bed.pause(node, !undo),
+        Situation::Cable => bed.cable(node, Network::Public, undo),
+        Situation::Interface => bed.interface(node, Network::Public, undo),
+        Situation::Address if !undo => bed.address_delete(node, address),
+        Situation::Restart if !undo => bed.restart_network(node, Network::Public),
+        _ => Ok(()),
+    }
+}
+
+/// All daemons are stopped, and started again.
+fn cold_start(bed: &Testbed, client: &Client) -> Figures {
     (0..bed.len()).try_for_each(|node| bed.stop(node))?;
     client.wait(Instant::now(), SERVE, |all| all.iter().all(|(_, who)| who.is_none()))?;
+    Ok(vec![(Figure::Started, start(bed, client)?)])
+}
+
+/// Starts all daemons and waits until they are healthy; the seconds until every address answered.
+fn start(bed: &Testbed, client: &Client) -> Result<f64, Error> {
     let started = Instant::now();
     bed.start_all()?;
     let served = client.wait(started, FORM, |all| all.iter().all(|(_, who)| who.is_some()))?;
     bed.wait_healthy(bed.len(), FORM)?;
-    Ok(vec![(Figure::Started, served.as_secs_f64())])
+    Ok(served.as_secs_f64())
 }
 
 /// What every process of a node takes while nothing happens.
-fn idle(bed: &Testbed) -> Result<Vec<(Figure, f64)>, Error> {
+fn idle(bed: &Testbed) -> Figures {
     let follower = (0..bed.len()).rev().find(|node| bed.leader(0).is_ok_and(|leader| leader != *node));
     let node = follower.unwrap_or(0);
     let before = bed.usage(node)?;
@@ -287,12 +278,7 @@ fn idle(bed: &Testbed) -> Result<Vec<(Figure, f64)>, Error> {
 }
 
 /// Every node in turn is stopped, perhaps given another program, and started.
-fn rolling(
-    bed: &mut Testbed,
-    client: &Client,
-    observer: &Observer,
-    situation: Situation,
-) -> Result<Vec<(Figure, f64)>, Error> {
+fn rolling(bed: &mut Testbed, client: &Client, observer: &Observer, situation: Situation) -> Figures {
     let before: Vec<_> = (0..bed.len()).map(|node| bed.program(node).clone()).collect();
     let mut restart = |programs: &[Program]| -> Result<(f64, f64), Error> {
         let begun = Instant::now();
@@ -304,11 +290,8 @@ fn rolling(
             thread::sleep(phase());
         }
         thread::sleep(AFTER);
-        let over = Instant::now();
-        let gap = client.worst_gap(bed.addresses(), begun, over);
-        let twice = bed.addresses().iter().map(|&address| observer.twice_for(address, begun, over)).max();
-        let outage = gap.map_or(0.0, |(_, gap)| gap.length().as_secs_f64());
-        Ok((outage, twice.unwrap_or_default().as_secs_f64()))
+        let (all, over) = (bed.addresses(), Instant::now());
+        Ok((worst_outage(client, all, begun, over), worst_twice(observer, all, begun, over)))
     };
     if situation == Situation::Rolling {
         let (outage, twice) = restart(&before)?;
@@ -320,33 +303,35 @@ fn rolling(
 }
 
 /// A cut and its healing, which is what clients suffer from.
-fn parted(
-    bed: &Testbed,
-    client: &Client,
-    observer: &Observer,
-    situation: Situation,
-) -> Result<Vec<(Figure, f64)>, Error> {
+fn parted(bed: &Testbed, client: &Client, observer: &Observer, situation: Situation) -> Figures {
     let node = settled(bed, situation)?;
     let cut = Instant::now();
     bed.partition(Network::Private, &[&[], &[node]])?;
     thread::sleep(CUT);
     let healed = Instant::now();
-    let worst = |from, to| {
-        client.worst_gap(bed.addresses(), from, to).map_or(0.0, |(_, gap)| gap.length().as_secs_f64())
-    };
-    let outage = worst(cut, healed);
+    let outage = worst_outage(client, bed.addresses(), cut, healed);
     let at_end = u32::try_from(observer.twice().len()).map_or(f64::INFINITY, f64::from);
     bed.heal(Network::Private)?;
     thread::sleep(HEALED);
     bed.wait_healthy(bed.len(), FORM)?;
     let all = Instant::now();
-    let twice = bed.addresses().iter().map(|&address| observer.twice_for(address, cut, all)).max();
     Ok(vec![
         (Figure::Outage, outage),
-        (Figure::Twice, twice.unwrap_or_default().as_secs_f64()),
+        (Figure::Twice, worst_twice(observer, bed.addresses(), cut, all)),
         (Figure::TwiceAtEnd, at_end),
-        (Figure::Back, worst(healed, all)),
+        (Figure::Back, worst_outage(client, bed.addresses(), healed, all)),
     ])
+}
+
+/// The longest time for which one of these addresses did not answer, in seconds.
+pub(super) fn worst_outage(client: &Client, addresses: &[Ipv4Addr], from: Instant, to: Instant) -> f64 {
+    client.worst_gap(addresses, from, to).map_or(0.0, |(_, gap)| gap.length().as_secs_f64())
+}
+
+/// The longest time for which one of these addresses was on two hosts, in seconds.
+fn worst_twice(observer: &Observer, addresses: &[Ipv4Addr], from: Instant, to: Instant) -> f64 {
+    let each = addresses.iter().map(|&address| observer.twice_for(address, from, to));
+    each.max().unwrap_or_default().as_secs_f64()
 }
 
 /// Waits a little and names the node that is hit.
