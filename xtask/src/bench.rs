@@ -6,7 +6,8 @@ use std::path::Path;
 use clap::{Parser, Subcommand};
 use standin_testbed::{Options, Testbed};
 
-use crate::cluster::{Shape, complain, complain_with};
+use crate::cluster::Shape;
+use crate::failure::Failure;
 use crate::{bench_bus, bench_calm, bench_failover};
 
 #[derive(Parser)]
@@ -26,21 +27,21 @@ pub fn meant(args: &[OsString]) -> bool {
 /// Measures and prints; the exit status.
 pub fn run(root: &Path, args: &[OsString]) -> i32 {
     // What stands for the program's name is not looked at.
-    match crate::parse(&[&[OsString::new()], args].concat()) {
+    let ended = match crate::parse(&[&[OsString::new()], args].concat()) {
         Ok(Args::Failover(args)) => bench_failover::run(root, &args),
         Ok(Args::Calm(args)) => bench_calm::run(root, &args),
         Ok(Args::Bus(args)) => bench_bus::run(root, args),
-        Err(status) => status,
-    }
+        Err(status) => Ok(status),
+    };
+    ended.unwrap_or_else(Failure::print)
 }
 
-/// What a cluster that is to be measured is made of, unless its name is taken. An error has been said, and is the exit
-/// status.
-pub(crate) fn options(root: &Path, name: &str, shape: &Shape) -> Result<Options, i32> {
+/// What a cluster that is to be measured is made of, unless its name is taken.
+pub(crate) fn options(root: &Path, name: &str, shape: &Shape) -> Result<Options, Failure> {
     if Testbed::exists(name) {
-        return Err(complain(&format!("a cluster {name} is up already: choose another --name")));
+        return Err(format!("a cluster {name} is up already: choose another --name").into());
     }
-    shape.options(root).map_err(|(why, status)| complain_with(&why, status))
+    shape.options(root)
 }
 
 #[cfg(test)]

@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use crate::{cargo, shell_status, simulator};
+use crate::failure::Failure;
+use crate::{cargo, shell_status};
 
 /// Real daemons on the gossip bus, Redis' beside ours in the same minutes. Every node is on a host of its own, a
 /// network namespace. Needs root and the package redis-server.
@@ -25,7 +26,7 @@ pub(crate) enum Args {
 }
 
 /// Builds the daemon as it is released and measures it.
-pub(crate) fn run(root: &Path, args: Args) -> i32 {
+pub(crate) fn run(root: &Path, args: Args) -> Result<i32, Failure> {
     let mut bench = cargo(root);
     bench.args(["bench", "--quiet", "--package", "standin-node", "--bench"]);
     match args {
@@ -35,11 +36,5 @@ pub(crate) fn run(root: &Path, args: Args) -> i32 {
             bench.args(["deaths", "--"]).args(numbers)
         }
     };
-    match bench.status() {
-        Ok(status) => shell_status(status),
-        Err(why) => {
-            eprintln!("xtask: cargo did not start: {why}");
-            simulator::CANNOT_RUN
-        }
-    }
+    bench.status().map(shell_status).map_err(|why| Failure::cannot_run(format!("cargo did not start: {why}")))
 }

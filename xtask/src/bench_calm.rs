@@ -8,7 +8,8 @@ use standin_testbed::{Client, Error, Testbed};
 
 use crate::bench;
 use crate::busy::Busy;
-use crate::cluster::{Shape, complain};
+use crate::cluster::Shape;
+use crate::failure::Failure;
 
 /// Count failovers without need: standind --quorum in network namespaces, on a busy machine, with packets lost.
 ///
@@ -41,15 +42,8 @@ const IDLE: Duration = Duration::from_secs(60);
 const REPORT: Duration = Duration::from_secs(60);
 
 /// Measures and prints; 1 if the cluster does not come up.
-pub(crate) fn run(root: &Path, args: &Args) -> i32 {
-    let measured = match bench::options(root, &args.name, &args.shape) {
-        Ok(options) => Testbed::up(&args.name, &options).and_then(|bed| measure(args, bed)),
-        Err(status) => return status,
-    };
-    measured.map_or_else(|why| complain(&why), |()| 0)
-}
-
-fn measure(args: &Args, mut bed: Testbed) -> Result<(), Error> {
+pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
+    let mut bed = Testbed::up(&args.name, &bench::options(root, &args.name, &args.shape)?)?;
     bed.set_arguments(&args.shape.quorum_arguments())?;
     bed.start_all()?;
     bed.wait_healthy(bed.len(), FORM)?;
@@ -59,7 +53,7 @@ fn measure(args: &Args, mut bed: Testbed) -> Result<(), Error> {
     let client = Client::start(&bed)?;
     client.wait(Instant::now(), FORM, |all| all.iter().all(|(_, who)| who.is_some()))?;
     bed.lose(args.loss)?;
-    let _busy = Busy::start(args.busy).map_err(|why| Error::new(format!("sh: {why}")))?;
+    let _busy = Busy::start(args.busy).map_err(|why| format!("sh: {why}"))?;
     let (began, before) = (Instant::now(), events(&bed));
     let length = Duration::from_secs(60 * args.minutes);
     while began.elapsed() < length {
@@ -76,7 +70,7 @@ fn measure(args: &Args, mut bed: Testbed) -> Result<(), Error> {
             counts.join(", ")
         );
     }
-    Ok(())
+    Ok(0)
 }
 
 /// How often each of [`EVENTS`] is in the nodes' logs.

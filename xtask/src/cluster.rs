@@ -10,7 +10,8 @@ use std::time::{Duration, Instant};
 
 use standin_testbed::{Client, Error, Network, Observer, Options, Program, Testbed, has_ctdb, usable};
 
-use crate::{build, shell_status, simulator};
+use crate::failure::Failure;
+use crate::{build, shell_status};
 
 /// Options of `cluster`.
 #[derive(clap::Args)]
@@ -147,59 +148,48 @@ enum Kind {
 
 /// Runs one command; 1 if it could not be done.
 pub fn run(root: &Path, args: &Args) -> i32 {
-    let name = &args.name;
-    let done = match &args.what {
-        What::Up(shape) => return up(root, name, shape),
-        What::Ctdb { node, args } => return pass(name, *node, "ctdb", args),
-        What::Shell { node, command } => return shell(name, *node, command),
-        What::Watch { seconds } => Testbed::find(name).and_then(|bed| watch(&bed, *seconds)),
-        What::Start { node } => Testbed::find(name).and_then(|bed| bed.start(*node)),
-        What::Stop { node } => Testbed::find(name).and_then(|bed| bed.stop(*node)),
-        What::Kill { node } => Testbed::find(name).and_then(|bed| bed.kill(*node)),
-        What::Off { node } => Testbed::find(name).and_then(|mut bed| bed.power_off(*node)),
-        What::On { node } => Testbed::find(name).and_then(|mut bed| {
-            bed.power_on(*node)?;
-            bed.start(*node)
-        }),
-        What::Pull { node, network } => Testbed::find(name).and_then(|bed| bed.cable(*node, *network, false)),
-        What::Plug { node, network } => Testbed::find(name).and_then(|bed| bed.cable(*node, *network, true)),
-        What::Part { network, nodes } => {
-            Testbed::find(name).and_then(|bed| bed.partition(*network, &[&[], nodes]))
-        }
-        What::Heal { network } => Testbed::find(name).and_then(|bed| bed.heal(*network)),
-        What::Down => down(name),
-        What::List => {
-            Testbed::names().iter().for_each(|name| println!("{name}"));
-            Ok(())
-        }
-    };
-    done.map_or_else(|why| complain(&why), |()| 0)
+    carry_out(root, &args.name, &args.what).unwrap_or_else(Failure::print)
 }
 
-fn up(root: &Path, name: &str, shape: &Shape) -> i32 {
-    if Testbed::exists(name) {
-        return complain(&format!(
-            "{name} is up already: `cargo xtask cluster down --name {name}` removes it"
-        ));
-    }
-    let options = match shape.options(root) {
-        Ok(options) => options,
-        Err((why, status)) => return complain_with(&why, status),
-    };
-    let made = Testbed::up(name, &options).and_then(|mut bed| {
-        bed.set_arguments(&shape.arguments())?;
-        bed.start_all()?;
-        let said = hints(&bed);
-        bed.leave();
-        Ok(said)
-    });
-    match made {
-        Ok(said) => {
-            print!("{said}");
-            0
+fn carry_out(root: &Path, name: &str, what: &What) -> Result<i32, Failure> {
+    let bed = || Testbed::find(name);
+    match what {
+        What::Up(shape) => up(root, name, shape)?,
+        What::Ctdb { node, args } => return pass(&bed()?, *node, "ctdb", args),
+        What::Shell { node, command } => return shell(&bed()?, *node, command),
+        What::Watch { seconds } => watch(&bed()?, *seconds)?,
+        What::Start { node } => bed()?.start(*node)?,
+        What::Stop { node } => bed()?.stop(*node)?,
+        What::Kill { node } => bed()?.kill(*node)?,
+        What::Off { node } => bed()?.power_off(*node)?,
+        What::On { node } => {
+            let mut bed = bed()?;
+            bed.power_on(*node)?;
+            bed.start(*node)?;
         }
-        Err(why) => complain(&why),
+        What::Pull { node, network } => bed()?.cable(*node, *network, false)?,
+        What::Plug { node, network } => bed()?.cable(*node, *network, true)?,
+        What::Part { network, nodes } => bed()?.partition(*network, &[&[], nodes])?,
+        What::Heal { network } => bed()?.heal(*network)?,
+        What::Down => down(name)?,
+        What::List => Testbed::names().iter().for_each(|name| println!("{name}")),
     }
+    Ok(0)
+}
+
+fn up(root: &Path, name: &str, shape: &Shape) -> Result<(), Failure> {
+    if Testbed::exists(name) {
+        return Err(
+            format!("{name} is up already: `cargo xtask cluster down --name {name}` removes it").into()
+        );
+    }
+    let mut bed = Testbed::up(name, &shape.options(root)?)?;
+    bed.set_arguments(&shape.arguments())?;
+    bed.start_all()?;
+    let said = hints(&bed);
+    bed.leave();
+    print!("{said}");
+    Ok(())
 }
 
 impl Shape {
@@ -215,11 +205,10 @@ impl Shape {
         if self.quorum { self.arguments() } else { vec!["--quorum"] }
     }
 
-    /// The same for a bed; builds standind if it is wanted. An error comes with its exit status.
-    pub(crate) fn options(&self, root: &Path) -> Result<Options, (String, i32)> {
-        let cannot = |why: Error| (why.to_string(), 1);
-        usable().map_err(cannot)?;
-        has_ctdb().map_err(cannot)?;
+    /// The same for a bed; builds standind if it is wanted.
+    pub(crate) fn options(&self, root: &Path) -> Result<Options, Failure> {
+        usable()?;
+        has_ctdb()?;
         Ok(Options {
             programs: self.daemons.programs(root, self.nodes, false)?,
             public: self.public.unwrap_or(2 * self.nodes),
@@ -230,15 +219,10 @@ impl Shape {
 }
 
 impl Daemons {
-    /// A program a node; builds standind if it is wanted. An error comes with its exit status.
-    pub(crate) fn programs(
-        &self,
-        root: &Path,
-        nodes: usize,
-        strict: bool,
-    ) -> Result<Vec<Program>, (String, i32)> {
+    /// A program a node; builds standind if it is wanted.
+    pub(crate) fn programs(&self, root: &Path, nodes: usize, strict: bool) -> Result<Vec<Program>, Failure> {
         if let Some(node) = self.ctdbd.iter().find(|node| **node >= nodes) {
-            return Err((format!("there is no node {node} to run ctdbd"), crate::USAGE));
+            return Err(Failure(crate::USAGE, format!("there is no node {node} to run ctdbd")));
         }
         let kinds = (0..nodes).map(|node| match self.program {
             Kind::Standind if !self.ctdbd.contains(&node) => Kind::Standind,
@@ -254,11 +238,12 @@ impl Daemons {
         Ok(programs.collect())
     }
 
-    fn standind(&self, root: &Path) -> Result<PathBuf, (String, i32)> {
+    fn standind(&self, root: &Path) -> Result<PathBuf, Failure> {
         match &self.path {
-            Some(path) => std::path::absolute(path).map_err(|why| (format!("{}: {why}", path.display()), 1)),
-            None => build::program(root, "standin-node", "standind", "release")
-                .map_err(|why| (why, simulator::CANNOT_RUN)),
+            Some(path) => {
+                std::path::absolute(path).map_err(|why| format!("{}: {why}", path.display()).into())
+            }
+            None => build::program(root, "standin-node", "standind", "release").map_err(Failure::cannot_run),
         }
     }
 }
@@ -288,24 +273,20 @@ fn hints(bed: &Testbed) -> String {
 }
 
 /// Runs a program on a node, terminal passed on; the status is its own.
-fn pass(name: &str, node: usize, program: &str, args: &[OsString]) -> i32 {
-    let command = Testbed::find(name).and_then(|bed| bed.command(node, program));
-    match command.map(|mut command| command.args(args).status()) {
-        Ok(Ok(status)) => shell_status(status),
-        Ok(Err(why)) => complain(&format!("nsenter did not start: {why}")),
-        Err(why) => complain(&why),
-    }
+fn pass(bed: &Testbed, node: usize, program: &str, args: &[OsString]) -> Result<i32, Failure> {
+    let ended = bed.command(node, program)?.args(args).status();
+    Ok(shell_status(ended.map_err(|why| format!("nsenter did not start: {why}"))?))
 }
 
-fn shell(name: &str, node: usize, command: &[OsString]) -> i32 {
+fn shell(bed: &Testbed, node: usize, command: &[OsString]) -> Result<i32, Failure> {
     let Some((program, args)) = command.split_first() else {
-        return pass(name, node, "sh", &["-i".into()]);
+        return pass(bed, node, "sh", &["-i".into()]);
     };
     let line: Vec<OsString> = [OsString::from("-c"), "exec \"$0\" \"$@\"".into(), program.clone()]
         .into_iter()
         .chain(args.iter().cloned())
         .collect();
-    pass(name, node, "sh", &line)
+    pass(bed, node, "sh", &line)
 }
 
 fn down(name: &str) -> Result<(), Error> {
@@ -377,13 +358,4 @@ fn network(text: &str) -> Result<Network, String> {
 fn tunable(text: &str) -> Result<(String, u32), String> {
     let (name, value) = text.split_once('=').ok_or("a tunable is NAME=VALUE")?;
     Ok((name.into(), value.parse().map_err(|why| format!("`{value}`: {why}"))?))
-}
-
-pub(crate) fn complain(why: &impl ToString) -> i32 {
-    complain_with(&why.to_string(), 1)
-}
-
-pub(crate) fn complain_with(why: &str, status: i32) -> i32 {
-    eprintln!("xtask: {why}");
-    status
 }

@@ -17,6 +17,7 @@ mod build;
 mod busy;
 pub mod ci;
 pub mod cluster;
+mod failure;
 pub mod fuzz;
 pub mod live_scenarios;
 pub mod madsim;

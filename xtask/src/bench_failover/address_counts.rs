@@ -14,7 +14,8 @@ use standin_testbed::{Client, Error, Options, Program, Testbed, has_keepalived};
 use super::Args;
 use super::address_table::{Daemon, Figure, Row, address_table};
 use super::situations::{IDLE, phase};
-use crate::cluster::complain;
+use crate::USAGE;
+use crate::failure::Failure;
 
 /// How many addresses the client asks. They fit into the kernel's neighbour table, which holds 1,024 unless
 /// `gc_thresh3` says otherwise.
@@ -34,19 +35,14 @@ const SETTLE: Duration = Duration::from_secs(5);
 const AFTER: Duration = Duration::from_secs(2);
 
 /// Measures and prints a table; 1 if a cluster does not come up or does not recover.
-pub(super) fn run(args: &Args, options: &Options) -> i32 {
-    let found = args.against.as_deref().map(|path| fs::canonicalize(path).map_err(|why| (path, why)));
-    let against = match found.transpose() {
-        Ok(against) => against,
-        Err((path, why)) => {
-            complain(&format!("--against {}: {why}; the path of a standind was expected", path.display()));
-            return crate::USAGE;
-        }
+pub(super) fn run(args: &Args, options: &Options) -> Result<i32, Failure> {
+    let find = |path: &PathBuf| {
+        let said = |why| format!("--against {}: {why}; the path of a standind was expected", path.display());
+        fs::canonicalize(path).map_err(|why| Failure(USAGE, said(why)))
     };
-    if args.addresses.contains(&COMPARED)
-        && let Err(why) = has_keepalived()
-    {
-        return complain(&why);
+    let against = args.against.as_ref().map(find).transpose()?;
+    if args.addresses.contains(&COMPARED) {
+        has_keepalived()?;
     }
     let bench = Bench { args, options, against };
     let (mut rows, mut own) = (Vec::new(), OwnShare::default());
@@ -72,7 +68,7 @@ pub(super) fn run(args: &Args, options: &Options) -> i32 {
         "The measurement itself took {:.0} % of a core while addresses were waited for.",
         own.per_cent()
     );
-    rows.iter().filter_map(|row| row.complaint.as_ref()).map(complain).max().unwrap_or(0)
+    Ok(Failure::print_all(rows.iter().filter_map(|row| row.complaint.as_ref())))
 }
 
 struct Bench<'a> {

@@ -13,7 +13,8 @@ use standin_testbed::{Options, Program};
 use self::situations::{Situation, measure};
 use self::tables::{beside_table, table};
 use crate::busy::Busy;
-use crate::cluster::{Shape, complain};
+use crate::cluster::Shape;
+use crate::failure::Failure;
 use crate::{bench, build};
 
 mod address_counts;
@@ -78,23 +79,15 @@ pub(crate) struct Args {
 }
 
 /// Measures and prints a table; 1 if a cluster does not come up or does not recover.
-pub(crate) fn run(root: &Path, args: &Args) -> i32 {
-    let options = match bench::options(root, &args.name, &args.shape) {
-        Ok(options) => options,
-        Err(status) => return status,
-    };
+pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
+    let options = bench::options(root, &args.name, &args.shape)?;
     // They lie beside the daemon.
     let needed = [("standin-node", "standin"), ("standin-sim", "standin-sim")];
     let count = if args.rehearsed { 2 } else { usize::from(args.beside || !args.addresses.is_empty()) };
     for (package, program) in &needed[..if args.shape.daemons.path.is_some() { 0 } else { count }] {
-        if let Err(why) = build::program(root, package, program, "release") {
-            return complain(&why);
-        }
+        build::program(root, package, program, "release")?;
     }
-    let _busy = match Busy::start(args.busy) {
-        Ok(busy) => busy,
-        Err(why) => return complain(&format!("sh: {why}")),
-    };
+    let _busy = Busy::start(args.busy).map_err(|why| format!("sh: {why}"))?;
     if !args.addresses.is_empty() {
         return address_counts::run(args, &options);
     }
@@ -106,7 +99,8 @@ pub(crate) fn run(root: &Path, args: &Args) -> i32 {
         } else {
             by_file::rehearsed(args, &options)
         };
-        return table.inspect(|table| print!("{table}")).map_or_else(|why| complain(&why), |_| 0);
+        print!("{}", table?);
+        return Ok(0);
     }
     if args.beside {
         return beside(args, &options);
@@ -115,11 +109,11 @@ pub(crate) fn run(root: &Path, args: &Args) -> i32 {
     let arguments = args.shape.arguments();
     let measured = measure(args, &args.name, &options, &arguments, false, &mut rows);
     print!("{}", table(&options, &arguments, &rows));
-    measured.map_or_else(|why| complain(&why), |()| 0)
+    Ok(measured.map(|()| 0)?)
 }
 
 /// The same of all programs at once; 1 if one of them could not be measured to the end.
-fn beside(args: &Args, options: &Options) -> i32 {
+fn beside(args: &Args, options: &Options) -> Result<i32, Failure> {
     let all = |change: &dyn Fn(&Program) -> Program| {
         let programs = options.programs.iter().map(change).collect();
         Options { programs, ..options.clone() }
@@ -138,9 +132,7 @@ fn beside(args: &Args, options: &Options) -> i32 {
         ("vrrp-fast", keepalived(100), vec![]),
         ("imported", all(&Program::clone), vec![]),
     ];
-    if let Err(why) = standin_testbed::has_keepalived() {
-        return complain(&why);
-    }
+    standin_testbed::has_keepalived()?;
     let measured: Vec<_> = thread::scope(|scope| {
         let runs: Vec<_> = programs
             .iter()
@@ -159,5 +151,5 @@ fn beside(args: &Args, options: &Options) -> i32 {
     let columns: Vec<_> =
         programs.iter().map(|(label, ..)| *label).zip(measured.iter().map(|(_, rows)| rows)).collect();
     print!("{}", beside_table(options, &columns));
-    measured.iter().filter_map(|(done, _)| done.as_ref().err()).map(complain).max().unwrap_or(0)
+    Ok(Failure::print_all(measured.iter().filter_map(|(done, _)| done.as_ref().err())))
 }

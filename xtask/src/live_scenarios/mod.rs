@@ -13,8 +13,9 @@ use std::time::Duration;
 use clap::{Parser, ValueEnum};
 use standin_testbed::{Options, has_ctdb, usable};
 
-use crate::cluster::{Daemons, complain_with};
-use crate::{build, shell_status, simulator};
+use crate::cluster::Daemons;
+use crate::failure::Failure;
+use crate::{build, shell_status};
 
 mod action;
 mod arguments;
@@ -81,13 +82,13 @@ fn play_all(root: &Path, args: &Args, told: &str) -> i32 {
         return BAD_FILE;
     }
     if let Err(why) = usable().and_then(|()| has_ctdb()) {
-        return complain_with(&why.to_string(), simulator::CANNOT_RUN);
+        return Failure::cannot_run(why).print();
     }
     let mut failed = 0;
     for scenario in &scenarios {
         let programs = match args.daemons.programs(root, scenario.nodes, scenario.strict) {
             Ok(programs) => programs,
-            Err((why, status)) => return complain_with(&why, status),
+            Err(failure) => return failure.print(),
         };
         let options = Options {
             programs,
@@ -101,7 +102,7 @@ fn play_all(root: &Path, args: &Args, told: &str) -> i32 {
                 println!("{}", report::figures(scenario, &options, &played));
                 played.status
             }
-            Err(why) => complain_with(&why.to_string(), simulator::CANNOT_RUN),
+            Err(why) => Failure::cannot_run(why).print(),
         };
         if failed == 0 {
             failed = status;
@@ -115,13 +116,12 @@ const BAD_FILE: i32 = 65;
 
 /// What the simulator tells of these files; its status if it cannot.
 fn tell(root: &Path, files: &[PathBuf]) -> Result<String, i32> {
-    let simulator =
-        build::simulator(root, "dev").map_err(|why| complain_with(&why, simulator::CANNOT_RUN))?;
+    let simulator = build::simulator(root, "dev").map_err(|why| Failure::cannot_run(why).print())?;
     let mut command = Command::new(simulator);
     command.args(["scenario", "tell"]).args(files).current_dir(root);
-    let output = command.stdin(Stdio::null()).stderr(Stdio::inherit()).output().map_err(|why| {
-        complain_with(&format!("the simulator did not start: {why}"), simulator::CANNOT_RUN)
-    })?;
+    let output = command.stdin(Stdio::null()).stderr(Stdio::inherit()).output();
+    let output =
+        output.map_err(|why| Failure::cannot_run(format!("the simulator did not start: {why}")).print())?;
     let told = String::from_utf8_lossy(&output.stdout).into_owned();
     match shell_status(output.status) {
         0 => Ok(told),
