@@ -3,13 +3,14 @@
 use std::net::{Ipv4Addr, UdpSocket};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::thread::{self, JoinHandle};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use nix::sys::socket::{setsockopt, sockopt};
 
+use crate::background::Background;
 use crate::node::Node;
-use crate::responder::{PORT, Responders};
+use crate::responder::{self, PORT};
 use crate::shell::io;
 use crate::testbed::Testbed;
 use crate::{Error, Result, netns};
@@ -30,9 +31,8 @@ const UNRESOLVED_BYTES: usize = 256 * 1024;
 #[derive(Debug)]
 pub struct Client {
     logs: Arc<Logs>,
-    stop: Arc<AtomicBool>,
-    thread: Option<JoinHandle<()>>,
-    _responders: Responders,
+    _asker: Background,
+    _responders: Background,
 }
 
 /// The addresses that are asked, with their answers.
@@ -88,13 +88,12 @@ impl Client {
             socket.set_write_timeout(Some(EVERY / 2)).map(|()| socket)
         });
         let socket = io(space.as_ref(), socket)?;
-        let responders = Responders::start(bed.nodes.iter().map(Node::space).collect());
+        let responders = responder::start(bed.nodes.iter().map(Node::space));
         let logs: Arc<Logs> =
             Arc::new(addresses.iter().map(|&address| (address, Mutex::default())).collect());
-        let stop = Arc::new(AtomicBool::new(false));
-        let (asked, stopped) = (Arc::clone(&logs), Arc::clone(&stop));
-        let thread = thread::spawn(move || ask(&socket, &asked, &stopped));
-        Ok(Self { logs, stop, thread: Some(thread), _responders: responders })
+        let asked = Arc::clone(&logs);
+        let asker = Background::default().with(move |stop| ask(&socket, &asked, stop));
+        Ok(Self { logs, _asker: asker, _responders: responders })
     }
 
     /// Who answered for an address within the last 200 ms.
@@ -220,15 +219,6 @@ impl Client {
     fn log(&self, address: Ipv4Addr) -> &Mutex<Vec<Answer>> {
         let found = self.logs.iter().find(|(other, _)| *other == address);
         &found.unwrap_or_else(|| panic!("{address} is not asked for")).1
-    }
-}
-
-impl Drop for Client {
-    fn drop(&mut self) {
-        self.stop.store(true, Ordering::Relaxed);
-        if let Some(thread) = self.thread.take() {
-            let _ = thread.join();
-        }
     }
 }
 

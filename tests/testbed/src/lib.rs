@@ -11,11 +11,12 @@
 //!
 //! Reading order: `options` and `testbed` (what there is), `node`, `program` and `daemon` (what runs),
 //! `faults`, `client`, `responder`, `observer`, `monitor`, `usage`; below them `switch`, `files`, `cleanup`,
-//! `netns`, `shell`. [`test_network`] is for tests of one host.
+//! `netns`, `shell`, `background`. [`test_network`] is for tests of one host.
 
 use std::fmt;
 use std::path::Path;
 
+mod background;
 mod cleanup;
 mod client;
 mod cluster_file;

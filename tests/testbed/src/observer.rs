@@ -6,7 +6,6 @@ use std::net::Ipv4Addr;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use nix::ifaddrs::getifaddrs;
@@ -16,6 +15,7 @@ use nix::sys::socket::{
 };
 use nix::sys::time::{TimeVal, TimeValLike};
 
+use crate::background::Background;
 use crate::switch::node_of;
 use crate::testbed::Testbed;
 use crate::{Error, Result, netns};
@@ -28,8 +28,7 @@ const EVERY: Duration = Duration::from_millis(100);
 #[derive(Debug)]
 pub struct Observer {
     seen: Arc<Mutex<Seen>>,
-    stop: Arc<AtomicBool>,
-    thread: Option<JoinHandle<()>>,
+    _asker: Background,
 }
 
 /// Who was seen with an address, from when on, until the next sighting of it.
@@ -57,11 +56,10 @@ impl Observer {
         let (socket, mac) =
             opened.map_err(|why| Error::new(format!("the observer's packet socket: {why}")))?;
         let seen: Seen = bed.addresses().iter().map(|&address| (address, Vec::new())).collect();
-        let (seen, stop) = (Arc::new(Mutex::new(seen)), Arc::new(AtomicBool::new(false)));
-        let (shared, stopped) = (Arc::clone(&seen), Arc::clone(&stop));
-        let addresses = bed.addresses().to_vec();
-        let thread = thread::spawn(move || look(&socket, mac, &addresses, &shared, &stopped));
-        Ok(Self { seen, stop, thread: Some(thread) })
+        let seen = Arc::new(Mutex::new(seen));
+        let (shared, addresses) = (Arc::clone(&seen), bed.addresses().to_vec());
+        let asker = Background::default().with(move |stop| look(&socket, mac, &addresses, &shared, stop));
+        Ok(Self { seen, _asker: asker })
     }
 
     /// All who had an address when it was last asked for.
@@ -97,15 +95,6 @@ impl Observer {
         let mut all: Vec<Sighting> = seen.values().flatten().cloned().collect();
         all.sort_by_key(|sighting| sighting.at);
         all
-    }
-}
-
-impl Drop for Observer {
-    fn drop(&mut self) {
-        self.stop.store(true, Ordering::Relaxed);
-        if let Some(thread) = self.thread.take() {
-            let _ = thread.join();
-        }
     }
 }
 

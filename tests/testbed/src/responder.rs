@@ -4,11 +4,11 @@
 //! of a real service would notice; it needs no process on the node.
 
 use std::net::UdpSocket;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::{self, JoinHandle};
+use std::thread;
 use std::time::Duration;
 
+use crate::background::Background;
 use crate::netns;
 
 /// Where nodes are asked.
@@ -18,31 +18,10 @@ pub(crate) const PORT: u16 = 7077;
 const LOOK: Duration = Duration::from_millis(50);
 
 /// One thread a node, until dropped.
-#[derive(Debug)]
-pub(crate) struct Responders {
-    stop: Arc<AtomicBool>,
-    threads: Vec<JoinHandle<()>>,
-}
-
-impl Responders {
-    pub(crate) fn start(spaces: Vec<String>) -> Self {
-        let stop = Arc::new(AtomicBool::new(false));
-        let start = |(node, space): (usize, String)| {
-            let stop = Arc::clone(&stop);
-            thread::spawn(move || respond(node, &space, &stop))
-        };
-        let threads = spaces.into_iter().enumerate().map(start).collect();
-        Self { stop, threads }
-    }
-}
-
-impl Drop for Responders {
-    fn drop(&mut self) {
-        self.stop.store(true, Ordering::Relaxed);
-        for thread in self.threads.drain(..) {
-            let _ = thread.join();
-        }
-    }
+pub(crate) fn start(spaces: impl Iterator<Item = String>) -> Background {
+    let add =
+        |all: Background, (node, space): (usize, String)| all.with(move |stop| respond(node, &space, stop));
+    spaces.enumerate().fold(Background::default(), add)
 }
 
 /// Answers with the node's number and the question. A node that was switched off comes back in another

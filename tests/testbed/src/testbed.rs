@@ -112,12 +112,6 @@ impl Testbed {
 
     /// Leaves the bed standing after this process; [`Self::find`] finds it again.
     pub fn leave(mut self) {
-        if thread::panicking() {
-            // The logs go with the bed, and the test that fails cannot be asked again.
-            for node in &self.nodes {
-                eprintln!("the last lines of node {}'s log:\n{}", node.number, node.last_log_lines(80));
-            }
-        }
         if let Some(cleanup) = self.cleanup.take() {
             cleanup.dismiss();
         }
