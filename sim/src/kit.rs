@@ -179,7 +179,7 @@ pub struct Duty {
     pub name: String,
     /// Whether clients wait while no host does it.
     pub for_clients: bool,
-    /// Who does it now.
+    /// The hosts that do it now.
     pub hosts: Vec<HostId>,
 }
 
@@ -195,7 +195,7 @@ pub struct IdleRate {
 /// A configuration file a protocol may have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConfigFile {
-    /// Who belongs to the cluster.
+    /// The nodes of the cluster.
     Nodes,
     /// What can be tuned.
     Tunables,

@@ -29,14 +29,14 @@ pub struct Recording {
     pub addresses: Vec<(IpAddr, Vec<Sighting>)>,
 }
 
-/// Who did what one host at a time should do.
+/// Which hosts did what one host at a time should do.
 #[derive(Clone, Debug)]
 pub struct DutyHistory {
     /// In a few words.
     pub name: String,
     /// Whether clients wait while no host does it.
     pub for_clients: bool,
-    /// Who did it, whenever that changed.
+    /// The hosts that did it, whenever that changed.
     pub hosts: Vec<(Moment, Vec<HostId>)>,
 }
 

@@ -305,7 +305,7 @@ fn watch(bed: &Testbed, seconds: Option<u64>) -> Result<(), Error> {
     let say =
         |address, what: String| println!("{:>8.2} s  {address:<15} {what}", began.elapsed().as_secs_f64());
     thread::sleep(Duration::from_millis(300));
-    // Who answers, when that was first seen, and who else has the address.
+    // Which node answers, when that was first seen, and which others have the address.
     let mut last = vec![None; bed.addresses().len()];
     let mut silent_since = vec![None; last.len()];
     let mut twice = vec![BTreeSet::new(); last.len()];

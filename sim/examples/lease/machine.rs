@@ -115,7 +115,7 @@ impl Server {
                     self.listens = true;
                     out.push(Effect::Listen { port: PortId(0), on: Endpoint::Tcp(self.on) });
                 }
-                // Who lost power never says that it is gone.
+                // A host that lost power never says that it is gone.
                 for (&link, _) in self.heard.iter().filter(|(_, heard)| now.since(**heard) >= SILENT_FOR) {
                     out.push(Effect::Close { link, how: How::Abort });
                 }

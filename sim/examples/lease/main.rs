@@ -162,7 +162,7 @@ impl fmt::Display for Held {
     }
 }
 
-/// Who would act as the holder now: by its own clock, and not while it stands still.
+/// The hosts that would act as the holder now: each by its own clock, and not while it stands still.
 fn holders(world: &World<Lease>) -> Vec<HostId> {
     let holds = |host: &HostId| {
         let host = world.host(*host);

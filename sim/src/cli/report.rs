@@ -163,7 +163,7 @@ pub fn tally<'a>(rows: impl IntoIterator<Item = (&'a str, u64)>) -> String {
     columns(&rows)
 }
 
-/// The heading over [`figures`]: who sees them for the first time takes them for failures.
+/// The heading over [`figures`]: a reader who sees them for the first time takes them for failures.
 pub const FIGURES: &str = "figures (for information: none of them fails a run)";
 
 /// What was timed, how many times, and how long it took: a line each.

@@ -31,7 +31,7 @@ pub struct Cluster {
     pub(super) dictionary: Names,
     /// The members' names in a formed cluster.
     pub(super) names: Vec<NodeId>,
-    /// Nobody knows anybody in the beginning.
+    /// No node knows another in the beginning.
     pub(super) fresh: bool,
     /// Hosts that never stand for election.
     pub(super) no_failover: Vec<u32>,

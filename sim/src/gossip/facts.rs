@@ -53,7 +53,7 @@ pub enum Fact {
     State(Target, State),
     /// How the first sees the second.
     Sees(HostId, HostId, PeerState),
-    /// Who owns the slot, in the eyes of these running daemons.
+    /// The slot's owner, in the eyes of these running daemons.
     Slot(u16, HostId, Target),
     /// The node's current epoch.
     Epoch(HostId, u64),

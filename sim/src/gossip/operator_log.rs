@@ -16,7 +16,7 @@ pub(super) struct OperatorLog {
     pub(super) touched: SortedSet<u16>,
     /// Hosts without a running node in their cluster at the heal: no node could meet them, so they may stay alone.
     pub(super) unmet: SortedSet<HostId>,
-    /// Who was told to forget its slots, or to take some.
+    /// Nodes that were told to forget their slots, or to take some.
     pub(super) emptied: SortedSet<HostId>,
     /// Nodes of two clusters were told to meet: from then on the later epoch has any slot.
     pub(super) merged: bool,
@@ -33,6 +33,6 @@ pub(super) struct ClientWrite {
     pub(super) value: u64,
     /// How many.
     pub(super) times: u32,
-    /// Who was asked, and how often the register had been written there.
+    /// The node that was asked, and how often the register had been written there.
     pub(super) asked: Option<(HostId, u64)>,
 }

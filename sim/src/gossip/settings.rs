@@ -120,7 +120,7 @@ impl Cluster {
         Some(())
     }
 
-    /// Who is what: in each cluster masters first, then their replicas in turn, witnesses last.
+    /// The hosts' roles: in each cluster masters first, then their replicas in turn, witnesses last.
     fn lay_out(&mut self, shape: &ClusterShape) {
         let clusters = if self.members < 2 { 1 } else { shape.clusters };
         let half = self.members.div_ceil(clusters);

@@ -140,8 +140,8 @@ impl<'t, K: Kit> Reader<'t, K> {
         }
         if !STORY.contains(&first.text) {
             let known = HEADERS.iter().chain(STORY).copied();
-            let deed = parse_fault::VERBS.iter().chain(K::VERBS).any(|verb| *verb == first.text);
-            let expected = if deed {
+            let is_verb = parse_fault::VERBS.iter().chain(K::VERBS).any(|verb| *verb == first.text);
+            let expected = if is_verb {
                 format!("a time before it: `at 20s {}`", first.text)
             } else if self.story {
                 "`at`, `expect` or `end`".to_owned()
@@ -151,7 +151,7 @@ impl<'t, K: Kit> Reader<'t, K> {
             };
             return Err(first
                 .problem(format!("{} begins no line", first.quoted()), expected)
-                .or_nearest(nearest(first.text, known).filter(|_| !deed)));
+                .or_nearest(nearest(first.text, known).filter(|_| !is_verb)));
         }
         if let Some((_, end)) = self.end {
             return Err(first.problem(
@@ -228,14 +228,14 @@ impl<'t, K: Kit> Reader<'t, K> {
         let time = rest.take("a time since the start: `20s`")?;
         let at = self.moment(time);
         let at = self.note(at).unwrap_or(self.last.0);
-        let deed = if rest.rest().is_empty() {
+        let action = if rest.rest().is_empty() {
             Err(rest.missing("what is done: `power-off n0`, `look`"))
         } else {
-            self.deed(rest.rest())
+            self.action(rest.rest())
         };
         // Kept even if it cannot be read: what follows belongs to it.
         self.last = (at, time.line);
-        self.steps.push(Step { at, deed: deed?, family: None });
+        self.steps.push(Step { at, deed: action?, family: None });
         self.step_lines.push(time.line);
         Ok(())
     }
@@ -253,7 +253,7 @@ impl<'t, K: Kit> Reader<'t, K> {
         Ok(at)
     }
 
-    fn deed(&self, words: &[Piece<'t>]) -> Result<StepAction<K::Action>, Problem> {
+    fn action(&self, words: &[Piece<'t>]) -> Result<StepAction<K::Action>, Problem> {
         let verb = words[0];
         if verb.text == "look" {
             let mut rest = Words::new(words, self.hosts);

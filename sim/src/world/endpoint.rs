@@ -34,7 +34,7 @@ pub(super) struct EndRef {
     pub(super) side: Side,
 }
 
-/// Who holds an end of a connection.
+/// The owner of an end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Owner {
     /// The kernel knows no such connection (any more).

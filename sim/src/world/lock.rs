@@ -24,7 +24,7 @@ pub struct Locks {
     held: BTreeMap<String, Holder>,
     /// In the order they asked.
     waiting: Vec<Waiting>,
-    /// Who believes to hold what it has lost, and cannot be told yet.
+    /// Holders that have lost their lock, and cannot be told yet.
     unaware: Vec<(HostId, String)>,
     /// How a host reaches the storage, where that is not well.
     trouble: BTreeMap<HostId, Storage>,
@@ -183,7 +183,7 @@ impl Locks {
         self.settle()
     }
 
-    /// Who holds a lock, as the storage sees it.
+    /// The holder of a lock, as the storage sees it.
     #[must_use]
     pub fn holder(&self, name: &str) -> Option<HostId> {
         self.held.get(name).map(|holder| holder.host)

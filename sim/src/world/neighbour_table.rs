@@ -78,7 +78,7 @@ impl Lan {
         held
     }
 
-    /// Who holds an address.
+    /// Which hosts hold an address.
     pub fn holders(&self, address: IpAddr) -> impl Iterator<Item = HostId> {
         self.holders.get(&address).into_iter().flatten().copied()
     }

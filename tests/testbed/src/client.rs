@@ -96,7 +96,7 @@ impl Client {
         Ok(Self { logs, _asker: asker, _responders: responders })
     }
 
-    /// Who answered for an address within the last 200 ms.
+    /// The node that answered for an address within the last 200 ms.
     ///
     /// # Panics
     ///
@@ -106,7 +106,7 @@ impl Client {
         answers.last().filter(|last| last.at.elapsed() < SILENT).map(|last| last.node)
     }
 
-    /// Who answers for each address asked now, in the order of [`Testbed::addresses`].
+    /// The node that answers for each address asked now, in the order of [`Testbed::addresses`].
     pub fn all(&self) -> Vec<(Ipv4Addr, Option<usize>)> {
         self.logs.iter().map(|(address, _)| (*address, self.answers(*address))).collect()
     }

@@ -37,7 +37,7 @@ impl Node {
                 let arguments = &self.arguments;
                 // By a file of its own it needs none of ctdbd's, and stays in the foreground.
                 let files = if self.goes_by_own_file() { "" } else { "--base /etc/ctdb --foreground" };
-                // One that refuses its files does so at once, and says why.
+                // A daemon that refuses its files does so at once, and says why.
                 let script = format!(
                     "\"$0\" {files} {strict} \"$@\" </dev/null >>{OUR_LOG} 2>&1 & \
                      echo $! >{OUR_PID}; sleep 0.1; kill -0 $! || {{ tail -n 3 {OUR_LOG} >&2; exit 1; }}"

@@ -26,7 +26,7 @@ pub(crate) fn delete(name: &str) -> Result<()> {
 pub(crate) fn inside<T: Send>(name: &str, work: impl FnOnce() -> T + Send) -> Result<T> {
     let cannot = |why: std::io::Error| Error::new(format!("namespace {name}: {why}"));
     let file = File::open(path(name)).map_err(cannot)?;
-    // One that is just being made is an ordinary file still.
+    // A namespace that is just being made is an ordinary file still.
     Namespace(file).try_inside(work).map_err(|why| cannot(why.into()))
 }
 

@@ -31,14 +31,14 @@ pub struct Observer {
     _asker: Background,
 }
 
-/// Who was seen with an address, from when on, until the next sighting of it.
+/// The nodes that were seen with an address, from when on, until the next sighting of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sighting {
     /// The public address.
     pub address: Ipv4Addr,
     /// When the question was asked.
     pub at: Instant,
-    /// All who answered it: none, one, or two and more when it is hosted twice.
+    /// The nodes that answered it: none, one, or two and more when it is hosted twice.
     pub nodes: BTreeSet<usize>,
 }
 
@@ -62,7 +62,7 @@ impl Observer {
         Ok(Self { seen, _asker: asker })
     }
 
-    /// All who had an address when it was last asked for.
+    /// The nodes that had an address when it was last asked for.
     pub fn hosts(&self, address: Ipv4Addr) -> BTreeSet<usize> {
         let seen = self.seen.lock().expect("no thread panics while polling");
         let last = seen.get(&address).and_then(|changes| changes.last());

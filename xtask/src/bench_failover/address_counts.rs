@@ -78,7 +78,7 @@ struct Bench<'a> {
 }
 
 impl Bench<'_> {
-    /// Who is measured with so many addresses.
+    /// The daemons that are measured with so many addresses.
     fn daemons(&self, count: usize) -> Vec<Daemon> {
         let mut daemons = vec![Daemon::Standind];
         daemons.extend(self.against.is_some().then_some(Daemon::Against));

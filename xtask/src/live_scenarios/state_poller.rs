@@ -201,7 +201,7 @@ impl Look<'_> {
         }
     }
 
-    /// Who has an address.
+    /// The hosts that have an address.
     fn hosts(&self, address: usize) -> Vec<usize> {
         (0..self.nodes).filter(|&node| self.held(node).contains(&self.addresses[address])).collect()
     }

@@ -143,9 +143,9 @@ fn undo_of(cluster: &Cluster, who: Target, operator: &Operator) -> Option<Operat
         Operator::AddIp(entry) => Some(Operator::DelIp(entry.address)),
         Operator::DelIp(address) => {
             let entry = |host| cluster.public_of(host).find(|entry| entry.address == *address);
-            let mut had = hosts(cluster, who).into_iter().map(entry);
-            let first = had.next()??;
-            had.all(|entry| entry.is_some()).then(|| Operator::AddIp(first.clone()))
+            let mut entries = hosts(cluster, who).into_iter().map(entry);
+            let first = entries.next()??;
+            entries.all(|entry| entry.is_some()).then(|| Operator::AddIp(first.clone()))
         }
         Operator::SetIfaceLink(interface, false) => Some(Operator::SetIfaceLink(interface.clone(), true)),
         Operator::SetTunable(name, _) => {

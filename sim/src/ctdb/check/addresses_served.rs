@@ -83,7 +83,7 @@ impl Served {
             // daemon there knows nothing of it, as with ctdbd.
             let strange = |host: &HostId| !lists(host) && !knows(host);
             let able: Vec<_> = world.members().filter(lists).filter(knows).collect();
-            // So is what a daemon leaves that ends and whose last event fails; who ends after the
+            // So is what a daemon leaves that ends and whose last event fails; a daemon that ends after the
             // healing is not begun again.
             let holds = |host: &HostId| {
                 node(world, *host).is_some() && world.host(*host).kernel.holds(address) && !strange(host)

@@ -30,7 +30,7 @@ fn counts_as_own(world: &World<Ctdb>, host: HostId, address: IpAddr) -> bool {
 #[derive(Debug)]
 pub(super) struct Announced {
     truth: Shared,
-    /// Who took what, when.
+    /// Which host took each address, and when.
     taken: BTreeMap<IpAddr, (HostId, Moment)>,
     looked: u64,
 }
@@ -87,7 +87,7 @@ impl Checker<Ctdb> for Announced {
         for (address, (host, at)) in over {
             self.looked += 1;
             let asks = view.iter().find(|(watched, _)| *watched == address).and_then(|(_, it)| it.served_by);
-            // Who believes that it holds the address, cut off as a rule, may announce it late;
+            // A node that believes that it holds the address, cut off as a rule, may announce it late;
             // whether it may believe so is judged elsewhere.
             let mut others = world.members().filter(|other| *other != host);
             let disputed = others.any(|other| counts_as_own(world, other, address));

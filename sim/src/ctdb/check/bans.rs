@@ -33,15 +33,15 @@ pub(super) struct Bans {
     hands: Hands,
     /// How many bans each node has earned by credits and not served.
     earned: SortedMap<HostId, u32>,
-    /// Whom each leader's last failed run was about, and when.
+    /// The node that each leader's last failed run was about, and when.
     failed: SortedMap<HostId, (Moment, Option<Pnn>)>,
     /// How often each leader's recovery under way has failed at a node's own part of a database.
     databases: SortedMap<HostId, SortedMap<Pnn, u32>>,
-    /// Whom each has lost since its last recovery began: they may have started anew.
+    /// The nodes that each leader has lost since its last recovery began: they may have started anew.
     away: SortedMap<HostId, SortedSet<Pnn>>,
-    /// When each last noticed something that it may ban itself for.
+    /// When each node last noticed something that it may ban itself for.
     ashamed: SortedMap<HostId, (Moment, BanCause)>,
-    /// Who is banned until when, by its own clock, and when to look whether it is over.
+    /// Until when each node is banned, by its own clock, and when to look whether it is over.
     banned: SortedMap<HostId, (Instant, Moment)>,
     looked: u64,
 }
@@ -134,7 +134,7 @@ impl Bans {
 
     fn overdue(&mut self, world: &World<Ctdb>) -> Result<(), Violation> {
         let now = world.now();
-        // One that ends, perhaps banned while it was about to, waits for its last scripts only.
+        // A daemon that ends, perhaps banned while it was about to, waits for its last scripts only.
         let ends = |machine: &Ctdb| machine.runstate() == RunState::Shutdown;
         self.banned.retain(|host, _| world.host(*host).machine().is_some_and(|machine| !ends(machine)));
         for (host, (until, look)) in self.banned.iter_mut().filter(|(_, (_, look))| *look <= now) {

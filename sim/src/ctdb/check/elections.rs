@@ -162,7 +162,7 @@ impl Checker<Ctdb> for Elections {
             News::Notice(host, Notice::ElectionStarted) => {
                 self.began.insert(*host, Began { at: world.now(), met_nobody: true });
             }
-            // Who leaves names the next leader, and ends what went on.
+            // A leader that leaves names the next leader, and ends what went on.
             News::Notice(host, Notice::LeaderChanged { to: Some(successor), .. })
                 if node(world, *host)
                     .is_some_and(|(it, _)| it.gives_away() || it.runstate() == RunState::Shutdown) =>

@@ -39,7 +39,7 @@ pub(super) struct Detection {
     met: SortedMap<(HostId, HostId), Moment>,
     /// Since when each counts silence: from the end of its `setup` event.
     counting: SortedMap<HostId, Moment>,
-    /// Who did not start because of its scripts.
+    /// Daemons that did not start because of their scripts.
     refused: SortedSet<HostId>,
     /// When each pair last parted.
     parted: SortedMap<(HostId, HostId), Moment>,

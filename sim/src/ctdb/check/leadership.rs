@@ -32,9 +32,9 @@ const WORD_EVERY: Duration = Duration::from_secs(1);
 pub(super) struct Leadership {
     cluster: Rc<Cluster>,
     truth: Shared,
-    /// Who leads though it cannot, since when.
+    /// Nodes that lead though they cannot, since when.
     usurping: SortedMap<HostId, Moment>,
-    /// Who cannot lead and has the lock, since when.
+    /// Nodes that cannot lead and have the lock, since when.
     hoarding: SortedMap<HostId, Moment>,
     /// When a node last followed another one.
     changed: Moment,

@@ -20,9 +20,9 @@ use crate::world::{News, World};
 pub(super) struct Recoveries {
     cluster: Rc<Cluster>,
     truth: Shared,
-    /// Who has recovered, but for the takeover run that ends it.
+    /// Leaders that have finished a recovery, but for the takeover run that ends it.
     ending: SortedSet<HostId>,
-    /// Who rests after a recovery, since when.
+    /// Leaders that rest after a recovery, since when.
     resting: SortedMap<HostId, Moment>,
     /// Whom each last blamed for a recovery, and when.
     blamed: SortedMap<HostId, (Moment, Pnn)>,

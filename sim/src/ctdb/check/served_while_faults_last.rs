@@ -142,7 +142,7 @@ impl Conditions {
         majority_of(&talking, self.hosts.len() / 2 + 1, is_cut)
     }
 
-    /// Who could serve an address, of those in a majority that have to have it served.
+    /// The hosts that could serve an address, of those in a majority that have to have it served.
     fn owed_by(&self, world: &World<Ctdb>, majority: &[HostId], public: &PublicAddress) -> Vec<HostId> {
         let is_slow = |leader: HostId| !self.hosts[leader.index()].calm;
         // Where its network is slow, a leader cannot ask in time whether a lease has ended.

@@ -26,11 +26,11 @@ pub(super) struct Order {
     hands: Hands,
     /// Takeover runs under way, by leader.
     runs: SortedMap<HostId, Run>,
-    /// Who is releasing what.
+    /// Which node is releasing which address.
     releasing: SortedSet<(HostId, IpAddr)>,
-    /// Who found last that an address it holds is missing: what it takes then is what it has.
+    /// The node that found last that an address it holds is missing: what it takes then is what it has.
     mending: Option<(HostId, IpAddr, Moment)>,
-    /// Who said last that its mode is normal.
+    /// Nodes that said last that their mode is normal.
     normal: SortedSet<HostId>,
     looked: u64,
 }

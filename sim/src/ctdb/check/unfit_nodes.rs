@@ -1,5 +1,5 @@
 //! Nodes that are not fit: one that takes no part is in recovery mode and gives its addresses up,
-//! so does who has been in recovery for too long, and a takeover run leaves nothing on a node
+//! so does one that has been in recovery for too long, and a takeover run leaves nothing on a node
 //! that was unfit when it began. A node is unhealthy once its monitor scripts say so.
 
 use standin_core::sorted::{SortedMap, SortedSet};
@@ -32,16 +32,16 @@ pub(super) struct Unfit {
     cluster: Rc<Cluster>,
     truth: Shared,
     hands: Hands,
-    /// Who has had a flag of its own, since when.
+    /// Nodes that have a flag of their own, since when.
     unfit: SortedMap<HostId, Moment>,
-    /// Who has just stopped taking part and has not said that it drops its addresses.
+    /// Nodes that have just stopped taking part and have not said that they drop their addresses.
     dropping: SortedMap<HostId, Moment>,
-    /// Who takes no part and is in normal mode, since when.
+    /// Nodes that take no part and are in normal mode, since when.
     normal: SortedMap<HostId, Moment>,
     /// Nodes whose recovery mode is not timed, as in ctdbd: it came with no longer taking part, or its time
     /// has been up.
     untimed: SortedSet<HostId>,
-    /// Who serves and is in recovery mode, since when.
+    /// Nodes that serve and are in recovery mode, since when.
     recovering: SortedMap<HostId, Moment>,
     /// Takeover runs under way, by leader.
     runs: SortedMap<HostId, Run>,

@@ -18,7 +18,7 @@ use crate::world::{News, World};
 #[derive(Debug)]
 pub(super) struct Maps {
     cluster: Rc<Cluster>,
-    /// Who said last that its mode is normal.
+    /// Whether each node said last that its mode is normal.
     normal: SortedMap<HostId, bool>,
     looked: u64,
 }

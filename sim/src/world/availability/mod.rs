@@ -64,9 +64,9 @@ pub struct Change {
     pub at: Moment,
     /// Which address.
     pub address: IpAddr,
-    /// Who served it before.
+    /// The host that served it before.
     pub from: Option<HostId>,
-    /// Who serves it now.
+    /// The host that serves it now.
     pub to: Option<HostId>,
 }
 
@@ -94,7 +94,7 @@ pub struct Spans {
 pub struct Summary {
     /// How long the client had to ask until it was served for the first time, if it ever was.
     pub served_after: Option<Duration>,
-    /// Who serves it at present.
+    /// The host that serves it at present.
     pub served_by: Option<HostId>,
     /// No answer, since it was first served; at present if `since` is set.
     pub out: Spans,
@@ -200,7 +200,7 @@ impl Client {
         self.watched.get(&address).map(|watched| watched.entry)
     }
 
-    /// Who serves an address, as of the last call.
+    /// The host that serves an address, as of the last call.
     #[must_use]
     pub fn served_by(&self, address: IpAddr) -> Option<HostId> {
         self.watched.get(&address).and_then(|watched| watched.seen.served_by)

@@ -71,7 +71,7 @@ impl<M: Machine> World<M> {
         self.prober.client.summary(self.now)
     }
 
-    /// Who holds a watched address on the public network.
+    /// Which hosts hold a watched address on the public network.
     pub fn public_holders(&self, address: IpAddr) -> impl Iterator<Item = HostId> {
         self.prober.lan.holders(address)
     }

@@ -26,7 +26,7 @@ pub(in crate::world) struct Way {
     pub(super) last_arrival: Moment,
     /// What the writing end keeps, once something was lost.
     pub(super) stuck: Option<Box<UnackedQueue>>,
-    /// Who holds the reading end.
+    /// The owner of the reading end.
     pub(super) reader: Owner,
     /// When the reading end last received data.
     pub(super) heard: Moment,
@@ -125,7 +125,7 @@ impl Conn {
         (self.host(Side::Dialler), self.host(Side::Acceptor)) == (dialler, acceptor)
     }
 
-    /// Who holds an end.
+    /// The owner of an end.
     pub(in crate::world) fn owner(&self, side: Side) -> Owner {
         self.way(side.other()).reader
     }
