@@ -14,7 +14,7 @@ use standin_core::time::Duration;
 
 use super::option_values::node;
 use super::{Address, Check, ClusterFile, Commands, IfDown, Profile, Test};
-use crate::toml_options::{DefaultValue, describe};
+use crate::toml_options::OptionSpec;
 use crate::toml_value::{InvalidValue, Value};
 
 /// Where in the file an option stands.
@@ -34,14 +34,8 @@ impl Section {
     pub(super) const ALL: [Self; 5] =
         [Self::Top, Self::Address, Self::Placement, Self::Check, Self::Commands];
 
-    pub(super) const fn name(self) -> &'static str {
-        match self {
-            Self::Top => "",
-            Self::Address => "address",
-            Self::Placement => "placement",
-            Self::Check => "check",
-            Self::Commands => "commands",
-        }
+    pub(super) fn name(self) -> &'static str {
+        self.header().trim_matches(['[', ']'])
     }
 
     /// As files have it.
@@ -151,45 +145,16 @@ impl Parsed {
     }
 }
 
-/// One option.
-pub(super) struct OptionSpec {
-    pub(super) section: Section,
-    pub(super) name: &'static str,
-    /// Whether a list is read value by value; one value is a list of one.
-    pub(super) list: bool,
-    /// What it takes, with its unit; read after the word "expected".
-    pub(super) takes: &'static str,
-    default: DefaultValue,
-    /// A few lines for the template.
-    says: &'static [&'static str],
-    pub(super) read: fn(&Value<'_>, &mut Parsed) -> Result<(), InvalidValue>,
-}
-
-impl OptionSpec {
-    /// Whether it has to be there.
-    pub(super) fn is_required(&self) -> bool {
-        matches!(self.default, DefaultValue::Unset { means: "", .. })
-    }
-}
-
-const OPTION: OptionSpec = OptionSpec {
-    section: Section::Top,
-    name: "",
-    list: false,
-    takes: "",
-    default: DefaultValue::Is(""),
-    says: &[],
-    read: |_, _| Ok(()),
-};
+pub(super) type Spec = OptionSpec<Parsed>;
 
 /// All there are, in the template's order. Options are read in this order too: nodes before those who
 /// name them.
-pub(super) fn all() -> impl Iterator<Item = &'static OptionSpec> + Clone {
+pub(super) fn all() -> impl Iterator<Item = &'static Spec> + Clone {
     Section::ALL.into_iter().flat_map(of)
 }
 
 /// The options of a section.
-pub(super) fn of(section: Section) -> impl Iterator<Item = &'static OptionSpec> + Clone {
+pub(super) fn of(section: Section) -> impl Iterator<Item = &'static Spec> + Clone {
     let options = match section {
         Section::Top => cluster::CLUSTER,
         Section::Address => address::ADDRESS,
@@ -224,10 +189,7 @@ pub fn template() -> String {
             let mark = if section.repeats() { "#" } else { "" };
             out.push_str(&format!("{mark}{}\n", section.header()));
         }
-        for option in of(section) {
-            let OptionSpec { name, takes, default, says, .. } = option;
-            describe(&mut out, name, says, takes, *default, "", section.repeats());
-        }
+        of(section).for_each(|option| option.describe(&mut out, section.repeats()));
     }
     out
 }

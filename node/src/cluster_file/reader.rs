@@ -7,7 +7,7 @@ use standin_core::text::{Piece, Problem, Problems, nearest};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use super::options::{self, OptionSpec, Parsed, Section};
+use super::options::{self, Parsed, Section, Spec};
 use super::{CHECKS_MAX, ClusterFile};
 use crate::jobs::files;
 use crate::toml_value::{Value, problem, text_of};
@@ -122,7 +122,9 @@ impl<'a> Reading<'a> {
             let before = self.found.len();
             match table.get(option.name) {
                 Some(value) => self.option(option, value),
-                None if option.is_required() && !meant.contains(&option.name) => self.missing(option, start),
+                None if option.is_required() && !meant.contains(&option.name) => {
+                    self.missing(section, option, start);
+                }
                 None => {}
             }
             if option.name == "nodes" {
@@ -137,23 +139,22 @@ impl<'a> Reading<'a> {
         }
     }
 
-    fn option(&mut self, option: &OptionSpec, value: &'a Spanned<DeValue<'a>>) {
+    fn option(&mut self, option: &Spec, value: &'a Spanned<DeValue<'a>>) {
         let one = std::slice::from_ref(value);
-        let items = value.get_ref().as_array().filter(|_| option.list).map_or(one, |list| &list[..]);
+        let items = value.get_ref().as_array().filter(|_| option.is_list).map_or(one, |list| &list[..]);
         if items.is_empty() && option.is_required() {
             let what = format!("the list `{}` is empty", option.name);
             self.found.push((Kind::Wrong, problem(self.text, value.span(), what, option.takes)));
         }
         for item in items {
-            let value = Value::of(self.text, item);
-            if let Err(invalid) = (option.read)(&value, &mut self.parsed) {
-                self.found.push((Kind::Wrong, value.problem(self.text, invalid, option.takes)));
+            if let Err(problem) = option.read_into(&mut self.parsed, self.text, &Value::of(self.text, item)) {
+                self.found.push((Kind::Wrong, problem));
             }
         }
     }
 
-    fn missing(&mut self, option: &OptionSpec, start: usize) {
-        let place = if option.section == Section::Top { "there is" } else { "this section has" };
+    fn missing(&mut self, section: Section, option: &Spec, start: usize) {
+        let place = if section == Section::Top { "there is" } else { "this section has" };
         let what = format!("{place} no `{}`", option.name);
         self.found.push((Kind::Missing, problem(self.text, start..start + 1, what, option.takes)));
     }
@@ -176,10 +177,11 @@ impl<'a> Reading<'a> {
             let expected = "[[address]], [placement], [[check]] or [commands]".into();
             (format!("{quoted} is no section"), expected, meant)
         } else {
-            let elsewhere = options::all().find(|option| option.name == lower && option.section != section);
+            let has_it = |other| options::of(other).any(|option| option.name == lower);
+            let elsewhere = Section::ALL.into_iter().find(|&other| other != section && has_it(other));
             let here =
                 if section == Section::Top { String::new() } else { format!(" of {}", section.header()) };
-            let expected = match elsewhere.map(|option| option.section) {
+            let expected = match elsewhere {
                 Some(Section::Top) => "it above the first section".into(),
                 Some(section) => format!("it in the section {}", section.header()),
                 None => {

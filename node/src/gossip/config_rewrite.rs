@@ -16,7 +16,7 @@ use standin_core::host::FileError;
 use tokio::sync::Mutex;
 use toml::de::DeTable;
 
-use super::options::{self, OptionSpec};
+use super::options::{self, Spec};
 use super::settings;
 use crate::jobs::files;
 use crate::toml_options::DefaultValue;
@@ -140,7 +140,7 @@ fn whole(text: &str, place: Range<usize>) -> Range<usize> {
 }
 
 /// A value of Redis' as our files have it.
-fn toml(choice: &OptionSpec, value: &str) -> String {
+fn toml(choice: &Spec, value: &str) -> String {
     match (choice.name, value) {
         ("node-timeout", _) => match value.strip_suffix("000") {
             Some(seconds) if !seconds.is_empty() => format!("\"{seconds}s\""),

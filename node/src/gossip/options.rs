@@ -13,7 +13,7 @@ use standin_core::time::Duration;
 
 use super::tls::{AUTHORITY, Auth, CERTIFICATE, KEY};
 use crate::metrics;
-use crate::toml_options::{DefaultValue, describe, unset};
+use crate::toml_options::OptionSpec;
 use crate::toml_value::{InvalidValue, Value, word};
 
 /// What a file says, as far as it has been read.
@@ -41,19 +41,7 @@ pub(super) struct ParsedTlsOptions {
     pub(super) clients: Auth,
 }
 
-/// One option.
-pub(super) struct OptionSpec {
-    /// As files have it.
-    pub(super) name: &'static str,
-    /// As Redis has it; empty if it has none.
-    pub(super) redis: &'static str,
-    /// What it takes, with its unit; read after the word "expected".
-    pub(super) takes: &'static str,
-    pub(super) default: DefaultValue,
-    /// A few lines for the template.
-    says: &'static [&'static str],
-    pub(super) read: fn(&Value<'_>, &mut ParsedOptions) -> Result<(), InvalidValue>,
-}
+pub(super) type Spec = OptionSpec<ParsedOptions>;
 
 const PORTS: RangeInclusive<u64> = 1..=65_535;
 const COUNTS: RangeInclusive<u64> = 0..=1_000_000;
@@ -66,19 +54,17 @@ const PORT: &str = "a number from 1 to 65535";
 const YES_NO: &str = "true or false";
 
 /// All there are, in the template's order.
-pub(super) const CHOICES: &[OptionSpec] = &[
-    OptionSpec {
-        name: "role",
-        redis: "",
-        takes: "\"witness\", \"replica\" or \"observer\"",
-        default: DefaultValue::Is("\"witness\""),
-        says: &[
+pub(super) const CHOICES: &[Spec] = &[
+    Spec::new("role")
+        .takes("\"witness\", \"replica\" or \"observer\"")
+        .default("\"witness\"")
+        .says(&[
             "What this node is good for.",
             "  witness   a master that votes, once it has a slot; it stores nothing",
             "  replica   a replica without data: it reports and, if told to, stands for election",
             "  observer  knows the cluster and tells clients where to go; no vote, no report",
-        ],
-        read: |value, parsed| {
+        ])
+        .read(|value, parsed| {
             let roles = ["witness", "replica", "observer"];
             parsed.config.role = match word(value, &roles)? {
                 "replica" => Role::Replica { stands: false },
@@ -86,88 +72,69 @@ pub(super) const CHOICES: &[OptionSpec] = &[
                 _ => Role::Witness,
             };
             Ok(())
-        },
-    },
-    OptionSpec {
-        name: "stands",
-        redis: "",
-        takes: YES_NO,
-        default: DefaultValue::Is("false"),
-        says: &[
+        }),
+    Spec::new("stands")
+        .takes(YES_NO)
+        .default("false")
+        .says(&[
             "Role replica only: whether it stands for election when its master fails.",
             "DANGER: it has no data. If it wins, nothing of that master's keys can be read or written",
             "until a node that still has them takes over (CLUSTER FAILOVER TAKEOVER there), and it",
             "may win against a real replica. Leave it false where data matter.",
-        ],
-        read: |value, parsed| value.yes_no().map(|yes| parsed.stands = yes),
-    },
-    OptionSpec {
-        name: "bind",
-        redis: "bind",
-        takes: "an IP address of this host, \"0.0.0.0\" for all of them",
-        default: DefaultValue::Is("\"0.0.0.0\""),
-        says: &[
+        ])
+        .read(|value, parsed| value.yes_no().map(|yes| parsed.stands = yes)),
+    Spec::new("bind")
+        .redis("bind")
+        .takes("an IP address of this host, \"0.0.0.0\" for all of them")
+        .default("\"0.0.0.0\"")
+        .says(&[
             "The address all ports are opened on. Redis' bus has no password, and the clients' port",
             "has none without requirepass: who reaches these ports commands this node. Let only the",
             "cluster and its operators in, by a firewall or by TLS (below).",
-        ],
-        read: |value, parsed| address(value, true).map(|ip| parsed.config.listen = ip),
-    },
-    OptionSpec {
-        name: "port",
-        redis: "port",
-        takes: "a number from 1 to 65535, or 0 for none beside tls-port",
-        default: DefaultValue::Is("6379"),
-        says: &["The port for clients and redis-cli. Above 55535 it needs a bus-port."],
-        read: |value, parsed| value.number(0..=65_535).map(|port| parsed.config.port = port as u16),
-    },
-    OptionSpec {
-        name: "bus-port",
-        redis: "cluster-port",
-        takes: PORT,
-        default: unset!("port + 10000, or tls-port + 10000 with tls-cluster", "16379"),
-        says: &["The port for the other nodes: the cluster bus."],
-        read: |value, parsed| port(value).map(|port| parsed.bus_port = Some(port)),
-    },
-    OptionSpec {
-        name: "announce-ip",
-        redis: "cluster-announce-ip",
-        takes: "an IP address that other nodes reach",
-        default: unset!("the address other nodes see", "\"192.0.2.10\""),
-        says: &["What others are told to connect to, where that is not what they see (NAT, containers)."],
-        read: |value, parsed| address(value, false).map(|ip| parsed.config.announce_ip = Some(ip)),
-    },
-    OptionSpec {
-        name: "announce-port",
-        redis: "cluster-announce-port",
-        takes: PORT,
-        default: unset!("port", "6379"),
-        says: &["The client port others are told."],
-        read: |value, parsed| port(value).map(|port| parsed.config.announce_port = Some(port)),
-    },
-    OptionSpec {
-        name: "announce-bus-port",
-        redis: "cluster-announce-bus-port",
-        takes: PORT,
-        default: unset!("bus-port", "16379"),
-        says: &["The bus port others are told."],
-        read: |value, parsed| port(value).map(|port| parsed.config.announce_bus_port = Some(port)),
-    },
-    OptionSpec {
-        name: "announce-hostname",
-        redis: "cluster-announce-hostname",
-        takes: "at most 255 characters of A-Z, a-z, 0-9, `.` and `-`",
-        default: unset!("no hostname", "\"witness.example.org\""),
-        says: &["The hostname others are told."],
-        read: hostname,
-    },
-    OptionSpec {
-        name: "preferred-endpoint",
-        redis: "cluster-preferred-endpoint-type",
-        takes: "\"ip\", \"hostname\" or \"unknown\"",
-        default: unset!("as the nodes with data", "\"ip\""),
-        says: &["What clients are told to connect to, of every node."],
-        read: |value, parsed| {
+        ])
+        .read(|value, parsed| address(value, true).map(|ip| parsed.config.listen = ip)),
+    Spec::new("port")
+        .redis("port")
+        .takes("a number from 1 to 65535, or 0 for none beside tls-port")
+        .default("6379")
+        .says(&["The port for clients and redis-cli. Above 55535 it needs a bus-port."])
+        .read(|value, parsed| value.number(0..=65_535).map(|port| parsed.config.port = port as u16)),
+    Spec::new("bus-port")
+        .redis("cluster-port")
+        .takes(PORT)
+        .unset("port + 10000, or tls-port + 10000 with tls-cluster", "16379")
+        .says(&["The port for the other nodes: the cluster bus."])
+        .read(|value, parsed| port(value).map(|port| parsed.bus_port = Some(port))),
+    Spec::new("announce-ip")
+        .redis("cluster-announce-ip")
+        .takes("an IP address that other nodes reach")
+        .unset("the address other nodes see", "\"192.0.2.10\"")
+        .says(&["What others are told to connect to, where that is not what they see (NAT, containers)."])
+        .read(|value, parsed| address(value, false).map(|ip| parsed.config.announce_ip = Some(ip))),
+    Spec::new("announce-port")
+        .redis("cluster-announce-port")
+        .takes(PORT)
+        .unset("port", "6379")
+        .says(&["The client port others are told."])
+        .read(|value, parsed| port(value).map(|port| parsed.config.announce_port = Some(port))),
+    Spec::new("announce-bus-port")
+        .redis("cluster-announce-bus-port")
+        .takes(PORT)
+        .unset("bus-port", "16379")
+        .says(&["The bus port others are told."])
+        .read(|value, parsed| port(value).map(|port| parsed.config.announce_bus_port = Some(port))),
+    Spec::new("announce-hostname")
+        .redis("cluster-announce-hostname")
+        .takes("at most 255 characters of A-Z, a-z, 0-9, `.` and `-`")
+        .unset("no hostname", "\"witness.example.org\"")
+        .says(&["The hostname others are told."])
+        .read(hostname),
+    Spec::new("preferred-endpoint")
+        .redis("cluster-preferred-endpoint-type")
+        .takes("\"ip\", \"hostname\" or \"unknown\"")
+        .unset("as the nodes with data", "\"ip\"")
+        .says(&["What clients are told to connect to, of every node."])
+        .read(|value, parsed| {
             parsed.config.adopts_endpoint = false;
             parsed.config.preferred_endpoint = match word(value, &["ip", "hostname", "unknown"])? {
                 "hostname" => Preferred::Hostname,
@@ -175,247 +142,199 @@ pub(super) const CHOICES: &[OptionSpec] = &[
                 _ => Preferred::Ip,
             };
             Ok(())
-        },
-    },
-    OptionSpec {
-        name: "announce-version",
-        redis: "",
-        takes: "a version like \"7.4.1\" or \"valkey 8.1.8\"",
-        default: unset!("that of the nodes with data", "\"7.0.15\""),
-        says: &["The version that clients are told (HELLO, INFO)."],
-        read: |value, parsed| {
+        }),
+    Spec::new("announce-version")
+        .takes("a version like \"7.4.1\" or \"valkey 8.1.8\"")
+        .unset("that of the nodes with data", "\"7.0.15\"")
+        .says(&["The version that clients are told (HELLO, INFO)."])
+        .read(|value, parsed| {
             let wrong = || InvalidValue::says(format!("{} is no version of Redis or Valkey", value.quoted()));
             parsed.config.adopts_version = false;
             parsed.config.server = Server::read(value.text()?).ok_or_else(wrong)?;
             Ok(())
-        },
-    },
-    OptionSpec {
-        name: "availability-zone",
-        redis: "availability-zone",
-        takes: "one word of at most 255 bytes",
-        default: unset!("no zone", "\"site-c\""),
-        says: &["The zone that Valkey's nodes and clients are told."],
-        read: |value, parsed| {
+        }),
+    Spec::new("availability-zone")
+        .redis("availability-zone")
+        .takes("one word of at most 255 bytes")
+        .unset("no zone", "\"site-c\"")
+        .says(&["The zone that Valkey's nodes and clients are told."])
+        .read(|value, parsed| {
             let wrong = || InvalidValue::says(format!("{} is no name of a zone", value.quoted()));
             parsed.config.zone =
                 Some(standin_core::gossip::wire::zone(value.text()?.as_bytes()).ok_or_else(wrong)?.into());
             Ok(())
-        },
-    },
-    OptionSpec {
-        name: "requirepass",
-        redis: "requirepass",
-        takes: "text of 1 to 512 bytes",
-        default: unset!("no password", "\"a long random text\""),
-        says: &[
+        }),
+    Spec::new("requirepass")
+        .redis("requirepass")
+        .takes("text of 1 to 512 bytes")
+        .unset("no password", "\"a long random text\"")
+        .says(&[
             "The password that redis-cli --cluster logs in with, under any user name. Other users of",
             "the nodes with data may log in too, and change nothing. Let only this daemon and its",
             "operators read the file then. There is no masterauth: this node replicates no master.",
-        ],
-        read: password,
-    },
-    OptionSpec {
-        name: "tls-cluster",
-        redis: "tls-cluster",
-        takes: YES_NO,
-        default: DefaultValue::Is("false"),
-        says: &[
+        ])
+        .read(password),
+    Spec::new("tls-cluster")
+        .redis("tls-cluster")
+        .takes(YES_NO)
+        .default("false")
+        .says(&[
             "Whether the bus speaks TLS, in which every node shows a certificate. As on the other nodes.",
             "What others are told is tls-port then, and port beside it.",
-        ],
-        read: |value, parsed| value.yes_no().map(|yes| parsed.tls.cluster = yes),
-    },
-    OptionSpec {
-        name: "tls-port",
-        redis: "tls-port",
-        takes: PORT,
-        default: unset!("no port that speaks TLS", "6380"),
-        says: &["The port for clients that speak TLS."],
-        read: |value, parsed| port(value).map(|port| parsed.tls.port = Some(port)),
-    },
-    OptionSpec {
-        name: "announce-tls-port",
-        redis: "cluster-announce-tls-port",
-        takes: PORT,
-        default: unset!("tls-port", "6380"),
-        says: &["The TLS port others are told."],
-        read: |value, parsed| port(value).map(|port| parsed.tls.announce_port = Some(port)),
-    },
-    OptionSpec {
-        name: CERTIFICATE,
-        redis: "tls-cert-file",
-        takes: "a file's name",
-        default: unset!("no certificate", "\"node.crt\""),
-        says: &[
+        ])
+        .read(|value, parsed| value.yes_no().map(|yes| parsed.tls.cluster = yes)),
+    Spec::new("tls-port")
+        .redis("tls-port")
+        .takes(PORT)
+        .unset("no port that speaks TLS", "6380")
+        .says(&["The port for clients that speak TLS."])
+        .read(|value, parsed| port(value).map(|port| parsed.tls.port = Some(port))),
+    Spec::new("announce-tls-port")
+        .redis("cluster-announce-tls-port")
+        .takes(PORT)
+        .unset("tls-port", "6380")
+        .says(&["The TLS port others are told."])
+        .read(|value, parsed| port(value).map(|port| parsed.tls.announce_port = Some(port))),
+    Spec::new(CERTIFICATE)
+        .redis("tls-cert-file")
+        .takes("a file's name")
+        .unset("no certificate", "\"node.crt\"")
+        .says(&[
             "What this node shows, to clients and to other nodes: an X.509 v3 certificate in PEM, and",
             "behind it what is between it and the authority. Relative names are below the folder of",
             "this file. All three are read again on SIGHUP.",
-        ],
-        read: |value, parsed| path(value).map(|path| parsed.tls.certificate = Some(path)),
-    },
-    OptionSpec {
-        name: KEY,
-        redis: "tls-key-file",
-        takes: "a file's name",
-        default: unset!("no key", "\"node.key\""),
-        says: &["Its private key, in PEM and without a password."],
-        read: |value, parsed| path(value).map(|path| parsed.tls.key = Some(path)),
-    },
-    OptionSpec {
-        name: AUTHORITY,
-        redis: "tls-ca-cert-file",
-        takes: "a file's name",
-        default: unset!("no certificate is accepted", "\"ca.crt\""),
-        says: &[
+        ])
+        .read(|value, parsed| path(value).map(|path| parsed.tls.certificate = Some(path))),
+    Spec::new(KEY)
+        .redis("tls-key-file")
+        .takes("a file's name")
+        .unset("no key", "\"node.key\"")
+        .says(&["Its private key, in PEM and without a password."])
+        .read(|value, parsed| path(value).map(|path| parsed.tls.key = Some(path))),
+    Spec::new(AUTHORITY)
+        .redis("tls-ca-cert-file")
+        .takes("a file's name")
+        .unset("no certificate is accepted", "\"ca.crt\"")
+        .says(&[
             "The authority that signs the certificates of nodes and clients, in PEM. Any certificate that it",
             "signed is accepted; the names in it do not matter.",
-        ],
-        read: |value, parsed| path(value).map(|path| parsed.tls.authority = Some(path)),
-    },
-    OptionSpec {
-        name: "tls-auth-clients",
-        redis: "tls-auth-clients",
-        takes: "\"yes\", \"optional\" or \"no\"",
-        default: DefaultValue::Is("\"yes\""),
-        says: &["Whether clients on tls-port have to show a certificate, may, or are not asked."],
-        read: |value, parsed| {
+        ])
+        .read(|value, parsed| path(value).map(|path| parsed.tls.authority = Some(path))),
+    Spec::new("tls-auth-clients")
+        .redis("tls-auth-clients")
+        .takes("\"yes\", \"optional\" or \"no\"")
+        .default("\"yes\"")
+        .says(&["Whether clients on tls-port have to show a certificate, may, or are not asked."])
+        .read(|value, parsed| {
             parsed.tls.clients = match word(value, &["yes", "optional", "no"])? {
                 "optional" => Auth::Optional,
                 "no" => Auth::No,
                 _ => Auth::Yes,
             };
             Ok(())
-        },
-    },
-    OptionSpec {
-        name: "node-timeout",
-        redis: "cluster-node-timeout",
-        takes: "a duration from \"100ms\" to \"1h\": \"15s\", \"1.5s\", \"2m30s\"",
-        default: DefaultValue::Is("\"15s\""),
-        says: &["How long a node may be silent before it is suspected. The same on all nodes."],
-        read: |value, parsed| {
+        }),
+    Spec::new("node-timeout")
+        .redis("cluster-node-timeout")
+        .takes("a duration from \"100ms\" to \"1h\": \"15s\", \"1.5s\", \"2m30s\"")
+        .default("\"15s\"")
+        .says(&["How long a node may be silent before it is suspected. The same on all nodes."])
+        .read(|value, parsed| {
             duration(value, TIMEOUT_MIN..=HOUR).map(|time| parsed.config.node_timeout = time)
-        },
-    },
-    OptionSpec {
-        name: "dir",
-        redis: "dir",
-        takes: "a folder that is there",
-        default: unset!(
+        }),
+    Spec::new("dir")
+        .redis("dir")
+        .takes("a folder that is there")
+        .unset(
             "the folder of this file, but /var/lib/standin-witness for the service standin-witness",
-            "\"/var/lib/standin\""
-        ),
-        says: &["Where the state file is. A relative one is below the folder of this file."],
-        read: |value, parsed| {
+            "\"/var/lib/standin\"",
+        )
+        .says(&["Where the state file is. A relative one is below the folder of this file."])
+        .read(|value, parsed| {
             let dir = value.text()?;
             if dir.is_empty() {
                 return Err(InvalidValue::says("an empty name is no folder"));
             }
             parsed.dir = dir.into();
             Ok(())
-        },
-    },
-    OptionSpec {
-        name: "state-file",
-        redis: "cluster-config-file",
-        takes: "a file's name",
-        default: DefaultValue::Is("\"nodes.conf\""),
-        says: &[
+        }),
+    Spec::new("state-file")
+        .redis("cluster-config-file")
+        .takes("a file's name")
+        .default("\"nodes.conf\"")
+        .says(&[
             "This node's id, epochs and picture of the cluster, in Redis' format. It is kept up to",
             "date by the daemon; without it the node is another one. One daemon at a time may have it.",
-        ],
-        read: |value, parsed| {
+        ])
+        .read(|value, parsed| {
             let name = value.text()?;
             if name.is_empty() || name.ends_with('/') || name.contains('\0') {
                 return Err(InvalidValue::says(format!("{} is no file's name", value.quoted())));
             }
             parsed.config.state_file = name.into();
             Ok(())
-        },
-    },
-    OptionSpec {
-        name: "require-full-coverage",
-        redis: "cluster-require-full-coverage",
-        takes: YES_NO,
-        default: DefaultValue::Is("true"),
-        says: &["Whether the cluster counts as down while a slot is not served. As on the other nodes."],
-        read: |value, parsed| value.yes_no().map(|yes| parsed.config.require_full_coverage = yes),
-    },
-    OptionSpec {
-        name: "allow-reads-when-down",
-        redis: "cluster-allow-reads-when-down",
-        takes: YES_NO,
-        default: DefaultValue::Is("false"),
-        says: &["Whether clients that read are sent on while the cluster is down."],
-        read: |value, parsed| value.yes_no().map(|yes| parsed.config.allow_reads_when_down = yes),
-    },
-    OptionSpec {
-        name: "no-failover",
-        redis: "cluster-replica-no-failover",
-        takes: YES_NO,
-        default: DefaultValue::Is("false"),
-        says: &["Role replica only: whether others are told that this one never stands for election."],
-        read: |value, parsed| value.yes_no().map(|yes| parsed.config.no_failover = yes),
-    },
-    OptionSpec {
-        name: "replica-validity-factor",
-        redis: "cluster-replica-validity-factor",
-        takes: "a number from 0 to 1000000",
-        default: DefaultValue::Is("10"),
-        says: &["Role replica only: node timeouts after which its data are too old; 0: never."],
-        read: |value, parsed| {
+        }),
+    Spec::new("require-full-coverage")
+        .redis("cluster-require-full-coverage")
+        .takes(YES_NO)
+        .default("true")
+        .says(&["Whether the cluster counts as down while a slot is not served. As on the other nodes."])
+        .read(|value, parsed| value.yes_no().map(|yes| parsed.config.require_full_coverage = yes)),
+    Spec::new("allow-reads-when-down")
+        .redis("cluster-allow-reads-when-down")
+        .takes(YES_NO)
+        .default("false")
+        .says(&["Whether clients that read are sent on while the cluster is down."])
+        .read(|value, parsed| value.yes_no().map(|yes| parsed.config.allow_reads_when_down = yes)),
+    Spec::new("no-failover")
+        .redis("cluster-replica-no-failover")
+        .takes(YES_NO)
+        .default("false")
+        .says(&["Role replica only: whether others are told that this one never stands for election."])
+        .read(|value, parsed| value.yes_no().map(|yes| parsed.config.no_failover = yes)),
+    Spec::new("replica-validity-factor")
+        .redis("cluster-replica-validity-factor")
+        .takes("a number from 0 to 1000000")
+        .default("10")
+        .says(&["Role replica only: node timeouts after which its data are too old; 0: never."])
+        .read(|value, parsed| {
             value.number(COUNTS).map(|factor| parsed.config.replica_validity_factor = factor as u32)
-        },
-    },
-    OptionSpec {
-        name: "repl-ping-period",
-        redis: "repl-ping-replica-period",
-        takes: "a duration from \"1s\" to \"1h\"",
-        default: DefaultValue::Is("\"10s\""),
-        says: &["How often masters ping their replicas. As on the other nodes."],
-        read: |value, parsed| {
+        }),
+    Spec::new("repl-ping-period")
+        .redis("repl-ping-replica-period")
+        .takes("a duration from \"1s\" to \"1h\"")
+        .default("\"10s\"")
+        .says(&["How often masters ping their replicas. As on the other nodes."])
+        .read(|value, parsed| {
             duration(value, Duration::from_secs(1)..=HOUR).map(|time| parsed.config.repl_ping_period = time)
-        },
-    },
-    OptionSpec {
-        name: "migration-barrier",
-        redis: "cluster-migration-barrier",
-        takes: "a number from 0 to 1000000",
-        default: DefaultValue::Is("1"),
-        says: &["Role replica only: replicas a master keeps when one leaves for a master without any."],
-        read: |value, parsed| value.number(COUNTS).map(|many| parsed.config.migration_barrier = many as u32),
-    },
-    OptionSpec {
-        name: "allow-replica-migration",
-        redis: "cluster-allow-replica-migration",
-        takes: YES_NO,
-        default: DefaultValue::Is("true"),
-        says: &["Role replica only: whether it may leave for a master without any."],
-        read: |value, parsed| value.yes_no().map(|yes| parsed.config.allow_replica_migration = yes),
-    },
-    OptionSpec {
-        name: "sparing-from",
-        redis: "",
-        takes: "a number from 0 to 1000000",
-        default: DefaultValue::Is("256"),
-        says: &[
+        }),
+    Spec::new("migration-barrier")
+        .redis("cluster-migration-barrier")
+        .takes("a number from 0 to 1000000")
+        .default("1")
+        .says(&["Role replica only: replicas a master keeps when one leaves for a master without any."])
+        .read(|value, parsed| value.number(COUNTS).map(|many| parsed.config.migration_barrier = many as u32)),
+    Spec::new("allow-replica-migration")
+        .redis("cluster-allow-replica-migration")
+        .takes(YES_NO)
+        .default("true")
+        .says(&["Role replica only: whether it may leave for a master without any."])
+        .read(|value, parsed| value.yes_no().map(|yes| parsed.config.allow_replica_migration = yes)),
+    Spec::new("sparing-from")
+        .takes("a number from 0 to 1000000")
+        .default("256")
+        .says(&[
             "Nodes a cluster has from which on this one gossips sparingly: it tells the latest news and",
             "pings only nodes without any, a few at a time. Redis' own nodes understand it, and failures",
             "are found as fast. 0: never, as Redis does.",
-        ],
-        read: |value, parsed| value.number(COUNTS).map(|nodes| parsed.config.sparing_from = nodes as u32),
-    },
-    OptionSpec {
-        name: "metrics",
-        redis: "",
-        takes: metrics::TAKES,
-        default: unset!("no metrics", "\"0.0.0.0:4380\""),
-        says: &[
+        ])
+        .read(|value, parsed| value.number(COUNTS).map(|nodes| parsed.config.sparing_from = nodes as u32)),
+    Spec::new("metrics")
+        .takes(metrics::TAKES)
+        .unset("no metrics", "\"0.0.0.0:4380\"")
+        .says(&[
             "Where Prometheus finds the metrics of this node, at /metrics. Who reaches it can read them.",
-        ],
-        read: |value, parsed| metrics::read_address(value).map(|address| parsed.metrics = Some(address)),
-    },
+        ])
+        .read(|value, parsed| metrics::read_address(value).map(|address| parsed.metrics = Some(address))),
 ];
 
 fn port(value: &Value<'_>) -> Result<u16, InvalidValue> {
@@ -477,7 +396,7 @@ fn duration(value: &Value<'_>, within: RangeInclusive<Duration>) -> Result<Durat
 }
 
 /// The option of that name.
-pub(super) fn find(name: &str) -> Option<&'static OptionSpec> {
+pub(super) fn find(name: &str) -> Option<&'static Spec> {
     CHOICES.iter().find(|choice| choice.name == name)
 }
 
@@ -495,12 +414,6 @@ pub fn template() -> String {
         "# standind --gossip FILE: a member of a Redis Cluster that stores nothing.\n\
          # A line that is missing means its default; the lines that begin with `#` and no blank are examples.\n",
     );
-    for choice in CHOICES {
-        let redis = match choice.redis {
-            "" => String::new(),
-            redis => format!(" Redis: {redis}."),
-        };
-        describe(&mut out, choice.name, choice.says, choice.takes, choice.default, &redis, false);
-    }
+    CHOICES.iter().for_each(|choice| choice.describe(&mut out, false));
     out
 }

@@ -167,8 +167,7 @@ fn take(
         let problem = problem(text, name.span(), what, "one that `standind --gossip-template` lists");
         return Err(problem.or_nearest(options::meant(name.get_ref())));
     };
-    let found = Value::of(text, value);
-    (choice.read)(&found, parsed).map_err(|invalid| found.problem(text, invalid, choice.takes))
+    choice.read_into(parsed, text, &Value::of(text, value))
 }
 
 /// What is right by itself and wrong together.
