@@ -1,9 +1,10 @@
 //! One value of a TOML file, what can be wrong with it, and where.
 
 use std::borrow::Cow;
+use std::fmt::Display;
 use std::ops::{Range, RangeInclusive};
 
-use standin_core::text::{Piece, Problem, decode, nearest, parse_duration};
+use standin_core::text::{Piece, Problem, Problems, decode, nearest, parse_duration};
 use standin_core::time::Duration;
 use toml::Spanned;
 use toml::de::DeValue;
@@ -36,7 +37,11 @@ impl InvalidValue {
     }
 
     pub(crate) fn meant(self, nearest: impl Into<String>) -> Self {
-        Self { nearest: Some(nearest.into()), ..self }
+        self.or_meant(Some(nearest))
+    }
+
+    pub(crate) fn or_meant(self, nearest: Option<impl Into<String>>) -> Self {
+        Self { nearest: nearest.map(Into::into), ..self }
     }
 }
 
@@ -66,6 +71,11 @@ impl<'a> Value<'a> {
         Piece { text, line: 1, column: 1 }.quoted()
     }
 
+    /// The value as it is written, and what is wrong with it: `is too long`.
+    pub(crate) fn wrong(&self, what: impl Display) -> InvalidValue {
+        InvalidValue::says(format!("{} {what}", self.quoted()))
+    }
+
     pub(crate) fn is_no(&self, kind: &str) -> InvalidValue {
         let is = match self.value {
             DeValue::String(_) => "text",
@@ -75,7 +85,7 @@ impl<'a> Value<'a> {
             DeValue::Array(_) => "a list",
             DeValue::Table(_) => "a section",
         };
-        InvalidValue::says(format!("{} is {is}, not {kind}", self.quoted()))
+        self.wrong(format!("is {is}, not {kind}"))
     }
 
     pub(crate) fn text(&self) -> Result<&'a str, InvalidValue> {
@@ -108,18 +118,32 @@ impl<'a> Value<'a> {
 
     pub(crate) fn number(&self, within: RangeInclusive<u64>) -> Result<u64, InvalidValue> {
         let Some(number) = self.value.as_integer() else {
-            let wrong = self.is_no("a whole number");
             let bare = self.value.as_str().filter(|text| text.parse::<u64>().is_ok());
-            return Err(match bare {
-                Some(text) => wrong.meant(text),
-                None => wrong,
-            });
+            return Err(self.is_no("a whole number").or_meant(bare));
         };
         let number = u64::from_str_radix(number.as_str(), number.radix()).ok();
         number.filter(|number| within.contains(number)).ok_or_else(|| {
             let (least, most) = within.into_inner();
-            InvalidValue::says(format!("{} is not from {least} to {most}", self.quoted()))
+            self.wrong(format!("is not from {least} to {most}"))
         })
+    }
+
+    /// What one of a few words stands for.
+    pub(crate) fn one_of<T: Copy>(&self, words: &[(&str, T)]) -> Result<T, InvalidValue> {
+        let text = self.text()?;
+        let found = words.iter().find(|(word, _)| *word == text).map(|(_, meaning)| *meaning);
+        let meant = || nearest(text, words.iter().map(|(word, _)| *word)).map(|word| format!("\"{word}\""));
+        found.ok_or_else(|| self.wrong("is none of them").or_meant(meant()))
+    }
+
+    /// The time that was read of this value, if it is within the bounds.
+    pub(crate) fn bounded(
+        &self,
+        time: Duration,
+        within: RangeInclusive<Duration>,
+    ) -> Result<Duration, InvalidValue> {
+        let what = if time < *within.start() { "is too short" } else { "is too long" };
+        if within.contains(&time) { Ok(time) } else { Err(self.wrong(what)) }
     }
 
     pub(crate) fn duration(&self) -> Result<Duration, InvalidValue> {
@@ -127,26 +151,13 @@ impl<'a> Value<'a> {
         if let DeValue::Integer(_) = self.value {
             let unit = if self.written.len() > 3 { "ms" } else { "s" };
             let meant = format!("\"{}{unit}\"", self.written);
-            return Err(InvalidValue::says(format!("{} has no unit", self.quoted())).meant(meant));
+            return Err(self.wrong("has no unit").meant(meant));
         }
         let text = self.text()?;
         parse_duration(text).map_err(|wrong| {
-            InvalidValue::says(format!("{} is not a duration: {}", self.quoted(), wrong.why))
-                .within(wrong.start..wrong.end)
+            self.wrong(format!("is not a duration: {}", wrong.why)).within(wrong.start..wrong.end)
         })
     }
-}
-
-/// One of a few words.
-pub(crate) fn word(value: &Value<'_>, words: &[&'static str]) -> Result<&'static str, InvalidValue> {
-    let text = value.text()?;
-    words.iter().copied().find(|&word| word == text).ok_or_else(|| {
-        let wrong = InvalidValue::says(format!("{} is none of them", value.quoted()));
-        match nearest(text, words.iter().copied()) {
-            Some(word) => wrong.meant(format!("\"{word}\"")),
-            None => wrong,
-        }
-    })
 }
 
 /// A file's text, in whichever way it was saved.
@@ -178,6 +189,14 @@ fn with_plain_blanks(text: &str) -> String {
         if letter == NO_BREAK && quote.is_none() { ' ' } else { letter }
     };
     text.chars().map(plain).collect()
+}
+
+/// These problems in the order of their places.
+pub(crate) fn in_order(mut found: Vec<Problem>) -> Problems {
+    found.sort_by_key(|problem| (problem.line, problem.column));
+    let mut problems = Problems::new();
+    found.into_iter().for_each(|problem| problems.push(problem));
+    problems
 }
 
 /// A place that is no TOML.

@@ -15,17 +15,15 @@ use crate::toml_value::{InvalidValue, Value};
 pub(super) fn first(problems: &Problems) -> InvalidValue {
     let problem = problems.iter().next();
     let what = problem.map_or_else(String::new, |problem| problem.what.clone());
-    match problem.and_then(|problem| problem.nearest.as_ref()) {
-        Some(nearest) => InvalidValue::says(what).meant(format!("\"{nearest}\"")),
-        None => InvalidValue::says(what),
-    }
+    let nearest = problem.and_then(|problem| problem.nearest.as_ref());
+    InvalidValue::says(what).or_meant(nearest.map(|nearest| format!("\"{nearest}\"")))
 }
 
 /// Text that is one word of a line, and no comment.
 pub(super) fn one_line<'a>(value: &Value<'_>, text: &'a str) -> Result<&'a str, InvalidValue> {
     let odd = |letter: char| letter.is_whitespace() || letter.is_control() || letter == '#';
     if text.is_empty() || text.contains(odd) {
-        return Err(InvalidValue::says(format!("{} is none", value.quoted())));
+        return Err(value.wrong("is none"));
     }
     Ok(text)
 }
@@ -38,7 +36,7 @@ pub(super) fn node(value: &Value<'_>) -> Result<IpAddr, InvalidValue> {
     let text = text.split_once('/').filter(|(_, size)| is_size(size)).map_or(text, |(address, _)| address);
     let nodes = Nodes::parse(text.as_bytes()).map_err(|problems| first(&problems))?;
     let found = nodes.iter().find_map(|(_, address)| address);
-    found.ok_or_else(|| InvalidValue::says(format!("{} is no address", value.quoted())))
+    found.ok_or_else(|| value.wrong("is no address"))
 }
 
 /// An address with its network's bits, which may be written as a mask.
@@ -54,21 +52,17 @@ pub(super) fn public_address(value: &Value<'_>) -> Result<PublicAddress, Invalid
         Err(_) => bits.to_owned(),
     };
     if !text.contains('/') && address.parse::<IpAddr>().is_ok() {
-        return Err(InvalidValue::says(format!("{} has no network bits", value.quoted())));
+        return Err(value.wrong("has no network bits"));
     }
     let read = PublicAddresses::parse(format!("{address}/{bits} lo").as_bytes());
     let read = read.map_err(|problems| first(&problems))?;
     let mut public = read.entries().first().cloned().ok_or_else(|| InvalidValue::says("no address"))?;
     public.interfaces.clear();
     if public.address.to_canonical().is_loopback() {
-        let what = format!("{} is an address of each host's own, which its programs need", value.quoted());
-        return Err(InvalidValue::says(what));
+        return Err(value.wrong("is an address of each host's own, which its programs need"));
     }
     if public.bits == 0 {
-        return Err(InvalidValue::says(format!(
-            "{} is in no network: each address would be",
-            value.quoted()
-        )));
+        return Err(value.wrong("is in no network: each address would be"));
     }
     if let IpAddr::V4(address) = public.address
         && public.bits < 31
@@ -76,7 +70,7 @@ pub(super) fn public_address(value: &Value<'_>) -> Result<PublicAddress, Invalid
         let host = address.to_bits() & (u32::MAX >> public.bits);
         if host == 0 || host == u32::MAX >> public.bits {
             let what = if host == 0 { "the network itself" } else { "its broadcast address" };
-            return Err(InvalidValue::says(format!("{} is {what}, no host's address", value.quoted())));
+            return Err(value.wrong(format!("is {what}, no host's address")));
         }
     }
     Ok(public)
@@ -86,7 +80,7 @@ pub(super) fn name(value: &Value<'_>) -> Result<String, InvalidValue> {
     let name = value.text()?;
     let fits = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
     if name.is_empty() || name.len() > 64 || !name.chars().all(fits) {
-        return Err(InvalidValue::says(format!("{} is no such name", value.quoted())));
+        return Err(value.wrong("is no such name"));
     }
     Ok(name.into())
 }
@@ -98,15 +92,11 @@ pub(super) fn label(value: &Value<'_>, of: &PublicAddress) -> Result<String, Inv
         return Err(InvalidValue::says(format!("{} is an IPv6 address, which has no label", of.address)));
     }
     if label.len() > LABEL_MAX {
-        return Err(InvalidValue::says(format!("{} is too long", value.quoted())));
+        return Err(value.wrong("is too long"));
     }
     // What is wrong with the interfaces themselves is told there.
     let fits = of.interfaces.is_empty() || of.interfaces.iter().any(|name| label.starts_with(name.as_str()));
-    if fits {
-        Ok(label.into())
-    } else {
-        Err(InvalidValue::says(format!("{} is no such label", value.quoted())))
-    }
+    if fits { Ok(label.into()) } else { Err(value.wrong("is no such label")) }
 }
 
 const LABEL_MAX: usize = 15;
@@ -114,7 +104,7 @@ const LABEL_MAX: usize = 15;
 pub(super) fn process(value: &Value<'_>) -> Result<String, InvalidValue> {
     let name = value.text()?;
     let program = name.rsplit('/').next().filter(|program| *program != name && !program.is_empty());
-    let wrong = || InvalidValue::says(format!("{} is no process's name", value.quoted()));
+    let wrong = || value.wrong("is no process's name");
     match program {
         Some(program) => Err(wrong().meant(format!("\"{program}\""))),
         None if name.trim() != name || name.is_empty() || name.chars().any(char::is_control) => Err(wrong()),
@@ -126,7 +116,7 @@ pub(super) fn process(value: &Value<'_>) -> Result<String, InvalidValue> {
 pub(super) fn path(value: &Value<'_>) -> Result<PathBuf, InvalidValue> {
     let path = Path::new(value.text()?.trim());
     if !path.is_absolute() || path.to_string_lossy().contains(char::is_control) {
-        return Err(InvalidValue::says(format!("{} does not begin with `/`", value.quoted())));
+        return Err(value.wrong("does not begin with `/`"));
     }
     Ok(path.into())
 }
@@ -134,7 +124,7 @@ pub(super) fn path(value: &Value<'_>) -> Result<PathBuf, InvalidValue> {
 pub(super) fn command(value: &Value<'_>) -> Result<String, InvalidValue> {
     let command = value.text()?;
     if command.trim().is_empty() || command.contains('\0') {
-        return Err(InvalidValue::says(format!("{} is no command", value.quoted())));
+        return Err(value.wrong("is no command"));
     }
     Ok(command.into())
 }
@@ -145,18 +135,13 @@ pub(super) fn duration(
     within: RangeInclusive<Duration>,
 ) -> Result<Duration, InvalidValue> {
     if value.value.is_integer() {
-        let what = format!("{} has no unit", value.quoted());
-        return Err(InvalidValue::says(what).meant(format!("\"{}s\"", value.written)));
+        return Err(value.wrong("has no unit").meant(format!("\"{}s\"", value.written)));
     }
     let time = match parse_duration(&with_short_units(value.text()?)) {
         Ok(time) => time,
         Err(_) => value.duration()?,
     };
-    if within.contains(&time) {
-        return Ok(time);
-    }
-    let bound = if time < *within.start() { "short" } else { "long" };
-    Err(InvalidValue::says(format!("{} is too {bound}", value.quoted())))
+    value.bounded(time, within)
 }
 
 fn with_short_units(text: &str) -> String {

@@ -10,7 +10,7 @@ use toml::de::{DeTable, DeValue};
 use super::options::{self, Parsed, Section, Spec};
 use super::{CHECKS_MAX, ClusterFile};
 use crate::jobs::files;
-use crate::toml_value::{Value, problem, text_of};
+use crate::toml_value::{Value, in_order, problem, text_of};
 
 /// Reads the file.
 ///
@@ -44,12 +44,8 @@ pub fn parse(text: &str) -> Result<ClusterFile, Problems> {
         let told = torn.iter().any(|torn| torn.line == problem.line);
         !told && (torn.is_empty() || *kind == Kind::Wrong)
     });
-    let mut all: Vec<Problem> =
-        torn.into_iter().chain(found.into_iter().map(|(_, problem)| problem)).collect();
-    all.sort_by_key(|problem| (problem.line, problem.column));
-    let mut problems = Problems::new();
-    all.into_iter().for_each(|problem| problems.push(problem));
-    problems.into_result(parsed.file)
+    in_order(torn.into_iter().chain(found.into_iter().map(|(_, problem)| problem)).collect())
+        .into_result(parsed.file)
 }
 
 /// More addresses or checks than a cluster can have.

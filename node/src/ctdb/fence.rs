@@ -30,12 +30,6 @@ impl Fence {
     /// As options have them, in the order of the variants.
     pub const NAMES: [&str; 3] = ["packets", "guard", "kernel"];
 
-    /// The one of that name.
-    #[must_use]
-    pub fn named(name: &str) -> Option<Self> {
-        clap::ValueEnum::from_str(name, false).ok()
-    }
-
     /// Its name.
     #[must_use]
     pub const fn name(self) -> &'static str {

@@ -14,7 +14,7 @@ use standin_core::time::Duration;
 use super::tls::{AUTHORITY, Auth, CERTIFICATE, KEY};
 use crate::metrics;
 use crate::toml_options::OptionSpec;
-use crate::toml_value::{InvalidValue, Value, word};
+use crate::toml_value::{InvalidValue, Value};
 
 /// What a file says, as far as it has been read.
 #[derive(Clone, Debug)]
@@ -65,13 +65,9 @@ pub(super) const CHOICES: &[Spec] = &[
             "  observer  knows the cluster and tells clients where to go; no vote, no report",
         ])
         .read(|value, parsed| {
-            let roles = ["witness", "replica", "observer"];
-            parsed.config.role = match word(value, &roles)? {
-                "replica" => Role::Replica { stands: false },
-                "observer" => Role::Observer,
-                _ => Role::Witness,
-            };
-            Ok(())
+            let replica = Role::Replica { stands: false };
+            let roles = [("witness", Role::Witness), ("replica", replica), ("observer", Role::Observer)];
+            value.one_of(&roles).map(|role| parsed.config.role = role)
         }),
     Spec::new("stands")
         .takes(YES_NO)
@@ -136,19 +132,16 @@ pub(super) const CHOICES: &[Spec] = &[
         .says(&["What clients are told to connect to, of every node."])
         .read(|value, parsed| {
             parsed.config.adopts_endpoint = false;
-            parsed.config.preferred_endpoint = match word(value, &["ip", "hostname", "unknown"])? {
-                "hostname" => Preferred::Hostname,
-                "unknown" => Preferred::Unknown,
-                _ => Preferred::Ip,
-            };
-            Ok(())
+            let kinds =
+                [("ip", Preferred::Ip), ("hostname", Preferred::Hostname), ("unknown", Preferred::Unknown)];
+            value.one_of(&kinds).map(|kind| parsed.config.preferred_endpoint = kind)
         }),
     Spec::new("announce-version")
         .takes("a version like \"7.4.1\" or \"valkey 8.1.8\"")
         .unset("that of the nodes with data", "\"7.0.15\"")
         .says(&["The version that clients are told (HELLO, INFO)."])
         .read(|value, parsed| {
-            let wrong = || InvalidValue::says(format!("{} is no version of Redis or Valkey", value.quoted()));
+            let wrong = || value.wrong("is no version of Redis or Valkey");
             parsed.config.adopts_version = false;
             parsed.config.server = Server::read(value.text()?).ok_or_else(wrong)?;
             Ok(())
@@ -159,7 +152,7 @@ pub(super) const CHOICES: &[Spec] = &[
         .unset("no zone", "\"site-c\"")
         .says(&["The zone that Valkey's nodes and clients are told."])
         .read(|value, parsed| {
-            let wrong = || InvalidValue::says(format!("{} is no name of a zone", value.quoted()));
+            let wrong = || value.wrong("is no name of a zone");
             parsed.config.zone =
                 Some(standin_core::gossip::wire::zone(value.text()?.as_bytes()).ok_or_else(wrong)?.into());
             Ok(())
@@ -226,12 +219,8 @@ pub(super) const CHOICES: &[Spec] = &[
         .default("\"yes\"")
         .says(&["Whether clients on tls-port have to show a certificate, may, or are not asked."])
         .read(|value, parsed| {
-            parsed.tls.clients = match word(value, &["yes", "optional", "no"])? {
-                "optional" => Auth::Optional,
-                "no" => Auth::No,
-                _ => Auth::Yes,
-            };
-            Ok(())
+            let ways = [("yes", Auth::Yes), ("optional", Auth::Optional), ("no", Auth::No)];
+            value.one_of(&ways).map(|way| parsed.tls.clients = way)
         }),
     Spec::new("node-timeout")
         .redis("cluster-node-timeout")
@@ -268,7 +257,7 @@ pub(super) const CHOICES: &[Spec] = &[
         .read(|value, parsed| {
             let name = value.text()?;
             if name.is_empty() || name.ends_with('/') || name.contains('\0') {
-                return Err(InvalidValue::says(format!("{} is no file's name", value.quoted())));
+                return Err(value.wrong("is no file's name"));
             }
             parsed.config.state_file = name.into();
             Ok(())
@@ -344,20 +333,18 @@ fn port(value: &Value<'_>) -> Result<u16, InvalidValue> {
 fn path(value: &Value<'_>) -> Result<PathBuf, InvalidValue> {
     let name = value.text()?;
     if name.is_empty() || name.contains('\0') {
-        return Err(InvalidValue::says(format!("{} is no file's name", value.quoted())));
+        return Err(value.wrong("is no file's name"));
     }
     Ok(name.into())
 }
 
 fn address(value: &Value<'_>, all: bool) -> Result<IpAddr, InvalidValue> {
-    let quoted = value.quoted();
-    let ip: IpAddr =
-        value.text()?.parse().map_err(|_| InvalidValue::says(format!("{quoted} is not an IP address")))?;
+    let ip: IpAddr = value.text()?.parse().map_err(|_| value.wrong("is not an IP address"))?;
     if ip.is_multicast() {
-        return Err(InvalidValue::says(format!("{quoted} is the address of a group")));
+        return Err(value.wrong("is the address of a group"));
     }
     if ip.is_unspecified() && !all {
-        return Err(InvalidValue::says(format!("{quoted} is not the address of a host")));
+        return Err(value.wrong("is not the address of a host"));
     }
     Ok(ip)
 }
@@ -386,13 +373,7 @@ fn hostname(value: &Value<'_>, parsed: &mut ParsedOptions) -> Result<(), Invalid
 }
 
 fn duration(value: &Value<'_>, within: RangeInclusive<Duration>) -> Result<Duration, InvalidValue> {
-    let time = value.duration()?;
-    if within.contains(&time) {
-        Ok(time)
-    } else {
-        let bound = if time < *within.start() { "short" } else { "long" };
-        Err(InvalidValue::says(format!("{} is too {bound}", value.quoted())))
-    }
+    value.bounded(value.duration()?, within)
 }
 
 /// The option of that name.

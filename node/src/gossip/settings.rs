@@ -13,7 +13,7 @@ use toml::de::{DeTable, DeValue};
 
 use super::options::{self, ParsedOptions, ParsedTlsOptions};
 use super::tls::{self, AUTHORITY, Auth, CERTIFICATE, Files, KEY};
-use crate::toml_value::{self, Value, problem, text_of};
+use crate::toml_value::{self, Value, in_order, problem, text_of};
 
 /// What a daemon goes by.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -94,10 +94,7 @@ fn parse_with(text: &str, folder: &Path, dir: PathBuf) -> Result<Settings, Probl
     // What could not be read there has been told.
     odd.retain(|problem| !torn.contains(&problem.line));
     found.append(&mut odd);
-    found.sort_by_key(|problem| (problem.line, problem.column));
-    let mut problems = Problems::new();
-    found.into_iter().for_each(|problem| problems.push(problem));
-    problems.into_result(finish(parsed, folder))
+    in_order(found).into_result(finish(parsed, folder))
 }
 
 /// The text with `*` for each letter of what may be a password, its names misspelt too: what is wrong

@@ -24,10 +24,7 @@ fn read_text(text: &str) -> Result<SocketAddr, InvalidValue> {
     }
     let what = if text.parse::<IpAddr>().is_ok() { "has no port" } else { "is no address with a port" };
     let invalid = InvalidValue::says(format!("`{}` {what}", text.escape_debug()));
-    Err(match meant(text) {
-        Some(meant) => invalid.meant(format!("\"{meant}\"")),
-        None => invalid,
-    })
+    Err(invalid.or_meant(meant(text).map(|meant| format!("\"{meant}\""))))
 }
 
 fn address_with_port(text: &str) -> Option<SocketAddr> {

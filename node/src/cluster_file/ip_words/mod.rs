@@ -53,10 +53,7 @@ impl<'a> Words<'a> {
 
     fn unknown(&self, word: &str, known: &[&'static str]) -> InvalidValue {
         let wrong = self.wrong(format!("{} is not understood here", quoted(word)));
-        match nearest(word, known.iter().copied()) {
-            Some(meant) => wrong.meant(meant),
-            None => wrong,
-        }
+        wrong.or_meant(nearest(word, known.iter().copied()))
     }
 
     fn read<T: FromStr>(&mut self, kind: &str) -> Result<T, InvalidValue> {

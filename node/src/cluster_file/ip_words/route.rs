@@ -177,23 +177,22 @@ impl Read {
     }
 
     fn finish(self, value: &Value<'_>, for_ipv4: bool) -> Result<Route, InvalidValue> {
-        let says = |what: &str| InvalidValue::says(format!("{} {what}", value.quoted()));
-        let to = self.to.ok_or_else(|| says("has no destination"))?;
+        let to = self.to.ok_or_else(|| value.wrong("has no destination"))?;
         let gateways = self.next_hops.iter().filter_map(|(via, ..)| *via);
         let mut all =
             to.map(|(network, _)| network).into_iter().chain(self.via).chain(self.source).chain(gateways);
         let is_ipv4 = all.next().map_or(for_ipv4, |first| first.is_ipv4());
         if all.any(|other| other.is_ipv4() != is_ipv4) {
-            return Err(says("mixes IPv4 and IPv6"));
+            return Err(value.wrong("mixes IPv4 and IPv6"));
         }
         let kind = self.kind.unwrap_or(RouteType::Unicast);
         let leads_on = matches!(kind, RouteType::Unicast | RouteType::Local);
         let has_way = self.via.is_some() || self.interface != Interface::Unsaid || !self.next_hops.is_empty();
         if !leads_on && has_way {
-            return Err(says("leads nowhere, so it has no gateway and no interface"));
+            return Err(value.wrong("leads nowhere, so it has no gateway and no interface"));
         }
         if !self.next_hops.is_empty() && (self.via.is_some() || self.interface != Interface::Unsaid) {
-            return Err(says("has a gateway or an interface beside those behind `nexthop`"));
+            return Err(value.wrong("has a gateway or an interface beside those behind `nexthop`"));
         }
 
         let mut message = RouteMessage::default();

@@ -103,13 +103,8 @@ pub(in super::super) fn rule(value: &Value<'_>, for_ipv4: bool) -> Result<Rule, 
             message.header.action = RuleAction::ToTable;
             message.attributes.push(RuleAttribute::Table(table));
         }
-        (RuleAction::Unspec, None) => {
-            return Err(InvalidValue::says(format!("{} names no table", value.quoted())));
-        }
-        (_, Some(_)) => {
-            let what = format!("{} drops packets and names a table", value.quoted());
-            return Err(InvalidValue::says(what));
-        }
+        (RuleAction::Unspec, None) => return Err(value.wrong("names no table")),
+        (_, Some(_)) => return Err(value.wrong("drops packets and names a table")),
         (_, None) => {}
     }
     message.attributes.push(RuleAttribute::Protocol(OWN));

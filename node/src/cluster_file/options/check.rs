@@ -7,7 +7,7 @@ use standin_core::time::Duration;
 use super::super::option_values::{command, duration, name, process};
 use super::super::{IfDown, Test};
 use super::Spec;
-use crate::toml_value::{InvalidValue, word};
+use crate::toml_value::InvalidValue;
 
 const COUNTS: RangeInclusive<u64> = 1..=1_000;
 const COUNT: &str = "a number from 1 to 1000";
@@ -54,11 +54,8 @@ pub(super) const CHECK: &[Spec] = &[
             "  serve-last     it serves what no other node can; if the check is down on all nodes, all serve on",
         ])
         .read(|value, parsed| {
-            parsed.check().if_down = match word(value, &["serve-nothing", "serve-last"])? {
-                "serve-last" => IfDown::ServeLast,
-                _ => IfDown::ServeNothing,
-            };
-            Ok(())
+            let ways = [("serve-nothing", IfDown::ServeNothing), ("serve-last", IfDown::ServeLast)];
+            value.one_of(&ways).map(|way| parsed.check().if_down = way)
         }),
     Spec::new("every")
         .takes("a duration from \"100ms\" to \"1h\"")

@@ -5,7 +5,7 @@ use super::super::{NODES_MAX, Profile};
 use super::{Spec, one_of_the_nodes};
 use crate::ctdb::fence::Fence;
 use crate::metrics;
-use crate::toml_value::{InvalidValue, word};
+use crate::toml_value::InvalidValue;
 
 pub(super) const CLUSTER: &[Spec] = &[
     Spec::new("nodes")
@@ -36,11 +36,7 @@ pub(super) const CLUSTER: &[Spec] = &[
         .says(&[
             "Nodes that vote, serve no address and run no check: a small third machine beside two that serve.",
         ])
-        .read(|value, parsed| {
-            let node = one_of_the_nodes(value, parsed)?;
-            parsed.file.witnesses.push(node);
-            Ok(())
-        }),
+        .read(|value, parsed| one_of_the_nodes(value, parsed).map(|node| parsed.file.witnesses.push(node))),
     Spec::new("key-file")
         .takes("the path of a file that `standin key` has made")
         .unset(
@@ -63,11 +59,7 @@ pub(super) const CLUSTER: &[Spec] = &[
         .takes("a group of this host")
         .unset("only root", "\"adm\"")
         .says(&["Whose members may run `standin status` and all else that changes nothing."])
-        .read(|value, parsed| {
-            let name = name(value)?;
-            parsed.file.status_group = Some(name);
-            Ok(())
-        }),
+        .read(|value, parsed| name(value).map(|name| parsed.file.status_group = Some(name))),
     Spec::new("timing")
         .takes("\"normal\" or \"fast\"")
         .default("\"normal\"")
@@ -77,11 +69,8 @@ pub(super) const CLUSTER: &[Spec] = &[
             "  fast    in half that time, on one local network, if no host ever stands still for 50 ms",
         ])
         .read(|value, parsed| {
-            parsed.file.timing = match word(value, &["normal", "fast"])? {
-                "fast" => Profile::Fast,
-                _ => Profile::Normal,
-            };
-            Ok(())
+            let profiles = [("normal", Profile::Normal), ("fast", Profile::Fast)];
+            value.one_of(&profiles).map(|profile| parsed.file.timing = profile)
         }),
     Spec::new("fence")
         .takes("\"packets\", \"guard\" or \"kernel\"")
@@ -93,8 +82,8 @@ pub(super) const CLUSTER: &[Spec] = &[
             "  kernel   the kernel takes them off as well; those of a lost node are out for 2.5 s longer",
         ])
         .read(|value, parsed| {
-            parsed.file.fence = Fence::named(word(value, &Fence::NAMES)?);
-            Ok(())
+            let fences = [Fence::Packets, Fence::Guard, Fence::Kernel].map(|fence| (fence.name(), fence));
+            value.one_of(&fences).map(|fence| parsed.file.fence = Some(fence))
         }),
     Spec::new("metrics")
         .takes(metrics::TAKES)
