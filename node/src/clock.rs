@@ -140,13 +140,6 @@ impl Clock {
         moved.then_some(offset)
     }
 
-    /// The earlier name of [`take_change`](Self::take_change).
-    #[doc(hidden)]
-    #[deprecated(note = "now `take_change`")]
-    pub fn set_by_somebody(&mut self) -> Option<i64> {
-        self.take_change()
-    }
-
     /// How long the host was suspended since this was last asked, if it was.
     pub fn woke(&mut self) -> Option<Duration> {
         let asleep = read(ClockId::CLOCK_BOOTTIME).saturating_sub(read(ClockId::CLOCK_MONOTONIC));

@@ -20,6 +20,8 @@ use crate::streams::Handshake;
 use crate::streams::fd_limit::Caller;
 use crate::timer::Timer;
 
+pub use crate::former_names::driver::*;
+
 /// What a machine has its host do besides links and time: jobs, log lines, TLS.
 ///
 /// [`start`](Self::start) begins a job and returns at once; its answers are [`HostEvent::Job`]. After the
@@ -75,9 +77,6 @@ pub trait HostOps<M: Machine> {
     fn ended(&mut self) {}
 }
 
-#[doc(hidden)]
-pub use HostOps as Hands;
-
 /// What reaches the machine besides links and facts.
 #[derive(Debug)]
 pub enum HostEvent<M: Machine> {
@@ -87,10 +86,6 @@ pub enum HostEvent<M: Machine> {
     Order(M::Order),
 }
 
-/// The earlier name.
-#[deprecated(note = "now `HostEvent`")]
-pub type News<M> = HostEvent<M>;
-
 /// Facts of time, in the machine's words.
 pub trait ClockFacts<M: Machine> {
     /// The time of day, as [`Clock::offset`] has it.
@@ -98,9 +93,6 @@ pub trait ClockFacts<M: Machine> {
     /// The host was suspended.
     fn woke(&self, slept: Duration) -> M::Fact;
 }
-
-#[doc(hidden)]
-pub use ClockFacts as Times;
 
 /// A wake this late means that this process stood still. What waits on the links comes first, so that peers
 /// are not taken for silent.

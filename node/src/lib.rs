@@ -28,6 +28,7 @@ pub mod daemon;
 mod datagrams;
 #[cfg(any(feature = "tokio", madsim))]
 pub mod driver;
+mod former_names;
 #[cfg(feature = "tokio")]
 pub mod gossip;
 #[cfg(feature = "tokio")]
@@ -76,7 +77,5 @@ mod toml_options;
 #[cfg(feature = "tokio")]
 mod toml_value;
 
-// Earlier names of these modules.
 #[cfg(feature = "tokio")]
-#[doc(hidden)]
-pub use self::{realtime as urgent, startup_error as refused};
+pub use self::former_names::root::*;

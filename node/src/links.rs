@@ -22,6 +22,8 @@ use tokio::task::{AbortHandle, spawn_local};
 use crate::streams::fd_limit::{Caller, LogLimiter};
 use crate::streams::{Connected as _, Cut as _, Grip, Handshake, Here, Sockets as _, Stream, why};
 
+pub use crate::former_names::links::*;
+
 /// Bytes that may wait to be written to one peer.
 pub const QUEUED_MAX: usize = 64 * 1024 * 1024;
 /// Bytes that may wait to be written to all peers together, once one of them is slow: then
@@ -58,10 +60,6 @@ pub enum LinkEvent {
     /// It is no more.
     Closed(LinkId, Why),
 }
-
-/// The earlier name.
-#[deprecated(note = "now `LinkEvent`")]
-pub type Heard = LinkEvent;
 
 /// Bytes to be written.
 type Outgoing = mpsc::UnboundedSender<Vec<u8>>;

@@ -10,6 +10,8 @@ use std::time::{Duration, Instant};
 use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
 
+pub use crate::former_names::lockfile::*;
+
 /// While its holder is dying a lock is not free yet.
 const DYING: Duration = Duration::from_millis(500);
 const AGAIN: Duration = Duration::from_millis(20);
@@ -24,10 +26,6 @@ pub enum LockError {
     /// Another process has it.
     Held,
 }
-
-/// The earlier name.
-#[deprecated(note = "now `LockError`")]
-pub type Refused = LockError;
 
 /// Opens a file and locks it: the one that has this name once it is locked. A holder that is just
 /// dying has half a second.

@@ -24,6 +24,8 @@ use tracing_subscriber::{Layer, Registry};
 
 use crate::syslog::Syslog;
 
+pub use crate::former_names::log::*;
+
 /// Where lines go.
 #[derive(Debug)]
 pub enum To {
@@ -112,10 +114,6 @@ pub struct LevelControl {
     level: Level,
     file: Option<LogFile>,
 }
-
-/// The earlier name.
-#[deprecated(note = "now `LevelControl`")]
-pub type Volume = LevelControl;
 
 impl LevelControl {
     /// The file that lines go to, if it is one.

@@ -19,10 +19,7 @@ use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction
 use nix::time::{ClockId, clock_gettime};
 use nix::unistd::{getppid, gettid};
 
-#[doc(hidden)]
-pub use self::{
-    enable_realtime as claim_time, is_parent_realtime as is_claimed_by_parent, lock_memory as claim_memory,
-};
+pub use crate::former_names::realtime::*;
 
 /// The lowest real-time priority, which is above all that is not real-time.
 const PRIORITY: libc::c_int = 1;

@@ -2,6 +2,8 @@
 
 use std::io;
 
+pub use crate::former_names::startup_error::*;
+
 /// A status and what to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StartupError {
@@ -21,10 +23,6 @@ pub enum Status {
     /// A file is wrong.
     Config = 78,
 }
-
-/// The earlier name.
-#[deprecated(note = "now `StartupError`")]
-pub type Refused = StartupError;
 
 impl StartupError {
     /// A file is wrong.

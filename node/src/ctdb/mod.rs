@@ -14,9 +14,6 @@ pub mod settings;
 pub mod start;
 mod startup_checks;
 
-#[doc(hidden)]
-pub use self::paths as place;
-
 use std::net::IpAddr;
 use std::path::PathBuf;
 
@@ -47,6 +44,8 @@ use crate::streams::Handshake;
 use crate::streams::fd_limit::Caller;
 use crate::streams::noise::End;
 
+pub use crate::former_names::ctdb::*;
+
 /// The level of our log for one of ctdbd's: its NOTICE is information here.
 #[must_use]
 pub const fn log_level(level: DebugLevel) -> Level {
@@ -58,9 +57,6 @@ pub const fn log_level(level: DebugLevel) -> Level {
         DebugLevel(_) => Level::Trace,
     }
 }
-
-#[doc(hidden)]
-pub use self::log_level as loudness;
 
 /// Carries out on this host what the CTDB machine asks for.
 #[derive(Debug)]
@@ -107,10 +103,6 @@ const RENEW_EVERY: Duration = Duration::from_millis(150);
 const GUARD_AHEAD: Duration = Duration::from_millis(250);
 /// Between two heartbeats that are answered.
 const NEXT_RENEWAL: Duration = Duration::from_millis(105);
-
-/// The earlier name.
-#[deprecated(note = "now `CtdbHostOps`")]
-pub type CtdbHands = CtdbHostOps;
 
 impl CtdbHostOps {
     /// Without a job yet. Answers go to `tell`.

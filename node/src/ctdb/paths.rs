@@ -5,6 +5,8 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+pub use crate::former_names::paths::*;
+
 /// Debian's compiled-in folders.
 const BASE: &str = "/etc/ctdb";
 const RUN: &str = "/var/run/ctdb";
@@ -54,10 +56,6 @@ fn installed(helpers: &[&str], asked: [&str; 2], name: &str) -> PathBuf {
 pub fn installed_socket() -> PathBuf {
     installed(&PATH_HELPERS, ["socket", "ctdbd"], "ctdbd.socket")
 }
-
-/// The earlier name.
-#[deprecated(note = "now `Paths`")]
-pub type Place = Paths;
 
 impl Paths {
     /// By environment (`CTDB_BASE`, `CTDB_TEST_MODE`, `CTDB_SOCKET`) and the `--base` flag, which

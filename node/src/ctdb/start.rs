@@ -47,6 +47,8 @@ use crate::streams::socket_file::SocketFile;
 use crate::syslog::Syslog;
 use crate::systemd::Service;
 
+pub use crate::former_names::start::*;
+
 /// So long a service waits for what may come later, and so often it looks.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
 pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(200);
@@ -94,10 +96,6 @@ pub struct Extension {
 
 /// Reads a file again that says all.
 pub type Reread = Box<dyn FnMut() -> Option<(Box<ClusterConfig>, LeaseOptions)>>;
-
-/// The earlier name.
-#[deprecated(note = "now `StartOptions`")]
-pub type Wishes = StartOptions;
 
 /// Runs the daemon that the files describe to its end, and returns its exit status. Why one in the
 /// background does not start is in its log too.

@@ -14,8 +14,6 @@ pub mod state_file;
 pub mod tls;
 
 pub use self::options::template;
-#[doc(hidden)]
-pub use self::state_file as state;
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -45,6 +43,8 @@ use crate::metrics::Metrics;
 use crate::streams::Handshake;
 use crate::streams::fd_limit::Caller;
 
+pub use crate::former_names::gossip::*;
+
 /// What the host does for the machine: reads and writes its state file, and writes its settings back into the
 /// file they came from; nothing else.
 #[derive(Debug)]
@@ -57,10 +57,6 @@ pub struct GossipHostOps {
     under_way: BTreeMap<JobId, AbortHandle>,
     tell: UnboundedSender<HostEvent<Gossip>>,
 }
-
-/// The earlier name.
-#[deprecated(note = "now `GossipHostOps`")]
-pub type GossipHands = GossipHostOps;
 
 impl GossipHostOps {
     /// Without a job yet; `file` is what these settings were read from. Answers go to `tell`.

@@ -20,6 +20,8 @@ use tokio_rustls::rustls::{
 
 use crate::streams::Current;
 
+pub use crate::former_names::tls::*;
+
 /// Whether clients have to show a certificate (`tls-auth-clients`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Auth {
@@ -84,10 +86,6 @@ pub struct CredentialsError {
     /// What it should be.
     pub expected: &'static str,
 }
-
-/// The earlier name.
-#[deprecated(note = "now `CredentialsError`")]
-pub type Unfit = CredentialsError;
 
 impl fmt::Display for CredentialsError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

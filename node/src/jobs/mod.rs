@@ -9,9 +9,6 @@ pub mod files;
 mod process;
 pub mod scripts;
 
-#[doc(hidden)]
-pub use self::cluster_lock as lock;
-
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::path::{Path, PathBuf};
@@ -26,6 +23,8 @@ use tokio::task::{AbortHandle, spawn_blocking, spawn_local};
 
 use self::scripts::Scripts;
 use crate::net::Net;
+
+pub use crate::former_names::jobs::*;
 
 /// What jobs need.
 #[derive(Clone, Debug)]

@@ -12,6 +12,8 @@ use std::time::Duration;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use tokio::time::Instant;
 
+pub use crate::former_names::fd_limit::*;
+
 /// Enough for all that a machine lets in; a host may allow a billion, and a script that goes through
 /// all that it could have open would never end.
 const WANTED: u64 = 65_536;
@@ -68,10 +70,6 @@ pub struct LogLimiter {
     said: Cell<Option<Instant>>,
     since: Cell<u64>,
 }
-
-/// The earlier name.
-#[deprecated(note = "now `LogLimiter`")]
-pub type Seldom = LogLimiter;
 
 impl Default for LogLimiter {
     fn default() -> Self {

@@ -42,14 +42,13 @@ pub mod socket_file;
 #[cfg(not(madsim))]
 mod tls;
 
-#[doc(hidden)]
-pub use self::fd_limit as room;
 #[cfg(not(madsim))]
 pub use self::kernel::Kernel as Here;
 #[cfg(madsim)]
 pub use self::simulated::Simulated as Here;
 #[cfg(not(madsim))]
 pub use self::tls::Current;
+pub use crate::former_names::streams::*;
 
 /// A connected stream of the system this is built for.
 pub type Stream = <Here as Sockets>::Stream;

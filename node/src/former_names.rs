@@ -1,0 +1,95 @@
+//! Names that earlier releases had. Each module here is re-exported by the place where its names stood.
+#![allow(missing_docs, reason = "each item is documented under its present name")]
+
+#[cfg(feature = "tokio")]
+pub(crate) mod root {
+    #[doc(hidden)]
+    pub use crate::{realtime as urgent, startup_error as refused};
+}
+#[cfg(feature = "tokio")]
+pub(crate) mod ctdb {
+    #[doc(hidden)]
+    pub use crate::ctdb::{log_level as loudness, paths as place};
+    #[deprecated(note = "now `CtdbHostOps`")]
+    pub type CtdbHands = crate::ctdb::CtdbHostOps;
+}
+#[cfg(feature = "tokio")]
+pub(crate) mod paths {
+    #[deprecated(note = "now `Paths`")]
+    pub type Place = crate::ctdb::paths::Paths;
+}
+#[cfg(feature = "tokio")]
+pub(crate) mod start {
+    #[deprecated(note = "now `StartOptions`")]
+    pub type Wishes = crate::ctdb::start::StartOptions;
+}
+#[cfg(any(feature = "tokio", madsim))]
+pub(crate) mod driver {
+    #[doc(hidden)]
+    pub use crate::driver::{ClockFacts as Times, HostOps as Hands};
+    #[deprecated(note = "now `HostEvent`")]
+    pub type News<M> = crate::driver::HostEvent<M>;
+}
+#[cfg(feature = "tokio")]
+pub(crate) mod gossip {
+    #[doc(hidden)]
+    pub use crate::gossip::state_file as state;
+    #[deprecated(note = "now `GossipHostOps`")]
+    pub type GossipHands = crate::gossip::GossipHostOps;
+}
+#[cfg(feature = "tokio")]
+pub(crate) mod tls {
+    #[deprecated(note = "now `CredentialsError`")]
+    pub type Unfit = crate::gossip::tls::CredentialsError;
+}
+#[cfg(feature = "tokio")]
+pub(crate) mod jobs {
+    #[doc(hidden)]
+    pub use crate::jobs::cluster_lock as lock;
+}
+#[cfg(any(feature = "tokio", madsim))]
+pub(crate) mod links {
+    #[deprecated(note = "now `LinkEvent`")]
+    pub type Heard = crate::links::LinkEvent;
+}
+#[cfg(feature = "tokio")]
+pub(crate) mod lockfile {
+    #[deprecated(note = "now `LockError`")]
+    pub type Refused = crate::lockfile::LockError;
+}
+#[cfg(feature = "tokio")]
+pub(crate) mod log {
+    #[deprecated(note = "now `LevelControl`")]
+    pub type Volume = crate::log::LevelControl;
+}
+#[cfg(feature = "tokio")]
+pub(crate) mod realtime {
+    #[doc(hidden)]
+    pub use crate::realtime::{
+        enable_realtime as claim_time, is_parent_realtime as is_claimed_by_parent,
+        lock_memory as claim_memory,
+    };
+}
+#[cfg(feature = "tokio")]
+pub(crate) mod startup_error {
+    #[deprecated(note = "now `StartupError`")]
+    pub type Refused = crate::startup_error::StartupError;
+}
+#[cfg(any(feature = "tokio", madsim))]
+pub(crate) mod streams {
+    #[doc(hidden)]
+    pub use crate::streams::fd_limit as room;
+}
+#[cfg(any(feature = "tokio", madsim))]
+pub(crate) mod fd_limit {
+    #[deprecated(note = "now `LogLimiter`")]
+    pub type Seldom = crate::streams::fd_limit::LogLimiter;
+}
+
+impl crate::clock::Clock {
+    #[doc(hidden)]
+    #[deprecated(note = "now `take_change`")]
+    pub fn set_by_somebody(&mut self) -> Option<i64> {
+        self.take_change()
+    }
+}
