@@ -1,7 +1,6 @@
 //! Checks, each in a rhythm of its own. A monitor event only asks how they went, so that no slow command
 //! holds up an address.
 
-use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,6 +14,7 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use super::processes::NamedProcess;
 use super::{Check, IfDown, Test};
+use crate::jobs::files::write_json;
 use crate::jobs::scripts::{Outcome, run_command};
 
 /// The file below [`RUN`](super::RUN) that says how the checks went.
@@ -70,14 +70,6 @@ impl CheckState {
     }
 }
 
-/// Reads how the checks of this host's daemon went.
-///
-/// # Errors
-/// If no daemon with checks has run since the host started, or another program wrote there.
-pub fn states(run: &Path) -> io::Result<Vec<CheckState>> {
-    serde_json::from_slice(&fs::read(run.join(STATES))?).map_err(io::Error::other)
-}
-
 /// The checks that run.
 #[derive(Debug)]
 pub(super) struct Checks {
@@ -87,7 +79,7 @@ pub(super) struct Checks {
 
 #[derive(Debug)]
 struct States {
-    run: PathBuf,
+    file: PathBuf,
     all: Mutex<Vec<CheckState>>,
     /// One of them has ended.
     news: Notify,
@@ -98,7 +90,7 @@ struct States {
 impl Checks {
     /// `changed` hears whenever the verdict is another one.
     pub(super) fn new(run: &Path, changed: Arc<Notify>) -> Self {
-        let states = States { run: run.into(), all: Mutex::default(), news: Notify::new(), changed };
+        let states = States { file: run.join(STATES), all: Mutex::default(), news: Notify::new(), changed };
         Self { states: Arc::new(states), tasks: Mutex::default() }
     }
 
@@ -116,7 +108,7 @@ impl Checks {
         });
         *states = now.collect();
         self.states.changed.notify_one();
-        write(&self.states.run, &states);
+        write_json(&self.states.file, &*states);
         for check in checks {
             if !tasks.iter().any(|(running, _)| running == check) {
                 let task = tokio::spawn(repeat(check.clone(), Arc::clone(&self.states))).abort_handle();
@@ -225,7 +217,7 @@ async fn repeat(check: Check, states: Arc<States>) {
             }
         }
         if before != *state {
-            write(&states.run, &all);
+            write_json(&states.file, &*all);
         }
         drop(all);
         states.news.notify_waiters();
@@ -255,15 +247,6 @@ pub(super) fn failure(outcome: Outcome, output: &[u8]) -> Option<String> {
     let words: Vec<&str> = line.split_whitespace().collect();
     let line: String = words.join(" ").chars().take(TOLD_MAX).map(escape).collect();
     Some(if line.is_empty() { why } else { format!("{why}: {line}") })
-}
-
-/// For those who look; a disk that is full costs them the news and us nothing.
-fn write(run: &Path, states: &[CheckState]) {
-    let (path, new) = (run.join(STATES), run.join("checks.json.new"));
-    let text = serde_json::to_vec(states).map_err(io::Error::other);
-    if let Err(error) = text.and_then(|text| fs::write(&new, text)).and_then(|()| fs::rename(&new, &path)) {
-        tracing::debug!(path = %path.display(), "cannot be written: {error}");
-    }
 }
 
 fn lock<T>(it: &Mutex<T>) -> MutexGuard<'_, T> {

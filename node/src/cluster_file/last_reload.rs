@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::sections::sections;
 use super::{ClusterFile, RUN};
-use crate::jobs::files::read_now;
+use crate::jobs::files::{read_json, read_now, write_json};
 use crate::toml_value::text_of;
 
 const NAME: &str = "reload.json";
@@ -64,16 +64,11 @@ impl LastReload {
     /// # Errors
     /// If none by such a file has run since the host started.
     pub fn read() -> io::Result<Self> {
-        serde_json::from_slice(&fs::read(Path::new(RUN).join(NAME))?).map_err(io::Error::other)
+        read_json(&Path::new(RUN).join(NAME))
     }
 
     pub(super) fn write(&self) {
-        let (path, new) = (Path::new(RUN).join(NAME), Path::new(RUN).join("reload.json.new"));
-        let text = serde_json::to_vec(self).map_err(io::Error::other);
-        if let Err(error) = text.and_then(|text| fs::write(&new, text)).and_then(|()| fs::rename(&new, &path))
-        {
-            tracing::debug!(path = %path.display(), "cannot be written: {error}");
-        }
+        write_json(&Path::new(RUN).join(NAME), self);
     }
 
     /// What of this file would count from the next start only, a line each.

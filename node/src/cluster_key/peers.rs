@@ -1,13 +1,14 @@
 //! Which node has which key, as this one sees it: in a file for `standin status`, and in the log.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::io;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
+
+use crate::jobs::files::{read_json, write_json};
 
 /// The file's name.
 const NAME: &str = "keys.json";
@@ -49,17 +50,12 @@ impl Peers {
     /// # Errors
     /// If there is none, or it goes by no `standin.toml`.
     pub fn read(run: &Path) -> io::Result<Self> {
-        serde_json::from_slice(&fs::read(run.join(NAME))?).map_err(io::Error::other)
+        read_json(&run.join(NAME))
     }
 
     /// For `standin status`. A full disk costs that, and nothing else.
     pub fn write(&self, run: &Path) {
-        let (path, new) = (run.join(NAME), run.join("keys.json.new"));
-        let text = serde_json::to_vec(self).map_err(io::Error::other);
-        if let Err(error) = text.and_then(|text| fs::write(&new, text)).and_then(|()| fs::rename(&new, &path))
-        {
-            tracing::debug!(path = %path.display(), "cannot be written: {error}");
-        }
+        write_json(&run.join(NAME), self);
     }
 
     /// Notes what a node has. What is to be done about it is told once.

@@ -11,6 +11,8 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use standin_core::host::FileError;
 use standin_core::text::decode;
 use tokio::fs;
@@ -52,6 +54,22 @@ pub fn read_now(path: &Path) -> io::Result<Vec<u8>> {
         return Err(io::Error::other("it is larger than a configuration file (expected at most 16 MiB)"));
     }
     Ok(content)
+}
+
+/// Reads what [`write_json`] wrote.
+pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> io::Result<T> {
+    serde_json::from_slice(&std::fs::read(path)?).map_err(io::Error::other)
+}
+
+/// Replaces a file that only other programs read: a full disk costs them the news, and the daemon nothing.
+pub(crate) fn write_json(path: &Path, value: &impl Serialize) {
+    let new = path.with_extension("json.new");
+    let text = serde_json::to_vec(value).map_err(io::Error::other);
+    if let Err(error) =
+        text.and_then(|text| std::fs::write(&new, text)).and_then(|()| std::fs::rename(&new, path))
+    {
+        tracing::debug!(path = %path.display(), "cannot be written: {error}");
+    }
 }
 
 /// Reads a whole file.
