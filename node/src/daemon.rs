@@ -1,4 +1,4 @@
-//! Into the background, with a pid file that one daemon at a time can hold; and the runtime.
+//! Into the background, with a pid file that one daemon at a time can hold; the runtime, and signals.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Seek as _, SeekFrom, Write as _};
@@ -9,6 +9,7 @@ use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, Flock, fcntl};
 use nix::libc;
 use tokio::runtime::LocalOptions;
+use tokio::signal::unix::{SignalKind, signal};
 
 use crate::lockfile::{self, LockError};
 use crate::startup_error::{StartupError, system};
@@ -107,4 +108,15 @@ pub(crate) async fn as_task<T: 'static>(work: impl Future<Output = T> + 'static)
     task.spawn_local(work);
     let done = task.join_next().await.expect("it was spawned");
     done.unwrap_or_else(|panicked| std::panic::resume_unwind(panicked.into_panic()))
+}
+
+/// Does something each time that a signal of this kind comes.
+pub(crate) fn on_signal(kind: SignalKind, mut act: impl FnMut() + 'static) -> io::Result<()> {
+    let mut signals = signal(kind)?;
+    tokio::task::spawn_local(async move {
+        while signals.recv().await.is_some() {
+            act();
+        }
+    });
+    Ok(())
 }

@@ -82,6 +82,7 @@ pub struct CtdbHostOps {
     /// The end of the lease that the guard was last told.
     guard_knows: Option<Instant>,
     service: ServiceState,
+    /// Where moves of addresses are written down.
     moves: Option<MoveRecord>,
     /// Whether this node may have addresses, as was last told.
     may_serve: bool,
@@ -156,42 +157,6 @@ impl CtdbHostOps {
     #[must_use]
     pub fn watching(self, net: Option<Net>) -> Self {
         Self { watch: net, ..self }
-    }
-
-    /// The guard ends leases by this clock, the machine's.
-    #[must_use]
-    pub fn by_clock(self, clock: Clock) -> Self {
-        Self { clock: Some(clock), ..self }
-    }
-
-    /// Moves of addresses are written down.
-    #[must_use]
-    pub fn recording(self, moves: Option<MoveRecord>) -> Self {
-        Self { moves, ..self }
-    }
-
-    /// Tells what happens in metrics, too.
-    #[must_use]
-    fn measured(self, metrics: NodeMetrics) -> Self {
-        Self { metrics: Some(metrics), ..self }
-    }
-
-    /// The kernel takes public addresses off when neither this process nor the guard renews them.
-    #[must_use]
-    pub fn with_kernel_fence(self, net: Option<Net>) -> Self {
-        Self { kernel_fence: net, ..self }
-    }
-
-    /// The kernel lets packets of public addresses pass while there is a lease.
-    #[must_use]
-    fn with_packet_fence(self, fence: Option<Deadline>) -> Self {
-        Self { packet_fence: fence, ..self }
-    }
-
-    /// Only nodes with the cluster's key are heard.
-    #[must_use]
-    pub fn with_key(self, key: Option<KeyGuard>) -> Self {
-        Self { key, ..self }
     }
 
     /// Tells the guard how long the lease lasts. Each word wakes it, so it does not hear of renewals that it can do

@@ -18,7 +18,7 @@ use standin_core::leases::lists::SERVED_MAX;
 use standin_core::machine::Level;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::unix::pipe::Receiver;
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal::unix::SignalKind;
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
@@ -32,7 +32,7 @@ use super::{CtdbHostOps, eventd, log_level, startup_checks};
 use crate::clock::Clock;
 use crate::cluster_key::ClusterKey;
 use crate::cluster_key::guard::KeyGuard;
-use crate::daemon::{self, PidFile};
+use crate::daemon::{self, PidFile, on_signal};
 use crate::driver::{Driver, HostEvent};
 use crate::guard::Guard;
 use crate::jobs::Tools;
@@ -327,15 +327,15 @@ async fn run(
     if let (Some(net), Some(fence)) = (&tools.net, &packet_fence) {
         net.put_behind(fence.interfaces());
     }
-    let host = CtdbHostOps::new(tools, guard, tell.clone())
-        .watching(watched)
-        .logging(log_control)
-        .by_clock(clock)
-        .recording(Some(moves))
-        .measured(NodeMetrics::new(metrics, clock))
-        .with_kernel_fence(kernel_fence)
-        .with_key(key)
-        .with_packet_fence(packet_fence.map(|fence| Deadline::new(fence, clock)));
+    let host = CtdbHostOps {
+        clock: Some(clock),
+        moves: Some(moves),
+        metrics: Some(NodeMetrics::new(metrics, clock)),
+        kernel_fence,
+        packet_fence: packet_fence.map(|fence| Deadline::new(fence, clock)),
+        key,
+        ..CtdbHostOps::new(tools, guard, tell.clone()).watching(watched).logging(log_control)
+    };
     let machine = Ctdb::new(config, seed());
     let status = daemon::as_task(Driver::new(machine, host, clock, observed, news).run()).await;
     let _ = std::fs::remove_file(&paths.socket);
@@ -373,33 +373,21 @@ fn listen_to_signals(
     log: Option<LogFile>,
     (mut reread, fence): (Option<Reread>, Fence),
 ) -> io::Result<()> {
-    let mut nothing = signal(SignalKind::user_defined1())?;
-    tokio::task::spawn_local(async move { while nothing.recv().await.is_some() {} });
+    on_signal(SignalKind::user_defined1(), || ())?;
     for kind in [SignalKind::terminate(), SignalKind::interrupt()] {
-        let (mut signals, tell) = (signal(kind)?, tell.clone());
-        tokio::task::spawn_local(async move {
-            while signals.recv().await.is_some() {
-                let _ = tell.send(HostEvent::Order(Order::Stop));
-            }
-        });
+        let tell = tell.clone();
+        on_signal(kind, move || drop(tell.send(HostEvent::Order(Order::Stop))))?;
     }
-    let (mut signals, tell) = (signal(SignalKind::hangup())?, tell.clone());
-    tokio::task::spawn_local(async move {
-        while signals.recv().await.is_some() {
-            log.iter().for_each(LogFile::reopen);
-            let order = |order| drop(tell.send(HostEvent::Order(order)));
-            match &mut reread {
-                Some(reread) => {
-                    if let Some((cluster, leases)) = reread() {
-                        order(Order::SetLeaseTiming(leases.by(fence, cluster.addresses.entries().len())));
-                        order(Order::Follow(cluster));
-                    }
-                }
-                None => order(Order::Reload),
-            }
+    let tell = tell.clone();
+    on_signal(SignalKind::hangup(), move || {
+        log.iter().for_each(LogFile::reopen);
+        let order = |order| drop(tell.send(HostEvent::Order(order)));
+        let Some(reread) = &mut reread else { return order(Order::Reload) };
+        if let Some((cluster, leases)) = reread() {
+            order(Order::SetLeaseTiming(leases.by(fence, cluster.addresses.entries().len())));
+            order(Order::Follow(cluster));
         }
-    });
-    Ok(())
+    })
 }
 
 /// As ctdbd in test mode: if standard input is a pipe, its end is ours. In the background it is

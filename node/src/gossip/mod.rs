@@ -25,7 +25,7 @@ use standin_core::gossip::{BUS, CLIENTS, Config, Gossip, Notice, Order, TLS_CLIE
 use standin_core::host::{AddressError, Done, Fact, FileError, Job, LockNews, ScriptEnd};
 use standin_core::machine::{Endpoint, JobId, Level, Noticed as _, PortId};
 use standin_core::time::Duration;
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal::unix::SignalKind;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::task::{AbortHandle, spawn_local};
 use tokio::time::MissedTickBehavior;
@@ -36,7 +36,7 @@ use self::settings::Settings;
 use self::state_file::StateFile;
 use self::tls::{Credentials, Files};
 use crate::clock::Clock;
-use crate::daemon::as_task;
+use crate::daemon::{as_task, on_signal};
 use crate::driver::{ClockFacts, Driver, HostEvent, HostOps};
 use crate::log;
 use crate::metrics::Metrics;
@@ -76,12 +76,6 @@ impl GossipHostOps {
     #[must_use]
     pub fn secured(self, tls: Option<Credentials>, cluster: bool) -> Self {
         Self { tls: tls.map(|tls| (tls, cluster)), ..self }
-    }
-
-    /// Tells what happens in metrics, too.
-    #[must_use]
-    pub fn measured(self, metrics: Metrics) -> Self {
-        Self { metrics: WitnessMetrics::new(metrics), ..self }
     }
 
     fn on_the_bus(&self) -> Option<&Credentials> {
@@ -194,8 +188,8 @@ pub async fn serve(file: &Path, settings: Settings, state: StateFile) -> io::Res
     let metrics = Metrics::default();
     metrics.listen(settings.metrics);
     let hands = GossipHostOps::new(state, file.into(), &settings.config, tell)
-        .measured(metrics)
         .secured(secrets, settings.config.is_tls_cluster());
+    let hands = GossipHostOps { metrics: WitnessMetrics::new(metrics), ..hands };
     let machine = Gossip::new(Config { has_file: true, ..settings.config }, seed()?);
     Ok(as_task(Driver::new(machine, hands, Clock::start(), facts, news).run()).await)
 }
@@ -220,25 +214,14 @@ fn listen_to_signals(
     tls: Option<(Files, Credentials)>,
 ) -> io::Result<()> {
     for kind in [SignalKind::terminate(), SignalKind::interrupt()] {
-        let mut signals = signal(kind)?;
         let tell = tell.clone();
-        spawn_local(async move {
-            while signals.recv().await.is_some() {
-                let _ = tell.send(HostEvent::Order(Order::Stop));
-            }
-        });
+        on_signal(kind, move || drop(tell.send(HostEvent::Order(Order::Stop))))?;
     }
     // As with Redis, the end of a terminal is not ours.
-    let mut signals = signal(SignalKind::hangup())?;
-    spawn_local(async move {
-        while signals.recv().await.is_some() {
-            match &tls {
-                None => tracing::info!("SIGHUP: the file is read at the start only"),
-                Some((files, secrets)) => renew(files, secrets),
-            }
-        }
-    });
-    Ok(())
+    on_signal(SignalKind::hangup(), move || match &tls {
+        None => tracing::info!("SIGHUP: the file is read at the start only"),
+        Some((files, secrets)) => renew(files, secrets),
+    })
 }
 
 fn renew(files: &Files, secrets: &Credentials) {
