@@ -7,8 +7,8 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser};
 use standin_core::ctdb::config::DATABASE_BYTES_MAX;
-use standin_core::leases::timing::Timing;
 use standin_core::machine::Level;
+use standin_node::cluster_file::Profile;
 use standin_node::ctdb::fence::{self, Fence, LeaseOptions};
 use standin_node::ctdb::settings::ctdb_version;
 use standin_node::ctdb::start::{self, StartOptions};
@@ -174,7 +174,7 @@ fn begin() -> Result<u8, StartupError> {
         None => {
             let quorum = arguments
                 .quorum
-                .then(|| LeaseOptions { timing: arguments.timing.intervals(), fence: arguments.fence });
+                .then(|| LeaseOptions { timing: arguments.timing.timing(), fence: arguments.fence });
             start::begin_with(
                 &StartOptions {
                     base: arguments.base,
@@ -189,22 +189,6 @@ fn begin() -> Result<u8, StartupError> {
                 },
                 quorum,
             )
-        }
-    }
-}
-
-/// How soon a silent node counts as lost.
-#[derive(Clone, Copy, Debug, clap::ValueEnum)]
-enum Profile {
-    Normal,
-    Fast,
-}
-
-impl Profile {
-    const fn intervals(self) -> Timing {
-        match self {
-            Self::Normal => Timing::NORMAL,
-            Self::Fast => Timing::FAST,
         }
     }
 }

@@ -78,12 +78,14 @@ pub struct ClusterFile {
 }
 
 /// How soon a silent node counts as lost.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Profile {
     /// Within a second.
     #[default]
+    #[value(help = None)]
     Normal,
     /// In half that time, on quiet hosts.
+    #[value(help = None)]
     Fast,
 }
 

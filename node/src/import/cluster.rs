@@ -64,7 +64,7 @@ pub(super) fn cluster(hosts: &[Host], named: &[IpAddr], notes: &mut Notes) -> Re
     sections.extend(checks(hosts, notes));
     let first: Vec<_> = shared.iter().map(|one| (one.first.address, one.instance)).collect();
     sections.push(commands(hosts, &first, notes));
-    Ok(Draft { nodes, witnesses: Vec::new(), sections })
+    Ok(Draft { nodes, sections })
 }
 
 fn shared<'a>(hosts: &'a [Host], owners: &[IpAddr], nodes: &[IpAddr], notes: &mut Notes) -> Vec<Shared<'a>> {

@@ -43,7 +43,6 @@ impl Section {
 #[derive(Debug)]
 pub(super) struct Draft {
     pub(super) nodes: Vec<IpAddr>,
-    pub(super) witnesses: Vec<IpAddr>,
     pub(super) sections: Vec<Section>,
 }
 
@@ -53,10 +52,7 @@ impl Draft {
     /// # Errors
     /// If it would describe no cluster: too many nodes, addresses or checks.
     pub(super) fn write(&self, notes: &mut Notes) -> Result<String, String> {
-        let mut top = format!("nodes = {}\n", addresses(&self.nodes));
-        if !self.witnesses.is_empty() {
-            let _ = writeln!(top, "witnesses = {}", addresses(&self.witnesses));
-        }
+        let top = format!("nodes = {}\n", addresses(&self.nodes));
         refused(&top).map_or(Ok(()), Err)?;
         let mut text = top.clone();
         for section in &self.sections {

@@ -5,7 +5,6 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use serde_json::json;
-use standin_core::ctdb::config::Preference;
 use standin_core::ctdb::ipalloc::NodeView;
 use standin_core::ctdb::plan_by_leases;
 use standin_core::ctdb::tunables::Tunables;
@@ -127,16 +126,7 @@ fn listed(client: &mut Client, node: u32, flags: ControlFlags) -> Outcome<BTreeS
 fn after(file: &ClusterFile, moved: BTreeMap<IpAddr, Pnn>, nodes: Vec<NodeView>) -> Holders {
     let mut tunables = Tunables::default();
     let _ = tunables.set("NoIPFailback", u32::from(!file.return_home));
-    let plan = plan_by_leases(preferences(file), moved, (&file.nodes, &nodes), &tunables);
+    let plan = plan_by_leases(file.config(false).placement, moved, (&file.nodes, &nodes), &tunables);
     let node = |address: &IpAddr| plan.get(address).and_then(|to| file.nodes.get(to.0 as usize).copied());
     file.addresses.iter().map(|one| (one.public.address, node(&one.public.address))).collect()
-}
-
-fn preferences(file: &ClusterFile) -> Vec<Preference> {
-    let wants = file.addresses.iter().map(|one| Preference {
-        address: one.public.address,
-        nodes: one.prefer.clone(),
-        group: one.group.clone(),
-    });
-    wants.collect()
 }

@@ -25,6 +25,8 @@ pub(crate) fn watch(mut client: Client, as_json: bool) -> Outcome {
     let (nodes, addresses) = (before.nodes.len(), before.addresses.len());
     let begin = format!("watching {addresses} addresses on {nodes} nodes");
     tell(as_json, Change(json!({ "kind": "begin", "nodes": nodes, "addresses": addresses }), begin));
+    let tell_of_daemon =
+        |up: bool, line: &str| tell(as_json, Change(json!({ "kind": "daemon", "up": up }), line.into()));
     loop {
         sleep(PERIOD);
         let was_there = connection.is_some();
@@ -36,21 +38,12 @@ pub(crate) fn watch(mut client: Client, as_json: bool) -> Outcome {
         let known = read.ok().filter(|(_, now)| was_there || !now.is_starting());
         let Some((client, now)) = known else {
             if was_there {
-                tell(
-                    as_json,
-                    Change(
-                        json!({ "kind": "daemon", "up": false }),
-                        "the daemon here does not answer".into(),
-                    ),
-                );
+                tell_of_daemon(false, "the daemon here does not answer");
             }
             continue;
         };
         if !was_there {
-            tell(
-                as_json,
-                Change(json!({ "kind": "daemon", "up": true }), "the daemon here answers again".into()),
-            );
+            tell_of_daemon(true, "the daemon here answers again");
         }
         connection = Some(client);
         changes(&before, &now).into_iter().for_each(|change| tell(as_json, change));

@@ -44,8 +44,8 @@ const fn instead(what: &'static str) -> Meaning {
 }
 
 const VRRP: Meaning = needless("settings of VRRP: the nodes agree by another protocol");
-const ANNOUNCED: Meaning =
-    needless("addresses are announced when they come, and for as long as a host has them");
+const ANNOUNCED: &str = "addresses are announced when they come, and for as long as a host has them";
+const BFD: &str = "a lost node is noticed within half a second without BFD";
 const PROCESSES: Meaning = needless("settings of keepalived's own processes");
 const FIREWALL: Meaning = needless("settings of the packet filter that keepalived uses for VRRP");
 const MAIL: &str = "no mail is sent: let your monitoring run `standin status --nagios`, or a command under [commands] send it";
@@ -75,22 +75,8 @@ const TOP: &[Row] = &[
         &["static_ipaddress", "static_routes", "static_rules"],
         Without(Kind::Missing, STATIC, Some(Section::Skipped)),
     ),
-    (
-        &["bfd_instance"],
-        Without(
-            Kind::Needless,
-            "a lost node is noticed within half a second without BFD",
-            Some(Section::Skipped),
-        ),
-    ),
-    (
-        &["garp_group"],
-        Without(
-            Kind::Needless,
-            "addresses are announced when they come, and for as long as a host has them",
-            Some(Section::Skipped),
-        ),
-    ),
+    (&["bfd_instance"], Without(Kind::Needless, BFD, Some(Section::Skipped))),
+    (&["garp_group"], Without(Kind::Needless, ANNOUNCED, Some(Section::Skipped))),
     (
         &["interface_up_down_delays"],
         Without(
@@ -180,7 +166,7 @@ const GLOBALS: &[Row] = &[
             "vrrp_min_garp",
             "vrrp_garp_extra_if",
         ],
-        ANNOUNCED,
+        needless(ANNOUNCED),
     ),
     (
         &[
@@ -298,14 +284,7 @@ const FILE: &[Row] = &[(&["file", "weight"], Line), (&["init_file"], needless("t
 
 const GROUP: &[Row] = &[
     (&["group", "track_interface", "track_script", "track_file", "track_process"], Block(Section::List)),
-    (
-        &["track_bfd"],
-        Without(
-            Kind::Needless,
-            "a lost node is noticed within half a second without BFD",
-            Some(Section::List),
-        ),
-    ),
+    (&["track_bfd"], Without(Kind::Needless, BFD, Some(Section::List))),
     (&["notify_master", "notify_backup", "notify_fault", "notify_stop", "notify"], Line),
     (&["notify_deleted", "notify_priority_changes"], FIFO),
     (&["smtp_alert"], instead(MAIL)),
@@ -346,14 +325,7 @@ const INSTANCE: &[Row] = &[
         ],
         Block(Section::List),
     ),
-    (
-        &["track_bfd"],
-        Without(
-            Kind::Needless,
-            "a lost node is noticed within half a second without BFD",
-            Some(Section::List),
-        ),
-    ),
+    (&["track_bfd"], Without(Kind::Needless, BFD, Some(Section::List))),
     (
         &["authentication"],
         Without(
@@ -383,7 +355,7 @@ const INSTANCE: &[Row] = &[
             "garp_master_refresh_repeat",
             "garp_extra_if",
         ],
-        ANNOUNCED,
+        needless(ANNOUNCED),
     ),
     (
         &[
