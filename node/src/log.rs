@@ -267,10 +267,8 @@ mod tests {
 
     #[test]
     fn a_rotated_log_file_gets_no_lines_after_reopening() {
-        let folder = env::temp_dir().join(format!("standin-log-{}", std::process::id()));
-        let _ = fs::remove_dir_all(&folder);
-        fs::create_dir_all(&folder).unwrap();
-        let (path, moved) = (folder.join("log"), folder.join("log.1"));
+        let folder = tempfile::tempdir().unwrap();
+        let (path, moved) = (folder.path().join("log"), folder.path().join("log.1"));
         let log = LogFile::open(&path).unwrap();
         (&log).write_all(b"one\n").unwrap();
         fs::rename(&path, &moved).unwrap();
@@ -284,6 +282,5 @@ mod tests {
         fs::create_dir(&path).unwrap();
         log.reopen();
         (&log).write_all(b"four\n").unwrap();
-        fs::remove_dir_all(&folder).unwrap();
     }
 }

@@ -189,21 +189,6 @@ mod tests {
 
     use super::*;
 
-    /// Where a log may be; gone with this.
-    struct Place(PathBuf);
-
-    impl Place {
-        fn new(name: &str) -> Self {
-            Self(std::env::temp_dir().join(format!("standin-{name}-{}", std::process::id())))
-        }
-    }
-
-    impl Drop for Place {
-        fn drop(&mut self) {
-            let _ = fs::remove_file(&self.0);
-        }
-    }
-
     fn heard(by: &UnixDatagram) -> String {
         by.set_read_timeout(Some(std::time::Duration::from_secs(10))).unwrap();
         let mut bytes = [0; 1024];
@@ -219,8 +204,8 @@ mod tests {
     #[test]
     fn lines_go_to_the_current_listener_and_lost_ones_are_counted() {
         let line = |priority, text| format!("<{priority}>ctdbd[{}]: {text}", std::process::id());
-        let place = Place::new("log");
-        let path = &place.0;
+        let folder = tempfile::tempdir().unwrap();
+        let path = &folder.path().join("log");
         let log = local(path);
         log.send(ERROR, "lost");
         let first = UnixDatagram::bind(path).unwrap();
@@ -237,9 +222,10 @@ mod tests {
 
     #[test]
     fn a_hung_syslog_daemon_does_not_block() {
-        let place = Place::new("hung");
-        let log = local(&place.0);
-        let hung = UnixDatagram::bind(&place.0).unwrap();
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("log");
+        let log = local(&path);
+        let hung = UnixDatagram::bind(&path).unwrap();
         (0..10_000).for_each(|_| log.send(NOTICE, "much"));
         let lost = log.socket.lock().unwrap().lost;
         assert!((1..10_000).contains(&lost), "{lost}");

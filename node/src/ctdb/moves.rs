@@ -303,9 +303,8 @@ mod tests {
 
     #[test]
     fn a_torn_line_costs_itself_alone_and_the_file_stays_short() {
-        let folder = std::env::temp_dir().join(format!("standin-moves-{}", std::process::id()));
-        let _ = fs::remove_dir_all(&folder);
-        let file = folder.join("run/moves.json");
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("run/moves.json");
         assert_eq!(read(&file).unwrap(), []);
         append(&file, &[moved(1)]).unwrap();
         let whole = fs::read(&file).unwrap();
@@ -324,7 +323,6 @@ mod tests {
         let kept = read(&file).unwrap();
         let last = kept.last().and_then(|one| one.from);
         assert!((KEPT..=2 * KEPT).contains(&kept.len()) && last == Some(20_000 + KEPT as u32 - 1));
-        fs::remove_dir_all(&folder).unwrap();
     }
 
     #[test]

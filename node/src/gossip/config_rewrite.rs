@@ -240,10 +240,8 @@ mod tests {
 
     #[test]
     fn config_rewrite_is_atomic_and_keeps_the_mode() {
-        let folder = std::env::temp_dir().join(format!("standin-keeping-{}", std::process::id()));
-        let _ = fs::remove_dir_all(&folder);
-        fs::create_dir_all(&folder).unwrap();
-        let (file, link) = (folder.join("w.toml"), folder.join("link.toml"));
+        let folder = tempfile::tempdir().unwrap();
+        let (file, link) = (folder.path().join("w.toml"), folder.path().join("link.toml"));
         fs::write(&file, "port = 7000\n").unwrap();
         fs::set_permissions(&file, Permissions::from_mode(0o640)).unwrap();
         std::os::unix::fs::symlink(&file, &link).unwrap();
@@ -256,24 +254,22 @@ mod tests {
         assert_eq!(fs::metadata(&file).unwrap().mode() & 0o777, 0o640);
         assert!(fs::symlink_metadata(&link).unwrap().is_symlink());
         // The place of the new one is taken.
-        fs::create_dir(folder.join("w.toml.standind-new")).unwrap();
+        fs::create_dir(folder.path().join("w.toml.standind-new")).unwrap();
         assert!(keep(&file, &[("cluster-node-timeout", "6000")]).is_err());
         assert_eq!(fs::read_to_string(&file).unwrap(), "port = 7000\nnode-timeout = \"5s\"\n");
         fs::remove_file(&file).unwrap();
         assert!(keep(&file, &[]).unwrap_err().starts_with("No such file or directory"));
-        fs::remove_dir_all(&folder).unwrap();
     }
 
     #[test]
     fn config_rewrite_leaves_unchanged_options_alone() {
-        let folder = std::env::temp_dir().join(format!("standin-kept-{}", std::process::id()));
-        let _ = fs::remove_dir_all(&folder);
-        fs::create_dir_all(folder.join("there/state")).unwrap();
-        fs::create_dir_all(folder.join("here/state")).unwrap();
-        let (file, link) = (folder.join("there/w.toml"), folder.join("here/w.toml"));
+        let folder = tempfile::tempdir().unwrap();
+        fs::create_dir_all(folder.path().join("there/state")).unwrap();
+        fs::create_dir_all(folder.path().join("here/state")).unwrap();
+        let (file, link) = (folder.path().join("there/w.toml"), folder.path().join("here/w.toml"));
         std::os::unix::fs::symlink(&file, &link).unwrap();
         // Below the link, and not below where it leads.
-        fs::remove_dir(folder.join("there/state")).unwrap();
+        fs::remove_dir(folder.path().join("there/state")).unwrap();
         let text = "dir = \"state\"\nrepl-ping-period = \"1.5s\"\n";
         fs::write(&file, text).unwrap();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
@@ -288,6 +284,5 @@ mod tests {
         assert_eq!(fs::read_to_string(&file).unwrap(), "dir = \"state\"\nnode-timeout = \"9s\"\n");
         assert_eq!(keep(&[("repl-ping-replica-period", "1")]), Ok(()));
         assert_eq!(fs::read_to_string(&file).unwrap(), "dir = \"state\"\nnode-timeout = \"15s\"\n");
-        fs::remove_dir_all(&folder).unwrap();
     }
 }

@@ -111,10 +111,8 @@ mod tests {
 
     #[test]
     fn state_file_lock_is_exclusive_across_rewrites() {
-        let folder = std::env::temp_dir().join(format!("standin-state-{}", std::process::id()));
-        let _ = fs::remove_dir_all(&folder);
-        fs::create_dir_all(&folder).unwrap();
-        let path = folder.join("nodes.conf");
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("nodes.conf");
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let first = StateFile::take(&path).unwrap();
         assert_eq!(runtime.block_on(first.read()), Err(FileError::Missing));
@@ -128,7 +126,8 @@ mod tests {
         drop(first);
         let second = StateFile::take(&path).unwrap();
         assert_eq!(runtime.block_on(second.read()), Ok(b"round 2".to_vec()));
-        assert!(StateFile::take(&folder.join("none/nodes.conf")).unwrap_err().contains("No such file"));
-        fs::remove_dir_all(&folder).unwrap();
+        assert!(
+            StateFile::take(&folder.path().join("none/nodes.conf")).unwrap_err().contains("No such file")
+        );
     }
 }

@@ -259,25 +259,21 @@ mod tests {
 
     #[tokio::test]
     async fn a_file_write_on_a_full_disk_leaves_the_old_content() {
-        let folder = std::env::temp_dir().join(format!("standin-full-{}", std::process::id()));
-        std::fs::create_dir_all(&folder).unwrap();
-        let path = folder.join("state");
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("state");
         write(&path, b"old").await.unwrap();
         // The new file is one that takes nothing.
-        std::os::unix::fs::symlink("/dev/full", folder.join("state.standind-new")).unwrap();
+        std::os::unix::fs::symlink("/dev/full", folder.path().join("state.standind-new")).unwrap();
         assert_eq!(write(&path, b"new").await, Err(FileError::Full));
         assert_eq!(read(&path).await.unwrap(), b"old");
         write(&path, b"new").await.unwrap();
         assert_eq!(read(&path).await.unwrap(), b"new");
-        std::fs::remove_dir_all(&folder).unwrap();
     }
 
     #[test]
     fn the_mark_is_handed_over_once_its_file_has_the_name() {
-        let folder = std::env::temp_dir().join(format!("standin-files-{}", std::process::id()));
-        let _ = std::fs::remove_dir_all(&folder);
-        std::fs::create_dir_all(&folder).unwrap();
-        let path = folder.join("file");
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("file");
         let there = || std::fs::read_to_string(&path).unwrap_or_default();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let mut seen = String::new();
@@ -290,7 +286,6 @@ mod tests {
         let done = replace(&path, b"newer", fails, |()| seen.clear());
         assert_eq!(runtime.block_on(done), Err(FileError::Full));
         assert_eq!((there().as_str(), seen.as_str()), ("new", " then new"));
-        std::fs::remove_dir_all(&folder).unwrap();
     }
 
     #[test]

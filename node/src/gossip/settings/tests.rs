@@ -3,6 +3,7 @@ use crate::gossip::options::{CHOICES, template};
 use crate::toml_options::DefaultValue;
 use standin_core::gossip::config::Preferred;
 use standin_core::time::Duration;
+use tempfile::TempDir;
 
 fn here() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -202,19 +203,17 @@ fn a_password_is_taken_and_never_shown() {
 }
 
 /// A folder with an authority, a certificate that it signed and its key, and the lines that name them.
-fn certified(name: &str) -> (PathBuf, String) {
-    let folder = std::env::temp_dir().join(format!("standin-tls-{name}-{}", std::process::id()));
-    let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(&folder).unwrap();
+fn certified() -> (TempDir, String) {
+    let folder = TempDir::new().unwrap();
     let mut params = rcgen::CertificateParams::new(Vec::new()).unwrap();
     params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
     let authority = rcgen::CertifiedIssuer::self_signed(params, rcgen::KeyPair::generate().unwrap()).unwrap();
     let key = rcgen::KeyPair::generate().unwrap();
     let params = rcgen::CertificateParams::new(vec!["node".into()]).unwrap();
-    fs::write(folder.join("ca"), authority.pem()).unwrap();
-    fs::write(folder.join("crt"), params.signed_by(&key, &authority).unwrap().pem()).unwrap();
-    fs::write(folder.join("key"), key.serialize_pem()).unwrap();
-    fs::write(folder.join("other"), rcgen::KeyPair::generate().unwrap().serialize_pem()).unwrap();
+    fs::write(folder.path().join("ca"), authority.pem()).unwrap();
+    fs::write(folder.path().join("crt"), params.signed_by(&key, &authority).unwrap().pem()).unwrap();
+    fs::write(folder.path().join("key"), key.serialize_pem()).unwrap();
+    fs::write(folder.path().join("other"), rcgen::KeyPair::generate().unwrap().serialize_pem()).unwrap();
     let lines =
         "tls-cert-file = \"crt\"\ntls-key-file = \"key\"\ntls-ca-cert-file = \"ca\"\ntls-port = 6380\n";
     (folder, lines.into())
@@ -222,9 +221,9 @@ fn certified(name: &str) -> (PathBuf, String) {
 
 #[test]
 fn with_tls_others_are_told_the_port_that_speaks_it() {
-    let (folder, lines) = certified("told");
+    let (folder, lines) = certified();
     let told = |more: &str| {
-        let config = parse(&format!("{lines}{more}"), &folder).unwrap().config;
+        let config = parse(&format!("{lines}{more}"), folder.path()).unwrap().config;
         (config.announced_port(), config.announced_plain_port(), config.announced_bus_port())
     };
     assert_eq!(told(""), (6379, 6380, 16379), "clients may, and are told where; the bus does not");
@@ -232,15 +231,14 @@ fn with_tls_others_are_told_the_port_that_speaks_it() {
     assert_eq!(told("tls-cluster = true\nport = 0\n"), (6380, 0, 16380));
     let announced = "tls-cluster = true\nannounce-port = 1\nannounce-tls-port = 2\nbus-port = 3\n";
     assert_eq!(told(announced), (2, 1, 3));
-    fs::remove_dir_all(folder).unwrap();
 }
 
 #[test]
 fn conflicting_tls_options_are_reported() {
-    let (folder, lines) = certified("wrong");
+    let (folder, lines) = certified();
     let told = |from: &str, to: &str| {
         assert!(lines.contains(from));
-        match parse(&lines.replace(from, to), &folder) {
+        match parse(&lines.replace(from, to), folder.path()) {
             Ok(settings) => panic!("nothing wrong: {settings:?}"),
             Err(problems) => problems.render("w.toml", lines.replace(from, to)),
         }
@@ -267,6 +265,5 @@ fn conflicting_tls_options_are_reported() {
         assert_eq!(said.matches("expected").count(), 1, "{to}: {said}");
     }
     let alone = lines.replace("tls-ca-cert-file = \"ca\"", "tls-auth-clients = \"no\"");
-    assert!(parse(&alone, &folder).is_ok(), "clients that show nothing need no authority");
-    fs::remove_dir_all(folder).unwrap();
+    assert!(parse(&alone, folder.path()).is_ok(), "clients that show nothing need no authority");
 }
