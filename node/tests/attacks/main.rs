@@ -1,6 +1,8 @@
 //! Everything that can go wrong around a daemon: hostile input on its ports, wrong files, failing scripts, a full
 //! disk, a second daemon, signals, and another host with its address.
 
+#[path = "../common/mod.rs"]
+mod common;
 mod duplicate_address;
 mod event_scripts;
 mod guard_process;

@@ -1,32 +1,27 @@
 //! A daemon's folder and the daemon itself, in test mode on 127.0.0.1 unless told otherwise.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use standin_testbed::CommandOutput;
 use standin_testbed::test_network::wait_until;
 
+use super::common::folder::Folder;
+
 /// A base folder, gone with its test.
 #[derive(Debug)]
 pub(crate) struct TestDir {
-    folder: PathBuf,
+    folder: Folder,
     pub(crate) test_mode: bool,
 }
 
 impl TestDir {
     /// Files that are right: three nodes, of which this is the first, and one script.
     pub(crate) fn new() -> Self {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
-        let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let folder = std::env::temp_dir().join(format!("standin-attack-{}-{number}", std::process::id()));
-        let _ = fs::remove_dir_all(&folder);
-        let dir = Self { folder, test_mode: true };
-        fs::create_dir_all(dir.base().join("events/legacy")).unwrap();
+        let dir = Self { folder: Folder::new("attack"), test_mode: true };
         dir.write("nodes", "127.0.0.1\n127.0.0.2\n127.0.0.3\n");
         dir.write("public_addresses", "192.168.100.1/24 lo\n");
         // The tool waits for a leader before it tells the status.
@@ -44,30 +39,27 @@ impl TestDir {
     }
 
     pub(crate) fn base(&self) -> PathBuf {
-        self.folder.join("base")
+        self.folder.file("base")
     }
 
     pub(crate) fn write(&self, name: &str, text: &str) -> PathBuf {
-        let path = self.base().join(name);
-        fs::write(&path, text).unwrap();
-        path
+        self.folder.write(&format!("base/{name}"), text)
     }
 
     pub(crate) fn script(&self, name: &str, body: &str) {
-        let path = self.write(name, &format!("#!/bin/sh\n{body}\n"));
-        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+        self.folder.script(&format!("base/{name}"), body);
     }
 
     /// Everything logged so far, by all daemons of this site.
     pub(crate) fn log(&self) -> String {
-        let read = |name: &str| fs::read(self.folder.join(name)).unwrap_or_default();
+        let read = |name: &str| fs::read(self.folder.file(name)).unwrap_or_default();
         let both = [read("stderr"), read("base/log.ctdb")].concat();
         String::from_utf8_lossy(&both).into_owned()
     }
 
     /// The daemon's program under another name, or its own.
     pub(crate) fn program(&self, name: &str) -> PathBuf {
-        let copy = self.folder.join(name);
+        let copy = self.folder.file(name);
         if !copy.exists() {
             fs::hard_link(env!("CARGO_BIN_EXE_standind"), &copy)
                 .or_else(|_| fs::copy(env!("CARGO_BIN_EXE_standind"), &copy).map(drop))
@@ -101,7 +93,7 @@ impl TestDir {
     }
 
     pub(crate) fn spawn_as(&self, command: &mut Command) -> Daemon<'_> {
-        let log = fs::OpenOptions::new().create(true).append(true).open(self.folder.join("stderr")).unwrap();
+        let log = fs::OpenOptions::new().create(true).append(true).open(self.folder.file("stderr")).unwrap();
         Daemon { child: command.stderr(log).spawn().unwrap(), dir: self }
     }
 
@@ -117,14 +109,6 @@ impl TestDir {
         let mut command = self.command("timeout");
         command.args(["20", "ctdb"]).args(line.split_whitespace());
         command.output().expect("the tool runs").into()
-    }
-}
-
-impl Drop for TestDir {
-    fn drop(&mut self) {
-        if !std::thread::panicking() {
-            let _ = fs::remove_dir_all(&self.folder);
-        }
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Lines};
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::{Child, ChildStdout, Command, Stdio};
 
@@ -10,10 +9,12 @@ use serde_json::Value;
 use standin_testbed::CommandOutput;
 use standin_testbed::test_network::{ip, wait_until};
 
+use crate::common::folder::Folder;
+
 /// The daemons and their folder, gone with their test.
 #[derive(Debug)]
 pub(crate) struct Cluster {
-    folder: PathBuf,
+    folder: Folder,
     daemons: Vec<Child>,
 }
 
@@ -21,21 +22,16 @@ impl Cluster {
     /// Starts all and waits until all is well.
     pub(crate) fn start(name: &str, arguments: &[&str]) -> Self {
         ip("link set lo up");
-        let folder = std::env::temp_dir().join(format!("standin-command-{name}-{}", std::process::id()));
-        let _ = fs::remove_dir_all(&folder);
-        let mut cluster = Self { folder, daemons: Vec::new() };
+        let mut cluster = Self { folder: Folder::new(&format!("command-{name}")), daemons: Vec::new() };
         for node in 0..3 {
             let base = cluster.base(node);
-            fs::create_dir_all(base.join("events/legacy")).unwrap();
-            let write = |name: &str, text: &str| fs::write(base.join(name), text).unwrap();
+            let write = |name: &str, text: &str| cluster.folder.write(&format!("{node}/{name}"), text);
             write("nodes", "127.0.0.1\n127.0.0.2\n127.0.0.3\n");
             write("public_addresses", "192.168.100.1/24 lo\n192.168.100.2/24 lo\n192.168.100.3/24 lo\n");
             let address = format!("node address = 127.0.0.{}", node + 1);
             write("ctdb.conf", &format!("[cluster]\n{address}\nleader timeout = 2\n"));
             write("ctdb.tunables", "MonitorInterval=1\n");
-            let script = "events/legacy/50.disk.script";
-            write(script, "#!/bin/sh\nexit 0\n");
-            fs::set_permissions(base.join(script), fs::Permissions::from_mode(0o755)).unwrap();
+            cluster.folder.script(&format!("{node}/events/legacy/50.disk.script"), "exit 0");
             let mut command = Command::new(env!("CARGO_BIN_EXE_standind"));
             command.env("CTDB_TEST_MODE", "yes").env("CTDB_BASE", &base).env_remove("CTDB_SOCKET");
             command.arg("--foreground").args(arguments).stdin(Stdio::null());
@@ -51,7 +47,7 @@ impl Cluster {
     }
 
     pub(crate) fn base(&self, node: usize) -> PathBuf {
-        self.folder.join(node.to_string())
+        self.folder.file(&node.to_string())
     }
 
     fn command(&self, node: usize, line: &str) -> Command {
@@ -91,9 +87,6 @@ impl Cluster {
 impl Drop for Cluster {
     fn drop(&mut self) {
         (0..self.daemons.len()).for_each(|node| self.kill(node));
-        if !std::thread::panicking() {
-            let _ = fs::remove_dir_all(&self.folder);
-        }
     }
 }
 

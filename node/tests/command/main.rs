@@ -2,6 +2,8 @@
 //! docs/standin-command.md.
 
 mod cluster;
+#[path = "../common/mod.rs"]
+mod common;
 mod metrics;
 
 use std::collections::BTreeSet;

@@ -6,7 +6,8 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
-use super::test_dir::{TestDir, runs, stock, until};
+use super::common::folder::Folder;
+use super::processes::{runs, stock, until};
 use standin_core::bytes::{Reader, Wire};
 use standin_core::ctdb::types::RequestId;
 use standin_core::ctdb::wire::Text;
@@ -25,8 +26,8 @@ const LONG: Duration = Duration::from_secs(30);
 const SOCKET: &str = "run/eventd.socket";
 
 /// A directory as the tool expects it.
-fn base() -> TestDir {
-    let folder = TestDir::new();
+fn base() -> Folder {
+    let folder = Folder::new("eventd");
     let dirs = ["run", "events/legacy", "events/notification", "share/events/legacy"];
     for dir in dirs {
         fs::create_dir_all(folder.file(dir)).unwrap();
@@ -35,13 +36,13 @@ fn base() -> TestDir {
     folder
 }
 
-fn ours(folder: &TestDir) -> JoinHandle<()> {
+fn ours(folder: &Folder) -> JoinHandle<()> {
     let listener = SocketFile::open(&folder.file(SOCKET)).unwrap();
     tokio::spawn(serve(listener, Scripts::new(Setting::default()), folder.file("events/legacy")))
 }
 
 /// What the tool prints, times left out, and its exit status.
-async fn tool(folder: &TestDir, arguments: &str) -> String {
+async fn tool(folder: &Folder, arguments: &str) -> String {
     let mut command = Command::new(stock("ctdb"));
     command.args(arguments.split(' ')).env("CTDB_TEST_MODE", "yes").env("CTDB_BASE", folder.path());
     let output = timeout(LONG, command.stdin(Stdio::null()).output()).await.unwrap().unwrap();
@@ -100,7 +101,7 @@ const COMMANDS: &[&str] = &[
     "event status legacy gone",
 ];
 
-fn furnish(folder: &TestDir) {
+fn furnish(folder: &Folder) {
     // The stock daemon does not end what hangs unless it has a debug script: `hang` ends by itself.
     let does = "case $1 in
         takeip) echo \"$# $@\"; exit 2;;
@@ -182,11 +183,11 @@ async fn receive(stream: &mut UnixStream) -> (u32, EventReply) {
     (packet.reqid.0, packet.body)
 }
 
-async fn connect(folder: &TestDir) -> UnixStream {
+async fn connect(folder: &Folder) -> UnixStream {
     UnixStream::connect(folder.file(SOCKET)).await.unwrap()
 }
 
-async fn ask(folder: &TestDir, request: EventRequest) -> EventReply {
+async fn ask(folder: &Folder, request: EventRequest) -> EventReply {
     let mut stream = connect(folder).await;
     stream.write_all(&packet(7, request)).await.unwrap();
     let (reqid, reply) = receive(&mut stream).await;

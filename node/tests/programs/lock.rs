@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use super::test_dir::{TestDir, runs, stock, until};
+use super::common::folder::Folder;
+use super::processes::{runs, stock, until};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use standin_core::host::LockNews;
@@ -70,7 +71,7 @@ async fn held_in_the_end(file: &Path, helper: Option<PathBuf>) -> Lock {
 
 #[tokio::test]
 async fn only_one_process_holds_the_cluster_lock() {
-    let folder = TestDir::new();
+    let folder = Folder::new("lock");
     let file = folder.file("lock");
     for first in [None, Some(stock(HELPER))] {
         for second in [None, Some(stock(HELPER))] {
@@ -93,7 +94,7 @@ async fn only_one_process_holds_the_cluster_lock() {
 
 #[tokio::test]
 async fn removing_the_lock_file_loses_the_lock() {
-    let folder = TestDir::new();
+    let folder = Folder::new("lock");
     let file = folder.file("lock");
     let mut lock = Lock::on(&file, None);
     assert_eq!(lock.next().await, Some(LockNews::Held));
@@ -104,7 +105,7 @@ async fn removing_the_lock_file_loses_the_lock() {
 
 #[tokio::test]
 async fn replacing_the_lock_file_loses_the_lock() {
-    let folder = TestDir::new();
+    let folder = Folder::new("lock");
     let file = folder.file("lock");
     let mut lock = Lock::on(&file, None);
     assert_eq!(lock.next().await, Some(LockNews::Held));
@@ -114,7 +115,7 @@ async fn replacing_the_lock_file_loses_the_lock() {
 
 #[tokio::test]
 async fn an_unusable_lock_file_or_helper_is_a_failure() {
-    let folder = TestDir::new();
+    let folder = Folder::new("lock");
     let names = [folder.path().to_str().unwrap(), "/there/is/none", "!", "!/there/is/none", "!true"];
     for name in names {
         let mut lock = Lock::new(name, None);
@@ -127,7 +128,7 @@ async fn an_unusable_lock_file_or_helper_is_a_failure() {
 
 #[tokio::test]
 async fn a_lock_helpers_first_byte_is_its_answer() {
-    let folder = TestDir::new();
+    let folder = Folder::new("lock");
     let helper = folder.script("helper", "printf \"$1\"; [ \"$1\" = 0 ] && exec sleep 1000");
     let words = [("1", LockNews::Busy), ("2", LockNews::TimedOut), ("3", LockNews::Failed)];
     for (word, news) in words.into_iter().chain([("x", LockNews::Failed), ("0", LockNews::Held)]) {
@@ -139,7 +140,7 @@ async fn a_lock_helpers_first_byte_is_its_answer() {
 
 #[tokio::test]
 async fn a_helper_that_ends_loses_the_lock() {
-    let folder = TestDir::new();
+    let folder = Folder::new("lock");
     let id = folder.file("id");
     // What it leaves behind holds its output open.
     let body = format!("sleep 1000 &\necho $$ $! >{}; printf 0; wait", id.display());
@@ -155,7 +156,7 @@ async fn a_helper_that_ends_loses_the_lock() {
 
 #[tokio::test]
 async fn a_lock_helper_that_ignores_sigterm_is_killed() {
-    let folder = TestDir::new();
+    let folder = Folder::new("lock");
     let id = folder.file("id");
     let body = format!("trap '' TERM; echo $$ >{}; printf 0; while :; do sleep 1; done", id.display());
     let mut lock = Lock::new(&format!("!{}", folder.script("helper", &body).display()), None);
@@ -179,7 +180,7 @@ async fn helper_process_of_the_lock_tests() {
 
 #[tokio::test]
 async fn a_stopped_daemon_keeps_the_lock_and_a_dead_one_does_not() {
-    let folder = TestDir::new();
+    let folder = Folder::new("lock");
     let file = folder.file("lock");
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(["--exact", "lock::helper_process_of_the_lock_tests", "--nocapture"]);

@@ -5,7 +5,8 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use super::test_dir::{TestDir, runs, until};
+use super::common::folder::Folder;
+use super::processes::{runs, until};
 use standin_core::host::{FileError, Script, ScriptEnd};
 use standin_node::jobs::scripts::{EventEnd, OUTPUT_MAX, Outcome, Scripts, Setting};
 
@@ -27,7 +28,7 @@ fn output(scripts: &Scripts, event: &str) -> String {
 
 #[tokio::test]
 async fn a_script_gets_its_event_arguments_and_environment_and_no_input() {
-    let folder = TestDir::new();
+    let folder = Folder::new("scripts");
     let path = folder.script("00.a.script", "echo \"$# $1 $2 $3 $COLOUR\"; echo err >&2; cat; exit 7");
     let environment = vec![("COLOUR".to_string(), "blue".to_string())];
     let scripts = Scripts::new(Setting { environment, ..Setting::default() });
@@ -41,7 +42,7 @@ async fn a_script_gets_its_event_arguments_and_environment_and_no_input() {
 
 #[tokio::test]
 async fn each_way_a_script_ends_has_its_answer() {
-    let folder = TestDir::new();
+    let folder = Folder::new("scripts");
     let scripts = plain();
     let ok = folder.script("00.ok.script", "exit 0");
     let killed = folder.script("01.killed.script", "kill -9 $$");
@@ -67,7 +68,7 @@ async fn each_way_a_script_ends_has_its_answer() {
 
 #[tokio::test]
 async fn a_hung_script_is_debugged_and_killed_with_its_children() {
-    let folder = TestDir::new();
+    let folder = Folder::new("scripts");
     let body = "sleep 1000 & echo $! >child; echo $$ >leader; echo begun; wait";
     let path = folder.script("00.hang.script", &format!("cd {}\n{body}", folder.path().display()));
     let debug = folder.script("debug.sh", &format!("echo \"$1 $2\" >{}", folder.file("seen").display()));
@@ -82,7 +83,7 @@ async fn a_hung_script_is_debugged_and_killed_with_its_children() {
 
 #[tokio::test]
 async fn a_script_that_ignores_sigterm_is_killed() {
-    let folder = TestDir::new();
+    let folder = Folder::new("scripts");
     let leader = folder.file("leader");
     let body = format!("trap '' TERM; echo $$ >{}; while :; do sleep 1; done", leader.display());
     let path = folder.script("00.deaf.script", &body);
@@ -95,7 +96,7 @@ async fn a_script_that_ignores_sigterm_is_killed() {
 
 #[tokio::test]
 async fn a_hung_debug_script_does_not_delay_events() {
-    let folder = TestDir::new();
+    let folder = Folder::new("scripts");
     let path = folder.script("00.hang.script", "exec sleep 1000");
     let debug = folder.script("debug.sh", "exec sleep 1000");
     let scripts = Scripts::new(Setting { debug_script: Some(debug), ..Setting::default() });
@@ -106,7 +107,7 @@ async fn a_hung_debug_script_does_not_delay_events() {
 
 #[tokio::test]
 async fn background_children_of_a_script_survive_and_delay_nothing() {
-    let folder = TestDir::new();
+    let folder = Folder::new("scripts");
     let body = format!("echo before\nsleep 1000 &\necho $! >{}", folder.file("child").display());
     let path = folder.script("00.linger.script", &body);
     let scripts = plain();
@@ -122,7 +123,7 @@ async fn background_children_of_a_script_survive_and_delay_nothing() {
 
 #[tokio::test]
 async fn endless_output_of_a_scripts_children_does_not_delay_its_end() {
-    let folder = TestDir::new();
+    let folder = Folder::new("scripts");
     let path = folder.script("00.chatter.script", "yes &");
     let begin = Instant::now();
     assert_eq!(run(&plain(), &path, LONG).await, ScriptEnd::Ok);
@@ -131,7 +132,7 @@ async fn endless_output_of_a_scripts_children_does_not_delay_its_end() {
 
 #[tokio::test]
 async fn fifty_megabytes_are_read_and_their_end_kept() {
-    let folder = TestDir::new();
+    let folder = Folder::new("scripts");
     let path = folder.script("00.loud.script", "head -c 50000000 /dev/zero | tr '\\0' x; echo; echo end");
     let scripts = plain();
     assert_eq!(run(&scripts, &path, LONG).await, ScriptEnd::Ok);
@@ -142,7 +143,7 @@ async fn fifty_megabytes_are_read_and_their_end_kept() {
 
 #[tokio::test]
 async fn a_cancelled_script_is_killed_and_its_event_forgotten() {
-    let folder = TestDir::new();
+    let folder = Folder::new("scripts");
     let body = format!("sleep 1000 & echo $! >{}; wait", folder.file("child").display());
     let path = folder.script("00.a.script", &body);
     let scripts = plain();
@@ -162,7 +163,7 @@ async fn a_cancelled_script_is_killed_and_its_event_forgotten() {
 
 #[tokio::test]
 async fn a_script_directory_lists_scripts_and_whether_they_are_executable() {
-    let folder = TestDir::new();
+    let folder = Folder::new("scripts");
     folder.script("00.a.script", "");
     folder.write("01.b.script", "");
     // Only its owner's right counts.
@@ -187,7 +188,7 @@ async fn a_script_directory_lists_scripts_and_whether_they_are_executable() {
 
 #[tokio::test]
 async fn scripts_run_one_by_one_are_remembered_as_one_event() {
-    let folder = TestDir::new();
+    let folder = Folder::new("scripts");
     let first = folder.script("00.a.script", "exit 0");
     folder.write("01.off.script", "");
     let last = folder.script("02.b.script", "exit 3");
@@ -222,7 +223,7 @@ async fn scripts_run_one_by_one_are_remembered_as_one_event() {
 
 #[tokio::test]
 async fn the_machine_and_an_operator_take_turns() {
-    let folder = TestDir::new();
+    let folder = Folder::new("scripts");
     let path = folder.script("00.a.script", "exit 0");
     let scripts = plain();
     scripts.list(folder.path()).await.unwrap();
@@ -240,7 +241,7 @@ async fn the_machine_and_an_operator_take_turns() {
 
 #[tokio::test]
 async fn an_operators_monitor_event_makes_way_for_the_machine() {
-    let folder = TestDir::new();
+    let folder = Folder::new("scripts");
     let begun = folder.file("begun");
     folder.script("00.a.script", &format!("echo $$ >{}; exec sleep 1000", begun.display()));
     let scripts = plain();
@@ -258,7 +259,7 @@ async fn an_operators_monitor_event_makes_way_for_the_machine() {
 
 #[tokio::test]
 async fn an_operators_event_has_one_time_limit_for_all_scripts() {
-    let folder = TestDir::new();
+    let folder = Folder::new("scripts");
     folder.script("00.a.script", "sleep 0.2");
     folder.script("01.b.script", "exec sleep 1000");
     folder.script("02.c.script", "exit 0");
@@ -270,7 +271,7 @@ async fn an_operators_event_has_one_time_limit_for_all_scripts() {
 
 #[test]
 fn scripts_end_with_the_daemon() {
-    let folder = TestDir::new();
+    let folder = Folder::new("scripts");
     let id = folder.file("id");
     let body = format!("trap '' TERM; echo $$ >{}; while :; do sleep 1; done", id.display());
     let path = folder.script("00.deaf.script", &body);

@@ -2,14 +2,16 @@
 //! `standind` or the stock daemon, driven by the stock tool.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use standin_testbed::enter_new;
+use nix::sys::signal::Signal;
 use standin_testbed::test_network::ip;
+use standin_testbed::{CommandOutput, enter_new};
+
+use super::common::folder::Folder;
 
 /// Debian's package `ctdb`.
 const STOCK: &str = "/usr/sbin/ctdbd";
@@ -29,32 +31,10 @@ pub(crate) enum Program {
 /// A cluster; dropped, it is ended and its folder removed.
 #[derive(Debug)]
 pub(crate) struct Cluster {
-    folder: PathBuf,
+    folder: Folder,
     programs: Vec<Program>,
     /// What ours are started with.
     arguments: Vec<String>,
-}
-
-/// What a command printed, and its status.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct CommandOutput {
-    /// Exit status; 255 if it had none.
-    pub(crate) status: u8,
-    /// Standard output.
-    pub(crate) out: String,
-    /// Standard error.
-    pub(crate) err: String,
-}
-
-impl From<Output> for CommandOutput {
-    fn from(output: Output) -> Self {
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        Self {
-            status: output.status.code().and_then(|code| code.try_into().ok()).unwrap_or(255),
-            out: text(&output.stdout),
-            err: text(&output.stderr),
-        }
-    }
 }
 
 impl Cluster {
@@ -66,11 +46,9 @@ impl Cluster {
         assert!(Path::new(STOCK).exists(), "Debian's package `ctdb` is needed for this test");
         enter_new();
         ip("link set lo up");
-        let folder = std::env::temp_dir().join(format!("standin-{name}-{}", std::process::id()));
-        let _ = fs::remove_dir_all(&folder);
-        let cluster = Self { folder, programs: programs.to_vec(), arguments: Vec::new() };
+        let cluster = Self { folder: Folder::new(name), programs: programs.to_vec(), arguments: Vec::new() };
         // A copy: who asks finds the name in /proc.
-        let ours = cluster.folder.join("bin/ctdbd");
+        let ours = cluster.folder.file("bin/ctdbd");
         fs::create_dir_all(ours.parent().expect("it has one")).expect("a folder");
         fs::copy(env!("CARGO_BIN_EXE_standind"), &ours).expect("a copy");
         for node in 0..programs.len() {
@@ -102,14 +80,8 @@ impl Cluster {
             ),
         );
         write("log.ctdb", "");
-        for (script, text) in [
-            ("events/legacy/00.test.script", "#!/bin/sh\necho event $1\nexit 0\n"),
-            ("notify.sh", "#!/bin/sh\n"),
-        ] {
-            write(script, text);
-            let mode = fs::Permissions::from_mode(0o755);
-            fs::set_permissions(base.join(script), mode).expect("it is ours");
-        }
+        self.folder.script(&format!("node.{node}/events/legacy/00.test.script"), "echo event $1\nexit 0");
+        self.folder.script(&format!("node.{node}/notify.sh"), "");
     }
 
     /// Our daemons are started with these arguments.
@@ -130,12 +102,12 @@ impl Cluster {
 
     /// A file beside the nodes' folders.
     pub(crate) fn file(&self, name: &str) -> PathBuf {
-        self.folder.join(name)
+        self.folder.file(name)
     }
 
     /// A node's base folder.
     pub(crate) fn base(&self, node: usize) -> PathBuf {
-        self.folder.join(format!("node.{node}"))
+        self.folder.file(&format!("node.{node}"))
     }
 
     fn command(&self, node: usize, program: &Path) -> Command {
@@ -160,7 +132,7 @@ impl Cluster {
     /// If it does not.
     pub(crate) fn start(&self, node: usize) {
         let (program, arguments) = match self.programs[node] {
-            Program::Ours => (self.folder.join("bin/ctdbd"), &self.arguments[..]),
+            Program::Ours => (self.folder.file("bin/ctdbd"), &self.arguments[..]),
             Program::Stock => (PathBuf::from(STOCK), &[][..]),
         };
         let said =
@@ -191,7 +163,7 @@ impl Cluster {
     /// Kills a daemon and waits until whatever belonged to it has noticed.
     pub(crate) fn kill(&self, node: usize) {
         let pid = self.pid(node);
-        self.signal(node, nix::sys::signal::Signal::SIGKILL);
+        self.signal(node, Signal::SIGKILL);
         // The stock event daemon looks every five seconds; another cannot begin before.
         let Some(pid) = pid else { return };
         let mark = format!("-P\0{pid}\0");
@@ -209,7 +181,7 @@ impl Cluster {
     }
 
     /// Sends a signal to a daemon.
-    pub(crate) fn signal(&self, node: usize, signal: nix::sys::signal::Signal) {
+    pub(crate) fn signal(&self, node: usize, signal: Signal) {
         if let Some(pid) = self.pid(node) {
             let _ = nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid), signal);
         }
@@ -223,6 +195,17 @@ impl Cluster {
         let mut command = self.command(node, Path::new("/usr/bin/timeout"));
         command.arg(PATIENCE.as_secs().to_string()).arg("ctdb").args(line.split_whitespace());
         command.env("CTDB_TIMEOUT", "50").output().expect("the tool runs").into()
+    }
+
+    /// The generation, as a node tells it.
+    pub(crate) fn generation(&self, asked: usize) -> String {
+        let status = self.tool(asked, "status").out;
+        status.lines().find(|line| line.starts_with("Generation:")).unwrap_or_default().to_owned()
+    }
+
+    /// Whether a node says that all are healthy and no recovery runs.
+    pub(crate) fn is_well(&self, asked: usize) -> bool {
+        self.tool(asked, "nodestatus all").status == 0 && !self.tool(asked, "status").out.contains("RECOVERY")
     }
 
     /// Waits for something.
@@ -251,7 +234,6 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        use nix::sys::signal::Signal;
         for node in 0..self.programs.len() {
             self.signal(node, Signal::SIGCONT);
             self.signal(node, Signal::SIGTERM);
@@ -263,9 +245,6 @@ impl Drop for Cluster {
                 break;
             }
             sleep(Duration::from_millis(50));
-        }
-        if !std::thread::panicking() {
-            let _ = fs::remove_dir_all(&self.folder);
         }
     }
 }

@@ -6,21 +6,12 @@ use super::cluster::{Cluster, Program};
 
 const STOCK: [usize; 2] = [1, 2];
 
-fn generation(cluster: &Cluster) -> String {
-    let status = cluster.tool(1, "status").out;
-    status.lines().find(|line| line.starts_with("Generation:")).unwrap_or_default().to_owned()
-}
-
-fn is_well(cluster: &Cluster) -> bool {
-    cluster.tool(1, "nodestatus all").status == 0 && !cluster.tool(1, "status").out.contains("RECOVERY")
-}
-
 /// A recovery that we lead.
 fn recover(cluster: &Cluster) {
-    let before = generation(cluster);
+    let before = cluster.generation(1);
     assert_eq!(cluster.tool(1, "leader").out.trim(), "0", "we lead");
     assert_eq!(cluster.tool(2, "recover").status, 0);
-    cluster.wait("another generation", |it| is_well(it) && generation(it) != before);
+    cluster.wait("another generation", |it| it.is_well(1) && it.generation(1) != before);
 }
 
 /// The keys and data of a database on a node's disk, in the order of the keys.
@@ -98,16 +89,16 @@ fn databases_of_stock_nodes_survive_recoveries_led_by_standind() {
     ask(&cluster, 2, "writekey vol.tdb a a4");
     assert!(cluster.tool(1, "readkey vol.tdb a").out.contains("[a4]"));
     // One of them dies, the other goes on alone, and the first comes back with old data on disk.
-    let before = generation(&cluster);
+    let before = cluster.generation(1);
     cluster.kill(2);
     cluster.wait("without the dead", |it| {
-        generation(it) != before && !it.tool(1, "status").out.contains("RECOVERY")
+        it.generation(1) != before && !it.tool(1, "status").out.contains("RECOVERY")
     });
     assert!(cluster.tool(1, "readkey vol.tdb c").out.contains("[c2]"));
     ask(&cluster, 1, "writekey vol.tdb c c5");
     ask(&cluster, 1, "pstore pers.tdb s four");
     cluster.start(2);
-    cluster.wait("with the dead", is_well);
+    cluster.wait("with the dead", |it| it.is_well(1));
     let volatile =
         [("a", "a4"), ("b", "b3"), ("c", "c5"), ("e", "e1"), ("f", "f1"), ("g", "g1"), ("h", "h1")];
     assert_holds(&cluster, "vol.tdb", &volatile);
@@ -121,7 +112,7 @@ fn databases_of_stock_nodes_survive_recoveries_led_by_standind() {
     });
     assert_holds(&cluster, "vol.tdb", &volatile);
     cluster.start(0);
-    cluster.wait("all are well", is_well);
+    cluster.wait("all are well", |it| it.is_well(1));
     assert_holds(&cluster, "vol.tdb", &volatile);
     ask(&cluster, 1, "writekey vol.tdb h h6");
     assert!(cluster.tool(2, "readkey vol.tdb h").out.contains("[h6]"));
@@ -140,7 +131,7 @@ fn is_served_by(cluster: &Cluster, node: usize, by: &[usize]) -> bool {
 /// Only the stock node can say where a record is.
 fn locates_alone(cluster: &Cluster) -> bool {
     let status = cluster.tool(1, "status").out;
-    is_well(cluster) && status.contains("Size:1\n") && status.contains("hash:0 lmaster:1")
+    cluster.is_well(1) && status.contains("Size:1\n") && status.contains("hash:0 lmaster:1")
 }
 
 #[test]
@@ -149,7 +140,7 @@ fn clients_of_a_volatile_database_do_not_wait_for_standind() {
     cluster.start(0);
     cluster.wait("we are up", |it| it.tool(0, "pnn").status == 0);
     cluster.start_others();
-    cluster.wait("served by all", |it| is_well(it) && is_served_by(it, 1, &[0, 1, 2]));
+    cluster.wait("served by all", |it| it.is_well(1) && is_served_by(it, 1, &[0, 1, 2]));
     assert_eq!(cluster.tool(1, "leader").out.trim(), "0", "we lead while there is nothing to recover");
     ask(&cluster, 1, "attach vol.tdb");
     ask(&cluster, 1, "attach pers.tdb persistent");

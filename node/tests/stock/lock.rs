@@ -12,15 +12,6 @@ fn leader(cluster: &Cluster, asked: usize) -> Option<usize> {
     cluster.tool(asked, "leader").out.trim().parse().ok()
 }
 
-fn generation(cluster: &Cluster, asked: usize) -> String {
-    let status = cluster.tool(asked, "status").out;
-    status.lines().find(|line| line.starts_with("Generation:")).unwrap_or_default().to_owned()
-}
-
-fn is_well(cluster: &Cluster) -> bool {
-    cluster.tool(0, "nodestatus all").status == 0 && !cluster.tool(0, "status").out.contains("RECOVERY")
-}
-
 #[test]
 fn a_leader_that_was_paused_keeps_the_lock_and_leads_on() {
     let cluster = Cluster::new("still", [Program::Ours; 3]);
@@ -29,13 +20,13 @@ fn a_leader_that_was_paused_keeps_the_lock_and_leads_on() {
     cluster.start_all();
     let before = leader(&cluster, 0).expect("a leader");
     let other = (before + 1) % 3;
-    let first = generation(&cluster, other);
+    let first = cluster.generation(other);
     cluster.signal(before, Signal::SIGSTOP);
     // Twice the leader timeout: the others miss it, and cannot have the lock.
     sleep(Duration::from_secs(11));
     assert_eq!(leader(&cluster, other), None, "no leader without the lock");
     cluster.signal(before, Signal::SIGCONT);
-    cluster.wait("well again", |it| is_well(it) && generation(it, other) != first);
+    cluster.wait("well again", |it| it.is_well(0) && it.generation(other) != first);
     assert_eq!(leader(&cluster, other), Some(before), "the lock was held all the time");
 }
 
@@ -45,9 +36,9 @@ fn a_leader_gives_up_a_lock_whose_file_vanished() {
     let lock = cluster.file("lock");
     cluster.lock(&lock.display().to_string());
     cluster.start_all();
-    let first = generation(&cluster, 0);
+    let first = cluster.generation(0);
     fs::remove_file(&lock).expect("it was there");
-    cluster.wait("a new generation", |it| is_well(it) && generation(it, 0) != first);
+    cluster.wait("a new generation", |it| it.is_well(0) && it.generation(0) != first);
     assert!(lock.exists(), "a node holds it again");
 }
 

@@ -2,6 +2,8 @@
 //! our nodes, its daemons are our peers.
 
 mod cluster;
+#[path = "../common/mod.rs"]
+mod common;
 mod databases;
 mod lock;
 mod mixed;

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::cluster::{Cluster, CommandOutput, Program};
+use standin_testbed::CommandOutput;
+
+use super::cluster::{Cluster, Program};
 
 /// How much of an output has to be the same.
 #[derive(Clone, Copy, Debug)]
