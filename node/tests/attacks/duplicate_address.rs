@@ -1,9 +1,8 @@
 //! Outside of test mode: an address that another host has already, and scripts that remove it.
 
 use standin_testbed::Namespace;
-use standin_testbed::test_network::{cable, in_namespace, ip, shown, wait_until};
+use standin_testbed::test_network::{in_namespace, ip, shown, wait_until};
 
-use super::still_serves::is_well;
 use super::test_daemon::TestDir;
 
 /// A host at the other end of the cable, with an address.
@@ -17,21 +16,10 @@ fn neighbour(address: &str) -> Namespace {
     neighbour
 }
 
-fn for_real() -> TestDir {
-    ip("link set lo up");
-    cable();
-    let mut dir = TestDir::alone();
-    dir.test_mode = false;
-    dir.write("public_addresses", "10.0.0.9/24 left\n");
-    dir.write("ctdb.conf", "[cluster]\nnode address = 127.0.0.1\nleader timeout = 2\n");
-    dir.write("ctdb.tunables", "MonitorInterval=1\nRerecoveryTimeout=1\nElectionTimeout=1\n");
-    dir
-}
-
 #[test]
 fn log_names_the_host_that_already_has_our_address() {
     in_namespace(|| {
-        let dir = for_real();
+        let dir = TestDir::for_real("10.0.0.9/24 left\n");
         let neighbour = neighbour("10.0.0.9/24");
         let daemon = dir.start();
         wait_until("it takes the address", || shown("left") == ["10.0.0.9/24"]);
@@ -48,14 +36,14 @@ fn log_names_the_host_that_already_has_our_address() {
         neighbour.inside(|| ip("addr del 10.0.0.9/24 dev right"));
         std::thread::sleep(std::time::Duration::from_millis(500));
         assert_eq!(warned(), 1, "{log}");
-        is_well(&daemon, 64 * 1024);
+        daemon.still_serves();
     });
 }
 
 #[test]
 fn an_address_that_a_script_takes_away_again_is_put_back() {
     in_namespace(|| {
-        let dir = for_real();
+        let dir = TestDir::for_real("10.0.0.9/24 left\n");
         let mark = dir.base().join("lied");
         let body = format!(
             "[ $1 = takeip ] && [ ! -e {0} ] || exit 0\n\
@@ -67,6 +55,6 @@ fn an_address_that_a_script_takes_away_again_is_put_back() {
         wait_until("the script has lied", || mark.exists());
         wait_until("the address is there all the same", || shown("left") == ["10.0.0.9/24"]);
         assert!(!dir.log().contains("ANOTHER HOST"), "{}", dir.log());
-        is_well(&daemon, 64 * 1024);
+        daemon.still_serves();
     });
 }

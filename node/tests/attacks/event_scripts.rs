@@ -3,18 +3,15 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
-use standin_testbed::test_network::{in_namespace, ip, wait_until};
+use standin_testbed::test_network::wait_until;
 
-use super::still_serves::is_well;
-use super::test_daemon::TestDir;
+use super::test_daemon::{TestDir, on_loopback};
 
 const TUNABLES: &str = "MonitorInterval=1\nEventScriptTimeout=2\nMonitorTimeoutCount=1\n";
 const SCRIPT: &str = "events/legacy/00.test.script";
 
 fn with_dir(test: impl FnOnce(&TestDir) + Send + 'static) {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::alone();
+    on_loopback(TestDir::alone, |dir| {
         dir.write("ctdb.tunables", TUNABLES);
         test(&dir);
     });
@@ -72,7 +69,7 @@ fn a_script_that_hangs_is_ended_and_makes_the_node_unhealthy() {
         let first = fs::read_to_string(&pids).unwrap();
         let first = first.lines().next().unwrap();
         wait_until("it is gone", || fs::metadata(format!("/proc/{first}")).is_err());
-        is_well(&daemon, 64 * 1024);
+        daemon.still_serves();
     });
 }
 
@@ -83,7 +80,7 @@ fn event_ends_without_waiting_for_background_children() {
         let daemon = dir.start();
         monitored(dir, "OK");
         wait_until("well", || dir.tool("nodestatus").status == 0);
-        is_well(&daemon, 64 * 1024);
+        daemon.still_serves();
     });
 }
 
@@ -99,7 +96,7 @@ fn event_script_output_is_limited() {
         monitored(dir, "OK");
         println!("a script that babbles: at most {} kB", daemon.memory_peak());
         assert!(daemon.memory_peak() < 64 * 1024, "{} kB", daemon.memory_peak());
-        is_well(&daemon, 64 * 1024);
+        daemon.still_serves();
     });
 }
 
@@ -114,7 +111,7 @@ fn files_that_are_no_event_scripts_are_skipped() {
         let daemon = dir.start();
         wait_until("well", || dir.tool("nodestatus").status == 0);
         monitored(dir, "DISABLED");
-        is_well(&daemon, 64 * 1024);
+        daemon.still_serves();
     });
 }
 
@@ -128,7 +125,7 @@ fn daemon_runs_without_event_scripts() {
                     let _ = fs::remove_dir_all(&path).or_else(|_| fs::remove_file(&path));
                     assert!(!path.exists());
                     let daemon = dir.start();
-                    is_well(&daemon, 64 * 1024);
+                    daemon.still_serves();
                 });
             });
         }

@@ -5,18 +5,13 @@ use std::path::PathBuf;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use standin_testbed::test_network::{cable, in_namespace, ip, shown, wait_until};
+use standin_testbed::test_network::{in_namespace, ip, shown, wait_until};
 
 use super::test_daemon::{Daemon, TestDir};
 
 /// A site whose addresses are its scripts' alone, as with the stock ones; `more` is said in it.
 fn for_real(more: &str) -> TestDir {
-    ip("link set lo up");
-    cable();
-    let mut dir = TestDir::alone();
-    dir.test_mode = false;
-    dir.write("public_addresses", "10.0.0.9/24 left,right\n");
-    dir.write("ctdb.tunables", "MonitorInterval=1\nRerecoveryTimeout=1\nElectionTimeout=1\n");
+    let dir = TestDir::for_real("10.0.0.9/24 left,right\n");
     let body = "case $1 in\ntakeip) ip addr add $3/$4 dev $2 ;;\nreleaseip) ip addr del $3/$4 dev $2 ;;";
     dir.script("events/legacy/10.interface.script", &format!("{body}\n{more}\nesac\nexit 0"));
     fs::remove_file(dir.base().join("events/legacy/00.test.script")).unwrap();
@@ -207,11 +202,7 @@ fn the_daemon_and_its_guard_are_real_time_unless_told_otherwise_and_scripts_are_
             assert_eq!(policy(&fs::read_to_string(&stat).unwrap()), "0");
             drop(daemon);
             // Without the right to it, the log says what that means, and the node goes on.
-            let mut command = dir.command("setpriv");
-            command.args(["--bounding-set=-sys_nice", "--inh-caps=-sys_nice"]);
-            command.args([env!("CARGO_BIN_EXE_standind"), "--foreground"]);
-            let daemon = dir.spawn_as(&mut command);
-            daemon.wait_up();
+            let daemon = dir.start_by("setpriv --bounding-set=-sys_nice --inh-caps=-sys_nice");
             let told = dir.log().contains("`realtime scheduling = false` under [legacy]");
             assert_eq!((policy(&of(daemon.pid())), told), ("0", expected == "1"), "{}", dir.log());
         });

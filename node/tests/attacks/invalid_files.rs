@@ -6,7 +6,7 @@ use nix::net::if_::if_nametoindex;
 use standin_testbed::CommandOutput;
 use standin_testbed::test_network::{in_namespace, ip};
 
-use super::test_daemon::TestDir;
+use super::test_daemon::{TestDir, on_loopback};
 
 /// What is wrong, how it is made so, and what is said about it. `BASE` is the base folder.
 struct InvalidFile {
@@ -214,11 +214,9 @@ fn all_that_is_wrong_is_said_in_one_go() {
 
 #[test]
 fn a_log_that_cannot_be_opened_is_said_before_the_background() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::new();
+    on_loopback(TestDir::new, |dir| {
         conf(&dir, "[logging]\nlocation = file:/nowhere/log\n[cluster]\nnode address = 127.0.0.1\n");
-        let said = CommandOutput::from(dir.command(dir.program("ctdbd")).output().unwrap());
+        let said = dir.as_ctdbd();
         let wanted =
             "standind: /nowhere/log: No such file or directory (os error 2) (expected a file to log to)\n";
         assert_eq!((said.status, said.err.as_str()), (78, wanted));
@@ -227,9 +225,7 @@ fn a_log_that_cannot_be_opened_is_said_before_the_background() {
 
 #[test]
 fn nodes_are_listed_where_ctdb_conf_says() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::alone();
+    on_loopback(TestDir::alone, |dir| {
         dir.write("nodes", "127.0.0.1\n127.0.0.3\n");
         let others = dir.write("others", "127.0.0.1\n127.0.0.2\n");
         for list in ["others", &format!("!/bin/cat {}", others.display())] {
@@ -243,9 +239,7 @@ fn nodes_are_listed_where_ctdb_conf_says() {
 
 #[test]
 fn what_is_odd_or_needs_databases_is_logged_at_the_start() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::alone();
+    on_loopback(TestDir::alone, |dir| {
         dir.write("nodes", "127.0.0.1\n127.0.0.2\n# room 3\n");
         dir.write("home_nodes", "192.168.100.1 1\n192.168.100.2 5\n");
         dir.script("events/legacy/60.nfs.script", "exit 0");

@@ -10,7 +10,6 @@ mod invalid_files;
 mod node_port;
 mod second_daemon;
 mod signals;
-mod still_serves;
 mod syslog;
 mod test_daemon;
 mod too_many_clients;

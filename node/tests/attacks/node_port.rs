@@ -10,13 +10,9 @@ use std::time::Duration;
 use socket2::{Domain, Socket, Type};
 use standin_core::ctdb::types::{Generation, Opcode, Pnn, RequestId};
 use standin_core::ctdb::wire::{Body, ControlRequest, Header, Keepalive, Pdu};
-use standin_testbed::test_network::{LONG, in_namespace, ip, is_hung_up, wait_until};
+use standin_testbed::test_network::{LONG, is_hung_up, wait_until};
 
-use super::still_serves::is_well;
-use super::test_daemon::{Daemon, TestDir};
-
-/// Resident memory of a daemon that was attacked, in kB; idle it holds about 8 MB.
-const MEMORY_MAX_KB: u64 = 64 * 1024;
+use super::test_daemon::{Daemon, TestDir, on_loopback};
 
 const PEER: &str = "127.0.0.2:0";
 const STRANGER: &str = "127.0.0.77:0";
@@ -53,12 +49,10 @@ fn asking(opcode: Opcode) -> Vec<u8> {
 }
 
 fn attacked(test: impl FnOnce(&Daemon<'_>) + Send + 'static) {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::new();
+    on_loopback(TestDir::new, |dir| {
         let daemon = dir.start();
         test(&daemon);
-        is_well(&daemon, MEMORY_MAX_KB);
+        daemon.still_serves();
     });
 }
 
@@ -124,11 +118,11 @@ fn two_thousand_connections_at_once_are_served() {
     attacked(|daemon| {
         for from in [STRANGER, PEER] {
             let held: Vec<_> = (0..2000).map(|_| dial(from)).collect();
-            is_well(daemon, MEMORY_MAX_KB);
+            daemon.still_serves();
             drop(held);
         }
         let held: Vec<_> = (0..2000).map(|_| client(daemon.dir)).collect();
-        is_well(daemon, MEMORY_MAX_KB);
+        daemon.still_serves();
         println!("2000 clients: {} kB", daemon.memory());
         drop(held);
     });
@@ -136,18 +130,13 @@ fn two_thousand_connections_at_once_are_served() {
 
 #[test]
 fn daemon_recovers_from_descriptor_exhaustion() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::new();
-        let mut command = dir.command("prlimit");
-        command.arg("--nofile=128:128").arg(env!("CARGO_BIN_EXE_standind")).arg("--foreground");
-        let daemon = dir.spawn_as(&mut command);
-        daemon.wait_up();
+    on_loopback(TestDir::new, |dir| {
+        let daemon = dir.start_by("prlimit --nofile=128:128");
         let held: Vec<_> = (0..500).map(|_| client(&dir)).collect();
         let strangers: Vec<_> = (0..500).map(|_| dial(STRANGER)).collect();
         sleep(Duration::from_secs(1));
         drop((held, strangers));
-        is_well(&daemon, MEMORY_MAX_KB);
+        daemon.still_serves();
     });
 }
 
@@ -181,9 +170,7 @@ fn a_flood_of_valid_packets_is_read_and_forgotten() {
 
 #[test]
 fn a_peer_that_claims_to_be_another_is_not_believed() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::new();
+    on_loopback(TestDir::new, |dir| {
         let mut command = dir.command(env!("CARGO_BIN_EXE_standind"));
         let daemon = dir.spawn_as(command.arg("--foreground").env("STANDIN_LOG", "debug"));
         daemon.wait_up();
@@ -195,7 +182,7 @@ fn a_peer_that_claims_to_be_another_is_not_believed() {
         let status = dir.tool("status").out;
         let line = status.lines().find(|line| line.starts_with("pnn:2")).expect("a line for each node");
         assert!(line.contains("DISCONNECTED"), "{status}");
-        is_well(&daemon, MEMORY_MAX_KB);
+        daemon.still_serves();
     });
 }
 

@@ -11,10 +11,9 @@ use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::signal::Signal;
 use standin_testbed::CommandOutput;
-use standin_testbed::test_network::{in_namespace, ip, wait_until};
+use standin_testbed::test_network::wait_until;
 
-use super::still_serves::is_well;
-use super::test_daemon::TestDir;
+use super::test_daemon::{TestDir, on_loopback};
 
 const NOTHING: Option<&str> = None;
 
@@ -32,9 +31,7 @@ fn fill(at: &std::path::Path) {
 
 #[test]
 fn second_daemon_names_the_process_that_holds_the_node() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::new();
+    on_loopback(TestDir::new, |dir| {
         let daemon = dir.start();
         for name in ["standind", "ctdbd"] {
             let said = CommandOutput::from(dir.command(dir.program(name)).output().unwrap());
@@ -52,15 +49,13 @@ fn second_daemon_names_the_process_that_holds_the_node() {
         let said = other.refusal();
         let wanted = "standind: another daemon runs here: it listens on 127.0.0.1:4379\n";
         assert_eq!((said.status, said.err.as_str()), (78, wanted));
-        is_well(&daemon, 64 * 1024);
+        daemon.still_serves();
     });
 }
 
 #[test]
 fn the_pid_file_keeps_ctdbd_out_and_is_kept_by_it() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::new();
+    on_loopback(TestDir::new, |dir| {
         let file = dir.base().join("run/ctdbd.pid");
         let whole = libc::flock {
             l_type: libc::F_WRLCK as libc::c_short,
@@ -84,9 +79,7 @@ fn the_pid_file_keeps_ctdbd_out_and_is_kept_by_it() {
 
 #[test]
 fn sockets_whose_files_were_removed_are_opened_anew() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::new();
+    on_loopback(TestDir::new, |dir| {
         let _daemon = dir.start();
         let socket = |name: &str| dir.base().join("run").join(name);
         let both = [socket("ctdbd.socket"), socket("eventd.socket")];
@@ -99,9 +92,7 @@ fn sockets_whose_files_were_removed_are_opened_anew() {
 
 #[test]
 fn the_port_is_the_one_that_the_services_database_has() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::alone();
+    on_loopback(TestDir::alone, |dir| {
         let services = dir.write("services", "ctdb 4390/tcp\n");
         unshare(CloneFlags::CLONE_NEWNS).unwrap();
         mount(NOTHING, "/", NOTHING, MsFlags::MS_REC | MsFlags::MS_PRIVATE, NOTHING).unwrap();
@@ -114,9 +105,7 @@ fn the_port_is_the_one_that_the_services_database_has() {
 
 #[test]
 fn what_a_dead_daemon_left_is_taken_over_at_once() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::new();
+    on_loopback(TestDir::new, |dir| {
         let mut daemon = dir.start();
         for _ in 0..3 {
             daemon.signal(Signal::SIGKILL);
@@ -129,15 +118,13 @@ fn what_a_dead_daemon_left_is_taken_over_at_once() {
             });
             daemon.wait_up();
         }
-        is_well(&daemon, 64 * 1024);
+        daemon.still_serves();
     });
 }
 
 #[test]
 fn a_run_folder_that_is_full_or_read_only_is_said() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::new();
+    on_loopback(TestDir::new, |dir| {
         let run = dir.base().join("run");
         small_disk(&run);
         fill(&run);
@@ -155,9 +142,7 @@ fn a_run_folder_that_is_full_or_read_only_is_said() {
 
 #[test]
 fn a_daemon_goes_on_when_its_log_is_full() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::new();
+    on_loopback(TestDir::new, |dir| {
         let disk = dir.base().join("logs");
         small_disk(&disk);
         let log = disk.join("log");
@@ -169,31 +154,26 @@ fn a_daemon_goes_on_when_its_log_is_full() {
             ),
         );
         // In the background, so that it writes this file.
-        let said = CommandOutput::from(dir.command(dir.program("ctdbd")).output().unwrap());
-        assert_eq!(said.status, 0, "{}", said.err);
-        wait_until("it answers", || dir.tool("pnn").status == 0);
+        dir.start_in_background();
         fill(&disk);
         for _ in 0..3 {
             assert_eq!(dir.tool("disable").status, 0);
             assert_eq!(dir.tool("enable").status, 0);
         }
         assert!(dir.tool("status").out.contains("pnn:0 127.0.0.1"));
-        let _ = dir.tool("shutdown");
-        wait_until("it ends", || !dir.base().join("run/ctdbd.pid").exists());
+        dir.shut_down();
     });
 }
 
 #[test]
 fn a_daemon_goes_on_when_standard_error_takes_nothing() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::new();
+    on_loopback(TestDir::new, |dir| {
         let mut command = dir.command("sh");
         command.args(["-c", "exec \"$0\" --foreground 2> /dev/full", env!("CARGO_BIN_EXE_standind")]);
         let mut daemon = dir.spawn_as(&mut command);
         daemon.wait_up();
         assert_eq!(dir.tool("disable").status, 0);
-        is_well(&daemon, 64 * 1024);
+        daemon.still_serves();
         daemon.signal(Signal::SIGTERM);
         assert_eq!(daemon.ended().code(), Some(0));
     });
@@ -201,9 +181,7 @@ fn a_daemon_goes_on_when_standard_error_takes_nothing() {
 
 #[test]
 fn without_the_capabilities_it_takes_nothing_starts() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let mut dir = TestDir::new();
+    on_loopback(TestDir::new, |mut dir| {
         dir.test_mode = false;
         for missing in ["-net_admin", "-net_raw"] {
             let mut command: Command = dir.command("setpriv");

@@ -5,17 +5,13 @@ use std::process::Stdio;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use standin_testbed::CommandOutput;
-use standin_testbed::test_network::{in_namespace, ip, wait_until};
+use standin_testbed::test_network::wait_until;
 
-use super::still_serves::is_well;
-use super::test_daemon::TestDir;
+use super::test_daemon::{TestDir, on_loopback};
 
 #[test]
 fn in_test_mode_a_daemon_ends_with_the_pipe_it_reads() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::new();
+    on_loopback(TestDir::new, |dir| {
         // As ctdbd's own tests start it.
         let mut command = dir.command(dir.program("ctdbd"));
         let mut daemon = dir.spawn_as(command.arg("-i").stdin(Stdio::piped()));
@@ -28,15 +24,10 @@ fn in_test_mode_a_daemon_ends_with_the_pipe_it_reads() {
 
 #[test]
 fn as_process_1_it_collects_what_scripts_leave_behind() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::alone();
+    on_loopback(TestDir::alone, |dir| {
         dir.write("ctdb.tunables", "MonitorInterval=1\n");
         dir.script("events/legacy/00.test.script", "(sleep 0.1 &)\necho >> \"$CTDB_BASE/ran\"\nexit 0");
-        let mut container = dir.command("unshare");
-        container.args(["--pid", "--fork", "--kill-child", env!("CARGO_BIN_EXE_standind"), "--foreground"]);
-        let mut daemon = dir.spawn_as(&mut container);
-        daemon.wait_up();
+        let mut daemon = dir.start_by("unshare --pid --fork --kill-child");
         let ran = || fs::read_to_string(dir.base().join("ran")).unwrap_or_default().lines().count();
         let enough = ran() + 3;
         wait_until("a script has run three times more", || ran() >= enough);
@@ -50,9 +41,7 @@ fn as_process_1_it_collects_what_scripts_leave_behind() {
 
 #[test]
 fn a_hangup_reloads_the_nodes_and_keeps_them_if_they_are_wrong() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::new();
+    on_loopback(TestDir::new, |dir| {
         let daemon = dir.start();
         // As with ctdbd this one means nothing.
         daemon.signal(Signal::SIGUSR1);
@@ -64,15 +53,13 @@ fn a_hangup_reloads_the_nodes_and_keeps_them_if_they_are_wrong() {
         daemon.signal(Signal::SIGHUP);
         wait_until("a complaint", || dir.log().len() > log);
         assert!(dir.tool("status").out.contains("pnn:3 127.0.0.4"));
-        is_well(&daemon, 64 * 1024);
+        daemon.still_serves();
     });
 }
 
 #[test]
 fn a_hangup_takes_over_what_differs_in_addresses_and_tunables() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::alone();
+    on_loopback(TestDir::alone, |dir| {
         dir.write("ctdb.tunables", "MonitorInterval=20\nKeepaliveLimit=6\nTakeoverTimeout=8\n");
         fs::create_dir(dir.base().join("tunables.d")).unwrap();
         dir.write("tunables.d/20.tunables", "TakeoverTimeout=10\n");
@@ -98,18 +85,14 @@ fn a_hangup_takes_over_what_differs_in_addresses_and_tunables() {
         daemon.signal(Signal::SIGHUP);
         wait_until("a complaint", || dir.log().contains("public_addresses:2:"));
         assert!(dir.tool("ip").out.contains("192.168.100.1"), "a wrong file changes nothing");
-        is_well(&daemon, 64 * 1024);
+        daemon.still_serves();
     });
 }
 
 #[test]
 fn a_hangup_opens_the_log_anew() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::new();
-        let said = CommandOutput::from(dir.command(dir.program("ctdbd")).output().unwrap());
-        assert_eq!((said.status, said.err.as_str()), (0, ""));
-        wait_until("it answers", || dir.tool("pnn").status == 0);
+    on_loopback(TestDir::new, |dir| {
+        dir.start_in_background();
         let (log, moved) = (dir.base().join("log.ctdb"), dir.base().join("log.ctdb.1"));
         fs::rename(&log, &moved).unwrap();
         let pid = fs::read_to_string(dir.base().join("run/ctdbd.pid")).unwrap();
@@ -118,8 +101,7 @@ fn a_hangup_opens_the_log_anew() {
         assert_eq!(dir.tool("disable").status, 0);
         wait_until("it tells", || fs::read_to_string(&log).unwrap().contains("DISABLED"));
         assert!(!fs::read_to_string(&moved).unwrap().contains("DISABLED"));
-        let _ = dir.tool("shutdown");
-        wait_until("it ends", || !dir.base().join("run/ctdbd.pid").exists());
+        dir.shut_down();
     });
 }
 
@@ -127,14 +109,12 @@ fn a_hangup_opens_the_log_anew() {
 fn a_daemon_that_is_still_starting_ends_when_told() {
     std::thread::scope(|scope| {
         for event in ["init", "setup", "startup"] {
-            scope.spawn(move || in_namespace(move || ends_during(event)));
+            scope.spawn(move || on_loopback(TestDir::alone, move |dir| ends_during(&dir, event)));
         }
     });
 }
 
-fn ends_during(event: &str) {
-    ip("link set lo up");
-    let dir = TestDir::alone();
+fn ends_during(dir: &TestDir, event: &str) {
     let mark = dir.base().join("begun");
     let body = format!("[ $1 = {event} ] && touch {} && sleep 1; exit 0", mark.display());
     dir.script("events/legacy/00.test.script", &body);
@@ -147,9 +127,7 @@ fn ends_during(event: &str) {
 
 #[test]
 fn second_sigterm_changes_nothing() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::new();
+    on_loopback(TestDir::new, |dir| {
         let mark = dir.base().join("ended");
         let body = format!("[ $1 = shutdown ] && sleep 1 && echo x >> {}; exit 0", mark.display());
         dir.script("events/legacy/00.test.script", &body);
@@ -165,9 +143,7 @@ fn second_sigterm_changes_nothing() {
 
 #[test]
 fn the_log_is_as_loud_as_the_file_and_then_the_tool_say() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::new();
+    on_loopback(TestDir::new, |dir| {
         let conf = fs::read_to_string(dir.base().join("ctdb.conf")).unwrap();
         dir.write("ctdb.conf", &format!("[logging]\nlog level = WARNING\n{conf}"));
         let daemon = dir.start();

@@ -10,10 +10,9 @@ use std::thread;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::stat::{Mode, SFlag, makedev, mknod};
-use standin_testbed::CommandOutput;
-use standin_testbed::test_network::{in_namespace, ip, wait_until};
+use standin_testbed::test_network::wait_until;
 
-use super::test_daemon::TestDir;
+use super::test_daemon::{TestDir, on_loopback};
 
 const NOTHING: Option<&str> = None;
 
@@ -55,12 +54,9 @@ fn own_devices() {
 fn logs(dir: &TestDir, location: &str, heard: &SyslogReader, so: impl Fn(&str, &str) -> bool) {
     let conf = "[cluster]\nnode address = 127.0.0.1\nleader timeout = 2\n";
     dir.write("ctdb.conf", &format!("[logging]\nlocation = {location}\n{conf}"));
-    let said = CommandOutput::from(dir.command(dir.program("ctdbd")).output().unwrap());
-    assert_eq!((said.status, said.err.as_str()), (0, ""));
-    wait_until("it answers", || dir.tool("pnn").status == 0);
+    dir.start_in_background();
     let pid = std::fs::read_to_string(dir.base().join("run/ctdbd.pid")).unwrap();
-    let _ = dir.tool("shutdown");
-    wait_until("it ends", || !dir.base().join("run/ctdbd.pid").exists());
+    dir.shut_down();
     wait_until(location, || heard.has(|line| so(line, pid.trim())));
 }
 
@@ -79,9 +75,7 @@ fn is_long(line: &str, pid: &str) -> bool {
 
 #[test]
 fn syslog_socket_gets_one_line_per_datagram() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::new();
+    on_loopback(TestDir::new, |dir| {
         own_devices();
         let log = UnixDatagram::bind("/dev/log").unwrap();
         let heard = SyslogReader::listen(move |bytes| log.recv(bytes));
@@ -93,9 +87,7 @@ fn syslog_socket_gets_one_line_per_datagram() {
 
 #[test]
 fn syslog_over_udp_has_both_formats() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::new();
+    on_loopback(TestDir::new, |dir| {
         let log = UdpSocket::bind(("127.0.0.1", 514)).unwrap();
         let heard = SyslogReader::listen(move |bytes| log.recv(bytes));
         logs(&dir, "syslog:udp", &heard, is_short);
@@ -105,9 +97,7 @@ fn syslog_over_udp_has_both_formats() {
 
 #[test]
 fn a_refused_start_is_in_the_configured_log_once_and_in_the_same_words() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::new();
+    on_loopback(TestDir::new, |dir| {
         own_devices();
         let syslog = UnixDatagram::bind("/dev/log").unwrap();
         syslog.set_nonblocking(true).unwrap();
@@ -115,7 +105,7 @@ fn a_refused_start_is_in_the_configured_log_once_and_in_the_same_words() {
         for location in ["syslog", &format!("file:{}", file.display())] {
             let mistake = "[cluster]\nleader timeout = soon\n";
             dir.write("ctdb.conf", &format!("[logging]\nlocation = {location}\n{mistake}"));
-            let refused = CommandOutput::from(dir.command(dir.program("ctdbd")).output().unwrap());
+            let refused = dir.as_ctdbd();
             let text = refused.err.strip_prefix("standind: ").unwrap_or_default().trim_end();
             assert!(refused.status == 78 && text.contains("`soon` is not a number"), "{refused:?}");
             let mut logged = std::fs::read_to_string(&file).unwrap_or_default();
@@ -130,16 +120,11 @@ fn a_refused_start_is_in_the_configured_log_once_and_in_the_same_words() {
 
 #[test]
 fn daemon_serves_without_a_syslog_server() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::new();
+    on_loopback(TestDir::new, |dir| {
         let conf =
             "[logging]\nlocation = syslog:udp\n[cluster]\nnode address = 127.0.0.1\nleader timeout = 2\n";
         dir.write("ctdb.conf", conf);
-        let said = CommandOutput::from(dir.command(dir.program("ctdbd")).output().unwrap());
-        assert_eq!((said.status, said.err.as_str()), (0, ""));
-        wait_until("it answers", || dir.tool("pnn").status == 0);
-        let _ = dir.tool("shutdown");
-        wait_until("it ends", || !dir.base().join("run/ctdbd.pid").exists());
+        dir.start_in_background();
+        dir.shut_down();
     });
 }

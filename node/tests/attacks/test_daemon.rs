@@ -7,9 +7,20 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use standin_testbed::CommandOutput;
-use standin_testbed::test_network::wait_until;
+use standin_testbed::test_network::{cable, in_namespace, ip, wait_until};
 
 use super::common::folder::Folder;
+
+/// Resident memory of a daemon that was attacked, in kB; idle it holds about 8 MB.
+const MEMORY_MAX_KB: u64 = 64 * 1024;
+
+/// Runs a test with such a folder, in a network namespace that has the loopback interface.
+pub(crate) fn on_loopback(dir: fn() -> TestDir, test: impl FnOnce(TestDir) + Send + 'static) {
+    in_namespace(move || {
+        ip("link set lo up");
+        test(dir());
+    });
+}
 
 /// A base folder, gone with its test.
 #[derive(Debug)]
@@ -35,6 +46,16 @@ impl TestDir {
     pub(crate) fn alone() -> Self {
         let dir = Self::new();
         dir.write("nodes", "127.0.0.1\n");
+        dir
+    }
+
+    /// The same outside of test mode, with this public address on the interfaces of a [`cable`].
+    pub(crate) fn for_real(public_addresses: &str) -> Self {
+        ip("link set lo up");
+        cable();
+        let dir = Self { test_mode: false, ..Self::alone() };
+        dir.write("public_addresses", public_addresses);
+        dir.write("ctdb.tunables", "MonitorInterval=1\nRerecoveryTimeout=1\nElectionTimeout=1\n");
         dir
     }
 
@@ -104,6 +125,34 @@ impl TestDir {
         daemon
     }
 
+    /// The same, started by another program: `prlimit --nofile=64`.
+    pub(crate) fn start_by(&self, line: &str) -> Daemon<'_> {
+        let mut words = line.split_whitespace();
+        let mut command = self.command(words.next().expect("a program"));
+        let daemon =
+            self.spawn_as(command.args(words).args([env!("CARGO_BIN_EXE_standind"), "--foreground"]));
+        daemon.wait_up();
+        daemon
+    }
+
+    /// The program under ctdbd's name, until it has gone to the background or has refused to start.
+    pub(crate) fn as_ctdbd(&self) -> CommandOutput {
+        self.command(self.program("ctdbd")).output().unwrap().into()
+    }
+
+    /// Starts a daemon in the background, and waits until it answers.
+    pub(crate) fn start_in_background(&self) {
+        let said = self.as_ctdbd();
+        assert_eq!((said.status, said.err.as_str()), (0, ""));
+        wait_until("it answers", || self.tool("pnn").status == 0);
+    }
+
+    /// Has the stock tool end a daemon, and waits for that.
+    pub(crate) fn shut_down(&self) {
+        let _ = self.tool("shutdown");
+        wait_until("it ends", || !self.base().join("run/ctdbd.pid").exists());
+    }
+
     /// Asks with the stock tool.
     pub(crate) fn tool(&self, line: &str) -> CommandOutput {
         let mut command = self.command("timeout");
@@ -131,6 +180,16 @@ impl Daemon<'_> {
             answers || !Path::new(&format!("/proc/{}/fd", self.pid())).exists()
         });
         assert_eq!(dir.tool("pnn").status, 0, "{}", dir.log());
+    }
+
+    /// Whatever happened, it answers the stock tool, and its memory is bounded.
+    pub(crate) fn still_serves(&self) {
+        let pnn = self.dir.tool("pnn");
+        assert_eq!((pnn.status, pnn.out.trim()), (0, "0"), "{}\n{}", pnn.err, self.dir.log());
+        wait_until("its status", || self.dir.tool("status").out.contains("pnn:0 127.0.0.1"));
+        // What is given back to the system goes a moment later.
+        wait_until(&format!("less than {MEMORY_MAX_KB} kB"), || self.memory() < MEMORY_MAX_KB);
+        assert!(!self.dir.log().contains("panicked"), "{}", self.dir.log());
     }
 
     pub(crate) fn signal(&self, signal: Signal) {

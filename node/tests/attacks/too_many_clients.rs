@@ -4,20 +4,14 @@ use std::fs;
 use std::os::unix::net::UnixStream;
 
 use nix::sys::signal::Signal;
-use standin_testbed::test_network::{in_namespace, ip, wait_until};
+use standin_testbed::test_network::wait_until;
 
-use super::still_serves::is_well;
-use super::test_daemon::TestDir;
+use super::test_daemon::{TestDir, on_loopback};
 
 #[test]
 fn a_crowd_of_clients_leaves_descriptors_for_files() {
-    in_namespace(|| {
-        ip("link set lo up");
-        let dir = TestDir::new();
-        let mut command = dir.command("prlimit");
-        command.args(["--nofile=64:128", env!("CARGO_BIN_EXE_standind"), "--foreground"]);
-        let daemon = dir.spawn_as(&mut command);
-        daemon.wait_up();
+    on_loopback(TestDir::new, |dir| {
+        let daemon = dir.start_by("prlimit --nofile=64:128");
         let limits = fs::read_to_string(format!("/proc/{}/limits", daemon.pid())).unwrap();
         let limit = limits.lines().find(|line| line.starts_with("Max open files")).unwrap();
         assert_eq!(limit.split_whitespace().filter(|word| *word == "128").count(), 2, "{limit}");
@@ -34,6 +28,6 @@ fn a_crowd_of_clients_leaves_descriptors_for_files() {
         assert!(said < 10, "a line a second at most: {said}");
         drop(crowd);
         wait_until("room", || dir.tool("pnn").status == 0);
-        is_well(&daemon, 64 * 1024);
+        daemon.still_serves();
     });
 }
