@@ -1,14 +1,16 @@
 //! Hosts that have other work to do: a cluster with many addresses, in a storm, leaves them their processors.
 
-use std::fs;
-use std::path::PathBuf;
+mod common;
+
 use std::process::{Child, Command};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use nix::time::ClockId;
 use nix::unistd::Pid;
-use standin_testbed::{Network, Options, Program, Testbed, test_has, usable};
+use standin_testbed::{Network, Options, Testbed, test_has, usable};
+
+use self::common::bed::{standind, unique, wait};
 
 const ADDRESSES: usize = 1_000;
 const PROGRAMS: usize = 8;
@@ -54,28 +56,15 @@ impl Drop for Programs {
     }
 }
 
-fn write_cluster_file(bed: &Testbed) {
-    let nodes = [0, 1, 2].map(|node| Network::Private.address(node));
-    let interface = Network::Public.interface();
-    let section = |address| format!("[[address]]\naddress = \"{address}/16\"\ninterface = \"{interface}\"\n");
-    let addresses: String = bed.addresses().iter().map(section).collect();
-    for node in 0..bed.len() {
-        fs::write(bed.folder(node).join("etc/standin.toml"), format!("nodes = {nodes:?}\n{addresses}"))
-            .unwrap();
-    }
-}
-
 #[test]
 fn other_programs_keep_their_processors_while_a_link_of_a_large_cluster_flaps() {
     if !test_has(usable()) {
         return;
     }
-    let ours = Program::Standind { path: PathBuf::from(env!("CARGO_BIN_EXE_standind")), strict: false };
-    let options = Options { public: ADDRESSES, ..Options::new(3, &ours) };
-    let mut bed = Testbed::up(&format!("busy-{}", std::process::id() % 100_000), &options).unwrap();
+    let options = Options { public: ADDRESSES, ..Options::new(3, &standind()) };
+    let mut bed = Testbed::up(&unique("busy"), &options).unwrap();
     // Without CTDB's scripts, which look at each address every few seconds.
-    write_cluster_file(&bed);
-    bed.set_arguments(&["--config", "/etc/ctdb/standin.toml"]).unwrap();
+    bed.go_by(&bed.cluster_file("")).unwrap();
     let programs = Programs::start();
     let alone = programs.processors(|| sleep(ALONE));
     let storm = programs.processors(|| {
@@ -94,13 +83,9 @@ fn other_programs_keep_their_processors_while_a_link_of_a_large_cluster_flaps() 
     assert!(storm > 0.5 * alone, "{storm:.2} processors instead of {alone:.2}");
     drop(programs);
     let served = || (0..3).map(|node| bed.addresses_on(node).unwrap().len()).sum::<usize>();
-    let began = Instant::now();
-    while served() != ADDRESSES {
-        assert!(
-            began.elapsed() < Duration::from_secs(60),
-            "{} of {ADDRESSES} addresses are served",
-            served()
-        );
-        sleep(Duration::from_millis(100));
-    }
+    wait(
+        Duration::from_secs(60),
+        || served() == ADDRESSES,
+        || format!("{} of {ADDRESSES} addresses are served", served()),
+    );
 }

@@ -1,11 +1,13 @@
 //! A cluster by `standin.toml` gets a key while it serves, and another one; then what is forged, recorded or sent with a
 //! wrong key changes nothing.
 
+mod common;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -13,7 +15,9 @@ use serde_json::Value;
 use socket2::{Domain, Protocol, Socket, Type};
 use standin_core::ctdb::types::{Generation, Pnn, RequestId};
 use standin_core::ctdb::wire::{Asked, Header, PublicIp, RequestData, WireAddr, encode_request};
-use standin_testbed::{Client, Network, Observer, Options, Program, Testbed, test_has, usable};
+use standin_testbed::{Client, Observer, Options, Testbed, test_has, usable};
+
+use self::common::bed::{log, served_by_any, standind, unique, wait};
 
 const NODES: usize = 3;
 const LIMIT: Duration = Duration::from_secs(60);
@@ -34,27 +38,19 @@ fn private(node: usize) -> Ipv4Addr {
 
 impl Cluster {
     fn up() -> Self {
-        let program =
-            Program::Standind { path: PathBuf::from(env!("CARGO_BIN_EXE_standind")), strict: false };
-        let name = format!("key-{}", std::process::id() % 100_000);
-        let mut bed = Testbed::up(&name, &Options::new(NODES, &program)).unwrap();
+        let mut bed = Testbed::up(&unique("key"), &Options::new(NODES, &standind())).unwrap();
         bed.set_arguments(&["--config", &format!("{FILES}/standin.toml")]).unwrap();
         let (client, observer) = (Client::start(&bed).unwrap(), Observer::start(&bed).unwrap());
         let cluster = Self { bed, client, observer };
         (0..NODES).for_each(|node| cluster.configure(node, ""));
         cluster.bed.start_all().unwrap();
-        cluster.served_by(&[0, 1, 2]);
+        served_by_any(&cluster.client, &[0, 1, 2], LIMIT);
         cluster
     }
 
     /// Writes a node's file, with these lines about the key.
     fn configure(&self, node: usize, key: &str) {
-        let nodes = (0..NODES).map(|node| format!("'{}'", private(node))).collect::<Vec<_>>().join(", ");
-        let interface = Network::Public.interface();
-        let address =
-            |one: &Ipv4Addr| format!("[[address]]\naddress = '{one}/16'\ninterface = '{interface}'\n");
-        let addresses: String = self.bed.addresses().iter().map(address).collect();
-        let text = format!("nodes = [{nodes}]\nstatus-group = 'games'\n{key}\n{addresses}");
+        let text = self.bed.cluster_file(&format!("status-group = 'games'\n{key}"));
         fs::write(self.bed.folder(node).join("etc/standin.toml"), text).unwrap();
     }
 
@@ -72,11 +68,11 @@ impl Cluster {
     }
 
     fn wait_for_status(&self, node: usize, what: &str, is: impl Fn(&Value) -> bool) {
-        let begin = Instant::now();
-        while !is(&self.status(node)) {
-            assert!(begin.elapsed() < LIMIT, "{what}: {}", self.shell(node, "standin status").1);
-            sleep(Duration::from_millis(200));
-        }
+        wait(
+            LIMIT,
+            || is(&self.status(node)),
+            || format!("{what}: {}", self.shell(node, "standin status").1),
+        );
     }
 
     fn copy_key(&self, from: usize, to: usize) {
@@ -88,15 +84,6 @@ impl Cluster {
     fn reload(&self, node: usize) {
         let (status, said) = self.shell(node, "standin reload");
         assert_eq!(status, 0, "{said}");
-    }
-
-    fn served_by(&self, nodes: &[usize]) {
-        let served = |all: &[(Ipv4Addr, Option<usize>)]| {
-            all.iter().all(|(_, who)| who.is_some_and(|who| nodes.contains(&who)))
-        };
-        if let Err(why) = self.client.wait(Instant::now(), LIMIT, served) {
-            panic!("not served by {nodes:?}: {why}");
-        }
     }
 
     /// Nothing has moved since, and no address was out for long.
@@ -205,11 +192,7 @@ fn only_nodes_with_the_key_have_a_say() {
     assert!(plain.iter().any(|packet| packet[9] == 17), "nodes talk by UDP");
     bed.stop(2).unwrap();
     cluster.say(2, 1, &shutdown(1));
-    let begin = Instant::now();
-    while bed.runs(1).unwrap() {
-        assert!(begin.elapsed() < LIMIT, "a forged order stops a node that has no key");
-        sleep(Duration::from_millis(100));
-    }
+    wait(LIMIT, || !bed.runs(1).unwrap(), || "a forged order stops a node that has no key".into());
     [1, 2].iter().for_each(|&node| bed.start(node).unwrap());
     cluster.wait_for_status(0, "all is well", |status| status["well"] == true);
     // Until a start is over addresses are spread evenly.
@@ -281,7 +264,7 @@ fn only_nodes_with_the_key_have_a_say() {
         0
     );
     cluster.reload(2);
-    cluster.served_by(&[0, 1]);
+    served_by_any(&cluster.client, &[0, 1], LIMIT);
     cluster.wait_for_status(0, "the wrong key is named", |status| {
         let problems = status["nodes"][2]["problems"].to_string();
         problems.contains("has another key than this node") && problems.contains("standin reload")
@@ -292,9 +275,7 @@ fn only_nodes_with_the_key_have_a_say() {
 
     // From the address of a node whose daemon does not run.
     bed.stop(2).unwrap();
-    let lost = |node: usize| {
-        fs::read_to_string(bed.folder(node).join("log/standind.log")).unwrap().matches("lease-lost").count()
-    };
+    let lost = |node: usize| log(bed, node).matches("lease-lost").count();
     let (begin, leases) = (Instant::now(), [0, 1].map(lost));
     let address = WireAddr(SocketAddr::new(bed.addresses()[0].into(), 0));
     for to in [0, 1] {

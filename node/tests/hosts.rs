@@ -4,18 +4,17 @@
 //! Limits are several times what is usual: a busy machine is no failure. The figures are the
 //! bench's (`cargo xtask bench failover`).
 
+mod common;
+
 use std::net::Ipv4Addr;
-use std::path::PathBuf;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use standin_testbed::{Client, Network, Observer, Options, Program, Testbed, has_ctdb, test_has, usable};
 
-const NODES: usize = 3;
+use self::common::bed::{others, served_by_any, served_by_each, standind, unique, wait};
 
-fn ours() -> Program {
-    Program::Standind { path: PathBuf::from(env!("CARGO_BIN_EXE_standind")), strict: false }
-}
+const NODES: usize = 3;
 
 /// A healthy cluster and who watches it.
 struct Hosts {
@@ -27,7 +26,7 @@ struct Hosts {
 impl Hosts {
     /// None if there is nothing to test with; in CI there has to be.
     fn up(name: &str, lock: bool) -> Option<Self> {
-        let mut options = Options::new(NODES, &ours());
+        let mut options = Options::new(NODES, &standind());
         options.lock = lock;
         Self::of(name, &options)
     }
@@ -36,7 +35,7 @@ impl Hosts {
         if !test_has(usable().and_then(|()| has_ctdb())) {
             return None;
         }
-        let bed = Testbed::up(&format!("{name}-{}", std::process::id() % 100_000), options).unwrap();
+        let bed = Testbed::up(&unique(name), options).unwrap();
         let (client, observer) = (Client::start(&bed).unwrap(), Observer::start(&bed).unwrap());
         bed.start_all().unwrap();
         let hosts = Self { bed, client, observer };
@@ -48,11 +47,7 @@ impl Hosts {
     /// kernels and the tool say the same.
     fn all_by(&self, nodes: &[usize], seconds: u64) {
         let limit = Duration::from_secs(seconds);
-        let fine = |all: &[(Ipv4Addr, Option<usize>)]| {
-            all.iter().all(|(_, who)| who.is_some_and(|who| nodes.contains(&who)))
-                && nodes.iter().all(|node| all.iter().any(|(_, who)| *who == Some(*node)))
-        };
-        self.client.wait(Instant::now(), limit, fine).unwrap();
+        served_by_each(&self.client, nodes, limit);
         self.bed.wait_healthy(nodes.len(), limit).unwrap();
         for &node in nodes {
             // The client may have heard of a move that is just over.
@@ -81,15 +76,7 @@ impl Hosts {
 }
 
 fn wait_for(what: &str, is: impl Fn() -> bool) {
-    let began = Instant::now();
-    while !is() {
-        assert!(began.elapsed() < Duration::from_secs(90), "in vain: {what}");
-        sleep(Duration::from_millis(100));
-    }
-}
-
-fn others(node: usize) -> Vec<usize> {
-    (0..NODES).filter(|other| *other != node).collect()
+    wait(Duration::from_secs(90), is, || format!("in vain: {what}"));
 }
 
 #[test]
@@ -111,12 +98,7 @@ fn addresses_stay_served_through_faults_of_network_and_daemon() {
             hosts.bed.restart_network(node, Network::Public).unwrap();
         } else {
             hosts.bed.interface(node, Network::Public, false).unwrap();
-            hosts
-                .client
-                .wait(Instant::now(), Duration::from_secs(20), |all| {
-                    all.iter().all(|(_, who)| who.is_some_and(|who| who != node))
-                })
-                .unwrap();
+            served_by_any(&hosts.client, &others(node), Duration::from_secs(20));
             hosts.bed.interface(node, Network::Public, true).unwrap();
         }
         hosts.all_by(&[0, 1, 2], 60);
@@ -126,12 +108,7 @@ fn addresses_stay_served_through_faults_of_network_and_daemon() {
     let served = hosts.client.of(node);
     let fault = Instant::now();
     hosts.bed.cable(node, Network::Public, false).unwrap();
-    hosts
-        .client
-        .wait(fault, Duration::from_secs(20), |all| {
-            all.iter().all(|(_, who)| who.is_some_and(|who| who != node))
-        })
-        .unwrap();
+    served_by_any(&hosts.client, &others(node), Duration::from_secs(20));
     assert!(hosts.silence(&served, fault) < Duration::from_secs(10));
     hosts.bed.cable(node, Network::Public, true).unwrap();
     hosts.all_by(&[0, 1, 2], 60);
@@ -207,11 +184,7 @@ fn a_link_that_is_cut_one_way_disconnects_the_node() {
     hosts.bed.one_way_loss(node, leader, true).unwrap();
     let dead =
         || !hosts.bed.tool(leader, &["nodestatus", "-n", &node.to_string()]).unwrap().out.contains("OK");
-    let began = Instant::now();
-    while !dead() {
-        assert!(began.elapsed() < Duration::from_secs(60), "the leader counts a silent node as connected");
-        sleep(Duration::from_millis(500));
-    }
+    wait(Duration::from_secs(60), dead, || "the leader counts a silent node as connected".into());
     hosts.bed.one_way_loss(node, leader, false).unwrap();
     hosts.all_by(&[0, 1, 2], 90);
 }
@@ -220,7 +193,7 @@ fn a_link_that_is_cut_one_way_disconnects_the_node() {
 /// recover it lets the stock node lead; when that dies, the survivors serve what it served.
 #[test]
 fn standind_serves_beside_a_stock_node_with_a_database() {
-    let mut options = Options::new(NODES, &ours());
+    let mut options = Options::new(NODES, &standind());
     options.programs[0] = Program::Ctdbd;
     let Some(mut hosts) = Hosts::of("mixed", &options) else { return };
     hosts.bed.kill(1).unwrap();

@@ -4,13 +4,16 @@
 //! Limits are generous: a busy machine is no failure. The figures are the bench's
 //! (`cargo xtask bench failover --quorum`).
 
+mod common;
+
 use std::net::Ipv4Addr;
-use std::path::PathBuf;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use standin_testbed::{Client, Network, Observer, Options, Program, Sighting, Testbed};
 use standin_testbed::{has_ctdb, test_has, usable};
+
+use self::common::bed::{others, served_by_each, standind, unique};
 
 const NODES: usize = 3;
 /// Each is hit in turn, the leader among them.
@@ -30,15 +33,14 @@ struct Cluster {
 impl Cluster {
     /// None if there is nothing to test with; in CI there has to be.
     fn up(name: &str, arguments: &[&str]) -> Option<Self> {
-        Self::running(&ours(), name, arguments)
+        Self::running(&standind(), name, arguments)
     }
 
     fn running(program: &Program, name: &str, arguments: &[&str]) -> Option<Self> {
         if !test_has(usable().and_then(|()| has_ctdb())) {
             return None;
         }
-        let name = format!("{name}-{}", std::process::id() % 100_000);
-        let mut bed = Testbed::up(&name, &Options::new(NODES, program)).unwrap();
+        let mut bed = Testbed::up(&unique(name), &Options::new(NODES, program)).unwrap();
         bed.set_arguments(&[&["--quorum"], arguments].concat()).unwrap();
         let (client, observer) = (Client::start(&bed).unwrap(), Observer::start(&bed).unwrap());
         bed.start_all().unwrap();
@@ -50,13 +52,7 @@ impl Cluster {
 
     /// Waits until every address answers from one of these nodes, and each of them serves.
     fn served_by(&self, nodes: &[usize], limit: Duration) {
-        let served = |all: &[(Ipv4Addr, Option<usize>)]| {
-            all.iter().all(|(_, who)| who.is_some_and(|who| nodes.contains(&who)))
-                && nodes.iter().all(|node| all.iter().any(|(_, who)| *who == Some(*node)))
-        };
-        if let Err(why) = self.client.wait(Instant::now(), limit, served) {
-            panic!("not served by {nodes:?}: {why}");
-        }
+        served_by_each(&self.client, nodes, limit);
         self.never_two_hosts();
     }
 
@@ -73,14 +69,6 @@ impl Drop for Cluster {
             self.never_two_hosts();
         }
     }
-}
-
-fn ours() -> Program {
-    Program::Standind { path: PathBuf::from(env!("CARGO_BIN_EXE_standind")), strict: false }
-}
-
-fn others(node: usize) -> Vec<usize> {
-    ALL.into_iter().filter(|other| *other != node).collect()
 }
 
 #[test]
@@ -167,7 +155,7 @@ fn a_daemon_that_is_stopped_or_killed_is_replaced() {
 #[test]
 fn leases_come_and_go_node_by_node() {
     let Some(mut cluster) = Cluster::running(&Program::Ctdbd, "q-roll", &[]) else { return };
-    for program in [ours(), Program::Ctdbd] {
+    for program in [standind(), Program::Ctdbd] {
         for node in ALL {
             let began = Instant::now();
             cluster.bed.stop(node).unwrap();

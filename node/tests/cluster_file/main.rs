@@ -1,16 +1,19 @@
 //! `standind --config` in network namespaces: three nodes start from one `standin.toml` and no other file, and
 //! its checks, commands and rules hold.
 
+#[path = "../common/mod.rs"]
+mod common;
 mod operator;
 mod options;
 
 use std::fs;
 use std::net::Ipv4Addr;
-use std::path::PathBuf;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use standin_testbed::{Client, Network, Observer, Options, Program, Testbed, test_has, usable};
+use standin_testbed::{Client, Network, Observer, Options, Testbed, test_has, usable};
+
+use self::common::bed::{log, served_by_any, served_by_each, standind, unique, wait};
 
 const NODES: usize = 3;
 const ALL: [usize; NODES] = [0, 1, 2];
@@ -42,11 +45,12 @@ fn file(bed: &Testbed, return_home: bool) -> String {
     text + "[commands]\n" + &command("address-up") + &command("address-down")
 }
 
-/// Hosts with nothing of ctdbd's, that are to go by [`FILE`].
-fn hosts(name: &str, count: usize) -> Testbed {
-    let program = Program::Standind { path: PathBuf::from(env!("CARGO_BIN_EXE_standind")), strict: false };
-    let name = format!("{name}-{}", std::process::id() % 100_000);
-    let mut bed = Testbed::up(&name, &Options::new(count, &program)).unwrap();
+/// Hosts with nothing of ctdbd's, that are to go by [`FILE`]. None if there is nothing to test with; in CI there has to be.
+fn hosts(name: &str, count: usize) -> Option<Testbed> {
+    if !test_has(usable()) {
+        return None;
+    }
+    let mut bed = Testbed::up(&unique(name), &Options::new(count, &standind())).unwrap();
     for node in 0..count {
         let etc = bed.folder(node).join("etc");
         for entry in fs::read_dir(&etc).unwrap() {
@@ -55,7 +59,7 @@ fn hosts(name: &str, count: usize) -> Testbed {
         }
     }
     bed.set_arguments(&["--config", FILE]).unwrap();
-    bed
+    Some(bed)
 }
 
 fn write(bed: &Testbed, text: &str) {
@@ -83,26 +87,12 @@ fn pair_is_home(bed: &Testbed, client: &Client) {
 
 /// Waits until all addresses answer from these nodes, and each of them serves.
 fn served_by(client: &Client, nodes: &[usize]) {
-    served(client, nodes, true);
-}
-
-/// The same whether `each` of them serves or not.
-fn served(client: &Client, nodes: &[usize], each: bool) {
-    let served = |all: &[(Ipv4Addr, Option<usize>)]| {
-        all.iter().all(|(_, who)| who.is_some_and(|who| nodes.contains(&who)))
-            && nodes.iter().all(|node| !each || all.iter().any(|(_, who)| *who == Some(*node)))
-    };
-    if let Err(why) = client.wait(Instant::now(), LIMIT, served) {
-        panic!("not served by {nodes:?}: {why}");
-    }
+    served_by_each(client, nodes, LIMIT);
 }
 
 #[test]
 fn one_file_makes_a_cluster_whose_checks_move_addresses() {
-    if !test_has(usable()) {
-        return;
-    }
-    let bed = hosts("toml", NODES);
+    let Some(bed) = hosts("toml", NODES) else { return };
     write(&bed, &file(&bed, true));
     let (client, observer) = (Client::start(&bed).unwrap(), Observer::start(&bed).unwrap());
     bed.start_all().unwrap();
@@ -128,7 +118,7 @@ fn one_file_makes_a_cluster_whose_checks_move_addresses() {
     };
     let stays = file(&bed, false);
     reload(&stays.replacen("\"eth1\"", "\"eth9\"", 1));
-    let log = fs::read_to_string(bed.folder(1).join("log/standind.log")).unwrap();
+    let log = log(&bed, 1);
     assert!(log.contains("standin.toml:2: there is no interface elsewhere, eth9 here"), "{log}");
     assert!(log.contains("elsewhere is down or has no carrier"), "{log}");
     served_by(&client, &ALL);
@@ -143,11 +133,8 @@ fn one_file_makes_a_cluster_whose_checks_move_addresses() {
     // An address leaves an interface that has lost its link for another of its list.
     shell(&bed, 2, "ip link add elsewhere type veth peer name end && ip link set end up");
     shell(&bed, 2, "ip link set elsewhere up && ip link set eth1 down");
-    let begin = Instant::now();
-    while !shell(&bed, 2, "ip address show dev elsewhere").contains(" 10.78.1.") {
-        assert!(begin.elapsed() < LIMIT, "{}", shell(&bed, 2, "ip address"));
-        sleep(Duration::from_millis(100));
-    }
+    let is_there = || shell(&bed, 2, "ip address show dev elsewhere").contains(" 10.78.1.");
+    wait(LIMIT, is_there, || shell(&bed, 2, "ip address"));
     shell(&bed, 2, "ip link set eth1 up && ip link del elsewhere");
     served_by(&client, &OTHERS);
 
@@ -156,11 +143,9 @@ fn one_file_makes_a_cluster_whose_checks_move_addresses() {
     shell(&bed, 1, "ip link set eth1 down && ip link add elsewhere type veth peer name end");
     shell(&bed, 1, "ip link set end up && ip link set elsewhere up");
     let come = format!("{standin} move {} 1", bed.addresses()[5]);
-    let begin = Instant::now();
-    while !shell(&bed, 1, &format!("{come} >&2; ip address show dev elsewhere")).contains(" 10.78.1.") {
-        assert!(begin.elapsed() < LIMIT, "{}", shell(&bed, 1, "ip address"));
-        sleep(Duration::from_millis(100));
-    }
+    let is_there =
+        || shell(&bed, 1, &format!("{come} >&2; ip address show dev elsewhere")).contains(" 10.78.1.");
+    wait(LIMIT, is_there, || shell(&bed, 1, "ip address"));
     shell(&bed, 1, "ip link del elsewhere && ip link set eth1 up");
     served_by(&client, &OTHERS);
     shell(&bed, 1, &format!("until {standin} status; do sleep 0.1; done"));
@@ -196,10 +181,7 @@ fn one_file_makes_a_cluster_whose_checks_move_addresses() {
 /// Four hosts become two and a third, then three others of which one is new, by edits and reloads alone.
 #[test]
 fn hosts_come_and_go_without_an_outage() {
-    if !test_has(usable()) {
-        return;
-    }
-    let bed = hosts("toml-hosts", 6);
+    let Some(bed) = hosts("toml-hosts", 6) else { return };
     let interface = Network::Public.interface();
     let address =
         |one: &Ipv4Addr| format!("[[address]]\naddress = \"{one}/16\"\ninterface = \"{interface}\"\n");
@@ -230,7 +212,7 @@ fn hosts_come_and_go_without_an_outage() {
         if nodes.contains(&5) {
             bed.start(5).unwrap();
         }
-        served(&client, nodes, false);
+        served_by_any(&client, nodes, LIMIT);
         let in_force = |node: usize| {
             let list = shell(&bed, node, "cat /var/lib/standin/nodes");
             list.lines().count() == 4 && list.matches(" votes stays").count() == 3
@@ -245,17 +227,14 @@ fn hosts_come_and_go_without_an_outage() {
     println!("{address}: {:?}", worst.length());
     // The last loss that a majority of three survives.
     bed.kill_all(4).unwrap();
-    served(&client, &[3, 5], false);
+    served_by_any(&client, &[3, 5], LIMIT);
     assert!(observer.twice().is_empty(), "two hosts answered for one address");
 }
 
 /// IPv6 is off where the address wants to be: another host has it, and the status is true.
 #[test]
 fn an_address_goes_to_a_host_whose_kernel_takes_it() {
-    if !test_has(usable()) {
-        return;
-    }
-    let bed = hosts("toml-six", NODES);
+    let Some(bed) = hosts("toml-six", NODES) else { return };
     let nodes: Vec<String> =
         ALL.iter().map(|&node| format!("{:?}", Network::Private.address(node))).collect();
     let address = format!("address = \"fd89:1::10/64\"\ninterface = \"{}\"", Network::Public.interface());
@@ -263,26 +242,15 @@ fn an_address_goes_to_a_host_whose_kernel_takes_it() {
     write(&bed, &format!("nodes = [{}]\n[[address]]\n{address}\nprefer = {home:?}\n", nodes.join(", ")));
     shell(&bed, 0, &format!("echo 1 >/proc/sys/net/ipv6/conf/{}/disable_ipv6", Network::Public.interface()));
     bed.start_all().unwrap();
-    let begin = Instant::now();
-    while !OTHERS_OF_FIRST.iter().any(|&node| shell(&bed, node, "ip -6 address").contains("fd89:1::10/")) {
-        assert!(begin.elapsed() < LIMIT, "no host has the address");
-        sleep(Duration::from_millis(100));
-    }
+    let has_it = |&node: &usize| shell(&bed, node, "ip -6 address").contains("fd89:1::10/");
+    wait(LIMIT, || OTHERS_OF_FIRST.iter().any(has_it), || "no host has the address".into());
 }
 
 /// As keepalived has them: one host serves all when the other has lost power.
 #[test]
 fn of_two_hosts_one_serves_all() {
-    if !test_has(usable()) {
-        return;
-    }
-    let mut bed = hosts("toml-two", 2);
-    let nodes = [0, 1].map(|node| format!("{:?}", Network::Private.address(node))).join(", ");
-    let interface = Network::Public.interface();
-    let address =
-        |one: &Ipv4Addr| format!("[[address]]\naddress = \"{one}/16\"\ninterface = \"{interface}\"\n");
-    let addresses: String = bed.addresses().iter().map(address).collect();
-    write(&bed, &format!("nodes = [{nodes}]\n{addresses}"));
+    let Some(mut bed) = hosts("toml-two", 2) else { return };
+    write(&bed, &bed.cluster_file(""));
     let client = Client::start(&bed).unwrap();
     bed.start_all().unwrap();
     served_by(&client, &[0, 1]);

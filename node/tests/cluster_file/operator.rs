@@ -2,12 +2,12 @@
 
 use std::fs;
 use std::net::Ipv4Addr;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use serde_json::Value;
-use standin_testbed::{Client, Network, Testbed, test_has, usable};
+use standin_testbed::{Client, Network, Testbed};
 
+use super::common::bed::{log, wait};
 use super::{ALL, LIMIT, NODES, hosts, served_by, shell, write};
 
 const STANDIN: &str = env!("CARGO_BIN_EXE_standin");
@@ -22,51 +22,34 @@ fn standin(bed: &Testbed, arguments: &str) -> (String, i32) {
 /// Waits until `standin status` tells of a trouble and exits with 1, and what monitoring is told besides.
 fn is_told(bed: &Testbed, words: &str, nagios: i32) {
     let begin = Instant::now();
-    loop {
-        let (said, status) = standin(bed, "status");
-        if status == 1 && said.contains(words) {
-            break;
-        }
-        assert!(begin.elapsed() < LIMIT, "status {status}, and not {words:?}: {said}");
-        sleep(Duration::from_millis(200));
-    }
+    let tells = |(said, status): (String, i32)| status == 1 && said.contains(words);
+    wait(LIMIT, || tells(standin(bed, "status")), || format!("not {words:?}: {:?}", standin(bed, "status")));
     // Worse is said while the addresses are on their way.
-    while standin(bed, "status --nagios").1 != nagios {
-        assert!(begin.elapsed() < LIMIT, "not {nagios} but {}", standin(bed, "status --nagios").0);
-        sleep(Duration::from_millis(200));
-    }
+    let (left, told) = (LIMIT.saturating_sub(begin.elapsed()), || standin(bed, "status --nagios"));
+    wait(left, || told().1 == nagios, || format!("not {nagios} but {}", told().0));
 }
 
 fn all_is_well(bed: &Testbed) {
-    let begin = Instant::now();
-    while standin(bed, "status").1 != 0 {
-        assert!(begin.elapsed() < LIMIT, "{}", standin(bed, "status").0);
-        sleep(Duration::from_millis(200));
-    }
+    wait(LIMIT, || standin(bed, "status").1 == 0, || standin(bed, "status").0);
 }
 
 /// Why an address moved last, as node 0 tells it once another reason than that one is there.
 fn why(bed: &Testbed, address: Ipv4Addr, wanted: &str) {
-    let begin = Instant::now();
-    loop {
-        let (said, _) = standin(bed, &format!("why {address} --json"));
-        let told: Value = serde_json::from_str(&said).unwrap();
-        let last = told["moves"].as_array().and_then(|moves| moves.last()).map(|one| one["why"].clone());
-        if last.as_ref().and_then(Value::as_str).is_some_and(|why| why.contains(wanted)) {
-            return;
-        }
-        assert!(begin.elapsed() < LIMIT, "{last:?} and not {wanted:?}");
-        sleep(Duration::from_millis(200));
-    }
+    let last = || {
+        let told: Value = serde_json::from_str(&standin(bed, &format!("why {address} --json")).0).unwrap();
+        Some(told["moves"].as_array()?.last()?["why"].as_str()?.to_owned())
+    };
+    wait(
+        LIMIT,
+        || last().is_some_and(|why| why.contains(wanted)),
+        || format!("{:?} and not {wanted:?}", last()),
+    );
 }
 
 #[test]
 fn an_operator_is_told_what_is_out_while_it_is_and_why() {
-    if !test_has(usable()) {
-        return;
-    }
     // The last host is no node: a device in the same network.
-    let bed = hosts("toml-told", NODES + 1);
+    let Some(bed) = hosts("toml-told", NODES + 1) else { return };
     let device = NODES;
     let nodes = ALL.map(|node| format!("\"{}\"", Network::Private.address(node))).join(", ");
     let interface = Network::Public.interface();
@@ -109,8 +92,7 @@ fn an_operator_is_told_what_is_out_while_it_is_and_why() {
     why(&bed, *address, &format!("vanished from {interface}, and was put back"));
 
     // Another device has the address; heartbeats do not pass; a host has another file.
-    let logs =
-        || ALL.map(|node| fs::read_to_string(bed.folder(node).join("log/standind.log")).unwrap()).concat();
+    let logs = || ALL.map(|node| log(&bed, node)).concat();
     assert!(!logs().contains("ANOTHER HOST"), "{}", logs());
     bed.address_add(device, *address).unwrap();
     is_told(&bed, &format!("answers for {address}"), 1);
@@ -142,7 +124,7 @@ fn an_operator_is_told_what_is_out_while_it_is_and_why() {
     // One sentence a failover, with nodes by their addresses.
     let node = Network::Private.address(1);
     let failover = format!("from node {} to node ", node.split('/').next().unwrap());
-    let log = fs::read_to_string(bed.folder(0).join("log/standind.log")).unwrap();
+    let log = log(&bed, 0);
     let line = log.lines().find(|line| line.contains(&failover)).expect("a line for the failover");
     assert!(line.contains(&format!("moved {address} ")) && line.contains("; out for "), "{line}");
     assert!(!log.contains("pnn"), "{log}");

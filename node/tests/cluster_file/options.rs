@@ -2,9 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use standin_testbed::{Client, Network, Testbed, test_has, usable};
+use standin_testbed::{Client, Network, Testbed};
 
-use super::{ALL, LIMIT, NODES, hosts, served, served_by, shell, write};
+use super::common::bed::served_by_any;
+use super::{ALL, LIMIT, NODES, hosts, served_by, shell, write};
 
 const COMMANDS: [&str; 5] = ["start", "fit", "unfit", "address-up", "address-down"];
 
@@ -43,10 +44,7 @@ fn shows(bed: &Testbed, node: usize, command: &str, wanted: &str, is_there: bool
 
 #[test]
 fn what_comes_with_an_address_follows_it_and_a_stopped_service_costs_seconds() {
-    if !test_has(usable()) {
-        return;
-    }
-    let bed = hosts("toml-options", NODES);
+    let Some(bed) = hosts("toml-options", NODES) else { return };
     let (home, interface) = (bed.addresses()[0], Network::Public.interface());
     let with = |gateway: &str, label: &str| {
         let routes = format!("routes = [\"default via {gateway} table 100\", \"blackhole 198.51.100.0/24\"]");
@@ -116,7 +114,7 @@ fn what_comes_with_an_address_follows_it_and_a_stopped_service_costs_seconds() {
     shows(&bed, 0, &format!("{standin} status || true"), says, true);
     shows(&bed, 2, "cat /run/standin/checks.json", "\"name\":\"base\",\"up\":false", true);
     std::thread::sleep(Duration::from_secs(2));
-    served(&client, &[0, 2], false);
+    served_by_any(&client, &[0, 2], LIMIT);
     let (address, outage) = client.worst_gap(&bed.addresses()[..3], begin, Instant::now()).unwrap();
     assert!(outage.length() < Duration::from_secs(2), "{address} was out: {outage:?}");
 

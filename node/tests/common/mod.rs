@@ -1,4 +1,5 @@
 //! What several of the test programs need.
 #![allow(dead_code, reason = "each test program uses a part")]
 
+pub(crate) mod bed;
 pub(crate) mod folder;

@@ -1,7 +1,5 @@
 //! Imported files on hosts in namespaces: their addresses are served, and a live pair moves over without a lost answer.
 
-use std::net::Ipv4Addr;
-use std::path::PathBuf;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -10,28 +8,15 @@ use standin_testbed::{
     Client, Network, Options, Program, Published, Testbed, has_keepalived, test_has, usable,
 };
 
+use super::common::bed::{served_by_any, standind, unique};
+
 /// A busy machine is no failure.
 const LIMIT: Duration = Duration::from_secs(60);
 /// Where hosts have the new file.
 const FILE: &str = "/etc/ctdb/standin.toml";
 
-fn standind() -> Program {
-    Program::Standind { path: PathBuf::from(env!("CARGO_BIN_EXE_standind")), strict: false }
-}
-
 fn node(number: usize) -> std::net::IpAddr {
     Network::Private.address(number).replace("/24", "").parse().unwrap()
-}
-
-/// Waits until these addresses answer, from one of these nodes.
-fn served(client: &Client, nodes: &[usize], addresses: &[Ipv4Addr]) {
-    let served = |all: &[(Ipv4Addr, Option<usize>)]| {
-        let mut asked = all.iter().filter(|(address, _)| addresses.contains(address));
-        asked.all(|(_, who)| who.is_some_and(|who| nodes.contains(&who)))
-    };
-    if let Err(why) = client.wait(Instant::now(), LIMIT, served) {
-        panic!("not served by {nodes:?}: {why}");
-    }
 }
 
 #[test]
@@ -41,13 +26,13 @@ fn hosts_serve_each_published_configuration_also_without_one_of_them() {
     }
     for published in Published::ALL {
         eprintln!("{}", published.name);
-        let mut bed = published.up(&format!("import-{}", std::process::id() % 100_000), &standind()).unwrap();
+        let mut bed = published.up(&unique("import"), &standind()).unwrap();
         let addresses = published.addresses();
         let client = Client::asking(&bed, &addresses).unwrap();
         bed.start_all().unwrap();
-        served(&client, &[0, 1, 2], &addresses);
+        served_by_any(&client, &[0, 1, 2], LIMIT);
         bed.power_off(0).unwrap();
-        served(&client, &[1, 2], &addresses);
+        served_by_any(&client, &[1, 2], LIMIT);
     }
 }
 
@@ -58,13 +43,13 @@ fn a_live_pair_moves_over_without_a_lost_answer() {
         return;
     }
     let keepalived = Program::Keepalived { advert_ms: 1_000 };
-    let name = format!("move-over-{}", std::process::id() % 100_000);
+    let name = unique("move-over");
     let mut bed = Testbed::up(&name, &Options { public: 1, ..Options::new(2, &keepalived) }).unwrap();
     let client = Client::start(&bed).unwrap();
     bed.start_all().unwrap();
     bed.wait_healthy(2, LIMIT).unwrap();
     let all = bed.addresses().to_vec();
-    served(&client, &[0], &all);
+    served_by_any(&client, &[0], LIMIT);
 
     let files = [0, 1].map(|node| bed.folder(node).join("etc/keepalived.conf"));
     let toml = import(&files, &[node(0), node(1)]).unwrap().toml;
@@ -83,7 +68,7 @@ fn a_live_pair_moves_over_without_a_lost_answer() {
         bed.stop(node).unwrap();
         bed.set_program(node, standind()).unwrap();
         bed.start(node).unwrap();
-        served(&client, &[1], &all);
+        served_by_any(&client, &[1], LIMIT);
         sleep(Duration::from_secs(3));
     }
     let gap = client.worst_gap(&all, begin, Instant::now()).unwrap().1.length();

@@ -1,0 +1,56 @@
+//! Clusters in network namespaces: the daemon that they run, and waiting until they serve.
+
+use std::net::Ipv4Addr;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use standin_testbed::{Client, Program, Testbed};
+
+/// The daemon that was built for these tests.
+pub(crate) fn standind() -> Program {
+    Program::Standind { path: env!("CARGO_BIN_EXE_standind").into(), strict: false }
+}
+
+/// A testbed's name that no other run of the tests has.
+pub(crate) fn unique(name: &str) -> String {
+    format!("{name}-{}", std::process::id() % 100_000)
+}
+
+/// The other two of three nodes.
+pub(crate) fn others(node: usize) -> Vec<usize> {
+    (0..3).filter(|other| *other != node).collect()
+}
+
+/// What a node's daemon has logged.
+pub(crate) fn log(bed: &Testbed, node: usize) -> String {
+    std::fs::read_to_string(bed.folder(node).join("log/standind.log")).unwrap()
+}
+
+/// Waits until every address that the client asks for answers from one of these nodes.
+pub(crate) fn served_by_any(client: &Client, nodes: &[usize], limit: Duration) {
+    served(client, nodes, limit, false);
+}
+
+/// The same, and each of the nodes serves.
+pub(crate) fn served_by_each(client: &Client, nodes: &[usize], limit: Duration) {
+    served(client, nodes, limit, true);
+}
+
+fn served(client: &Client, nodes: &[usize], limit: Duration, each: bool) {
+    let served = |all: &[(Ipv4Addr, Option<usize>)]| {
+        all.iter().all(|(_, who)| who.is_some_and(|who| nodes.contains(&who)))
+            && nodes.iter().all(|node| !each || all.iter().any(|(_, who)| *who == Some(*node)))
+    };
+    if let Err(why) = client.wait(Instant::now(), limit, served) {
+        panic!("not served by {nodes:?}: {why}");
+    }
+}
+
+/// Waits until something is so; after the limit the test fails with what `instead` says.
+pub(crate) fn wait(limit: Duration, is_so: impl Fn() -> bool, instead: impl Fn() -> String) {
+    let begin = Instant::now();
+    while !is_so() {
+        assert!(begin.elapsed() < limit, "{}", instead());
+        sleep(Duration::from_millis(100));
+    }
+}
