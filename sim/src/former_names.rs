@@ -63,6 +63,11 @@ pub(crate) mod interface_script {
     pub use crate::world::scripts::ScriptAction as ScriptAct;
 }
 
+pub(crate) mod run {
+    #[doc(hidden)]
+    pub use crate::panics::{guarded, note_panic};
+}
+
 pub(crate) mod scenario {
     #[doc(hidden)]
     pub use crate::scenario::{json as told, line_diff as difference, parse_fault as faults};
@@ -95,6 +100,16 @@ pub(crate) const CHECKS: &[(&str, &str, &str)] = &[
     ("ctdb", "moves", "takeover-plans"),
     ("ctdb", "unfit", "unfit-nodes"),
     ("ctdb", "maps", "vnn-maps"),
+    ("gossip", "kept", "acknowledged-writes"),
+    ("gossip", "epochs", "config-epochs"),
+    ("gossip", "whole", "convergence"),
+    ("gossip", "failure", "failure-detection"),
+    ("gossip", "strangers", "membership"),
+    ("gossip", "minority", "minority-stops"),
+    ("gossip", "copies", "replica-data"),
+    ("gossip", "service", "slot-availability"),
+    ("gossip", "claims", "slot-ownership"),
+    ("gossip", "told", "slot-updates"),
 ];
 
 #[doc(hidden)]

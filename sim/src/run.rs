@@ -6,6 +6,7 @@ use standin_core::machine::{Level, Noticed};
 use standin_core::time::Duration;
 
 use crate::check::{BoundedWork, Checker, Violation};
+pub use crate::former_names::run::*;
 use crate::kit::Kit;
 use crate::outcome::{AddressOutcome, Exit, Outcome, Verdict};
 use crate::plan::{Plan, Setup, StepAction};
@@ -18,10 +19,6 @@ use crate::world::ids::HostId;
 use crate::world::input_log::LoggedStep;
 use crate::world::time::Moment;
 use crate::world::{News, World};
-
-/// Where they were before.
-#[doc(hidden)]
-pub use crate::panics::{guarded, note_panic};
 
 type NoticeOf<K> = <<K as Kit>::Machine as standin_core::machine::Machine>::Notice;
 

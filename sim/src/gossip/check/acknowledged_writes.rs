@@ -103,10 +103,6 @@ impl Checker<Gossip> for AcknowledgedWrites {
         "acknowledged-writes"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("kept")
-    }
-
     fn promise(&self) -> &'static str {
         "An acknowledged write stays for as long as its master lives and owns the slot."
     }

@@ -49,10 +49,6 @@ impl Checker<Gossip> for ConfigEpochs {
         "config-epochs"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("epochs")
-    }
-
     fn promise(&self) -> &'static str {
         "A node's config epoch only grows, also across restarts."
     }

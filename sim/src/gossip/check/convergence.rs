@@ -138,10 +138,6 @@ impl Checker<Gossip> for Convergence {
         "convergence"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("whole")
-    }
-
     fn promise(&self) -> &'static str {
         "Healed, every node knows every other, and all agree on the owner of each slot."
     }

@@ -214,10 +214,6 @@ impl Checker<Gossip> for FailureDetection {
         "failure-detection"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("failure")
-    }
-
     fn promise(&self) -> &'static str {
         "A node is marked FAIL after reports of a majority only, and unmarked by rule only."
     }

@@ -108,10 +108,6 @@ impl Checker<Gossip> for Membership {
         "membership"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("strangers")
-    }
-
     fn promise(&self) -> &'static str {
         "Nodes become known by MEET or by the gossip of a known node only."
     }

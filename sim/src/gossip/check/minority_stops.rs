@@ -151,10 +151,6 @@ impl Checker<Gossip> for MinorityStops {
         "minority-stops"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("minority")
-    }
-
     fn promise(&self) -> &'static str {
         "A node that cannot reach a majority stops serving in time."
     }

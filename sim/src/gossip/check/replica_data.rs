@@ -76,10 +76,6 @@ impl Checker<Gossip> for ReplicaData {
         "replica-data"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("copies")
-    }
-
     fn promise(&self) -> &'static str {
         "Healed, a replica has the data of its master; an agreed failover loses none."
     }

@@ -71,10 +71,6 @@ impl Checker<Gossip> for SlotAvailability {
         "slot-availability"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("service")
-    }
-
     fn promise(&self) -> &'static str {
         "Measures how long a slot has no owner that serves it, or two."
     }

@@ -85,10 +85,6 @@ impl Checker<Gossip> for SlotOwnership {
         "slot-ownership"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("claims")
-    }
-
     fn promise(&self) -> &'static str {
         "A slot changes its owner only by a later config epoch."
     }

@@ -82,10 +82,6 @@ impl Checker<Gossip> for SlotUpdates {
         "slot-updates"
     }
 
-    fn former_name(&self) -> Option<&'static str> {
-        Some("told")
-    }
-
     fn promise(&self) -> &'static str {
         "A node that claims a slot with an old epoch is corrected by an UPDATE."
     }
