@@ -164,13 +164,13 @@ fn a_follower_is_cut_off_and_heals() {
 fn with_a_lock_only_its_holders_side_serves_more() {
     let Some(hosts) = Hosts::up("lock", true) else { return };
     let node = hosts.bed.leader(0).unwrap();
-    let had = |node: usize| hosts.bed.addresses_on(node).unwrap();
-    let before: Vec<_> = others(node).into_iter().map(had).collect();
+    let held = |node: usize| hosts.bed.addresses_on(node).unwrap();
+    let before: Vec<_> = others(node).into_iter().map(held).collect();
     hosts.bed.partition(Network::Private, &[&[], &[node]]).unwrap();
     sleep(Duration::from_secs(40));
     // The leader kept the lock: its side goes on, the others cannot recover.
-    assert_eq!(had(node), hosts.bed.addresses());
-    let after: Vec<_> = others(node).into_iter().map(had).collect();
+    assert_eq!(held(node), hosts.bed.addresses());
+    let after: Vec<_> = others(node).into_iter().map(held).collect();
     assert_eq!(after, before, "no recovery without the lock");
     hosts.bed.heal(Network::Private).unwrap();
     hosts.all_by(&[0, 1, 2], 90);

@@ -221,22 +221,22 @@ pub fn expand<A: Clone + PartialEq + 'static>(
         let mut at = Moment::START + PEACE + Duration::from_millis(rng.below(busy * 1_000));
         while at < until {
             let (begun, lasts) = (at, rng.span(family.lasts.0, family.lasts.1));
-            if let Some(deed) = (family.draw)(&mut rng, &setup) {
-                let mut follows = match &deed {
+            if let Some(drawn) = (family.draw)(&mut rng, &setup) {
+                let mut follows = match &drawn {
                     StepAction::Fault(fault) => fault.undo().map(StepAction::Fault),
                     StepAction::Protocol(action) => undo(action).map(StepAction::Protocol),
                     StepAction::Look => None,
                 };
-                let mut done = vec![deed.clone()];
-                steps.push(Step { at, deed, family: Some(family.name) });
-                while let Some(deed) = follows.take_if(|_| at + lasts < until) {
+                let mut done = vec![drawn.clone()];
+                steps.push(Step { at, deed: drawn, family: Some(family.name) });
+                while let Some(undoing) = follows.take_if(|_| at + lasts < until) {
                     at += lasts;
                     // What is undone by something new goes on: a rolling restart by the next node.
-                    if let StepAction::Protocol(action) = &deed {
-                        done.push(deed.clone());
+                    if let StepAction::Protocol(action) = &undoing {
+                        done.push(undoing.clone());
                         follows = undo(action).map(StepAction::Protocol).filter(|next| !done.contains(next));
                     }
-                    steps.push(Step { at, deed, family: None });
+                    steps.push(Step { at, deed: undoing, family: None });
                 }
             }
             at = at.max(begun + lasts) + Duration::from_millis(rng.between(1_000, busy * 2_000));

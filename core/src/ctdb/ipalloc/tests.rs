@@ -129,8 +129,8 @@ proptest! {
             let Some(before) = *before else { continue };
             let Some(Pnn(after)) = *after else { panic!("{address} was dropped") };
             let candidate = problem.forced.contains(&Pnn(after)) || !stayed.contains(&Some(after as usize));
-            let free = candidate && !problem.no_ip_failback && !problem.no_ip_takeover;
-            prop_assert!(after as usize == before || free, "{} went from n{} to n{}", address, before, after);
+            let may_move = candidate && !problem.no_ip_failback && !problem.no_ip_takeover;
+            prop_assert!(after as usize == before || may_move, "{} went from n{} to n{}", address, before, after);
         }
     }
 

@@ -46,10 +46,10 @@ impl Gossip {
             if self.importing.contains_key(&slot) {
                 continue;
             }
-            let free = owner.is_none_or(|owner| {
+            let claim_wins = owner.is_none_or(|owner| {
                 self.table.unclaimed.contains(slot) || self.table.get(owner).epoch < epoch || stale_wins
             });
-            if !free {
+            if !claim_wins {
                 continue;
             }
             if owner == Some(Ix::ME) && self.data.has_keys(slot) {

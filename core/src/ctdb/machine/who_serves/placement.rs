@@ -292,10 +292,10 @@ impl Placement {
             let mut all = able.clone();
             all.extend(report.lists().holds.iter().copied());
             let owner = |address: &IpAddr| report.lists().holds.contains(address).then_some(pnn);
-            let free = |address: &&IpAddr| fixed.get(*address).is_none_or(|to| *to == member(pnn));
+            let may_come = |address: &&IpAddr| fixed.get(*address).is_none_or(|to| *to == member(pnn));
             NodeView {
                 known: all.iter().map(|address| (*address, owner(address))).collect(),
-                available: able.iter().filter(free).copied().collect(),
+                available: able.iter().filter(may_come).copied().collect(),
             }
         };
         let problem = Problem {
@@ -422,8 +422,8 @@ impl Placement {
                 .or(if stays { holder.or(best) } else { best.or(holder) })
                 .or_else(|| if alone { None } else { least() });
             // One that wants nothing in particular is spread with the others.
-            let free = alone && one.nodes.is_empty() && by_hand.is_none();
-            if let Some(to) = to.filter(|_| !free) {
+            let is_spread = alone && one.nodes.is_empty() && by_hand.is_none();
+            if let Some(to) = to.filter(|_| !is_spread) {
                 fixed.extend(group.iter().map(|one| (one.address, to)));
             }
         }
