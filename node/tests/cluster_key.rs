@@ -238,7 +238,7 @@ fn only_nodes_with_the_key_have_a_say() {
     cluster.nothing_happened(begin, "another key");
     cluster.wait_for_status(0, "all is well", |status| status["well"] == true);
 
-    // Who only asks is no root; what changes something is for root alone.
+    // A user that only asks needs no root; what changes something is for root alone.
     let install = "install -m 755 $(command -v standin) /run/standin-for-all";
     assert_eq!(cluster.shell(0, install).0, 0);
     let as_games = |what: &str| {

@@ -49,7 +49,7 @@ pub struct Run<K: Kit> {
     broken: Option<Broken>,
     /// How often each kind was noticed.
     kinds: Vec<u64>,
-    /// Who noticed what since the last step of a scenario.
+    /// Which host noticed what since the last step of a scenario.
     recent: BTreeSet<(HostId, usize)>,
     faults: BTreeMap<String, u64>,
     setup: Setup,

@@ -141,7 +141,7 @@ fn handshakes_and_connections_of_unknown_nodes_are_limited() {
     assert_eq!(node.closed.len(), 2_000 - 1_024);
     let shaking = node.machine.table().iter().filter(|(_, node)| node.in_handshake()).count();
     assert_eq!(shaking, 1_024);
-    // Nobody answers: they are forgotten, and the silent streams are closed.
+    // No node answers: they are forgotten, and the silent streams are closed.
     node.pass(Duration::from_secs(30));
     assert_eq!(node.machine.table().len(), 3);
     assert!(links.iter().all(|link| node.closed.contains(link)));

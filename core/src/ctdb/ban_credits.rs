@@ -63,7 +63,7 @@ impl Culprits {
     }
 }
 
-/// Who made a takeover run fail: one is reported, however many did.
+/// The nodes that made a takeover run fail; one of them is reported.
 ///
 /// A failed control is one credit to its node. Of controls sent in parallel, a group, only the
 /// first that fails counts. A step is one group, or one group an address.

@@ -299,7 +299,7 @@ pub struct Fixes {
     /// order may have been long under way, and another node serve the address by now. And a node that
     /// is told to stop has its addresses moved first; ctdbd before 4.23 drops them.
     pub run_after_change: bool,
-    /// Who asks for a change of an address that is under way already is answered when it is done.
+    /// A request for a change of an address that is under way already is answered when that is done.
     /// In ctdbd that is a failure, which ends the run and costs credits. An address that is on its
     /// way in when it is wanted gone is released as soon as it has come; ctdbd says at once that it
     /// does not have it. (Either waits while it gives up everything: ctdbd hears nothing then.)
@@ -316,8 +316,8 @@ pub struct Fixes {
     /// no location master if there are volatile ones. Otherwise it hears of them in that recovery,
     /// and the cluster recovers once more without it as one.
     pub ask_for_databases: bool,
-    /// Who holds the cluster lock when an election begins leads. In ctdbd 4.17 it stays what it
-    /// was, and if it followed no leader then none ever leads (4.24 mended that). And who leads without
+    /// The node that holds the cluster lock when an election begins leads. In ctdbd 4.17 it stays what it
+    /// was, and if it followed no leader then none ever leads (4.24 mended that). And a node that leads without
     /// the lock has another election held where bans are off: no ban ends its time.
     pub holder_leads: bool,
     /// Addresses that a `shutdown` event leaves which fails or hangs are taken off by us. ctdbd

@@ -1,4 +1,4 @@
-//! Who wins an election, and what a vote says.
+//! Which node wins an election, and what a vote says.
 
 use core::cmp::Reverse;
 
@@ -9,7 +9,7 @@ use super::wire::{Election, TimeVal};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Candidate {
-    /// Who we are.
+    /// The candidate's own number.
     pub(super) pnn: Pnn,
     /// Our own flags.
     pub(super) flags: NodeFlags,

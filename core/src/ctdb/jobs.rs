@@ -53,7 +53,7 @@ pub(super) enum Purpose {
     LockCheck,
 }
 
-/// Who wants a file read again.
+/// What has asked for a file to be read again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) enum Reloader {

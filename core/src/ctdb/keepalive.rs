@@ -1,4 +1,4 @@
-//! Who is alive: any packet counts, silence is counted in ticks.
+//! Which nodes are alive: any packet counts, silence is counted in ticks.
 
 use alloc::vec::Vec;
 

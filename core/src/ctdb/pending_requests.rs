@@ -8,7 +8,7 @@ use super::types::{Opcode, Pnn, RequestId};
 use crate::machine::LinkId;
 use crate::time::{Duration, Instant};
 
-/// Who asked a control, and under which number.
+/// The sender of a control, and its number for the request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) enum Asker {
@@ -24,7 +24,7 @@ pub(super) enum Asker {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Ticket {
-    /// Who asked.
+    /// The part that asked.
     pub(super) task: Task,
     /// Which gathering: an answer to an earlier one is dropped.
     pub(super) serial: u32,
@@ -32,7 +32,7 @@ pub(super) struct Ticket {
     pub(super) part: u32,
 }
 
-/// Who asks on our behalf.
+/// The part of this daemon that asks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) enum Task {

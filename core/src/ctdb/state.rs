@@ -49,9 +49,9 @@ pub(super) struct State {
     pub(super) generation: Generation,
     /// The location masters.
     pub(super) vnn_map: Vec<Pnn>,
-    /// Whom we follow.
+    /// The leader that this node follows.
     pub(super) leader: Option<Pnn>,
-    /// Who led before, and since when it is as it is.
+    /// The leader before the present one.
     pub(super) former_leader: Option<Pnn>,
     pub(super) leader_since: Instant,
     /// When START_RECOVERY and END_RECOVERY last came.

@@ -59,7 +59,7 @@ impl Subscribers {
         self.wanted.contains(&(srvid, link))
     }
 
-    /// Who gets a message, each client once: those registered for its server id, then those
+    /// The clients that get a message, each once: those registered for its server id, then those
     /// registered for everything.
     pub(super) fn wants(&self, srvid: SrvId) -> impl Iterator<Item = LinkId> + '_ {
         let all = self.registered(SrvId::ALL).filter(move |&link| !self.has(link, srvid));

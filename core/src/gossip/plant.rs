@@ -14,7 +14,7 @@ plants! {
     ReportsNeverExpire "reports-never-expire",
     /// Two masters may keep the same config epoch.
     CollisionIgnored "collision-ignored",
-    /// Who claims slots with an old epoch is not told.
+    /// A node that claims slots with an old epoch is not told.
     UpdateNotSent "update-not-sent",
     /// Gossip from a sender we do not know is believed.
     StrangerBelieved "stranger-believed",
@@ -26,7 +26,7 @@ plants! {
     EpochNotBumped "epoch-not-bumped",
     /// A failed owner of slots that answers is well at once.
     FailClearedEarly "fail-cleared-early",
-    /// Who was forgotten may come back by gossip at once.
+    /// A node that was forgotten may come back by gossip at once.
     BlacklistIgnored "blacklist-ignored",
     /// A master that sees no majority goes on serving.
     MinorityServes "minority-serves",
@@ -42,6 +42,6 @@ plants! {
     WriteNotPassedOn "write-not-passed-on",
     /// A master that loses a slot to another deletes all it has.
     LossClearsAll "loss-clears-all",
-    /// Who takes a master's place has forgotten what it replicated.
+    /// A node that takes a master's place has forgotten what it replicated.
     WinnerForgets "winner-forgets",
 }

@@ -12,7 +12,7 @@ pub struct Ballot {
     pub current: Epoch,
     /// The epoch the voter last voted in.
     pub last_vote: Epoch,
-    /// Who asks is a replica of a master the voter knows.
+    /// The candidate is a replica of a master the voter knows.
     pub is_replica: bool,
     /// That master failed, in the voter's eyes.
     pub master_failed: bool,

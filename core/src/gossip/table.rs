@@ -1,4 +1,4 @@
-//! Who is known, and who owns which slot: this node's picture of the cluster.
+//! The known nodes and their slots: this node's picture of the cluster.
 
 mod name_dictionary;
 mod node;
@@ -68,13 +68,13 @@ pub struct Table {
     free: Vec<Ix>,
     /// The places in use, for draws.
     places: Vec<Ix>,
-    /// Whom the tick has to look at, however lately it answered: see [`PacketFields::is_well`].
+    /// Nodes that the tick has to look at, however lately they answered: see [`PacketFields::is_well`].
     #[cfg_attr(feature = "serde", serde(with = "places"))]
     unwell: FixedBitSet,
-    /// Who answered, the latest last.
+    /// The nodes that answered, the latest last.
     news: VecDeque<Ix>,
     names: Names,
-    /// Who has a name, by its number.
+    /// The node that has a name, by its number.
     named: Vec<u16>,
     /// The owner of each slot.
     owners: Vec<u16>,
@@ -188,12 +188,12 @@ impl Table {
         self.glances[at.at()].pong_received = when.into();
     }
 
-    /// Who answered, the latest first. Nodes may be there more than once.
+    /// The nodes that answered, the latest first. Nodes may be there more than once.
     pub(super) fn news(&self) -> impl Iterator<Item = Ix> {
         self.news.iter().rev().copied()
     }
 
-    /// Whom there may be something to do for, in the order of their places: nodes without
+    /// Nodes for which there may be something to do, in the order of their places: nodes without
     /// a link or with an open ping; and of these places the nodes that have been silent for so long.
     pub(super) fn neglected(&self, now: Instant, span: Duration, of: Range<usize>) -> FixedBitSet {
         let mut due = self.unwell.clone();
@@ -206,14 +206,14 @@ impl Table {
         due
     }
 
-    /// Who has this name.
+    /// The node that has this name.
     #[must_use]
     #[inline]
     pub fn find(&self, id: &NodeId) -> Option<Ix> {
         self.find_raw(id.bytes())
     }
 
-    /// Who has the name that these bytes would be.
+    /// The node that has the name that these bytes would be.
     #[must_use]
     #[inline]
     pub fn find_raw(&self, id: &[u8; NodeId::LENGTH]) -> Option<Ix> {
@@ -243,7 +243,7 @@ impl Table {
         self.iter().map(|(at, _)| at).collect()
     }
 
-    /// Who has these names, [`AT_ONCE`] at most. Each part of memory is asked for all of them
+    /// The nodes of these names, [`AT_ONCE`] at most. Each part of memory is asked for all of them
     /// at once, what is seen of them at a glance too.
     pub(super) fn find_each<'i>(
         &self,
@@ -387,7 +387,7 @@ impl Table {
         self.enlist(at);
     }
 
-    /// Who owns a slot.
+    /// The node that owns a slot.
     #[must_use]
     #[inline]
     pub fn owner(&self, slot: u16) -> Option<Ix> {
@@ -432,7 +432,7 @@ impl Table {
         self.size() / 2 + 1
     }
 
-    /// Who replicates a master.
+    /// The replicas of a master.
     pub fn replicas_of(&self, master: Ix) -> impl Iterator<Item = (Ix, &Node)> + Clone {
         self.iter().filter(move |(_, node)| node.master == Some(master))
     }

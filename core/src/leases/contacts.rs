@@ -36,7 +36,7 @@ impl Contacts {
         before.is_none_or(|before| now.since(before) >= window)
     }
 
-    /// Whom this node has heard within `window`.
+    /// The nodes that this node has heard within `window`.
     pub(super) fn heard(&self, now: Instant, window: Duration) -> Members {
         let lately = |contact: &Contact| contact.heard.is_some_and(|at| now.since(at) < window);
         self.members.iter().filter(|(_, contact)| lately(contact)).map(|(member, _)| *member).collect()

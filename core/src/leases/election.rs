@@ -54,7 +54,7 @@ impl Leases {
             out.push(Effect::Send(from, Message::Answer { number: 0, life: 0, term: self.term, knows }));
             return;
         }
-        // Who reaches more would soon have to lead instead, if the last leader has not chosen.
+        // A node that reaches more would soon have to lead instead, if the last leader has not chosen.
         let chosen = self.successor == Some(from);
         let waited = self.leaderless.is_some_and(|since| now.since(since) >= BEST_FIRST);
         if self.lease_began && !waited && !chosen && self.reach(now) > reaches {

@@ -57,7 +57,7 @@ struct Question {
     sent: Instant,
     /// For how long answers count: twice as long each time that too few came.
     lasts: Duration,
-    /// Who has said so, the leader included.
+    /// The nodes that have said so, the leader included.
     by: BTreeSet<Member>,
 }
 
@@ -111,7 +111,7 @@ pub(super) struct Leader {
     orders: BTreeMap<(Member, u64), Vec<(u64, Addresses)>>,
     questions: BTreeMap<Member, Question>,
     blocked: BTreeMap<Member, Blocked>,
-    /// Who is to have each address; none until it is known, and until then all stays as it is.
+    /// Which node is to have each address; none until it is known, and until then all stays as it is.
     goal: Option<BTreeMap<IpAddr, Member>>,
     /// Orders may have to be others than the last.
     plans_anew: bool,
@@ -119,7 +119,7 @@ pub(super) struct Leader {
     sent: BTreeMap<Member, Instant>,
     /// Lives whose lease has ended, as a majority said at that time.
     gone: Vec<(Member, u64, Instant)>,
-    /// Who is not heard.
+    /// The nodes that are not heard.
     pub(super) silent: Vec<Member>,
     /// When the leader has to look again: a node may be silent then, or a question lost.
     pub(super) due: Instant,
@@ -289,7 +289,7 @@ impl Leader {
                     self.due = self.due.min(now + ASK_AGAIN);
                 }
             }
-            // Who has just been elected may not have heard all.
+            // A node that has just been elected may not have heard all.
             if self.keeps_waiting(view, voter) && now.since(since) >= UNHEARD_MAX {
                 let successor = view.better_leader(voter);
                 if successor.is_some() {

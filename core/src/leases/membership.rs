@@ -38,7 +38,7 @@ pub struct Membership {
     file: (Vec<IpAddr>, u32),
     /// When each node was last heard, and what its file says.
     heard: BTreeMap<IpAddr, (Instant, u32)>,
-    /// Who has lost its vote since this node started: it may not know.
+    /// Nodes that have lost their vote since this node started: they may not know.
     former: BTreeSet<IpAddr>,
     /// Others go by a later list, which does not name this node.
     is_out: bool,
@@ -60,7 +60,7 @@ struct Next {
     kept: bool,
     /// Others go by it already.
     in_use: bool,
-    /// Who wants to know that it is kept; none if this node made it.
+    /// The node that wants to know that it is kept; none if this node made it.
     by: Option<IpAddr>,
     /// On whose disks it is.
     kept_by: BTreeSet<Member>,
@@ -217,7 +217,7 @@ impl Membership {
         }
         leases.hear_term(list.made.term);
         if list.find(self.me).is_none() {
-            // Who has never belonged to it waits to be taken in.
+            // A node that has never belonged to it waits to be taken in.
             if in_use && knows && !self.is_new() && !self.is_out {
                 (self.next, self.is_out, self.news) = (None, true, true);
                 // Its number may be another's by now.
@@ -299,7 +299,7 @@ impl Membership {
             return;
         }
         if self.is_outvoted(now) {
-            // Who has read the file leads on: this node may not even be in it.
+            // A node that has read the file leads on: this node may not even be in it.
             return leases.make_way_for(now, |_| true, out);
         }
         let is_own = |next: &Next| next.by.is_none() && next.list.made.term == leases.term();

@@ -25,7 +25,7 @@ use crate::time::Duration;
 pub struct Term {
     /// Counted up with each election.
     pub number: u64,
-    /// Who stands, or leads.
+    /// The node that stands, or leads.
     pub leader: Member,
     /// In which life.
     pub life: u64,
@@ -154,7 +154,7 @@ pub enum Message {
     Resigned {
         /// Which.
         term: Term,
-        /// Who is to stand first.
+        /// The node that is to stand first.
         successor: Option<Member>,
     },
     /// Says that a majority found the lease of this life ended: who hears from it again tells it so.
@@ -208,7 +208,7 @@ pub const VERSION: u32 = 2;
 pub struct Said {
     /// By which version.
     pub version: u32,
-    /// Who sent it.
+    /// The node that sent it.
     pub from: Member,
     /// Names the list of voters that it goes by.
     pub voters: u64,

@@ -248,7 +248,7 @@ impl Leases {
         self.leader.is_some()
     }
 
-    /// Who leads, as far as this node knows.
+    /// The node that leads, as far as this node knows.
     #[must_use]
     pub fn leader(&self) -> Option<Member> {
         let known = self.leads() || !self.vacant && self.term.number > 0;
@@ -307,7 +307,7 @@ impl Leases {
         self.leader.iter().flat_map(Leader::holders)
     }
 
-    /// Who has a vote. Nodes count each other's words only if their lists are equal.
+    /// The nodes that have a vote. Nodes count each other's words only if their lists are equal.
     #[must_use]
     pub fn voters(&self) -> &[Member] {
         &self.voters
@@ -477,7 +477,7 @@ impl Leases {
                     self.complete = false;
                     self.put_on(now, out);
                 }
-                // Who waits for the last one hears of it at once.
+                // A node that waits for the last address hears of it at once.
                 if !self.is_leaving() {
                     self.heartbeat_at = now;
                 }

@@ -1,4 +1,4 @@
-//! Who belongs to a cluster, and who of them has a vote: the list that its nodes agree on, and keep on disk.
+//! The nodes of a cluster, and which of them vote: the list that they agree on, and keep on disk.
 //!
 //! A node keeps its number while others come and go.
 

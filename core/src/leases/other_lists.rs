@@ -37,7 +37,7 @@ impl Leases {
                     }
                     self.give_up(now, out);
                 }
-                // Who has no vote by that list may not be told of its addresses.
+                // A node that has no vote by that list may not be told of its addresses.
                 report.lists.as_ref().map_or(report.leased, |lists| !lists.holds.is_empty())
             }
             Message::Over { life } => {
@@ -73,7 +73,7 @@ impl Leases {
         (self.began, self.born, self.other_list) = (now, now, Some(now));
     }
 
-    /// Who serves goes by the same list now.
+    /// The nodes that serve go by the same list now.
     pub(super) fn end_waiting(&mut self) {
         (self.born, self.silent_until, self.other_list) = (self.began, Instant::START, None);
     }
@@ -85,7 +85,7 @@ impl Leases {
         self.is_new(now) && self.other_list.is_some_and(|at| now < at + longest)
     }
 
-    /// Who goes by the same list hears of another one from who has just heard it itself, so that it is no echo.
+    /// Tells a node with the same list of another list, but only of one that was just heard directly: no echo.
     pub(super) fn tell_of_other_list(&self, now: Instant, to: Member, out: &mut Vec<Effect>) {
         if self.other_list.is_some_and(|at| now < at + self.timing.lease) {
             out.push(Effect::Send(to, Message::ServedElsewhere { by_sender: false }));

@@ -8,7 +8,7 @@ pub type Plants = crate::plants::Plants<Plant>;
 plants! {
     /// The own lease counts from the answer.
     CountsFromAnswer "lease-counts-from-answer",
-    /// Who answers counts neither drift nor fence.
+    /// A node that answers counts neither drift nor fence.
     NoMargin "lease-without-margin",
     /// A majority of the living is enough.
     LivingMajority "majority-of-the-living",
@@ -16,7 +16,7 @@ plants! {
     NewcomerSpeaks "newcomer-speaks",
     /// An answer renews a lease that had ended.
     LeaseRevives "lease-revives",
-    /// Who has said that a lease ended goes on answering that node.
+    /// A node that has said that a lease ended goes on answering that node.
     VoucherAnswers "voucher-answers",
     /// A new leader gives addresses before all have reported.
     GivesUnheard "gives-unheard",

@@ -1,4 +1,4 @@
-//! Who has a vote: the list changes by one node at a time.
+//! The list of voters changes by one node at a time.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;

@@ -43,7 +43,7 @@ pub struct Files {
     pub key: PathBuf,
     /// Certificates of authorities whom to believe.
     pub authority: Option<PathBuf>,
-    /// Who has to show one.
+    /// Which clients have to show a certificate.
     pub clients: Auth,
 }
 

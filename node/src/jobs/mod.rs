@@ -156,7 +156,7 @@ async fn run(tools: &Tools, what: Job) -> Done {
         Job::DropAddress(placed) => Done::Address(match &tools.net {
             Some(net) => {
                 let dropped = net.drop(&placed).await;
-                // Who served on it shall not wait for answers that cannot come.
+                // Programs that served on it shall not wait for answers that cannot come.
                 if dropped.is_ok()
                     && let Err(error) = net.kill_connections(placed.address).await
                 {

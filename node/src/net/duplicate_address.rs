@@ -201,7 +201,7 @@ fn claim(packet: &[u8], from: &LinkAddr) -> Option<Claim> {
     Some(Claim { mac, address, index: from.ifindex() })
 }
 
-/// Who an ARP packet says it comes from. A probe's address is 0.0.0.0, which no host has.
+/// The sender that an ARP packet names. A probe's address is 0.0.0.0, which no host has.
 #[must_use]
 pub fn sender(packet: &[u8]) -> Option<([u8; 6], Ipv4Addr)> {
     let packet: &[u8; PACKET] = packet.first_chunk()?;

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 pub(crate) struct World {
     /// Every host's disk and its kernel's public addresses.
     pub(crate) hosts: Vec<Host>,
-    /// Who holds the cluster lock.
+    /// The node that holds the cluster lock.
     pub(crate) lock: Option<usize>,
     /// What was noticed, when, by whom.
     pub(crate) notices: Vec<(u64, usize, Notice)>,

@@ -285,7 +285,7 @@ fn malformed_client_requests_get_an_error_and_a_close() {
         let idle: Vec<TcpStream> = (0..500).map(|_| client()).collect();
         assert!(cluster.is_ok(at));
         drop(idle);
-        // Who asks and never reads is given up.
+        // A client that asks and never reads is given up.
         let mut deaf = client();
         deaf.set_write_timeout(Some(LONG)).expect("it is ours");
         let many = b"CLUSTER NODES\r\n".repeat(1000);

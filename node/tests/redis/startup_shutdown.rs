@@ -180,7 +180,7 @@ fn idle_clients_do_not_silence_a_node() {
     assert!(!cluster.log(at).contains("save-failed"), "{}", cluster.log(at));
     drop(idle);
     cluster.wait("it takes new clients", |it| it.ask(at, "PING").as_deref() == Some("PONG"));
-    // Who says no more behind his question is answered.
+    // A client that closes its side behind its question is answered.
     for _ in 0..20 {
         let mut asks = TcpStream::connect(address).expect("it listens");
         asks.set_read_timeout(Some(Duration::from_secs(5))).expect("a timeout");

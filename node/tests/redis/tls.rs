@@ -78,7 +78,7 @@ pub(crate) fn member_over_tls(mut cluster: Cluster) {
     cluster.reshard(0, witness, 1);
     cluster.wait("the tool finds nothing wrong", |it| it.checks(0) && it.checks(witness));
 
-    // Who speaks TLS is told the ports that do, who speaks none the others.
+    // A client is told the ports with TLS if it speaks TLS, else the others.
     let slot = cluster.seen(0, witness).expect("it is known").slots[0].clone();
     for by in [0, witness] {
         let nodes = cli(&cluster, by, "node", "cluster nodes").out;

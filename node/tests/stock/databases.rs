@@ -118,7 +118,7 @@ fn databases_of_stock_nodes_survive_recoveries_led_by_standind() {
     assert!(cluster.tool(2, "readkey vol.tdb h").out.contains("[h6]"));
 }
 
-/// Who serves each address, as a node tells it, is one of these, and each of these serves some.
+/// The node that serves each address, as a node tells it, is one of these, and each of these serves some.
 fn is_served_by(cluster: &Cluster, node: usize, by: &[usize]) -> bool {
     let told = cluster.tool(node, "ip all").out;
     let holders: Vec<_> = told.lines().skip(1).filter_map(|line| line.rsplit(' ').next()).collect();

@@ -40,7 +40,7 @@ pub struct Spread {
     listen: SocketAddr,
     /// Where a member lives.
     address_of: fn(u32) -> SocketAddr,
-    /// Whom it knows before it starts.
+    /// The nodes that it knows before it starts.
     bootstrap: Vec<u32>,
     known: BTreeSet<u32>,
     /// The same, to draw from.

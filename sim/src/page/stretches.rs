@@ -31,7 +31,7 @@ pub(super) struct Stretch {
     pub(super) from: Moment,
     /// Its end, or the run's.
     pub(super) to: Moment,
-    /// Who served them last, or who served them together.
+    /// The host that served them last, or the hosts that served them together.
     pub(super) hosts: Vec<HostId>,
 }
 
@@ -152,7 +152,7 @@ mod tests {
 
     const SECOND: u64 = 1_000_000;
 
-    /// Who serves it from which second on; `3` is both 1 and 2.
+    /// Which node serves it from which second on; `3` is both 1 and 2.
     fn service(seen: &[(u64, u32)]) -> Service {
         let host = |bit: u32, of: u32| (of & bit != 0).then_some(HostId(bit));
         let seen = seen.iter().map(|&(at, by)| {

@@ -72,7 +72,7 @@ pub enum Taken {
 /// Something a host must be told of its lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct News {
-    /// Whom to tell.
+    /// The host to tell.
     pub host: HostId,
     /// The lock's name.
     pub name: String,

@@ -583,7 +583,7 @@ impl World {
         }
     }
 
-    /// Who leads.
+    /// The node that leads.
     pub(crate) fn leader(&self) -> Option<usize> {
         self.nodes.iter().position(|node| node.part.as_ref().is_some_and(Leases::leads))
     }

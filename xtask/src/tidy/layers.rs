@@ -1,4 +1,4 @@
-//! Who may name whom inside `core`: paths through `crate::` and `super::` against a table.
+//! Which module may name which inside `core`: paths through `crate::` and `super::` against a table.
 //!
 //! Comments and strings do not count; test modules do. A module that the table does not know
 //! is a finding too: a new module gets its row when it is made.

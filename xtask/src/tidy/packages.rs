@@ -7,7 +7,7 @@ const CHECK: &str = "packages";
 /// All that the protocols may depend on, sorted.
 const CORE: &[&str] = &["bitflags", "fixedbitset", "rand_chacha", "serde", "sha1_smol"];
 
-/// Who must not depend on whom, tests included.
+/// Which package must not depend on which, tests included.
 const NEVER: &[(&str, &[&str], &str)] = &[
     ("sim/Cargo.toml", &["tokio", "standin-node"], "the world has no other clock and no real I/O"),
     ("node/Cargo.toml", &["standin-sim"], "a daemon carries no simulator"),

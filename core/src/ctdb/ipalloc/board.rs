@@ -80,7 +80,7 @@ impl Board {
         self.coverage.len()
     }
 
-    /// Who holds an address.
+    /// The node that holds an address.
     pub(super) fn holder(&self, at: usize) -> Option<usize> {
         self.holders[at]
     }

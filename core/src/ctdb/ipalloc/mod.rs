@@ -1,4 +1,4 @@
-//! Who shall serve which public address: CTDB's three allocation algorithms, as pure functions.
+//! Which node shall serve which public address: CTDB's three allocation algorithms, as pure functions.
 //!
 //! A [`Problem`] is what the leader has gathered: each node's own list of addresses with the
 //! owners it sees, and which of them it could serve now. [`allocate`] answers a [`Plan`] that is

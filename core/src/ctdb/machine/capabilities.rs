@@ -36,7 +36,7 @@ pub(super) struct Roles {
     keepers: SortedSet<Pnn>,
     /// They may lead, and a database is too large for us.
     others: SortedSet<Pnn>,
-    /// Who has said what it has.
+    /// The nodes that have said what they have.
     answered: SortedSet<Pnn>,
 }
 

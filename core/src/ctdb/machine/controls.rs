@@ -22,7 +22,7 @@ use super::{Daemon, Out};
 use crate::bytes::Wire;
 use crate::time::{Duration, Instant};
 
-/// Who asks, and what stands beside the payload.
+/// The asker, and what stands beside the payload.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Question {
     pub(super) asker: Asker,
@@ -32,7 +32,7 @@ pub(super) struct Question {
 }
 
 impl Question {
-    /// Who waits for an answer.
+    /// The asker, if it waits for an answer.
     const fn wanting(self) -> Option<Asker> {
         if self.flags.contains(ControlFlags::NOREPLY) { None } else { Some(self.asker) }
     }
@@ -334,7 +334,7 @@ impl Daemon {
         })
     }
 
-    /// Who asks, in a notice's words.
+    /// The asker, in a notice's words.
     fn by(&self, asker: Asker) -> By {
         match asker {
             Asker::Client(..) => By::Client,

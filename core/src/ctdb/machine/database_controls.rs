@@ -35,7 +35,7 @@ pub struct RecordView<'a> {
     pub key: &'a [u8],
     /// Its sequence number.
     pub number: u64,
-    /// Who may change it.
+    /// The node that may change the record.
     pub master: Pnn,
     /// Its data; none if it was deleted.
     pub data: &'a [u8],

@@ -15,7 +15,7 @@ pub struct PublicView<'a> {
     pub address: IpAddr,
     /// Network bits.
     pub bits: u8,
-    /// Who holds it, as far as this node knows.
+    /// The node that holds it, as far as this node knows.
     pub holder: Option<Pnn>,
     /// The interface it is on here, if it is assigned here.
     pub interface: Option<&'a str>,

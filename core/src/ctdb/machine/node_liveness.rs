@@ -1,4 +1,4 @@
-//! Who is there: links opened and lost, keepalives, death and return, and whether a node fits to us.
+//! Which nodes are there: links opened and lost, keepalives, death and return, and whether a node fits to us.
 
 use core::net::SocketAddr;
 

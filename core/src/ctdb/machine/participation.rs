@@ -22,7 +22,7 @@ pub(super) struct Standing {
     /// The length of the ban in force; 0 for none.
     pub(super) ban_seconds: u32,
     dropping: Option<Dropping>,
-    /// Who waits until addresses that go by leases are gone.
+    /// Requests that wait until addresses that go by leases are gone.
     #[cfg_attr(feature = "serde", serde(default))]
     leaves: Vec<Asker>,
     /// A recovery lasts too long: what is under way here goes as soon as it has come.
@@ -37,7 +37,7 @@ pub(super) struct Standing {
 struct Dropping {
     cause: DropCause,
     left: VecDeque<IpAddr>,
-    /// Who waits for the end.
+    /// Requests that wait for the end.
     askers: Vec<Asker>,
 }
 
@@ -221,7 +221,7 @@ impl Daemon {
         }
     }
 
-    /// Who had this node give up its addresses by leases is answered once it has none.
+    /// Requests that had this node give up its addresses by leases are answered once it has none.
     pub(super) fn answer_once_empty(&mut self, out: Out<'_>) {
         if !self.standing.leaves.is_empty() && self.addresses.held() == 0 {
             for asker in core::mem::take(&mut self.standing.leaves) {

@@ -8,7 +8,7 @@ use crate::host::{FileError, LockNews};
 use crate::machine::Why;
 use crate::text::Problems;
 
-/// Who said so.
+/// Where an order came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub enum By {

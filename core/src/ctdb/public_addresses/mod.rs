@@ -208,7 +208,7 @@ impl Addresses {
         self.list.iter().filter(|entry| entry.is_held()).count() as u32
     }
 
-    /// Who has what is not known.
+    /// Forgets which node holds which address.
     pub(super) fn forget_holders(&mut self) {
         for entry in self.list.iter_mut().filter(|entry| !entry.is_held()) {
             entry.holder = None;
@@ -313,7 +313,7 @@ impl Entry {
         self.bits
     }
 
-    /// Who holds it in our eyes.
+    /// The node that holds it in our eyes.
     pub(super) const fn holder(&self) -> Option<Pnn> {
         self.holder
     }

@@ -90,7 +90,7 @@ pub struct DbTransaction {
 pub struct LtdbHeader {
     /// Grows with each change of hands.
     pub rsn: u64,
-    /// Who may change the record.
+    /// The node that may change the record.
     pub dmaster: Pnn,
     /// Kept as it is.
     pub reserved: u32,

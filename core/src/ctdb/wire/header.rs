@@ -15,17 +15,17 @@ pub const HEADER_SIZE: usize = 32;
 /// Packets are padded to a multiple of this many bytes.
 pub const ALIGNMENT: usize = 8;
 
-/// Who says something to whom. Length and operation follow from the body.
+/// A packet's sender and receiver. Length and operation follow from the body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Header {
     /// The sender's generation. Only calls on records are checked against it; the stock tool
     /// sends 0.
     pub generation: Generation,
-    /// Who shall have it: a node, or from a client a direction such as
+    /// The receiver: a node, or from a client a direction such as
     /// [`Pnn::BROADCAST_CONNECTED`].
     pub destination: Pnn,
-    /// Who sent it; clients may write anything.
+    /// The node that sent it; clients may write anything.
     pub source: Pnn,
     /// Repeated in the reply; 0 for messages and keepalives.
     pub reqid: RequestId,

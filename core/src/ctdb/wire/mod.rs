@@ -71,7 +71,7 @@ use crate::bytes::{DecodeError, Reader, Wire, Writer};
 /// One packet; its payload lies in the frame it was read from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Pdu<'a> {
-    /// Who says it to whom.
+    /// Its sender and receiver.
     pub header: Header,
     /// What.
     pub body: Body<'a>,

@@ -12,7 +12,7 @@ use crate::bytes::layout::{By, Form, layouts};
 /// A node as it sees itself. Later versions may append to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeReport {
-    /// Who leads: who says which node serves which address.
+    /// The leader, which says which node serves which address.
     pub leader: Option<Pnn>,
     /// Whether a majority lets this node have addresses; none by CTDB's rules, which ask for no majority.
     pub majority: Option<bool>,

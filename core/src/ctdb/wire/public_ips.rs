@@ -22,7 +22,7 @@ layouts! {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct PublicIp {
-    /// Who holds it or shall hold it; [`Pnn::UNKNOWN`] for no node.
+    /// The node that holds it or shall hold it; [`Pnn::UNKNOWN`] for no node.
     pub pnn: Pnn,
     /// The address.
     pub address: WireAddr,

@@ -235,7 +235,7 @@ fn reply(machine: &mut Gossip, call: &mut Request<'_>) {
         _ => return call.syntax_error(),
     };
     let Some(client) = machine.clients.all.get_mut(&call.link) else { return };
-    // Who is told nothing at all needs to skip nothing.
+    // A client that is told nothing at all needs to skip nothing.
     if answers == ReplyMode::SkipThis && client.answers == ReplyMode::Off {
         return;
     }

@@ -1,4 +1,4 @@
-//! Who the client is, and how it wants to be spoken to.
+//! A client's name, and how it wants to be spoken to.
 
 use super::super::machine::Gossip;
 use super::super::resp::{Resp, is, number};

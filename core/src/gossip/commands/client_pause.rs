@@ -9,7 +9,7 @@ use super::empty_keyspace::wrong_subcommand;
 use crate::machine::LinkId;
 use crate::time::{Duration, Instant};
 
-/// Who waits, and until when.
+/// Which commands wait, and until when.
 #[derive(Clone, Copy, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Pause {

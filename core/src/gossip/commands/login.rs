@@ -1,4 +1,4 @@
-//! Who may log in, and what each client may do then.
+//! Which clients may log in, and what each may do then.
 //!
 //! The file's password makes an operator, under any user name. Other names and passwords are tried at nodes
 //! with data: a client that one of them accepts is a guest, and cannot change the cluster or this node.

@@ -148,13 +148,13 @@ impl Client {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Clients {
     all: BTreeMap<LinkId, Client>,
-    /// Who subscribed to what; true: a channel of a shard.
+    /// Subscriptions to channels; true: a channel of a shard.
     subscribers: BTreeSet<(bool, Vec<u8>, LinkId)>,
     /// Slots that shard channels may be in, once that was looked at.
     shard_slots: Option<super::slots::SlotSet>,
-    /// Who subscribed to which pattern.
+    /// Subscriptions to patterns.
     patterns: BTreeSet<(Vec<u8>, LinkId)>,
-    /// Who has requests left that could not be served yet.
+    /// Clients with requests left that could not be served yet.
     waiting: BTreeSet<LinkId>,
     /// Whose requests an operator has wait.
     pause: Option<Pause>,
@@ -245,7 +245,7 @@ impl Clients {
         }
     }
 
-    /// Who waited for a job, if he is there still.
+    /// The client that waited for a job, if it is still connected.
     fn waited_for(&mut self, job: JobId) -> Option<(LinkId, Resp)> {
         let (link, client) = self.all.iter_mut().find(|(_, client)| client.awaits == Some(job))?;
         client.awaits = None;

@@ -102,7 +102,7 @@ impl Gossip {
         }
     }
 
-    /// Who subscribed to a channel.
+    /// The subscribers of a channel.
     fn listeners(&self, sharded: bool, channel: &[u8]) -> Vec<LinkId> {
         let from = (sharded, channel.to_vec(), LinkId(0));
         let same = |of: &&(bool, Vec<u8>, LinkId)| of.0 == sharded && of.1 == channel;

@@ -15,7 +15,7 @@ use super::failover_attempt::Election;
 use super::{Gossip, Out, Todo};
 use crate::time::Instant;
 
-/// Who a slot is on its way to or from, or has now; none if no node has the name.
+/// The node that a slot is on its way to or from, or has now; none if no node has the name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in super::super) enum SetSlot {
     Migrating(Option<Ix>),

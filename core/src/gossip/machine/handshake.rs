@@ -92,7 +92,7 @@ impl Gossip {
         false
     }
 
-    /// Who answers is known already: its address is taken over, the made-up node goes.
+    /// The node that answers is known already: its address is taken over, the made-up node goes.
     fn merge_duplicate(&mut self, now: Instant, out: Out<'_>, at: Ix, twin: Ix) {
         let address = self.table.get(at).address;
         if twin != Ix::ME && self.table.get(twin).address != address {

@@ -71,7 +71,7 @@ impl Gossip {
         reports.filter(|&&(by, _)| self.table.get(by).is_owner()).count() as u32
     }
 
-    /// Who claims a slot, and whether they still do.
+    /// The node that owns a slot.
     #[must_use]
     pub fn owner_of(&self, slot: u16) -> Option<NodeId> {
         self.table.owner(slot).map(|at| self.table.get(at).id)

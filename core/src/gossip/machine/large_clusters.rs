@@ -79,7 +79,7 @@ impl Gossip {
         self.collectors(&due)
     }
 
-    /// Who hears first of these, and of which: the masters whose names follow a suspect's, and work.
+    /// The nodes that hear first of these suspects, and of which: the masters whose names follow a suspect's, and work.
     fn collectors(&self, suspects: &[Ix]) -> SortedMap<Ix, Vec<Ix>> {
         let mut collectors = SortedMap::new();
         if suspects.is_empty() {

@@ -108,7 +108,7 @@ pub struct Gossip {
     /// Slots on their way to another, and on their way to us.
     pub(super) migrating: SortedMap<u16, Ix>,
     pub(super) importing: SortedMap<u16, Ix>,
-    /// Who was forgotten, and until when gossip does not bring it back.
+    /// Forgotten nodes, and until when gossip does not bring them back.
     blacklist: SortedMap<NodeId, Instant>,
     address_report: Option<AddressReport>,
     /// When another node last told of us at the address that we take for ours.

@@ -1,4 +1,4 @@
-//! Who owns which slot, and by which epoch.
+//! Which node owns which slot, and by which epoch.
 
 use alloc::vec::Vec;
 

@@ -18,7 +18,7 @@ impl Gossip {
         let node = self.table.get(by);
         let master = node.master.filter(|_| !node.is_master());
         let plants = self.config.plants;
-        // Who owns a slot that is asked for by a later epoch than the claim's.
+        // A node that owns a slot that is asked for by a later epoch than the claim's.
         let newer = packet.slots.iter().find_map(|slot| {
             let owner = self.table.owner(slot).filter(|_| !self.table.unclaimed.contains(slot))?;
             (self.table.get(owner).epoch > packet.config_epoch).then_some(owner)

@@ -97,7 +97,7 @@ pub struct Node {
     pub address: Address,
     /// What it is, and how it fares in our eyes.
     pub flags: NodeFlags,
-    /// Whom it replicates, if we know.
+    /// The master that it replicates, if we know.
     pub master: Option<Ix>,
     /// When the ping was sent that it has not answered yet.
     pub ping_sent: When,

@@ -28,9 +28,9 @@ pub struct Packet<'a> {
     pub config_epoch: Epoch,
     /// Bytes of the replication stream it has.
     pub offset: u64,
-    /// Who sends it; `None` if that is no id.
+    /// The node that sends it; `None` if that is no id.
     pub sender: Option<NodeId>,
-    /// Who sends it, as it came.
+    /// The node that sends it, as it came.
     pub sender_raw: &'a [u8; 40],
     /// The sender's slots, its **master's** if it is a replica.
     pub slots: Bitmap<'a>,

@@ -27,7 +27,7 @@ pub struct Header {
     pub config_epoch: Epoch,
     /// Bytes of the replication stream we have.
     pub offset: u64,
-    /// Who we are.
+    /// This node's name.
     pub sender: NodeId,
     /// Our master, if we are a replica.
     pub replica_of: Option<NodeId>,

@@ -271,7 +271,7 @@ impl Cluster {
         if self.majority == Some(true) && all > 2 && up == all / 2 + 1 {
             risks.push(format!("{up} of {all} nodes are up: if one more is lost, no address is served"));
         }
-        // Who has no address to serve only votes.
+        // A node that has no address to serve only votes.
         if self.nodes.iter().filter(|node| node.addresses > 0 || !node.up).count() < 2 {
             return risks;
         }

@@ -24,7 +24,7 @@ pub(super) struct Recoveries {
     ending: SortedSet<HostId>,
     /// Leaders that rest after a recovery, since when.
     resting: SortedMap<HostId, Moment>,
-    /// Whom each last blamed for a recovery, and when.
+    /// The node that each leader last blamed for a recovery, and when.
     blamed: SortedMap<HostId, (Moment, Pnn)>,
     looked: u64,
 }

@@ -39,7 +39,7 @@ pub(super) struct Order {
 struct Run {
     /// Another leader has had one meanwhile.
     disputed: bool,
-    /// Whom its leader lost or met since: they may not have been asked.
+    /// Nodes that its leader lost or met since: they may not have been asked.
     changed: SortedSet<HostId>,
 }
 

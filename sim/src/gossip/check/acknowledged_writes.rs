@@ -29,7 +29,7 @@ pub(super) struct AcknowledgedWrites {
     cluster: Rc<Cluster>,
     /// Writes that are not for their first master to keep any more, by their places among all.
     over: SortedSet<usize>,
-    /// Who was elected, or told to take an epoch, and the slots each had then.
+    /// Nodes that were elected, or told to take an epoch, and the slots each had then.
     risen: SortedMap<NodeId, SlotSet>,
     looked: u64,
 }

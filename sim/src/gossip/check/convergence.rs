@@ -120,7 +120,7 @@ impl Convergence {
             let leads = |name: &NodeId| {
                 circle.iter().any(|one| machines[one].id() == *name && machines[one].table().me().is_master())
             };
-            // Who does not migrate stays with its master unless one other took all its slots, as with Redis;
+            // A node that does not migrate stays with its master unless one other took all its slots, as with Redis;
             // a hard reset takes that name out of the world.
             let stays = !machines[host].config().allow_replica_migration;
             let gone = |name: &NodeId| machines.values().all(|machine| machine.id() != *name);

@@ -23,11 +23,11 @@ const PER_RANK: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(super) struct ElectionWins {
     cluster: Rc<Cluster>,
-    /// Who won an epoch, of the cluster whose first host this is, and whom it took for the owners of slots.
+    /// By cluster (its first host) and epoch: the winner, and the nodes that it took for the owners of slots.
     won: SortedMap<(u32, Epoch), (NodeId, SortedSet<NodeId>)>,
     /// Each candidate's epoch, whom it means to replace, by which epoch that one claimed.
     stands: SortedMap<HostId, Candidacy>,
-    /// Who gave a vote in an epoch, and to whom.
+    /// By epoch and candidate: the hosts that voted for it.
     granted: SortedMap<(Epoch, NodeId), SortedSet<HostId>>,
     suspicion: Suspicion,
     looked: u64,

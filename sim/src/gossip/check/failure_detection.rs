@@ -27,7 +27,7 @@ pub(super) struct FailureDetection {
     names: SharedNames,
     /// When each host last came to hold a node for failed, by its own clock.
     failed: SortedMap<(HostId, NodeId), Instant>,
-    /// Who ever held whom for failed.
+    /// Each host with the nodes that it ever held for failed.
     ever: SortedSet<(HostId, NodeId)>,
     suspicion: Suspicion,
     /// What the suspicion is about.

@@ -32,7 +32,7 @@ const NOT_LINEARIZABLE: Count =
 /// A slot that was written to.
 #[derive(Debug, Default)]
 struct Slot {
-    /// Who served it last, and whether that host has started anew since.
+    /// The host that served it last, and whether it has started anew since.
     server: Option<HostId>,
     restarted: bool,
     /// The cause of each write that its server lacks, the latest last.

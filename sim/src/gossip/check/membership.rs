@@ -31,7 +31,7 @@ pub(super) struct Membership {
     names: SharedNames,
     /// A host of each host's camp, itself at the root: those whom operators have brought together.
     camps: Vec<HostId>,
-    /// Whom each host was told to forget, and until when by its clock.
+    /// The nodes that each host was told to forget, and until when by its clock.
     away: SortedMap<(HostId, NodeId), Instant>,
     /// When a host has to have done with a handshake, and how often it had not.
     greetings: VecDeque<(Moment, HostId, u8)>,

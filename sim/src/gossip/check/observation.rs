@@ -14,7 +14,7 @@ use crate::world::host::Pace;
 use crate::world::ids::{HostId, Net};
 use crate::world::time::Moment;
 
-/// Who goes by which name, ever.
+/// Every name that a host ever had.
 #[derive(Debug, Default)]
 pub(super) struct NodeNames {
     hosts: SortedMap<NodeId, HostId>,
@@ -29,7 +29,7 @@ impl NodeNames {
         self.hosts.insert(name, host);
     }
 
-    /// Who goes, or went, by a name.
+    /// The host that goes, or went, by a name.
     pub(super) fn host(&self, name: &NodeId) -> Option<HostId> {
         self.hosts.get(name).copied()
     }

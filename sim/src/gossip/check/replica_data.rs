@@ -20,7 +20,7 @@ use crate::world::{News, World};
 #[derive(Debug)]
 pub(super) struct ReplicaData {
     names: SharedNames,
-    /// Who takes over with its master's help, and whose place.
+    /// Each replica that takes over with its master's help, and that master.
     helped: SortedMap<HostId, HostId>,
     /// When a master last deleted what it had of a lost slot, and when a replica got everything.
     deleted: SortedMap<HostId, Moment>,

@@ -13,7 +13,7 @@ use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
 
-/// Who serves a slot of each range.
+/// Which node serves a slot of each range.
 #[derive(Debug)]
 pub(super) struct SlotAvailability {
     probes: Vec<Probe>,

@@ -37,7 +37,7 @@ pub(super) fn probes(cluster: &Cluster) -> Vec<u16> {
 pub(super) struct SlotOwnership {
     cluster: Rc<Cluster>,
     probes: Vec<u16>,
-    /// Who owned each probe in a host's table when it was last looked at.
+    /// Which node owned each probe in a host's table when it was last looked at.
     owners: SortedMap<HostId, Vec<Option<NodeId>>>,
     suspicion: Suspicion,
     looked: u64,

@@ -47,7 +47,7 @@ impl SlotUpdates {
         stretched(self.cluster.config.node_timeout.times(2)) + SLACK
     }
 
-    /// Who could tell `stale` that `slot` is not its own any more.
+    /// The nodes that could tell `stale` that `slot` is not its own any more.
     fn tellers<'w>(
         world: &'w World<Gossip>,
         stale: &Owner<'w>,

@@ -17,7 +17,7 @@ pub(super) struct Votes {
     names: SharedNames,
     /// The epoch each candidate stands in.
     stands: SortedMap<HostId, Epoch>,
-    /// Who got whose vote of an epoch.
+    /// By voter and epoch: the host that got the vote.
     given: SortedMap<(NodeId, Epoch), HostId>,
     looked: u64,
 }

@@ -212,7 +212,7 @@ impl Cluster {
         self.nodes[node].guard = None;
     }
 
-    /// Who leads stops leading.
+    /// The leader stops leading.
     pub(crate) fn resign(&mut self, setting: &Setting) {
         for node in 0..self.nodes.len() {
             let mut effects = Vec::new();

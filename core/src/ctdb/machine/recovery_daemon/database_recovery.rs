@@ -42,7 +42,7 @@ pub(super) struct Restoring {
     attempt: u32,
     /// Failures by the node that caused them.
     credits: SortedMap<Pnn, u32>,
-    /// Who was disconnected since this began, for whatever cause: it may have started anew, without
+    /// Nodes that were disconnected since this began, for whatever cause: each may have started anew, without
     /// what it told of before.
     away: SortedSet<Pnn>,
     name: Option<Text>,
@@ -69,7 +69,7 @@ pub(super) struct Restoring {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Found {
     kind: Kind,
-    /// Who has it.
+    /// The nodes that have the database.
     at: Vec<Pnn>,
 }
 
@@ -132,7 +132,7 @@ impl Restoring {
                 known == name && DbId::of(name.as_bytes()) == *id
             }
             (DatabaseStep::SeqNum, ReplyData::SeqNum(number)) => {
-                // Who has only just attached it has nothing to offer, unless another leader was there
+                // A node that has only just attached it has nothing to offer, unless another leader was there
                 // meanwhile.
                 let has = found.at.contains(&from) || number.0 > 0;
                 let better =
@@ -214,7 +214,7 @@ impl RecoveryDaemon {
         self.database_step(via, recovery, DatabaseStep::Name, &at, &RequestData::GetDbName(id))
     }
 
-    /// Who is asked about databases: all that take part. We have nothing to say ourselves, except
+    /// The nodes that are asked about databases: all that take part. We have nothing to say ourselves, except
     /// in a rehearsal.
     fn keepers(&self, via: &Access<'_>, recovery: &Recovery) -> Vec<Pnn> {
         let itself = via.daemon.config.databases == Databases::Rehearses;

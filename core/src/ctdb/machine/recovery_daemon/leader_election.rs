@@ -1,4 +1,4 @@
-//! Who leads: the leader's word once a second, its absence, elections with and without the
+//! Which node leads: the leader's word once a second, its absence, elections with and without the
 //! cluster lock.
 //!
 //! The leader is believed unchecked, as in ctdbd. With a cluster lock an election is a race for

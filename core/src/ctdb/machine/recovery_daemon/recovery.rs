@@ -26,7 +26,7 @@ use crate::time::Duration;
 pub(super) struct Recovery {
     pub(super) gather: Gather,
     step: RecoveryStep,
-    /// Who takes part: the nodes that say of themselves that they are active.
+    /// The nodes that say of themselves that they are active.
     pub(super) participants: Vec<Pnn>,
     /// The nodes that have a database, in the order of their answers.
     keepers: Vec<Pnn>,

@@ -51,7 +51,7 @@ pub(super) struct Rounds {
     /// Addresses that the last run found on several nodes.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) served_twice: SortedSet<IpAddr>,
-    /// Who wants a takeover run.
+    /// Requests for a takeover run.
     pub(super) runs_wanted: Vec<SrvIdMessage>,
     /// Nodes that addresses are to move to.
     pub(super) forced: SortedSet<Pnn>,

@@ -286,7 +286,7 @@ impl RecoveryDaemon {
         None
     }
 
-    /// Who shall hold what.
+    /// Plans which node holds which address.
     fn plan(&mut self, via: &mut Access<'_>, run: &mut Takeover) {
         let tunables = &via.daemon.config.tunables;
         let view = |(known, available): (&PublicIpList, &Vec<IpAddr>)| NodeView {

@@ -18,7 +18,7 @@ use super::super::event_start::After;
 use super::super::{Daemon, Out};
 use crate::time::Instant;
 
-/// Who may wait for changes under way. (Our limit.)
+/// How many requests may wait for changes under way. (Our limit.)
 pub(in super::super) const WAITING_MAX: usize = 4096;
 
 impl Daemon {

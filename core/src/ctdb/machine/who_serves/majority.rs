@@ -33,7 +33,7 @@ use crate::time::{Duration, Instant};
 #[derive(Clone, Debug)]
 pub(in super::super) struct Quorum {
     pub(super) leases: Leases,
-    /// Who belongs to the cluster, where no nodes file of ctdbd's says so.
+    /// Which nodes belong to the cluster, where no nodes file of ctdbd's says so.
     pub(super) membership: Option<Membership>,
     /// Names the list of voters: what comes by another list does not count.
     pub(super) voters: u64,
@@ -368,7 +368,7 @@ impl Ctdb {
             let file = cluster.as_ref().map(|cluster| &cluster.nodes);
             let membership = own.zip(file).map(|(own, file)| Membership::new(own, file, kept));
             let voters = match &membership {
-                // Who is to come has no vote yet.
+                // A node that is to come has no vote yet.
                 Some(membership) => membership.list().voters().collect(),
                 None => voters.clone().unwrap_or_default(),
             };
@@ -410,7 +410,7 @@ impl Ctdb {
         self.offer(now);
         if self.choose_rules(now, out) {
             self.daemon.on_this_host.look_at_none();
-            // Who was to be told of a move by lease is told.
+            // Tools that wait for a move by lease get their answer.
             self.daemon.end_late_moves(now, out);
             self.lease_input(now, out, Input::Wake);
             return self.look_for_silent(now, out);

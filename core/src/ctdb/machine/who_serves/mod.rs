@@ -1,4 +1,4 @@
-//! Who serves a public address: one place decides, and one pair of calls acts.
+//! Which node serves a public address: one place decides, and one pair of calls acts.
 //!
 //! [`which_rules`] holds the value that says whether CTDB's takeover runs or the leases of a majority place addresses.
 //! By takeover runs an address comes to this node by [`serve`] and leaves it by [`give_up`]; by leases [`on_this_host`]

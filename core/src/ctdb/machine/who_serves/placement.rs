@@ -117,7 +117,7 @@ impl Daemon {
         None
     }
 
-    /// Who waits for an address that has not come is told.
+    /// Refuses the requests that wait for an address which has not come.
     pub(in super::super) fn end_late_moves(&mut self, now: Instant, out: Out<'_>) {
         let late = |_: &IpAddr, since: &mut Instant| now.since(*since) >= MOVE_MAX;
         let late: Vec<IpAddr> =
@@ -142,7 +142,7 @@ impl Daemon {
         self.placement.started |= now >= *until;
     }
 
-    /// Who is to have each address, over what the nodes that are heard could serve.
+    /// Which node is to have each address, over what the nodes that are heard could serve.
     pub(in super::super) fn lease_goal(
         &mut self,
         now: Instant,
@@ -242,7 +242,7 @@ fn leased(reports: &[(Member, Report)]) -> impl Iterator<Item = &Lists> {
     reports.iter().filter(|(_, report)| report.leased).map(|(_, report)| report.lists())
 }
 
-/// Who would have each address by leases: `nodes` by number, with the address of each, what it has and what it could
+/// Which node would have each address by leases: `nodes` by number, with the address of each, what it has and what it could
 /// serve. `moved`: where operators have moved addresses.
 #[must_use]
 pub fn plan_by_leases(

@@ -19,7 +19,7 @@ use crate::leases::timing::Timing;
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 
-/// Who is connected for so long, speaks, and has not said that it knows leases, does not.
+/// A node that is connected for so long, speaks, and has not said that it knows leases, does not.
 const SAID_WITHIN: Duration = Duration::from_secs(2);
 
 /// The rules in force, and how things stand by them.
@@ -40,7 +40,7 @@ pub(in super::super) enum Rules {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(in super::super) struct Lease {
     pub(in super::super) timing: Timing,
-    /// Who leads by them.
+    /// The node that leads by them.
     pub(in super::super) leader: Option<Pnn>,
     /// Whether a majority lets this node have addresses.
     pub(in super::super) is_held: bool,
@@ -148,7 +148,7 @@ struct Peer {
     clock: ClockRate,
 }
 
-/// Who knows leases.
+/// Which nodes know leases.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(in super::super) struct LeaseWords {
@@ -266,7 +266,7 @@ impl Daemon {
         let known = |voter: &Member| Some((Pnn(voter.0), self.lease_words.peers.get(&Pnn(voter.0))?));
         let peers = || voters.iter().filter_map(known);
         let without = peers().find(|(_, peer)| peer.without).map(|(pnn, _)| pnn);
-        // Who has no lease has nothing to lose, and follows the others.
+        // A node that has no lease has nothing to lose, and follows the others.
         let says = |peer: &Peer| {
             let word = peer.word.unwrap_or_default();
             peer.since.is_some() && (peer.without || word.mixed || (word.by_ctdb && !leased))

@@ -161,7 +161,7 @@ impl Bench {
         assert_eq!(self.release(address, Some(OTHER), false), Release::Redundant);
     }
 
-    /// Who holds an address, and where it is assigned.
+    /// The node that holds an address, and where it is assigned.
     fn state(&self, address: &str) -> (Option<Pnn>, Option<&str>) {
         let entry = self.table.get(ip(address)).unwrap();
         (entry.holder(), entry.interface())

@@ -28,7 +28,7 @@ fn clients_wait_while_the_state_is_saved() {
     assert!(server.ended.is_empty());
     let job = server.unsaved.remove(0);
     server.input(Input::Job(job, Done::Wrote(Err(FileError::Denied))));
-    // Who was promised nothing is told, and has to come again.
+    // A client that was promised nothing is told, and has to come again.
     let misconf = "-MISCONF The state file cannot be written";
     let three = server.client();
     server.send(three, b"PING\r\n");
@@ -104,7 +104,7 @@ fn bus_buffers_of_unknown_nodes_are_limited() {
     assert_eq!(server.ended.len(), 4);
     server.send(short, &begun[..1_000]);
     assert_eq!(server.ended.len(), 5);
-    // Who goes makes room.
+    // A client that goes makes room.
     server.input(Input::Link(links[0], crate::machine::LinkInput::Closed(crate::machine::Why::Eof)));
     let next = server.dial(BUS);
     server.send(next, &begun[..10_000]);
