@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 use std::{env, fs, io};
 
 use crate::{build, cargo, madsim, package, shell_status, simulator, tidy};
@@ -189,7 +189,7 @@ pub fn run(root: &Path, args: &Args) -> i32 {
 /// A step under way beside others.
 struct Beside {
     name: &'static str,
-    start: Instant,
+    start: SystemTime,
     run: io::Result<(Child, PathBuf)>,
 }
 
@@ -219,17 +219,20 @@ impl Beside {
             Command::new("renice").args(["-n", &nice.to_string(), "-p", &work.id().to_string()]).output()?;
             Ok((work, log))
         };
-        Self { name: step.name, start: Instant::now(), run: start() }
+        Self { name: step.name, start: SystemTime::now(), run: start() }
     }
 
     /// Waits for its end, and prints what it said.
     fn finish(self) -> (&'static str, Ended, Duration) {
         let ended = self.run.and_then(|(mut child, log)| {
             let status = child.wait()?;
-            print!("{}", fs::read_to_string(log)?);
-            Ok(ended(shell_status(status)))
+            print!("{}", fs::read_to_string(&log)?);
+            // It may have ended long before it was waited for.
+            let took = fs::metadata(log)?.modified()?.duration_since(self.start).unwrap_or_default();
+            Ok((ended(shell_status(status)), took))
         });
-        (self.name, ended.unwrap_or_else(|why| Ended::Failed(why.to_string())), self.start.elapsed())
+        let (ended, took) = ended.unwrap_or_else(|why| (Ended::Failed(why.to_string()), Duration::ZERO));
+        (self.name, ended, took)
     }
 
     /// Ends it.
