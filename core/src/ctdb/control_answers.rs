@@ -21,6 +21,8 @@ impl Answer {
     pub(super) const OK: Self = Self::status(0);
     /// What ctdbd answers to what it does not know or does not do.
     pub(super) const REFUSED: Self = Self::status(-1);
+    /// Ours, `-ECANCELED`: a later order for the same address counts instead. The node has done nothing wrong.
+    pub(super) const OVERRIDDEN: Self = Self::status(-125);
 
     pub(super) const fn status(status: i32) -> Self {
         Self { status, data: ReplyData::Empty, error: "" }

@@ -58,7 +58,7 @@ impl Daemon {
 
     /// An address leaves. The stock script asks for announcements after `updateip`: the rest would call clients back here.
     pub(super) fn cancel_requested_arp(&mut self, address: IpAddr) {
-        if self.config.fixes.announce_kept {
+        if self.config.fixes.announce_kept && self.addresses.get(address).is_some_and(Entry::is_held) {
             self.arp_requests.retain(|request| request.address != address);
         }
     }

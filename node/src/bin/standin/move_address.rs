@@ -78,12 +78,15 @@ fn ask_to_move(client: &mut Client, cluster: &Cluster, to: u32, address: IpAddr)
             sleep(Duration::from_secs(1));
         }
         client.tell(Pnn::BROADCAST_CONNECTED, &MessageData::DisableIpCheck(Seconds(UNDISTURBED)))?;
-        for other in cluster.nodes.iter().filter(|node| node.up && node.number != to) {
-            // One that has it and keeps it makes the next step fail.
-            let _ = client.ask(Pnn(other.number), &RequestData::ReleaseIp(ip))?;
+        let others = cluster.nodes.iter().filter(|node| node.up && node.number != to);
+        let releases = others.map(|other| (other.number, RequestData::ReleaseIp(ip)));
+        // After a release that failed, a take would put the address on a second host.
+        for (node, order) in releases.chain([(to, RequestData::TakeoverIp(ip))]) {
+            last = client.ask(Pnn(node), &order)?.done(&format!("{address} is not moved"));
+            if last.is_err() {
+                break;
+            }
         }
-        let reply = client.ask(Pnn(to), &RequestData::TakeoverIp(ip))?;
-        last = reply.done(&format!("{address} is not moved"));
         if last.is_ok() {
             break;
         }

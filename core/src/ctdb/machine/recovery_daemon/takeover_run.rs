@@ -12,6 +12,7 @@ use core::net::{IpAddr, SocketAddr};
 
 use super::super::super::ban_credits::Blame;
 use super::super::super::context::Wake;
+use super::super::super::control_answers::Answer;
 use super::super::super::ipalloc::{self, Algorithm, NodeView, Problem};
 use super::super::super::notice::{Credit, Notice, TakeoverStep};
 use super::super::super::pending_requests::{Gather, Task, Ticket};
@@ -140,7 +141,9 @@ impl RecoveryDaemon {
         if failed {
             let apart = matches!(run.step, TakeoverStep::Release | TakeoverStep::Take);
             let address = run.plan.get(ticket.part as usize).map(|(address, _)| *address);
-            run.blame.failed(from, address.filter(|_| apart));
+            if heard.status != Answer::OVERRIDDEN.status {
+                run.blame.failed(from, address.filter(|_| apart));
+            }
             let taking =
                 run.step == TakeoverStep::Release && run.unreleased.get(ticket.part as usize) == Some(&None);
             run.failed_at.get_or_insert(if taking { TakeoverStep::Take } else { run.step });
@@ -163,12 +166,15 @@ impl RecoveryDaemon {
                 if let Some(known) =
                     run.known.get_mut(place).filter(|_| via.daemon.config.fixes.offer_when_ready)
                 {
-                    let goes = |held: &PublicIp| list.ips.contains(&PublicIp { pnn: Pnn::UNKNOWN, ..*held });
-                    known
+                    let unheld = list.ips.iter().filter(|ip| ip.pnn == Pnn::UNKNOWN);
+                    let unheld: SortedSet<IpAddr> = unheld.map(|ip| ip.address.0.ip()).collect();
+                    for ip in known
                         .ips
                         .iter_mut()
-                        .filter(|ip| ip.pnn == from && goes(ip))
-                        .for_each(|ip| ip.pnn = Pnn::UNKNOWN);
+                        .filter(|ip| ip.pnn == from && unheld.contains(&ip.address.0.ip()))
+                    {
+                        ip.pnn = Pnn::UNKNOWN;
+                    }
                 }
             }
             TakeoverStep::Begin | TakeoverStep::Prepare | TakeoverStep::Release => {}

@@ -37,8 +37,7 @@ impl Daemon {
             return Some(Answer::OK);
         }
         if self.addresses.is_releasing(ip.address.ip()) {
-            // The later order counts.
-            self.answer_takes(out, ip.address.ip(), &Answer::REFUSED);
+            self.answer_takes(out, ip.address.ip(), &Answer::OVERRIDDEN);
         }
         self.give_up(now, out, asker, ip.address.ip(), ip.pnn.known())
     }
@@ -52,6 +51,13 @@ impl Daemon {
             }
         }
         list
+    }
+
+    /// Whether a take waits for the release of an address, and will be carried out.
+    pub(super) fn is_wanted_back(&self, address: IpAddr) -> bool {
+        let is_out =
+            self.state.own_flags().is_inactive() || self.standing.gave_up || self.standing.is_dropping();
+        !is_out && !self.rules.are_leases() && self.takes.iter().any(|(of, _)| *of == address)
     }
 
     /// Answers all takes that wait for an address.
@@ -91,6 +97,7 @@ impl Daemon {
         let assigned = || self.addresses.get(address).is_some_and(|entry| entry.interface().is_some());
         let (me, have) =
             (self.state.own(), if self.config.test_mode { assigned() } else { self.have(address) });
+        self.cancel_requested_arp(address);
         let release = self.addresses.release(&mut cx!(self, now, out), me, holder, address, have);
         self.begin_release(now, out, address, release, After::Release(asker, address, holder), holder)
     }
@@ -136,7 +143,6 @@ impl Daemon {
             }
             Release::Run { interface, bits } => {
                 out.notice(Notice::Releasing { address });
-                self.cancel_requested_arp(address);
                 let found = self.kernel.places_of(address);
                 let runs = self.want(now, out, Wanted::release(address, bits, interface, found, after));
                 if runs { None } else { Some(self.release_ended(out, address, holder)) }
@@ -147,6 +153,7 @@ impl Daemon {
     /// Begins to give an address up with all the others; false if there is nothing to wait for.
     pub(in super::super) fn begin_drop(&mut self, now: Instant, out: Out<'_>, address: IpAddr) -> bool {
         let have = self.kernel.holds(address);
+        self.cancel_requested_arp(address);
         let release = self.addresses.drop_one(&mut cx!(self, now, out), address, have);
         if !matches!(release, Release::Run { .. }) {
             return false;
@@ -165,15 +172,17 @@ impl Daemon {
         let me = self.state.own();
         let waiting: Vec<_> = self.releases.extract_if(.., |(of, ..)| *of == address).collect();
         let holder = waiting.last().map_or(holder, |(_, _, holder)| *holder);
+        // An asker that hears of success gives the address to another node.
+        let gone = if self.is_wanted_back(address) { Answer::OVERRIDDEN } else { Answer::OK };
         for (_, asker, _) in waiting {
-            self.reply_if(out, asker, &if still_there { Answer::REFUSED } else { Answer::OK });
+            self.reply_if(out, asker, &if still_there { Answer::REFUSED } else { gone.clone() });
         }
         match self.addresses.release_ended(me, address, holder, still_there) {
             Released::Done { .. } => {
                 out.notice(Notice::Released { address, holder });
                 let text = Text::from(format!("{address}").as_str());
                 self.tell_clients(out, &MessageData::ReleaseIp(text));
-                Answer::OK
+                gone
             }
             Released::Stays => {
                 out.notice(Notice::ReleaseFailed { address });

@@ -210,6 +210,7 @@ impl Daemon {
         let places = self.kernel.places_of(address);
         let is_known = self.addresses.get(address).is_some();
         if !wanted || !is_known {
+            self.cancel_requested_arp(address);
             // The stock script would put on again what it is told of, and several events may wait.
             while let Some(told) = self.events.cancel_take(&mut cx!(self, now, out), address) {
                 self.ended.push_back(told);

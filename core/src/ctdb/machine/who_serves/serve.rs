@@ -119,7 +119,7 @@ impl Daemon {
         if self.rules.are_leases() {
             return;
         }
-        if self.state.own_flags().is_inactive() || self.standing.gave_up || self.standing.is_dropping() {
+        if !self.is_wanted_back(address) {
             return self.answer_takes(out, address, &Answer::REFUSED);
         }
         let waiting: Vec<_> = self.takes.extract_if(.., |(of, _)| *of == address).collect();

@@ -63,7 +63,7 @@ impl RecoveryDaemon {
                 return true;
             }
             if let Some((_, pnn)) = holders.iter().filter(|(_, pnn)| offered(*pnn).contains(address)).min() {
-                self.rounds.balance_at = Some(settled);
+                self.rounds.balance_at.get_or_insert(settled);
                 if let Some(planned) = to.replace(*pnn) {
                     self.rounds.forced.insert(planned);
                 }
@@ -72,7 +72,7 @@ impl RecoveryDaemon {
                 && flags_are_old(*pnn)
             {
                 // The holder may only be in recovery mode: the next round knows whether it can serve.
-                self.rounds.balance_at.get_or_insert(via.now);
+                self.rounds.balance_at = Some(via.now);
                 return false;
             }
             true
