@@ -31,6 +31,8 @@ pub(super) struct Served {
     busy: Busy,
     /// A leader followed another amid a recovery or a takeover run; until a run ends.
     given_up: Option<Moment>,
+    /// The leader whose takeover run failed; until a run ends.
+    run_failed: Option<HostId>,
     /// For how long addresses had stayed as such a leader left them, though all was healed.
     left: Vec<u64>,
     looked: u64,
@@ -38,7 +40,15 @@ pub(super) struct Served {
 
 impl Served {
     pub(super) fn new(cluster: Rc<Cluster>) -> Self {
-        Self { cluster, unrest: None, busy: Busy::default(), given_up: None, left: Vec::new(), looked: 0 }
+        Self {
+            cluster,
+            unrest: None,
+            busy: Busy::default(),
+            given_up: None,
+            run_failed: None,
+            left: Vec::new(),
+            looked: 0,
+        }
     }
 
     fn well_again(&self, world: &World<Ctdb>) -> Result<(), Violation> {
@@ -135,7 +145,14 @@ impl Checker<Ctdb> for Served {
             {
                 self.given_up = Some(world.now());
             }
-            News::Notice(_, Notice::TakeoverFinished { .. }) => self.given_up = None,
+            // A leader that could not begin a run owes it, too, and loses that with the lead.
+            News::Notice(host, Notice::LeaderChanged { .. }) if self.run_failed == Some(*host) => {
+                self.given_up = Some(world.now());
+            }
+            News::Notice(host, Notice::TakeoverFailed { .. }) => self.run_failed = Some(*host),
+            News::Notice(_, Notice::TakeoverFinished { .. }) => {
+                (self.given_up, self.run_failed) = (None, None)
+            }
             _ => {}
         }
         self.busy.watch(news);
