@@ -151,7 +151,7 @@ impl Checker<Ctdb> for Served {
             }
             News::Notice(host, Notice::TakeoverFailed { .. }) => self.run_failed = Some(*host),
             News::Notice(_, Notice::TakeoverFinished { .. }) => {
-                (self.given_up, self.run_failed) = (None, None)
+                (self.given_up, self.run_failed) = (None, None);
             }
             _ => {}
         }
