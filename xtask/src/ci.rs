@@ -54,10 +54,12 @@ enum Work {
 const STEP: Step = Step { name: "", aliases: &[], work: Work::Tidy, env: &[], tool: None, beside: None };
 const BESIDE: Step = Step { beside: Some(19), ..STEP };
 
-/// What most steps build, and so need not build again.
-pub(crate) const WORKSPACE: &[&str] = &["--workspace", "--exclude", "standin-simulation", "--all-features"];
+/// All programs as the tests build them, so that nothing is built twice. With an example among them, libraries get the
+/// features that the tests' own dependencies ask for.
+pub(crate) const AS_TESTED: &[&str] =
+    &["--workspace", "--exclude", "standin-simulation", "--all-features", "--bins", "--example", "lease"];
 
-/// Most tests wait for real daemons. What only computes runs beside them, with what they leave of the processors.
+/// Cheap and telling first. Most tests wait for real daemons: simulations run beside them, with what they leave.
 const STEPS: &[Step] = &[
     Step { name: "fmt", work: Work::Cargo(&["fmt", "--all", "--check"]), tool: Some("fmt"), ..STEP },
     Step { name: "tidy", work: Work::Tidy, ..STEP },
@@ -73,7 +75,7 @@ const STEPS: &[Step] = &[
             "warnings",
         ]),
         tool: Some("clippy"),
-        ..BESIDE
+        ..STEP
     },
     Step {
         name: "campaign",
@@ -82,22 +84,6 @@ const STEPS: &[Step] = &[
         ..BESIDE
     },
     Step { name: "madsim", work: Work::Madsim(10), ..BESIDE },
-    Step {
-        name: "doc",
-        work: Work::Cargo(&["doc", "--no-deps", "--workspace"]),
-        env: &[("RUSTDOCFLAGS", "-D warnings")],
-        ..BESIDE
-    },
-    Step {
-        name: "core-bare",
-        work: Work::Cargo(&["check", "-p", "standin-sim", "--no-default-features"]),
-        ..BESIDE
-    },
-    Step {
-        name: "node-bare",
-        work: Work::Cargo(&["check", "-p", "standin-node", "--no-default-features"]),
-        ..BESIDE
-    },
     // Three hosts that mostly wait, and have times to keep: they run while the tests are built.
     Step { name: "package", work: Work::Package, beside: Some(-10), ..STEP },
     Step { name: "verdict", work: Work::Run("--bin", "standin-sim", &["sim", "--seed", "42"]), ..STEP },
@@ -132,6 +118,22 @@ const STEPS: &[Step] = &[
         work: Work::Run("--example", "lease", &["scenario", "check", "sim/examples/lease"]),
         ..STEP
     },
+    Step {
+        name: "doc",
+        work: Work::Cargo(&["doc", "--no-deps", "--workspace"]),
+        env: &[("RUSTDOCFLAGS", "-D warnings")],
+        ..STEP
+    },
+    Step {
+        name: "core-bare",
+        work: Work::Cargo(&["check", "-p", "standin-sim", "--no-default-features"]),
+        ..STEP
+    },
+    Step {
+        name: "node-bare",
+        work: Work::Cargo(&["check", "-p", "standin-node", "--no-default-features"]),
+        ..STEP
+    },
 ];
 
 /// How a step ended.
@@ -156,9 +158,7 @@ pub fn run(root: &Path, args: &Args) -> i32 {
     let mut beside = Vec::new();
     for step in STEPS.iter().filter(wanted) {
         println!("── {}: {}", step.name, command_line(step));
-        if let (Some(nice), None) = (step.beside, only)
-            && step.tool.is_none_or(|tool| has_tool(root, tool))
-        {
+        if let (Some(nice), None) = (step.beside, only) {
             println!("── {} runs beside the next steps; what it says comes after them", step.name);
             beside.push(Beside::start(root, step, nice));
             continue;
@@ -203,11 +203,6 @@ impl Beside {
             let mut work = if let Work::Tests(args) = step.work {
                 // cargo-nextest ends its tests when it is ended.
                 tests(root, args)
-            } else if let Work::Cargo(args) = step.work {
-                // Cargo locks its folder: there the tests would wait for what has the least priority.
-                let mut cargo = cargo(root);
-                cargo.args(args).envs(step.env.iter().copied()).env("CARGO_TARGET_DIR", target.join("lint"));
-                cargo
             } else {
                 let mut ours = Command::new(env::current_exe()?);
                 ours.args(
@@ -250,12 +245,10 @@ fn run_step(root: &Path, step: &Step) -> Ended {
     }
     let status = match &step.work {
         Work::Cargo(args) => run_cargo(root, step, args),
-        Work::Run(kind, name, args) => {
-            match build::with(root, name, &[WORKSPACE, &[kind, name]].concat(), |_| {}) {
-                Ok(program) => simulator::run(root, &program, args.iter().map(OsString::from)),
-                Err(why) => return Ended::Failed(why),
-            }
-        }
+        Work::Run(_, name, args) => match build::with(root, name, AS_TESTED, |_| {}) {
+            Ok(program) => simulator::run(root, &program, args.iter().map(OsString::from)),
+            Err(why) => return Ended::Failed(why),
+        },
         Work::Tests(args) => status(tests(root, args).envs(step.env.iter().copied())),
         Work::Tidy => tidy::run(root, &tidy::Args::default()),
         Work::Madsim(seeds) => madsim::run(root, &madsim::Args::seeds(*seeds)),

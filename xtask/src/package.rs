@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::build;
-use crate::ci::WORKSPACE;
+use crate::ci::AS_TESTED;
 
 /// Options of `package`.
 #[derive(clap::Args)]
@@ -112,7 +112,7 @@ fn make(root: &Path, programs: &[PathBuf], debug: bool, version: &str) -> Result
 
 fn programs(root: &Path, debug: bool) -> Result<Vec<PathBuf>, String> {
     if debug {
-        let built = |name| build::with(root, name, &[WORKSPACE, &["--bins"]].concat(), |_| {});
+        let built = |name| build::with(root, name, AS_TESTED, |_| {});
         return PROGRAMS.into_iter().map(|(name, _)| built(name)).collect();
     }
     Ok(vec![
