@@ -123,7 +123,7 @@ pub(crate) struct Shape {
 
 /// What its nodes run.
 #[derive(clap::Args)]
-pub(crate) struct Daemons {
+pub struct Daemons {
     /// What the nodes run.
     #[arg(long, value_enum, default_value_t = Kind::Standind)]
     program: Kind,
@@ -220,7 +220,7 @@ impl Shape {
 
 impl Daemons {
     /// A program a node; builds standind if it is wanted.
-    pub(crate) fn programs(&self, root: &Path, nodes: usize, strict: bool) -> Result<Vec<Program>, Failure> {
+    pub fn programs(&self, root: &Path, nodes: usize, strict: bool) -> Result<Vec<Program>, Failure> {
         if let Some(node) = self.ctdbd.iter().find(|node| **node >= nodes) {
             return Err(Failure(crate::USAGE, format!("there is no node {node} to run ctdbd")));
         }

@@ -3,16 +3,16 @@
 use crate::simulator::CANNOT_RUN;
 
 /// The exit status, and a sentence for people. Any error becomes one with status 1.
-pub(crate) struct Failure(pub(crate) i32, pub(crate) String);
+pub struct Failure(pub i32, pub String);
 
 impl Failure {
     /// A program could not be built or started.
-    pub(crate) fn cannot_run(why: impl ToString) -> Self {
+    pub fn cannot_run(why: impl ToString) -> Self {
         Self(CANNOT_RUN, why.to_string())
     }
 
     /// Prints the sentence, and returns the status.
-    pub(crate) fn print(self) -> i32 {
+    pub fn print(self) -> i32 {
         eprintln!("xtask: {}", self.1);
         self.0
     }

@@ -1,10 +1,9 @@
 //! The workspace's own commands, as a library so that a test can run [`tidy`] too.
 //!
 //! Reading order: [`simulator`] (build it, hand it the command line), [`cluster`] (real daemons in
-//! namespaces, by hand), [`mod@bench`] (the same, measured; each command has a module), [`live_scenarios`] (the
-//! simulator's scenarios, played by them), [`madsim`] (the driver in virtual time), [`fuzz`] (any bytes for every
-//! reader), [`tidy`] (what the compiler does not check), [`package`] (what people install), [`ci`] (every check in
-//! order).
+//! namespaces, by hand), [`mod@bench`] (the same, measured; each command has a module), [`madsim`] (the driver in
+//! virtual time), [`fuzz`] (any bytes for every reader), [`tidy`] (what the compiler does not check), [`package`]
+//! (what people install), [`ci`] (every check in order).
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
@@ -17,9 +16,8 @@ mod build;
 mod busy;
 pub mod ci;
 pub mod cluster;
-mod failure;
+pub mod failure;
 pub mod fuzz;
-pub mod live_scenarios;
 pub mod madsim;
 pub mod package;
 mod pgo;

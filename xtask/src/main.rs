@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::process::exit;
 
 use clap::Parser;
-use xtask::{bench, ci, cluster, fuzz, live_scenarios, madsim, package, root, simulator, tidy};
+use xtask::{bench, ci, cluster, fuzz, madsim, package, root, simulator, tidy};
 
 /// The workspace's own commands.
 #[derive(Parser)]
@@ -57,10 +57,7 @@ fn main() {
     let root = root();
     exit(match command {
         Command::Sim(args) => simulator::pass(&root, "sim", &args),
-        Command::Scenario(args) if live_scenarios::meant(&args.args) => {
-            live_scenarios::run(&root, &args.args)
-        }
-        Command::Scenario(args) => simulator::pass(&root, "scenario", &args),
+        Command::Scenario(args) => simulator::scenario(&root, &args),
         Command::Bench(args) if bench::meant(&args.args) => bench::run(&root, &args.args),
         Command::Bench(args) => simulator::bench(&root, &args),
         Command::Allocate(args) => simulator::pass(&root, "allocate", &args),

@@ -8,6 +8,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::failure::Failure;
 use crate::{build, pgo, shell_status};
 
 /// The simulator could not be built or started.
@@ -24,6 +25,25 @@ pub struct Args {
 /// Runs `standin-sim VERB ARGS…` at the root; the status is the simulator's own.
 pub fn pass(root: &Path, verb: &str, args: &Args) -> i32 {
     pass_to(root, build::simulator(root, profile(&args.args)), verb, &args.args)
+}
+
+/// The same for `scenario`; `scenario run --on …` goes to the player of scenarios on real daemons.
+pub fn scenario(root: &Path, args: &Args) -> i32 {
+    if !on_real_daemons(&args.args) {
+        return pass(root, "scenario", args);
+    }
+    let player = "standin-live-scenarios";
+    match build::program(root, player, player, "dev") {
+        Ok(player) => {
+            not_started(&player, &Command::new(&player).args(&args.args[1..]).current_dir(root).exec())
+        }
+        Err(why) => Failure::cannot_run(why).print(),
+    }
+}
+
+fn on_real_daemons(args: &[OsString]) -> bool {
+    let on = |arg: &OsString| arg.to_string_lossy().split('=').next() == Some("--on");
+    args.first().is_some_and(|first| first == "run") && args.iter().any(on)
 }
 
 /// From so many seeds on, the fastest simulator is worth its minutes of building.
@@ -70,10 +90,7 @@ pub fn bench(root: &Path, args: &Args) -> i32 {
 fn pass_to(root: &Path, simulator: Result<PathBuf, String>, verb: &str, args: &[OsString]) -> i32 {
     let simulator = match simulator {
         Ok(simulator) => simulator,
-        Err(why) => {
-            eprintln!("xtask: {why}");
-            return CANNOT_RUN;
-        }
+        Err(why) => return Failure::cannot_run(why).print(),
     };
     // In our place: a signal that ends us ends the simulator.
     let why =
@@ -121,6 +138,13 @@ fn not_started(simulator: &Path, why: &std::io::Error) -> i32 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn scenarios_are_the_simulators_unless_they_are_to_run_elsewhere() {
+        let real = |line: &str| on_real_daemons(&line.split(' ').map(OsString::from).collect::<Vec<_>>());
+        assert!(real("run --on namespaces a.scn") && real("run a.scn --on=namespaces"));
+        assert!(!real("run a.scn") && !real("check --on namespaces"));
+    }
 
     #[test]
     fn long_work_is_worth_a_longer_build() {

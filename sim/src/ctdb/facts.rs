@@ -114,7 +114,7 @@ pub(super) const MODES: [(RecoveryMode, &str); 2] =
     [(RecoveryMode::Normal, "normal"), (RecoveryMode::Active, "recovery")];
 
 /// Runstates, with the tool's words.
-pub(super) const RUNSTATES: [(RunState, &str); 6] = [
+pub const RUNSTATES: [(RunState, &str); 6] = [
     (RunState::Init, "INIT"),
     (RunState::Setup, "SETUP"),
     (RunState::FirstRecovery, "FIRST_RECOVERY"),
@@ -194,101 +194,191 @@ pub(super) fn leaders(world: &World<Ctdb>) -> impl Iterator<Item = HostId> {
     world.members().filter(move |host| world.host(*host).machine().is_some_and(leads))
 }
 
-/// The hosts that would answer for an address on the public network.
-fn holders(world: &World<Ctdb>, address: IpAddr) -> Vec<HostId> {
-    let holds = |host: &HostId| {
-        let there = world.host(*host);
-        there.awake() && there.kernel.net_of(address) == Some(Net::Public) && there.kernel.usable(address)
-    };
-    world.members().filter(holds).collect()
+/// What can be seen of a cluster, simulated or real: a fact means the same in both.
+pub trait ClusterView {
+    /// The hosts that may run a daemon.
+    fn members(&self) -> impl Iterator<Item = HostId>;
+    /// Whether the host's daemon runs.
+    fn runs(&self, host: HostId) -> bool;
+    /// Whether the first's daemon counts the second as connected.
+    fn counts_connected(&self, at: HostId, of: HostId) -> bool;
+    /// The second's flags in the eyes of the first's daemon.
+    fn flags(&self, at: HostId, of: HostId) -> Option<NodeFlags>;
+    /// How far the host's daemon has come.
+    fn runstate(&self, host: HostId) -> Option<RunState>;
+    /// The recovery mode of the host's daemon.
+    fn mode(&self, host: HostId) -> Option<RecoveryMode>;
+    /// The generation of the host's daemon.
+    fn generation(&self, host: HostId) -> Option<Generation>;
+    /// Whether the first's daemon takes the second for the leader.
+    fn follows(&self, at: HostId, leader: HostId) -> bool;
+    /// Whether the table of the host's daemon has the address, with this holder or without any.
+    fn names_holder(&self, at: HostId, address: IpAddr, holder: Option<HostId>) -> bool;
+    /// The public addresses that the cluster began with and can serve.
+    fn addresses(&self) -> impl Iterator<Item = IpAddr>;
+    /// The hosts that would answer for an address on the public network.
+    fn holders(&self, address: IpAddr) -> Vec<HostId>;
+    /// How many addresses beside its own a host's kernel has on the public network.
+    fn held(&self, host: HostId) -> usize;
+    /// Whether a client gets answers from an address.
+    fn answers(&self, address: IpAddr) -> bool;
 }
 
-/// How many addresses beside its own a host's kernel has on the public network.
-fn held(cluster: &Cluster, world: &World<Ctdb>, host: HostId) -> usize {
-    let there = world.host(host);
-    let up = there.kernel.interfaces().iter().filter(|one| one.net == Net::Public && one.is_up());
-    let held = up.flat_map(|one| &one.addresses).filter(|held| !cluster.is_own(held.address));
-    if there.awake() { held.count() } else { 0 }
+impl Fact {
+    /// Whether a [`ClusterView`] shows the fact; the simulator sees more.
+    #[must_use]
+    pub const fn is_visible_from_outside(&self) -> bool {
+        !matches!(self, Self::Number(..) | Self::Nodes(..) | Self::Source(..) | Self::Noticed(..))
+    }
+
+    /// Whether the fact holds; `None` unless it is visible from outside.
+    pub fn holds_in(&self, view: &impl ClusterView) -> Option<bool> {
+        let running = || view.members().filter(|&host| view.runs(host));
+        let own_flags = |host: HostId| view.flags(host, host);
+        let active = |host: &HostId| own_flags(*host).is_some_and(|flags| !flags.is_inactive());
+        Some(match *self {
+            Self::Connected(from, to) => view.counts_connected(from, to),
+            Self::AllConnected => {
+                running().count() > 0
+                    && running().all(|one| running().all(|other| view.counts_connected(one, other)))
+            }
+            Self::Dead(host) => {
+                let mut others = running().filter(|other| *other != host).peekable();
+                others.peek().is_some() && others.all(|other| !view.counts_connected(other, host))
+            }
+            Self::Flags(from, to, flags) => view
+                .flags(from, to)
+                .is_some_and(|known| known - NodeFlags::DISCONNECTED - NodeFlags::UNHEALTHY == flags),
+            Self::Healthy(host, healthy) => {
+                own_flags(host).is_some_and(|flags| flags.contains(NodeFlags::UNHEALTHY) != healthy)
+            }
+            Self::Banned(host) => own_flags(host).is_some_and(|flags| flags.contains(NodeFlags::BANNED)),
+            Self::RunState(host, state) => view.runstate(host) == Some(state),
+            Self::Mode(host, mode) => view.mode(host) == Some(mode),
+            Self::Leader(host) => {
+                let bound = |one: &HostId| *one != host && active(one) && view.counts_connected(*one, host);
+                view.follows(host, host) && running().filter(bound).all(|one| view.follows(one, host))
+            }
+            Self::NoLeader => !view.members().any(|host| view.follows(host, host)),
+            Self::GenerationAgreed => {
+                let mut all = running().filter(active).filter_map(|host| view.generation(host));
+                all.next().is_some_and(|first| first != Generation::INVALID && all.all(|next| next == first))
+            }
+            Self::Address(address, Served::On(host)) => view.holders(address) == [host],
+            Self::Address(address, Served::Nowhere) => view.holders(address).is_empty(),
+            Self::Address(address, Served::Twice) => view.holders(address).len() > 1,
+            Self::Address(address, Served::Answers) => view.answers(address),
+            Self::AllServed => view.addresses().all(|address| view.holders(address).len() == 1),
+            Self::Balanced => {
+                let fit = running().filter(|host| own_flags(*host) == Some(NodeFlags::empty()));
+                let counts: Vec<_> = fit.map(|host| view.held(host)).collect();
+                let (least, most) = (counts.iter().min(), counts.iter().max());
+                least.zip(most).is_some_and(|(least, most)| most - least <= 1)
+            }
+            Self::Holds(host, count) => view.held(host) == count as usize,
+            Self::Holder(host, address, holder) => view.names_holder(host, address, holder),
+            Self::Running(host) => view.runs(host),
+            Self::Number(..) | Self::Nodes(..) | Self::Source(..) | Self::Noticed(..) => return None,
+        })
+    }
 }
 
+/// A simulated cluster.
+struct Simulated<'a> {
+    cluster: &'a Cluster,
+    world: &'a World<Ctdb>,
+}
+
+impl Simulated<'_> {
+    fn machine(&self, host: HostId) -> Option<&Ctdb> {
+        self.world.host(host).machine()
+    }
+}
+
+impl ClusterView for Simulated<'_> {
+    fn members(&self) -> impl Iterator<Item = HostId> {
+        self.world.members()
+    }
+
+    fn runs(&self, host: HostId) -> bool {
+        self.world.host(host).runs()
+    }
+
+    fn counts_connected(&self, at: HostId, of: HostId) -> bool {
+        counts_connected(self.cluster, self.world, at, of)
+    }
+
+    fn flags(&self, at: HostId, of: HostId) -> Option<NodeFlags> {
+        let machine = self.machine(at)?;
+        machine.flags(if at == of { machine.pnn() } else { self.cluster.number_of(machine, of) }?)
+    }
+
+    fn runstate(&self, host: HostId) -> Option<RunState> {
+        self.machine(host).map(Ctdb::runstate)
+    }
+
+    fn mode(&self, host: HostId) -> Option<RecoveryMode> {
+        self.machine(host).map(Ctdb::recovery_mode)
+    }
+
+    fn generation(&self, host: HostId) -> Option<Generation> {
+        self.machine(host).map(Ctdb::generation)
+    }
+
+    fn follows(&self, at: HostId, leader: HostId) -> bool {
+        let number = number_at(self.cluster, self.world, at, leader);
+        number.is_some() && self.machine(at).and_then(Ctdb::leader) == number
+    }
+
+    fn names_holder(&self, at: HostId, address: IpAddr, holder: Option<HostId>) -> bool {
+        self.machine(at).is_some_and(|machine| {
+            let known = machine.public_addresses().any(|public| public.address == address);
+            let wanted = holder.and_then(|holder| self.cluster.number_of(machine, holder));
+            known && machine.holder_of(address) == wanted && holder.is_some() == wanted.is_some()
+        })
+    }
+
+    fn addresses(&self) -> impl Iterator<Item = IpAddr> {
+        let due = self.cluster.public().iter().filter(|public| self.cluster.can_be_served(public));
+        due.map(|public| public.entry.address)
+    }
+
+    fn holders(&self, address: IpAddr) -> Vec<HostId> {
+        let holds = |host: &HostId| {
+            let there = self.world.host(*host);
+            there.awake() && there.kernel.net_of(address) == Some(Net::Public) && there.kernel.usable(address)
+        };
+        self.members().filter(holds).collect()
+    }
+
+    fn held(&self, host: HostId) -> usize {
+        let there = self.world.host(host);
+        let up = there.kernel.interfaces().iter().filter(|one| one.net == Net::Public && one.is_up());
+        let held = up.flat_map(|one| &one.addresses).filter(|held| !self.cluster.is_own(held.address));
+        if there.awake() { held.count() } else { 0 }
+    }
+
+    fn answers(&self, address: IpAddr) -> bool {
+        let seen = self.world.client_view().into_iter().find(|(watched, _)| *watched == address);
+        // The client asks only what the cluster began with.
+        seen.map_or_else(|| self.holders(address).len() == 1, |(_, summary)| summary.served_by.is_some())
+    }
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "`holds_in` names every fact")]
 pub(super) fn holds(
     cluster: &Cluster,
     world: &World<Ctdb>,
     fact: &Fact,
     seen: &dyn Fn(HostId, &str) -> bool,
 ) -> bool {
-    let runs = |host: HostId| world.host(host).runs();
-    let running = || world.members().filter(|&host| runs(host));
-    let machine = |host: HostId| world.host(host).machine();
-    let active = |host: &HostId| own_flags(world, *host).is_some_and(|flags| !flags.is_inactive());
+    let view = Simulated { cluster, world };
     match fact {
-        Fact::Connected(from, to) => counts_connected(cluster, world, *from, *to),
-        Fact::AllConnected => {
-            running().count() > 0
-                && running().all(|one| running().all(|other| counts_connected(cluster, world, one, other)))
-        }
-        Fact::Dead(host) => {
-            let mut others = running().filter(|other| other != host).peekable();
-            others.peek().is_some() && others.all(|other| !counts_connected(cluster, world, other, *host))
-        }
-        Fact::Number(host, number) => machine(*host).and_then(Ctdb::pnn).is_some_and(|pnn| pnn.0 == *number),
-        Fact::Nodes(host, count) => machine(*host).is_some_and(|machine| machine.node_count() == *count),
-        Fact::Flags(from, to, flags) => {
-            let known = machine(*from)
-                .zip(number_at(cluster, world, *from, *to))
-                .and_then(|(machine, pnn)| machine.flags(pnn));
-            known.is_some_and(|known| known - NodeFlags::DISCONNECTED - NodeFlags::UNHEALTHY == *flags)
-        }
-        Fact::Healthy(host, healthy) => {
-            own_flags(world, *host).is_some_and(|flags| flags.contains(NodeFlags::UNHEALTHY) != *healthy)
-        }
-        Fact::Banned(host) => own_flags(world, *host).is_some_and(|flags| flags.contains(NodeFlags::BANNED)),
-        Fact::RunState(host, state) => machine(*host).is_some_and(|machine| machine.runstate() == *state),
-        Fact::Mode(host, mode) => machine(*host).is_some_and(|machine| machine.recovery_mode() == *mode),
-        Fact::Leader(host) => {
-            let follows = |one: HostId| {
-                let number = number_at(cluster, world, one, *host);
-                number.is_some() && machine(one).and_then(Ctdb::leader) == number
-            };
-            let bound =
-                |one: &HostId| one != host && active(one) && counts_connected(cluster, world, *one, *host);
-            runs(*host) && follows(*host) && running().filter(bound).all(follows)
-        }
-        Fact::NoLeader => leads(world).is_none(),
-        Fact::GenerationAgreed => {
-            let mut all = running().filter(active).filter_map(machine).map(Ctdb::generation);
-            all.next().is_some_and(|first| first != Generation::INVALID && all.all(|other| other == first))
-        }
-        Fact::Address(address, Served::On(host)) => holders(world, *address) == [*host],
-        Fact::Address(address, Served::Nowhere) => holders(world, *address).is_empty(),
-        Fact::Address(address, Served::Twice) => holders(world, *address).len() > 1,
-        Fact::Address(address, Served::Answers) => {
-            let seen = world.client_view().into_iter().find(|(watched, _)| watched == address);
-            // The client asks only what the cluster began with.
-            seen.map_or_else(
-                || holders(world, *address).len() == 1,
-                |(_, summary)| summary.served_by.is_some(),
-            )
-        }
-        Fact::AllServed => {
-            let mut due = cluster.public().iter().filter(|public| cluster.can_be_served(public));
-            due.all(|public| holders(world, public.entry.address).len() == 1)
-        }
-        Fact::Balanced => {
-            let fit = running().filter(|host| own_flags(world, *host) == Some(NodeFlags::empty()));
-            let counts: Vec<_> = fit.map(|host| held(cluster, world, host)).collect();
-            let (least, most) = (counts.iter().min(), counts.iter().max());
-            least.zip(most).is_some_and(|(least, most)| most - least <= 1)
-        }
-        Fact::Holds(host, count) => held(cluster, world, *host) == *count as usize,
-        Fact::Holder(host, address, holder) => machine(*host).is_some_and(|machine| {
-            let known = machine.public_addresses().any(|public| public.address == *address);
-            let wanted = holder.and_then(|holder| cluster.number_of(machine, holder));
-            known && machine.holder_of(*address) == wanted && holder.is_some() == wanted.is_some()
-        }),
+        Fact::Number(host, number) => view.machine(*host).and_then(Ctdb::pnn) == Some(Pnn(*number)),
+        Fact::Nodes(host, count) => view.machine(*host).map(Ctdb::node_count) == Some(*count),
         Fact::Source(host, to, from) => world.host(*host).kernel.source(*to) == Some(*from),
-        Fact::Running(host) => runs(*host),
         Fact::Noticed(host, kind) => seen(*host, kind),
+        _ => fact.holds_in(&view) == Some(true),
     }
 }
 

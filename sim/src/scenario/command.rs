@@ -98,6 +98,14 @@ pub(crate) fn prepare<K: Kit>(text: &str) -> Result<(K, ScenarioOf<K>), Problems
     Ok((kit, scenario))
 }
 
+/// Reads a scenario's file, and makes the kit for its run.
+///
+/// # Errors
+/// Everything that is wrong with the file, as text for people.
+pub fn load<K: Kit>(file: &Path) -> Result<(K, ScenarioOf<K>), String> {
+    by_protocol(file, &[Protocol::of::<K>()], |_, text| prepare::<K>(text)).map_err(|(_, said)| said)
+}
+
 /// Plays a scenario in a run that has not begun.
 pub(crate) fn report_on<K: Kit>(run: Run<K>, scenario: ScenarioOf<K>) -> Report {
     let Played { kept, outcome } = play_in(run, &scenario);

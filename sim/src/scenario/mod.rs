@@ -2,12 +2,13 @@
 //!
 //! The text form is in `scenarios/README.md`. Reading order: this file (what a scenario is),
 //! [`parse`] (from its text, with [`words`] and [`parse_fault`]), [`run`] (playing it while its
-//! expectations are followed), [`snapshot`] (the trace kept beside it), [`files`] (where they lie),
+//! expectations are followed, by [`judge`]), [`snapshot`] (the trace kept beside it), [`files`] (where they lie),
 //! [`command`] (what `scenario run`, `check`, `list` and `accept` print), [`json`] (for other programs).
 
 pub mod command;
 pub mod files;
 pub mod json;
+pub mod judge;
 pub mod line_diff;
 pub mod parse;
 pub mod parse_fault;

@@ -2,6 +2,7 @@
 
 use standin_core::time::Duration;
 
+use super::judge::{Breach, Observation};
 use super::{Expectation, Scenario, When};
 use crate::check::Violation;
 use crate::kit::Kit;
@@ -94,15 +95,8 @@ fn healed<A>(steps: &[Step<A>]) -> Option<Moment> {
 struct Watch<'s, K: Kit> {
     expectations: &'s [Expectation<K::Fact>],
     /// Places of those undecided, and since when each holds that has to last.
-    open: Vec<(usize, Option<Moment>)>,
+    open: Vec<(usize, Option<Duration>)>,
     kept: Vec<(usize, Kept)>,
-}
-
-/// How an expectation stands.
-enum ExpectationState {
-    Open,
-    Kept,
-    Broken(Violation),
 }
 
 impl<K: Kit> Watch<'_, K> {
@@ -139,13 +133,15 @@ impl<K: Kit> Watch<'_, K> {
         open.retain_mut(|(place, held)| {
             let place = *place;
             let one = &self.expectations[place];
-            match stands(run, one, held, over) {
-                ExpectationState::Open => return true,
-                ExpectationState::Kept => {
-                    let after = held.unwrap_or_else(|| run.world.now()).since(one.since);
+            let seen = |host: HostId, kind: &str| run.noticed(host, kind);
+            let holds = run.kit.holds(&run.world, &one.fact, &seen);
+            let passed = run.world.now().since(one.since);
+            match one.judge(Observation { holds, asked: passed, known: passed, over }, held) {
+                None => return true,
+                Some(Ok(after)) => {
                     self.kept.push((place, Kept { line: one.line, text: one.text.clone(), after }));
                 }
-                ExpectationState::Broken(violation) => run.fail(violation),
+                Some(Err(breach)) => run.fail(violation(one, breach, run.world.now())),
             }
             false
         });
@@ -164,59 +160,29 @@ impl<K: Kit> Watch<'_, K> {
 }
 
 /// The moments at which an expectation has to be looked at even if nothing happens.
-fn marks<F>(one: &Expectation<F>, held: Option<Moment>) -> impl Iterator<Item = Moment> + use<F> {
+fn marks<F>(one: &Expectation<F>, held: Option<Duration>) -> impl Iterator<Item = Moment> + use<F> {
     let first = match one.when {
         When::Between(after, _) => Some(one.since + after),
         When::Now | When::Within(_) | When::Throughout(_) => None,
     };
-    let lasted = held.map(|held| held + one.lasting);
+    let lasted = held.map(|held| one.since + held + one.lasting);
     first.into_iter().chain([one.since + one.when.deadline()]).chain(lasted)
 }
 
-fn stands<K: Kit>(
-    run: &Run<K>,
-    one: &Expectation<K::Fact>,
-    held: &mut Option<Moment>,
-    over: bool,
-) -> ExpectationState {
-    let seen = |host: HostId, kind: &str| run.noticed(host, kind);
-    let so = run.kit.holds(&run.world, &one.fact, &seen) == one.holds;
-    let now = run.world.now();
-    let passed = now.since(one.since);
-    let late = over && passed >= one.when.deadline();
+/// The broken promise, in words.
+fn violation<F: std::fmt::Display>(one: &Expectation<F>, breach: Breach, now: Moment) -> Violation {
     let clock = Duration(now.0);
-    match one.when {
-        When::Now if so => ExpectationState::Kept,
-        When::Now => ExpectationState::Broken(Violation::safety(CHECKER, said(one, "it is false"))),
-        When::Between(after, _) if so && passed < after => {
-            let what = said(one, &format!("it is true already at {clock}"));
-            ExpectationState::Broken(Violation::safety(CHECKER, what))
+    let but = match breach {
+        Breach::False => "it is false".to_owned(),
+        Breach::Interrupted => format!("it is false at {clock}"),
+        Breach::TooEarly => format!("it is true already at {clock}"),
+        Breach::TooLate => format!("it is still false at {clock}"),
+        Breach::DidNotLast(held) => {
+            format!("it was true from {} on, and no longer at {clock}", Duration((one.since + held).0))
         }
-        When::Within(_) | When::Between(..) if so => {
-            // What ends at the very moment at which it would have lasted has not.
-            let lasted = now.since(*held.get_or_insert(now)) >= one.lasting;
-            let kept = lasted && (over || one.lasting == Duration::ZERO);
-            if kept { ExpectationState::Kept } else { ExpectationState::Open }
-        }
-        When::Within(_) | When::Between(..) if held.is_some() && passed >= one.when.deadline() => {
-            let held = held.map_or(Duration::ZERO, |held| Duration(held.0));
-            let what = said(one, &format!("it was true from {held} on, and no longer at {clock}"));
-            ExpectationState::Broken(Violation::liveness(CHECKER, what))
-        }
-        When::Within(_) | When::Between(..) if late => {
-            let what = said(one, &format!("it is still false at {clock}"));
-            ExpectationState::Broken(Violation::liveness(CHECKER, what))
-        }
-        When::Throughout(_) if !so => {
-            let what = said(one, &format!("it is false at {clock}"));
-            ExpectationState::Broken(Violation::safety(CHECKER, what))
-        }
-        When::Throughout(_) if late => ExpectationState::Kept,
-        When::Within(_) | When::Between(..) | When::Throughout(_) => {
-            *held = None;
-            ExpectationState::Open
-        }
-    }
+    };
+    let kind = if breach.is_liveness() { Violation::liveness } else { Violation::safety };
+    kind(CHECKER, said(one, &but))
 }
 
 /// `line 4: expected within 40s of 60s: leader n1; it is still false at 100s`.

@@ -1,0 +1,86 @@
+//! `cargo xtask scenario run --on namespaces`: the simulator's scenarios, played by real daemons in a testbed.
+//!
+//! The simulator reads the file, says what a fact means and judges each expectation. Here is only what real
+//! hosts need beside that: `scenario` (whether a testbed can play it), `action` (how a step is done there),
+//! `state_poller` (how a testbed is looked at), `runner` (the clock), `report` (both results side by side).
+
+use std::path::PathBuf;
+use std::process::exit;
+
+use clap::{Parser, ValueEnum};
+use standin_core::text::parse_duration;
+use standin_core::time::Duration;
+use standin_sim::scenario::command::{REFUSED, scenarios};
+use standin_testbed::{Options, has_ctdb, usable};
+use xtask::cluster::Daemons;
+use xtask::failure::Failure;
+
+use self::scenario::LiveScenario;
+
+mod action;
+mod report;
+mod runner;
+mod scenario;
+mod state_poller;
+
+/// Play scenarios on real daemons in network namespaces, beside the simulator.
+///
+/// Each scenario has a cluster of its own, and takes as long as it says. Status: 0 all is kept, 1 an
+/// expectation is broken, 2 one came too late, 64 this command line is not understood, 65 a file
+/// cannot be read, or not be played on namespaces, 70 a cluster could not be made or an action not done.
+#[derive(Parser)]
+#[command(name = "cargo xtask scenario run", bin_name = "cargo xtask scenario run")]
+struct Args {
+    /// Where it is played.
+    #[arg(long, value_enum)]
+    on: Place,
+    #[command(flatten)]
+    daemons: Daemons,
+    /// So much later than written may come true what has to within a time: where real scripts take
+    /// longer than the rehearsal's.
+    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = time)]
+    tolerance: Duration,
+    /// The cluster's name, so that several can be played side by side.
+    #[arg(long, default_value = "scenario")]
+    name: String,
+    /// Scenario files, or folders of them.
+    #[arg(value_name = "FILE", required = true)]
+    files: Vec<PathBuf>,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Place {
+    /// Real daemons in network namespaces.
+    Namespaces,
+}
+
+fn time(word: &str) -> Result<Duration, String> {
+    parse_duration(word).map_err(|_| format!("`{word}` is no time: `10s`, `250ms`"))
+}
+
+fn main() {
+    let args = xtask::parse(&Vec::from_iter(std::env::args_os())).unwrap_or_else(|status| exit(status));
+    exit(play_all(&args).unwrap_or_else(Failure::print))
+}
+
+/// The status is that of the first scenario that failed. None is played unless all can be.
+fn play_all(args: &Args) -> Result<i32, Failure> {
+    let files = scenarios(&args.files).map_err(|why| Failure(REFUSED.into(), why.to_string()))?;
+    if files.is_empty() {
+        return Err(Failure(REFUSED.into(), "no scenario was found".into()));
+    }
+    let read = files.iter().map(|file| LiveScenario::read(file).map_err(|why| eprint!("{why}")));
+    let all: Vec<LiveScenario> = read.flatten().collect();
+    if all.len() < files.len() {
+        return Ok(REFUSED.into());
+    }
+    usable().and_then(|()| has_ctdb()).map_err(Failure::cannot_run)?;
+    let mut statuses = Vec::new();
+    for scenario in &all {
+        let programs = args.daemons.programs(&xtask::root(), scenario.nodes(), scenario.strict)?;
+        let options = Options { programs, ..scenario.options.clone() };
+        let played = runner::play(&args.name, scenario, &options, args.tolerance);
+        statuses.push(played.unwrap_or_else(|why| Failure::cannot_run(why).print()));
+    }
+    Ok(statuses.into_iter().find(|status| *status != 0).unwrap_or(0))
+}

@@ -1,0 +1,154 @@
+//! Plays a scenario on a testbed: its steps at their times, its expectations followed all the while.
+
+use std::thread;
+use std::time::{Duration, Instant};
+
+use standin_core::time::Duration as Span;
+use standin_sim::ctdb::facts::Fact;
+use standin_sim::scenario::judge::{Breach, Observation};
+use standin_sim::scenario::{Expectation, When};
+use standin_testbed::{Client, Error, Observer, Options, Outage, Testbed};
+
+use crate::action::{SharedBed, shared};
+use crate::report::{self, Figures};
+use crate::scenario::LiveScenario;
+use crate::state_poller::StatePoller;
+
+/// How often expectations are looked at.
+const TICK: Duration = Duration::from_millis(4);
+
+/// How long after its time an answer may still come that decides an expectation.
+const GRACE: Duration = Duration::from_secs(4);
+
+/// Two questions without an answer are an outage; one may have been late.
+const SILENT: Duration = Duration::from_millis(45);
+
+/// A step that is later than this is said to be.
+const LATE: Duration = Duration::from_millis(50);
+
+/// When a step began, and from when on it counts as done.
+#[derive(Clone, Copy)]
+struct Begun {
+    at: Instant,
+    settled: Option<Instant>,
+}
+
+/// Plays and prints. The status is 0, or that of the first expectation that was not kept.
+pub(crate) fn play(
+    name: &str,
+    scenario: &LiveScenario,
+    options: &Options,
+    slack: Span,
+) -> Result<i32, Error> {
+    println!("{}", report::heading(scenario, options, slack));
+    if Testbed::exists(name) {
+        return Err(Error::new(format!("a cluster {name} is up already: choose another --name")));
+    }
+    let bed = Testbed::up(name, options)?;
+    let (client, observer) = (Client::start(&bed)?, Observer::start(&bed)?);
+    let bed = SharedBed::new(bed);
+    let poller = StatePoller::new(&bed, &client, scenario);
+    let start = Instant::now();
+    let status = poller.during(|| follow(&bed, &poller, scenario, start, slack))?;
+    let end = Instant::now();
+    let figures = options.addresses().into_iter().map(|address| -> Figures {
+        let first = client.first_answer(address);
+        let gaps = first.map_or(Vec::new(), |first| client.silences(address, first, end, SILENT));
+        let (total, longest) = (gaps.iter().map(Outage::length).sum(), gaps.iter().map(Outage::length).max());
+        let twice = observer.twice_for(address, start, end);
+        [first.map(|first| first - start), Some(total), Some(longest.unwrap_or_default()), Some(twice)]
+            .map(|time| time.map(span))
+    });
+    println!("{}", report::figures(scenario, options, status, figures));
+    Ok(status)
+}
+
+fn follow(
+    bed: &SharedBed,
+    poller: &StatePoller<'_>,
+    scenario: &LiveScenario,
+    start: Instant,
+    slack: Span,
+) -> Result<i32, Error> {
+    let written = &scenario.written;
+    let mut begun = vec![Begun { at: start, settled: Some(start) }];
+    let mut open: Vec<_> = written.expectations.iter().map(|one| (tolerant(one, slack), None)).collect();
+    let mut steps = written.steps.iter().zip(&scenario.steps).peekable();
+    let mut status = 0;
+    thread::scope(|scope| {
+        let started = move |node| shared(bed).start(node).map(|()| Instant::now());
+        let nodes = (0..scenario.nodes()).filter(|_| written.starts);
+        let mut workers: Vec<_> = nodes.map(|node| (0, scope.spawn(move || started(node)))).collect();
+        loop {
+            let now = Instant::now();
+            let passed = span(now - start);
+            while let Some((step, all)) = steps.next_if(|(step, _)| step.at.0 <= passed.0) {
+                let after = all.iter().map(|work| work.counts_after).max().unwrap_or(Some(Duration::ZERO));
+                for work in all {
+                    workers.push((begun.len(), scope.spawn(|| (work.run)(bed).map(|()| Instant::now()))));
+                }
+                begun.push(Begun { at: now, settled: after.map(|after| now + after) });
+                let late = Duration::from_micros(passed.0 - step.at.0).saturating_sub(LATE);
+                println!("{}", report::step(step, span(late)));
+            }
+            for (step, worker) in workers.extract_if(.., |(_, worker)| worker.is_finished()) {
+                let ended = worker.join().expect("an action does not panic")?;
+                begun[step].settled.get_or_insert(ended);
+            }
+            open.retain_mut(|(one, held)| {
+                let decided = begun.get(one.steps).and_then(|step| decide(poller, one, *step, held));
+                let Some((after, breach)) = decided else { return true };
+                println!("{}", report::expectation(scenario, one, after, breach.map(|(_, why)| why)));
+                if let (0, Some((broken, _))) = (status, breach) {
+                    status = broken;
+                }
+                false
+            });
+            if passed.0 >= written.end.0 && open.is_empty() && workers.is_empty() {
+                return Ok(status);
+            }
+            thread::sleep(TICK);
+        }
+    })
+}
+
+/// The expectation with so much more time to come true.
+fn tolerant(one: &Expectation<Fact>, slack: Span) -> Expectation<Fact> {
+    let when = match one.when {
+        When::Within(until) => When::Within(until + slack),
+        When::Between(from, until) => When::Between(from, until + slack),
+        When::Now | When::Throughout(_) => one.when,
+    };
+    Expectation { when, ..one.clone() }
+}
+
+/// When an expectation was decided, after its step; if it is broken, the exit status and the reason too.
+fn decide(
+    poller: &StatePoller<'_>,
+    one: &Expectation<Fact>,
+    step: Begun,
+    held: &mut Option<Span>,
+) -> Option<(Span, Option<(i32, &'static str)>)> {
+    let (settled, after) = (step.settled?, |at: Instant| span(at - step.at));
+    let Some((holds, asked, known)) = poller.see(&one.fact, settled) else {
+        let until = step.at + Duration::from_micros((one.when.deadline() + one.lasting).0);
+        let over = Instant::now() > until.max(settled) + GRACE;
+        return over.then(|| (after(Instant::now()), Some((2, "no answer"))));
+    };
+    let breach =
+        match one.judge(Observation { holds, asked: after(asked), known: after(known), over: true }, held)? {
+            Ok(kept) => return Some((kept, None)),
+            Err(breach) => breach,
+        };
+    let why = match breach {
+        Breach::False => "not so",
+        Breach::TooEarly => "too early",
+        Breach::TooLate => "not in time",
+        Breach::Interrupted | Breach::DidNotLast(_) => "no longer so",
+    };
+    Some((after(known), Some((if breach.is_liveness() { 2 } else { 1 }, why))))
+}
+
+fn span(time: Duration) -> Span {
+    Span::from_micros(time.as_micros().try_into().unwrap_or(u64::MAX))
+}

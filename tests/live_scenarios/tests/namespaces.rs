@@ -1,0 +1,74 @@
+//! Two scenarios played by real daemons in network namespaces: what the simulator expects of them
+//! holds of standind too. `cargo xtask scenario run --on namespaces scenarios/real` plays all.
+//!
+//! Needs root and the package `ctdb`, whose tool is asked; without them it says so and passes, but
+//! not in CI.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use standin_testbed::{has_ctdb, test_has, usable};
+
+fn player() -> Command {
+    let mut player = Command::new(env!("CARGO_BIN_EXE_standin-live-scenarios"));
+    player.args(["--on", "namespaces"]).current_dir(xtask::root());
+    player
+}
+
+/// The daemon beside this test, as the workspace's tests have it: there already if they were built
+/// together. Asked for alone it would have fewer features and be built again, for minutes, while
+/// other tests use it.
+fn standind() -> PathBuf {
+    let mut cargo = xtask::cargo(&xtask::root());
+    // A test of the daemon's own package, whichever: what it is run against comes with it.
+    cargo.args(["test", "--quiet", "--no-run", "--workspace", "--exclude", "standin-simulation"]);
+    cargo.args(["--all-features", "--test", "hosts"]);
+    let built = cargo.status().expect("cargo starts");
+    assert!(built.success(), "standind does not build");
+    let here = std::env::current_exe().expect("a test knows where it lies");
+    let folder = here.ancestors().nth(2).expect("tests lie in deps");
+    folder.join("standind")
+}
+
+fn plays(name: &str) {
+    if !test_has(usable().and_then(|()| has_ctdb())) {
+        return;
+    }
+    // Both scenarios may be played at a time, by one process or by two.
+    let cluster = format!("story-{}{}", std::process::id(), &name[..1]);
+    let file = format!("scenarios/real/{name}");
+    let status = player().args([&file, "--name", &cluster, "--path"]).arg(standind()).status();
+    assert_eq!(status.expect("the player starts").code(), Some(0), "{name}");
+}
+
+#[test]
+fn a_deleted_address_comes_back() {
+    plays("address_deleted.scn");
+}
+
+#[test]
+fn a_pulled_cable_moves_addresses() {
+    plays("cable_pulled.scn");
+}
+
+#[test]
+fn what_a_testbed_cannot_play_is_refused_by_line_and_word() {
+    let lines = [
+        ("at 1s clock-jump n1 3s", "`clock-jump`"),
+        ("at 2s cut public n0 | n1 n2", "`cut public"),
+        ("at 3s cut private n0 | n1", "`|`"),
+        ("at 4s address-del n1 10.9.9.9", "`10.9.9.9`"),
+        ("at 5s heal", "`heal`"),
+        ("at 6s recover n0", "`recover`"),
+        ("expect pnn n1 1", "`pnn`"),
+        ("expect address 10.9.9.9 nowhere", "`10.9.9.9`"),
+    ];
+    let file = format!("{}/unplayable.scn", env!("CARGO_TARGET_TMPDIR"));
+    std::fs::write(&file, format!("nodes 3\n{}\nend 7s\n", lines.map(|(line, _)| line).join("\n"))).unwrap();
+    let output = player().arg(&file).output().unwrap();
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert_eq!((output.status.code(), said.lines().count()), (Some(65), lines.len()), "{said}");
+    for (number, (complaint, (_, word))) in (2..).zip(said.lines().zip(lines)) {
+        assert!(complaint.starts_with(&format!("{file}:{number}: {word}")), "{complaint}");
+    }
+}
