@@ -41,7 +41,7 @@ fn notices(repo: &Repo, found: &mut Vec<Finding>) {
     let excused: Vec<Excuse<'_>> = repo.get(UNSEEN).map(excuses).unwrap_or_default();
     let mut known = BTreeSet::new();
     // Wherever they are told from: a file that is moved or split must not escape.
-    let told = |text: &str| text.contains("impl Noticed for") || text.contains("\nkinds! {");
+    let told = |text: &str| text.contains("impl Noticed for") || table(text).is_some();
     for (file, text) in repo.below("core/src/", ".rs").filter(|(_, text)| told(text)) {
         let text = without_comments(text);
         let Some(kinds) = kinds(&text) else {
@@ -98,17 +98,26 @@ fn in_name(char: char) -> bool {
     char.is_ascii_alphanumeric() || char == '-' || char == '_'
 }
 
-/// The names in the table `kinds!` or the list `KINDS`, and their lines.
+/// Where the table `kinds!` or `notices!` begins.
+fn table(text: &str) -> Option<usize> {
+    text.find("\nkinds! {").or_else(|| text.find("\nnotices! {"))
+}
+
+/// The names in that table or in the list `KINDS`, and their lines.
 fn kinds(text: &str) -> Option<Vec<(usize, &str)>> {
-    let (open, list) = if let Some(table) = text.find("\nkinds! {") {
-        (table, &text[table..table + text[table..].find("\n}")?])
-    } else {
-        let declared = text.find("const KINDS")?;
-        // The type has brackets of its own: the list is behind the `=`.
-        let equals = declared + text[declared..].find('=')?;
-        let open = equals + text[equals..].find('[')?;
-        (open, &text[open..open + text[open..].find(']')?])
-    };
+    if let Some(table) = table(text) {
+        let rows = text[table..].lines().take_while(|row| *row != "}");
+        let rows = rows.zip(1 + text[..table].matches('\n').count()..);
+        // A row begins with its name; its text stands further in.
+        let names =
+            rows.filter_map(|(row, line)| Some((line, row.strip_prefix("    \"")?.split('"').next()?)));
+        return Some(names.collect());
+    }
+    let declared = text.find("const KINDS")?;
+    // The type has brackets of its own: the list is behind the `=`.
+    let equals = declared + text[declared..].find('=')?;
+    let open = equals + text[equals..].find('[')?;
+    let list = &text[open..open + text[open..].find(']')?];
     let names = list.split('"').scan(open, |at, piece| {
         let line = 1 + text[..*at].matches('\n').count();
         *at += piece.len() + 1;
@@ -218,15 +227,19 @@ mod tests {
 
     #[test]
     fn a_table_of_kinds_is_read_like_a_list() {
-        let table = "impl Noticed for Notice {}\n\nkinds! {\n    \"up\" Info Self::Up,\n    \"lost\" Warn Self::Lost,\n}\n";
-        let files = [
-            ("core/src/ctdb/notice/mod.rs", table),
-            ("scenarios/a.scn", ""),
-            ("scenarios/a.snap", "1.000 n0 up n1"),
-        ];
         let unseen = "core/src/ctdb/notice/mod.rs:5: notices: no scenario shows `lost`: tell its story, or say \
             why in scenarios/unseen.txt";
-        assert_eq!(said(check, &files), [unseen]);
+        for table in [
+            "impl Noticed for Notice {}\n\nkinds! {\n    \"up\" Info Self::Up,\n    \"lost\" Warn Self::Lost,\n}\n",
+            "\nnotices! {\n    \"up\" Info Up [] =>\n        \"text\";\n    \"lost\" Warn Lost [] => \"\";\n}\n",
+        ] {
+            let files = [
+                ("core/src/ctdb/notice/mod.rs", table),
+                ("scenarios/a.scn", ""),
+                ("scenarios/a.snap", "1.000 n0 up n1"),
+            ];
+            assert_eq!(said(check, &files), [unseen], "{table}");
+        }
     }
 
     #[test]

@@ -1,13 +1,16 @@
 //! Every transition worth a line: trace, log, counter and coverage mark at once.
 //!
-//! Here is what there is to notice; `why` has the causes, `words` the numbers for the hash,
-//! `display` the text.
+//! A row of the table is a notice: its name and level, its variant, in brackets what of it goes into the hash of a
+//! trace, and its text after the name (`n2 silence`). A row's place is its kind's number, which is hashed too.
+//! `why` has the causes, and `words` says how each type is hashed.
 
-mod display;
 mod why;
 mod words;
 
 use alloc::boxed::Box;
+use alloc::format;
+use alloc::string::String;
+use core::fmt;
 use core::net::{IpAddr, SocketAddr};
 
 pub use self::why::{
@@ -15,306 +18,322 @@ pub use self::why::{
     FlagsCause, LockDenied, Obstacle, Oddity, RecoveryStep, StartRefusal, Stop, TakeoverStep, Trigger,
     Unanswered,
 };
+use self::words::Hashed as _;
 pub(super) use self::words::address_word;
 use super::files::nodes::Refusal;
 use super::types::{DbId, Generation, NodeFlags, Opcode, Pnn, RecoveryMode, RunState};
 use crate::bytes::DecodeError;
 use crate::host::{FileError, ScriptEnd};
-use crate::kinds::kinds;
+use crate::kinds::notices;
 use crate::machine::Why;
 use crate::time::Duration;
 
-/// Something a CTDB machine noticed.
-#[derive(Clone, Debug, PartialEq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize))]
-#[expect(missing_docs, reason = "each variant's sentence says what its fields are")]
-pub enum Notice {
+notices! {
+    /// Something a CTDB machine noticed.
+    #[derive(Clone, Debug, PartialEq)]
+    #[cfg_attr(feature = "serde", derive(serde::Serialize))]
+    #[expect(missing_docs, reason = "each variant's sentence says what its fields are")]
+    pub enum Notice;
+
     /// The node knows its number and takes part.
-    Listening { pnn: Pnn, address: IpAddr },
+    "listening" Info Listening { pnn: Pnn, address: IpAddr } [pnn, address] => "as {pnn} on {address}";
     /// The node cannot start and ends.
-    StartRefused(StartRefusal),
+    "start-refused" Warn StartRefused(refusal: StartRefusal) [refusal] => "{refusal}";
     /// Both links to a node are up.
-    NodeConnected { pnn: Pnn },
+    "node-connected" Info NodeConnected { pnn: Pnn } [pnn] => "{pnn}";
     /// A node is lost.
-    NodeDead { pnn: Pnn, cause: Cause },
+    "node-dead" Warn NodeDead { pnn: Pnn, cause: Cause } [pnn, cause] => "{pnn} {cause}";
     /// Nothing came from a node for this many intervals.
-    KeepaliveMissed { pnn: Pnn, missed: u32, limit: u32 },
+    "keepalive-missed" Debug KeepaliveMissed { pnn: Pnn, missed: u32, limit: u32 }
+        [pnn, missed] => "{pnn} {missed}/{limit}";
     /// A node could not be reached; said once until it could.
-    DialFailed { pnn: Pnn, why: Why },
+    "dial-failed" Debug DialFailed { pnn: Pnn, why: Why } [pnn, why] => "{pnn} {why}";
     /// A host that is no node connected.
-    StrangerRefused { from: IpAddr },
+    "stranger-refused" Warn StrangerRefused { from: IpAddr } [from] => "{from}";
     /// A node that has a link to us opened another.
-    DuplicateRefused { pnn: Pnn },
+    "duplicate-refused" Info DuplicateRefused { pnn: Pnn } [pnn] => "{pnn}";
     /// A node's stream cannot be read; its links are closed.
-    FrameRefused { pnn: Pnn, error: DecodeError },
+    "frame-refused" Warn FrameRefused { pnn: Pnn, error: DecodeError } [pnn, error] => "{pnn} {error}";
     /// A node's packet says something it may not; it is dropped.
-    PacketRefused { pnn: Pnn, why: Oddity },
+    "packet-refused" Debug PacketRefused { pnn: Pnn, why: Oddity } [pnn, why] => "{pnn} {why}";
     /// A node runs another version, and one of us has to go.
-    VersionClash { pnn: Pnn, version: u32, uptime: u32 },
+    "version-clash" Warn VersionClash { pnn: Pnn, version: u32, uptime: u32 }
+        [pnn, version, uptime] => "{pnn} runs {} for {uptime}s", dotted(*version);
     /// The node stops.
-    Stopping(Stop),
+    "stopping" Info Stopping(stop: Stop) [stop] => "{stop}";
     /// A node's flags are not what they were.
-    FlagsChanged { pnn: Pnn, from: NodeFlags, to: NodeFlags, cause: FlagsCause },
+    "flags-changed" Info FlagsChanged { pnn: Pnn, from: NodeFlags, to: NodeFlags, cause: FlagsCause }
+        [pnn, from, to] => "{pnn} {from} to {to}, {cause}";
     /// A new nodes file is in force.
-    NodesReloaded { count: u32, added: u32, deleted: u32, undeleted: u32, changed: u32, removed: u32 },
+    "nodes-reloaded" Info
+    NodesReloaded { count: u32, added: u32, deleted: u32, undeleted: u32, changed: u32, removed: u32 }
+        [count, added, deleted, undeleted, changed, removed] =>
+            "{count} nodes:{}", changes([*added, *deleted, *undeleted, *changed, *removed]);
     /// A new nodes file is refused for this reason (one notice a reason).
-    ReloadRefused(Refusal),
+    "reload-refused" Warn ReloadRefused(refusal: Refusal) [refusal] => "{refusal}";
     /// A new nodes file could not be read, or means nothing.
-    ReloadFailed(Box<BadFile>),
+    "reload-failed" Warn ReloadFailed(file: Box<BadFile>) [file] => "{file}";
     /// A question to a node was not answered.
-    RequestFailed { pnn: Pnn, opcode: Opcode, why: Unanswered },
+    "request-failed" Info RequestFailed { pnn: Pnn, opcode: Opcode, why: Unanswered }
+        [pnn, opcode, why] => "{opcode} to {pnn} {why}";
     /// The clock jumped: the host slept.
-    Woke { slept: Duration },
+    "woke" Info Woke { slept: Duration } [slept] => "after {slept}";
     /// A local client's stream cannot be read; it is closed.
-    ClientRefused { error: DecodeError },
+    "client-refused" Info ClientRefused { error: DecodeError } [error] => "{error}";
     /// The daemon has come this far.
-    RunStateReached { to: RunState },
+    "runstate" Info RunStateReached { to: RunState } [to] => "{to}";
     /// A script ended an event badly; the event ends with it.
-    ScriptFailed { event: &'static str, script: Box<str>, end: ScriptEnd },
+    "script-failed" Warn ScriptFailed { event: &'static str, script: Box<str>, end: ScriptEnd }
+        [event, script, end] => "{event}: {script} {}", how_it_ended(*end);
     /// A script used up the time of its event (ctdbd: `EventScriptTimeout`).
-    ScriptHung { event: &'static str, script: Box<str>, limit: Duration },
+    "script-hung" Warn ScriptHung { event: &'static str, script: Box<str>, limit: Duration }
+        [event, script, limit] => "{event}: {script} used up {limit}";
     /// No node has called itself leader for the leader timeout.
-    LeaderMissed { last: Option<Pnn> },
+    "leader-missed" Warn LeaderMissed { last: Option<Pnn> }
+        [last] => "{}", last.map_or("no node leads".into(), |last| format!("nothing heard of {last}"));
     /// An election has begun: forced by us, or told by another.
-    ElectionStarted,
+    "election" Info ElectionStarted [] => "";
     /// Another node leads, or none.
-    LeaderChanged { from: Option<Pnn>, to: Option<Pnn> },
+    "leader" Info LeaderChanged { from: Option<Pnn>, to: Option<Pnn> }
+        [from, to] => "{}, was {}", or_nobody(*to), or_nobody(*from);
     /// The cluster lock is ours.
-    LockTaken,
+    "lock-taken" Info LockTaken [] => "";
     /// The cluster lock is not ours.
-    LockDenied(LockDenied),
+    "lock-denied" Info LockDenied(why: LockDenied) [why] => "{why}";
     /// The cluster lock was ours and is no more.
-    LockLost,
+    "lock-lost" Warn LockLost [] => "";
     /// We gave the cluster lock up.
-    LockReleased,
+    "lock-released" Info LockReleased [] => "";
     /// The recovery mode of this node is another one.
-    RecoveryModeChanged { to: RecoveryMode },
+    "recovery-mode" Info RecoveryModeChanged { to: RecoveryMode } [to] => "{to}";
     /// We, the leader, begin a recovery.
-    RecoveryStarted(Trigger),
+    "recovery" Info RecoveryStarted(trigger: Trigger) [trigger] => "{trigger}";
     /// It is over; these many nodes have this generation.
-    RecoveryFinished { generation: Generation, nodes: u32 },
+    "recovered" Info RecoveryFinished { generation: Generation, nodes: u32 }
+        [generation, nodes] => "generation {generation}, {nodes} nodes";
     /// It came to nothing.
-    RecoveryFailed { step: RecoveryStep, pnn: Option<Pnn> },
+    "recovery-failed" Warn RecoveryFailed { step: RecoveryStep, pnn: Option<Pnn> }
+        [step, pnn] => "{step}{}", if_any(" at ", *pnn);
     /// A leader gave this node a generation and a list of location masters.
-    VnnMapSet { generation: Generation, size: u32 },
+    "vnn-map" Debug VnnMapSet { generation: Generation, size: u32 }
+        [generation, size] => "generation {generation}, {size} masters";
     /// The local check found something wrong with an address.
-    AddressWrong { address: IpAddr, fault: AddressFault },
+    "address-wrong" Warn AddressWrong { address: IpAddr, fault: AddressFault }
+        [address, fault] => "{address} {fault}";
     /// The local check found interfaces that are not what they were.
-    InterfacesChanged { up: u32, down: u32 },
+    "interfaces" Info InterfacesChanged { up: u32, down: u32 } [up, down] => "{up} up, {down} down";
     /// We, the leader, were asked for a takeover run.
-    TakeoverRequested { by: Pnn },
+    "takeover-asked" Info TakeoverRequested { by: Pnn } [by] => "by {by}";
     /// We, the leader, begin a takeover run.
-    TakeoverStarted,
+    "takeover" Info TakeoverStarted [] => "";
     /// An address is to move.
-    AddressPlanned { address: IpAddr, from: Option<Pnn>, to: Option<Pnn> },
+    "planned" Info AddressPlanned { address: IpAddr, from: Option<Pnn>, to: Option<Pnn> }
+        [address, from, to] => "{address} {} to {}", or_nobody(*from), or_nobody(*to);
     /// The takeover run is over; so many addresses were to move.
-    TakeoverFinished { moved: u32, unassigned: u32 },
+    "taken-over" Info TakeoverFinished { moved: u32, unassigned: u32 }
+        [moved, unassigned] => "{moved} moved{}",
+            if *unassigned == 0 { String::new() } else { format!(", {unassigned} served by no node") };
     /// It came to nothing.
-    TakeoverFailed { step: TakeoverStep, pnn: Option<Pnn> },
+    "takeover-failed" Warn TakeoverFailed { step: TakeoverStep, pnn: Option<Pnn> }
+        [step, pnn] => "{step}{}", if_any(" at ", *pnn);
     /// We were told to release an address we do not have.
-    ReleaseRedundant { address: IpAddr, holder: Option<Pnn> },
+    "release-redundant" Debug ReleaseRedundant { address: IpAddr, holder: Option<Pnn> }
+        [address, holder] => "{address} for {}", or_nobody(*holder);
     /// We release an address.
-    Releasing { address: IpAddr },
+    "releasing" Info Releasing { address: IpAddr } [address] => "{address}";
     /// An address is released.
-    Released { address: IpAddr, holder: Option<Pnn> },
+    "released" Info Released { address: IpAddr, holder: Option<Pnn> }
+        [address, holder] => "{address} for {}", or_nobody(*holder);
     /// An address stays although it was to be released.
-    ReleaseFailed { address: IpAddr },
+    "release-failed" Warn ReleaseFailed { address: IpAddr } [address] => "{address}";
     /// We were told to take an address we hold already.
-    TakeRedundant { address: IpAddr },
+    "take-redundant" Debug TakeRedundant { address: IpAddr } [address] => "{address}";
     /// We take an address.
-    Taking { address: IpAddr, interface: Box<str> },
+    "taking" Info Taking { address: IpAddr, interface: Box<str> }
+        [address, interface] => "{address} on {interface}";
     /// We hold an address.
-    Taken { address: IpAddr, interface: Box<str> },
+    "taken" Info Taken { address: IpAddr, interface: Box<str> }
+        [address, interface] => "{address} on {interface}";
     /// An address moves between our interfaces.
-    Updating { address: IpAddr, from: Option<Box<str>>, to: Box<str> },
+    "updating" Info Updating { address: IpAddr, from: Option<Box<str>>, to: Box<str> }
+        [address, from, to] => "{address} {} to {to}", from.as_deref().unwrap_or("somewhere");
     /// It has moved.
-    Updated { address: IpAddr, to: Box<str> },
+    "updated" Info Updated { address: IpAddr, to: Box<str> } [address, to] => "{address} on {to}";
     /// An address could not be taken or moved: the status answered.
-    TakeFailed { address: IpAddr, status: i32 },
+    "take-failed" Warn TakeFailed { address: IpAddr, status: i32 }
+        [address, status.cast_unsigned()] => "{address} status {status}";
     /// An address that another node should hold was in our kernel when we were told to take it.
-    AddressConflict { address: IpAddr, holder: Pnn },
+    "address-conflict" Warn AddressConflict { address: IpAddr, holder: Pnn }
+        [address, holder] => "{address} is here, and {holder}'s";
     /// An address is announced to the neighbours, three times.
-    Announcing { address: IpAddr },
+    "announcing" Debug Announcing { address: IpAddr } [address] => "{address}";
     /// Every public address is given up.
-    DroppingAll { cause: DropCause, held: u32 },
+    "dropping-all" Warn DroppingAll { cause: DropCause, held: u32 } [cause, held] => "{held} held, {cause}";
     /// The leader counts something against a node.
-    Credited { pnn: Pnn, count: u32, credit: Credit },
+    "credit" Info Credited { pnn: Pnn, count: u32, credit: Credit }
+        [pnn, count, credit] => "{pnn} has {count}, for {credit}";
     /// We take no part for so many seconds.
-    Banned { seconds: u32, cause: BanCause },
+    "banned" Warn Banned { seconds: u32, cause: BanCause } [seconds, cause] => "for {seconds}s, {cause}";
     /// Our ban is over.
-    Unbanned,
+    "unbanned" Info Unbanned [] => "";
     /// Takeover runs are off for so many seconds; 0: on again.
-    TakeoverRunsDisabled { seconds: u32 },
+    "takeover-runs-off" Info TakeoverRunsDisabled { seconds: u32 } [seconds] => "{}", off_for(*seconds);
     /// Recoveries are off for so many seconds; 0: on again.
-    RecoveriesDisabled { seconds: u32 },
+    "recoveries-off" Info RecoveriesDisabled { seconds: u32 } [seconds] => "{}", off_for(*seconds);
     /// The list of public addresses is another one.
-    AddressesReloaded { added: u32, removed: u32 },
+    "addresses-reloaded" Info AddressesReloaded { added: u32, removed: u32 }
+        [added, removed] => "{added} added, {removed} removed";
     /// The public addresses file could not be read, means nothing, or wants what cannot be.
-    AddressesRefused(Box<BadFile>),
-    /// A tunable has another value.
-    TunableSet { name: &'static str, from: u32, to: u32 },
-    /// The tunables file could not be read, or has lines that mean nothing.
-    TunablesRefused(Box<BadFile>),
+    "addresses-refused" Warn AddressesRefused(file: Box<BadFile>) [file] => "{file}";
     /// We, the leader, have recovered a database: every node has these records, sent in so many
     /// messages to each.
-    DatabaseRecovered { id: DbId, name: Box<str>, records: u32, messages: u32 },
+    "database" Info DatabaseRecovered { id: DbId, name: Box<str>, records: u32, messages: u32 }
+        [id, records, messages] => "{} ({id}): {records} records in {messages} messages", name.escape_debug();
     /// An attempt to recover a database failed at this node: one for each where it did.
-    DatabaseFailed { id: DbId, step: DatabaseStep, pnn: Pnn },
+    "database-failed" Warn DatabaseFailed { id: DbId, step: DatabaseStep, pnn: Pnn }
+        [id, step, pnn] => "{id}: {step} at {pnn}";
     /// A database, or a record of it, has more bytes than we may hold: we give up leading, if there is
     /// another node that may lead.
-    DatabaseTooLarge { id: DbId, record: bool, bytes_max: u64, another: bool },
+    "database-too-large" Warn DatabaseTooLarge { id: DbId, record: bool, bytes_max: u64, another: bool }
+        [id, bytes_max, u64::from(*another) | u64::from(*record) << 1] =>
+            "{id} has {} than {bytes_max} bytes: {}",
+            if *record { "a record of more" } else { "more" },
+            match (another, record) {
+                (true, _) => "another node has to lead",
+                (false, true) => "and no other node may lead: let one",
+                (false, false) => "and no other node may lead: let one, or this one hold more",
+            };
     /// Another node has this volatile database: we, without storage, are no location master for
     /// the rest of our life.
-    NoLocationMaster { id: DbId },
+    "no-lmaster" Info NoLocationMaster { id: DbId }
+        [id] => "others keep records in {id}, and we could not say where they are";
     /// The nodes we left leading to are gone, or may not lead any more: we may lead again.
-    MayLeadAgain,
+    "may-lead" Info MayLeadAgain [] => "no node is left that has to, or could";
+    /// A tunable has another value.
+    "tunable-set" Info TunableSet { name: &'static str, from: u32, to: u32 }
+        [name, from, to] => "{name} {from} to {to}";
+    /// The tunables file could not be read, or has lines that mean nothing.
+    "tunables-refused" Warn TunablesRefused(file: Box<BadFile>) [file] => "{file}";
     /// We lead and are not told to recover databases; who keeps some may not lead, so we do.
-    KeepersMayNotLead,
+    "keepers-may-not-lead" Warn KeepersMayNotLead
+        [] => "who keeps databases may not lead: recovering them here";
     /// A node that has run longer is of another version, which we say from now on.
-    VersionAdopted { pnn: Pnn, version: u32 },
+    "version-adopted" Info VersionAdopted { pnn: Pnn, version: u32 }
+        [pnn, version] => "{}, as {pnn} runs", dotted(*version);
     /// Other nodes kept databases, and none does any more.
-    DatabasesGone,
+    "databases-gone" Warn DatabasesGone
+        [] => "no node keeps databases: NFS lock recovery and clustered Samba store nothing until one does";
     /// The file that says where addresses are at home has a mistake.
-    HomeNodesRefused(Box<BadFile>),
+    "home-nodes-refused" Warn HomeNodesRefused(file: Box<BadFile>) [file] => "{file}";
     /// An interface for public addresses is down, has no carrier or is not there.
-    LinkDown { interface: Box<str> },
+    "link-down" Warn LinkDown { interface: Box<str> } [interface] => "{interface} is down or has no carrier";
     /// It is up again.
-    LinkUp { interface: Box<str> },
+    "link-up" Info LinkUp { interface: Box<str> } [interface] => "{interface}";
     /// There has been no connection with a node for so long: said once until there is one.
-    NodeUnreachable { pnn: Pnn, at: SocketAddr, since: Duration, why: Obstacle },
+    "node-unreachable" Warn NodeUnreachable { pnn: Pnn, at: SocketAddr, since: Duration, why: Obstacle }
+        [pnn, since, why] => "{pnn} at {at} for {}s: {why}", since.as_secs();
     /// A node has another nodes file than we: what it calls itself, if that shows it.
-    NodesDiffer { pnn: Pnn, at: IpAddr, claims: Option<Pnn> },
+    "nodes-differ" Warn NodesDiffer { pnn: Pnn, at: IpAddr, claims: Option<Pnn> } [pnn, claims] =>
+        "{pnn} at {at} has another nodes file than this node{}", if_any(", in which it is ", *claims);
     /// We were told to stop: first so many addresses go to other nodes, and the lead.
-    Leaving { held: u32 },
+    "leaving" Info Leaving { held: u32 } [held] => "once others have {held} addresses of this node";
     /// The time for that is over, and so many addresses go with us.
-    LeftLate { held: u32 },
+    "left-late" Warn LeftLate { held: u32 } [held] => "no other node took {held} addresses in time";
     /// The nodes file has only so many nodes, and a majority needs three: CTDB's rules hold, not leases.
-    NoMajorityPossible { nodes: u32 },
-    /// This node, or a majority of the others, knows of a node without leases: CTDB's rules hold.
-    LeasesOff { without: Option<Pnn> },
-    /// All nodes know leases: they hold from now on.
-    LeasesOn,
+    "no-majority-possible" Warn NoMajorityPossible { nodes: u32 } [nodes] =>
+        "a majority needs three nodes, and the nodes file has {nodes}: CTDB's rules hold, and in a \
+         partition two hosts may serve an address; one of the three may be without public addresses";
     /// A majority of nodes answers: this node may have public addresses.
-    LeaseTaken,
+    "lease-taken" Info LeaseTaken [] => "a majority of nodes answers";
     /// No majority has answered in time: all public addresses are taken off.
-    LeaseLost,
+    "lease-lost" Warn LeaseLost [] => "no majority of nodes answers: public addresses are taken off";
     /// This node says from now on who serves which address.
-    LeasesLed,
+    "leases-led" Info LeasesLed [] => "this node says who serves which address";
     /// A majority says that the lease of this node has ended: its addresses go to others.
-    LeaseEnded { pnn: Pnn },
+    "lease-ended" Warn LeaseEnded { pnn: Pnn }
+        [pnn] => "{pnn}, as a majority says: others serve its addresses";
     /// A node is connected, but no heartbeat comes from it; said once until one does.
-    HeartbeatsMissing { pnn: Pnn, at: SocketAddr },
+    "heartbeats-missing" Warn HeartbeatsMissing { pnn: Pnn, at: SocketAddr } [pnn] =>
+        "{pnn} at {}: its heartbeats arrive by TCP alone, which can hold them up: open UDP port {} \
+         between all nodes", at.ip(), at.port();
     /// The clock of a node runs so many millionths faster than ours, more than leases allow for.
-    ClockApart { pnn: Pnn, millionths: i32 },
+    "clock-apart" Warn ClockApart { pnn: Pnn, millionths: i32 }
+        [pnn, i64::from(*millionths).cast_unsigned()] =>
+            "the clock of {pnn} runs {}.{} % {}: leases allow for 1 %, so an address can have two hosts",
+            millionths.unsigned_abs() / 10_000,
+            millionths.unsigned_abs() / 1_000 % 10,
+            if *millionths < 0 { "slower than this node's, or stood still" } else { "faster than this node's" };
     /// So many nodes have a vote: one fewer would do as well.
-    VotersEven { nodes: u32 },
+    "voters-even" Info VotersEven { nodes: u32 }
+        [nodes] => "of {nodes} nodes {} may be lost, as of {}; of {} it would be {}",
+            nodes / 2 - 1, nodes - 1, nodes + 1, nodes / 2;
     /// So many nodes come or go in the nodes file: their votes do one after the other.
-    VotersInSteps { changes: u32 },
+    "voters-in-steps" Info VotersInSteps { changes: u32 }
+        [changes] => "the nodes file has {changes} changes: nodes get or lose their vote one after the other";
     /// This node goes by CTDB's rules, and gives up what nodes with another nodes file serve by leases.
-    ServedByLeases { at: IpAddr },
+    "served-by-leases" Warn ServedByLeases { at: IpAddr } [at] =>
+        "{at} has another nodes file, and nodes with that one serve addresses by leases: this node gives \
+         them up, and offers none until both are the same";
     /// This node has just started, and waits: nodes with another nodes file serve the addresses, as this one says.
-    ServedElsewhere { at: IpAddr },
+    "served-elsewhere" Warn ServedElsewhere { at: IpAddr } [at] =>
+        "{at} has another nodes file, and nodes with that one serve the addresses: this node waits until \
+         both are the same, or they stop";
     /// The nodes of the file are not in force: the file of a node that runs names others.
-    NodesWait { at: IpAddr },
+    "nodes-wait" Warn NodesWait { at: IpAddr } [at] =>
+        "the nodes of this file are not in force: {at} runs with a file that names others (expected the \
+         same nodes in the files of all, read again by each)";
     /// The list of nodes in force cannot be written to the disk.
-    NodesNotKept { error: FileError },
+    "nodes-not-kept" Warn NodesNotKept { error: FileError } [error] =>
+        "the list of nodes in force cannot be written: {error}; after a restart this node has to ask the others";
     /// The cluster goes on without this node.
-    LeftCluster,
+    "left-cluster" Warn LeftCluster [] => "the others go on without this node: their files do not name it";
+    /// This node, or a majority of the others, knows of a node without leases: CTDB's rules hold.
+    "leases-off" Warn LeasesOff { without: Option<Pnn> }
+        [without] => "{}", match without {
+            Some(pnn) => format!(
+                "{pnn} runs without --quorum: until all nodes have it, CTDB's rules hold, and in a partition two \
+                 hosts may serve an address"
+            ),
+            None => "a majority of nodes goes by CTDB's rules, and so does this one".into(),
+        };
+    /// All nodes know leases: they hold from now on.
+    "leases-on" Info LeasesOn [] => "all nodes run with --quorum: no address has two hosts from now on";
 }
 
-kinds! {
-    "listening" Info Self::Listening { .. },
-    "start-refused" Warn Self::StartRefused(_),
-    "node-connected" Info Self::NodeConnected { .. },
-    "node-dead" Warn Self::NodeDead { .. },
-    "keepalive-missed" Debug Self::KeepaliveMissed { .. },
-    "dial-failed" Debug Self::DialFailed { .. },
-    "stranger-refused" Warn Self::StrangerRefused { .. },
-    "duplicate-refused" Info Self::DuplicateRefused { .. },
-    "frame-refused" Warn Self::FrameRefused { .. },
-    "packet-refused" Debug Self::PacketRefused { .. },
-    "version-clash" Warn Self::VersionClash { .. },
-    "stopping" Info Self::Stopping(_),
-    "flags-changed" Info Self::FlagsChanged { .. },
-    "nodes-reloaded" Info Self::NodesReloaded { .. },
-    "reload-refused" Warn Self::ReloadRefused(_),
-    "reload-failed" Warn Self::ReloadFailed(_),
-    "request-failed" Info Self::RequestFailed { .. },
-    "woke" Info Self::Woke { .. },
-    "client-refused" Info Self::ClientRefused { .. },
-    "runstate" Info Self::RunStateReached { .. },
-    "script-failed" Warn Self::ScriptFailed { .. },
-    "script-hung" Warn Self::ScriptHung { .. },
-    "leader-missed" Warn Self::LeaderMissed { .. },
-    "election" Info Self::ElectionStarted,
-    "leader" Info Self::LeaderChanged { .. },
-    "lock-taken" Info Self::LockTaken,
-    "lock-denied" Info Self::LockDenied(_),
-    "lock-lost" Warn Self::LockLost,
-    "lock-released" Info Self::LockReleased,
-    "recovery-mode" Info Self::RecoveryModeChanged { .. },
-    "recovery" Info Self::RecoveryStarted(_),
-    "recovered" Info Self::RecoveryFinished { .. },
-    "recovery-failed" Warn Self::RecoveryFailed { .. },
-    "vnn-map" Debug Self::VnnMapSet { .. },
-    "address-wrong" Warn Self::AddressWrong { .. },
-    "interfaces" Info Self::InterfacesChanged { .. },
-    "takeover-asked" Info Self::TakeoverRequested { .. },
-    "takeover" Info Self::TakeoverStarted,
-    "planned" Info Self::AddressPlanned { .. },
-    "taken-over" Info Self::TakeoverFinished { .. },
-    "takeover-failed" Warn Self::TakeoverFailed { .. },
-    "release-redundant" Debug Self::ReleaseRedundant { .. },
-    "releasing" Info Self::Releasing { .. },
-    "released" Info Self::Released { .. },
-    "release-failed" Warn Self::ReleaseFailed { .. },
-    "take-redundant" Debug Self::TakeRedundant { .. },
-    "taking" Info Self::Taking { .. },
-    "taken" Info Self::Taken { .. },
-    "updating" Info Self::Updating { .. },
-    "updated" Info Self::Updated { .. },
-    "take-failed" Warn Self::TakeFailed { .. },
-    "address-conflict" Warn Self::AddressConflict { .. },
-    "announcing" Debug Self::Announcing { .. },
-    "dropping-all" Warn Self::DroppingAll { .. },
-    "credit" Info Self::Credited { .. },
-    "banned" Warn Self::Banned { .. },
-    "unbanned" Info Self::Unbanned,
-    "takeover-runs-off" Info Self::TakeoverRunsDisabled { .. },
-    "recoveries-off" Info Self::RecoveriesDisabled { .. },
-    "addresses-reloaded" Info Self::AddressesReloaded { .. },
-    "addresses-refused" Warn Self::AddressesRefused(_),
-    "database" Info Self::DatabaseRecovered { .. },
-    "database-failed" Warn Self::DatabaseFailed { .. },
-    "database-too-large" Warn Self::DatabaseTooLarge { .. },
-    "no-lmaster" Info Self::NoLocationMaster { .. },
-    "may-lead" Info Self::MayLeadAgain,
-    "tunable-set" Info Self::TunableSet { .. },
-    "tunables-refused" Warn Self::TunablesRefused(_),
-    "keepers-may-not-lead" Warn Self::KeepersMayNotLead,
-    "version-adopted" Info Self::VersionAdopted { .. },
-    "databases-gone" Warn Self::DatabasesGone,
-    "home-nodes-refused" Warn Self::HomeNodesRefused(_),
-    "link-down" Warn Self::LinkDown { .. },
-    "link-up" Info Self::LinkUp { .. },
-    "node-unreachable" Warn Self::NodeUnreachable { .. },
-    "nodes-differ" Warn Self::NodesDiffer { .. },
-    "leaving" Info Self::Leaving { .. },
-    "left-late" Warn Self::LeftLate { .. },
-    "no-majority-possible" Warn Self::NoMajorityPossible { .. },
-    "lease-taken" Info Self::LeaseTaken,
-    "lease-lost" Warn Self::LeaseLost,
-    "leases-led" Info Self::LeasesLed,
-    "lease-ended" Warn Self::LeaseEnded { .. },
-    "heartbeats-missing" Warn Self::HeartbeatsMissing { .. },
-    "clock-apart" Warn Self::ClockApart { .. },
-    "voters-even" Info Self::VotersEven { .. },
-    "voters-in-steps" Info Self::VotersInSteps { .. },
-    "served-by-leases" Warn Self::ServedByLeases { .. },
-    "served-elsewhere" Warn Self::ServedElsewhere { .. },
-    "nodes-wait" Warn Self::NodesWait { .. },
-    "nodes-not-kept" Warn Self::NodesNotKept { .. },
-    "left-cluster" Warn Self::LeftCluster,
-    "leases-off" Warn Self::LeasesOff { .. },
-    "leases-on" Info Self::LeasesOn,
+/// `4.17`.
+fn dotted(version: u32) -> impl fmt::Display {
+    fmt::from_fn(move |f| write!(f, "{}.{}", version >> 16, version & 0xffff))
+}
+
+/// ` 1 added 2 removed`.
+fn changes(counts: [u32; 5]) -> impl fmt::Display {
+    fmt::from_fn(move |f| {
+        if counts == [0; 5] {
+            return f.write_str(" no change");
+        }
+        let named = counts.into_iter().zip(["added", "deleted", "undeleted", "changed", "removed"]);
+        named.filter(|(count, _)| *count > 0).try_for_each(|(count, what)| write!(f, " {count} {what}"))
+    })
+}
+
+/// The node, or the number that prints as `nobody`.
+fn or_nobody(pnn: Option<Pnn>) -> Pnn {
+    pnn.unwrap_or(Pnn::UNKNOWN)
+}
+
+/// The node behind these words, or nothing.
+fn if_any(words: &str, pnn: Option<Pnn>) -> String {
+    pnn.map_or(String::new(), |pnn| format!("{words}{pnn}"))
+}
+
+fn off_for(seconds: u32) -> String {
+    if seconds == 0 { "on again".into() } else { format!("for {seconds}s") }
+}
+
+fn how_it_ended(end: ScriptEnd) -> String {
+    match end {
+        ScriptEnd::Failed(status) => format!("exited with {status}"),
+        ScriptEnd::TimedOut => "hung".into(),
+        ScriptEnd::Ok | ScriptEnd::NotStarted => "cannot be run".into(),
+    }
 }
