@@ -213,6 +213,9 @@ pub fn lines(text: &str) -> impl Iterator<Item = Piece<'_>> {
 }
 
 impl<'a> Piece<'a> {
+    /// The empty place before a text's first character, to complain of the whole text.
+    pub(crate) const START: Self = Self { text: "", line: 1, column: 1 };
+
     /// The part from byte `start` up to byte `end`.
     ///
     /// # Panics
@@ -284,6 +287,11 @@ impl<'a> Piece<'a> {
             expected: expected.into(),
             nearest: None,
         }
+    }
+
+    /// A problem whose sentence begins with this piece, [quoted](Self::quoted).
+    pub(crate) fn quoted_problem(self, what: &str, expected: impl Into<String>) -> Problem {
+        self.problem(format!("{} {what}", self.quoted()), expected)
     }
 
     /// The piece as a span of time, see [`parse_duration`].
@@ -514,7 +522,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, DurationError> {
             return fault(at, next, DurationFault::FractionInside);
         }
         let micros = units_left[place].1;
-        let Some(part) = number_of(&number[..whole]).and_then(|count| count.checked_mul(micros)) else {
+        let Some(part) = number[..whole].parse().ok().and_then(|count| micros.checked_mul(count)) else {
             return fault(at, next, DurationFault::TooLong);
         };
         let behind = if point { &number[whole + 1..whole + 1 + fraction] } else { "" };
@@ -538,10 +546,6 @@ fn digits(text: &str) -> usize {
     text.len() - text.trim_start_matches(|c: char| c.is_ascii_digit()).len()
 }
 
-fn number_of(digits: &str) -> Option<u64> {
-    digits.parse().ok()
-}
-
 /// `0.DIGITS` of a unit, if that is a whole number of microseconds.
 fn fraction_of(digits: &str, micros: u64) -> Option<u64> {
     let digits = digits.trim_end_matches('0');
@@ -549,7 +553,7 @@ fn fraction_of(digits: &str, micros: u64) -> Option<u64> {
         return Some(0);
     }
     let scale = 10_u64.checked_pow(u32::try_from(digits.len()).ok()?)?;
-    let scaled = u128::from(number_of(digits)?) * u128::from(micros);
+    let scaled = u128::from(digits.parse::<u64>().ok()?) * u128::from(micros);
     scaled.is_multiple_of(u128::from(scale)).then(|| u64::try_from(scaled / u128::from(scale)).ok())?
 }
 

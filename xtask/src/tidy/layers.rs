@@ -73,7 +73,7 @@ const TABLE: &[Row] = &[
     Row { module: "ctdb::ipalloc", may: &[&["ctdb::types"]] },
     Row { module: "ctdb::tunables", may: &[&["text", "time"]] },
     // The file of tunables is read against their table.
-    Row { module: "ctdb::files", may: &[&["sorted", "text", "time", "ctdb::tunables", "leases"]] },
+    Row { module: "ctdb::files", may: &[&["kinds", "sorted", "text", "time", "ctdb::tunables", "leases"]] },
     Row { module: "ctdb::config", may: &[BELOW, SHARED, &["leases"]] },
     Row { module: "ctdb::notice", may: &[BELOW, SHARED] },
     Row { module: "ctdb::state", may: &[BELOW, SHARED] },

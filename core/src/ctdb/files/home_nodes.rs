@@ -64,7 +64,7 @@ fn home(word: Piece<'_>, number: Piece<'_>, expected: &str) -> Result<(IpAddr, O
     }
     let address: IpAddr = word.text.parse().map_err(|_| no_address(word))?;
     if !number.text.trim_start_matches('+').bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(number.problem(format!("{} is no node's number", number.quoted()), expected));
+        return Err(number.quoted_problem("is no node's number", expected));
     }
     Ok((address.to_canonical(), number.text.parse().ok()))
 }

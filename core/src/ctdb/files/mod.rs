@@ -30,9 +30,8 @@ const EXPECTED_ADDRESS: &str = "an IPv4 or IPv6 address, as `10.0.0.1` or `fd00:
 /// text becomes U+FFFD, which is right nowhere but in a comment.
 fn text_of(file: &[u8]) -> Result<Cow<'_, str>, Problem> {
     if file.len() > FILE_BYTES_MAX {
-        let start = Piece { text: "", line: 1, column: 1 };
         let what = format!("the file has {} bytes", file.len());
-        return Err(start.problem(what, format!("at most {FILE_BYTES_MAX} bytes")));
+        return Err(Piece::START.problem(what, format!("at most {FILE_BYTES_MAX} bytes")));
     }
     let text = decode(file);
     Ok(if text.contains('\u{a0}') { text.replace('\u{a0}', " ").into() } else { text })
@@ -42,9 +41,7 @@ fn text_of(file: &[u8]) -> Result<Cow<'_, str>, Problem> {
 fn address_of(piece: Piece<'_>) -> Result<IpAddr, Problem> {
     let address: IpAddr = piece.text.parse().map_err(|_| no_address(piece))?;
     if !is_host(address) {
-        return Err(
-            piece.problem(format!("{} is not the address of one host", piece.quoted()), EXPECTED_ADDRESS)
-        );
+        return Err(piece.quoted_problem("is not the address of one host", EXPECTED_ADDRESS));
     }
     Ok(address)
 }
@@ -83,42 +80,26 @@ fn no_address(piece: Piece<'_>) -> Problem {
     }
     let named = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
     if piece.text.bytes().all(named) && piece.text.bytes().any(|byte| byte.is_ascii_alphabetic()) {
-        return piece.problem(
-            format!("{word} is a name, not an address"),
-            format!("{EXPECTED_ADDRESS}; names are not looked up"),
-        );
+        let expected = format!("{EXPECTED_ADDRESS}; names are not looked up");
+        return piece.quoted_problem("is a name, not an address", expected);
     }
-    piece.problem(format!("{word} is not an IP address"), EXPECTED_ADDRESS)
+    piece.quoted_problem("is not an IP address", EXPECTED_ADDRESS)
 }
 
 /// Digits and points that are still no address.
 fn no_ipv4(piece: Piece<'_>) -> Problem {
     let numbers = piece.split('.').count();
     if numbers != 4 || piece.split('.').any(|number| number.text.is_empty()) {
-        return piece.problem(
-            format!("{} is not an IPv4 address", piece.quoted()),
-            "four numbers with points between",
-        );
+        return piece.quoted_problem("is not an IPv4 address", "four numbers with points between");
     }
-    let Some(number) = piece.split('.').find(|number| number.text.parse::<Ipv4Part>().is_err()) else {
-        return piece.problem(format!("{} is not an IP address", piece.quoted()), EXPECTED_ADDRESS);
+    let is_part = |text: &str| (text.len() == 1 || !text.starts_with('0')) && text.parse::<u8>().is_ok();
+    let Some(number) = piece.split('.').find(|number| !is_part(number.text)) else {
+        return piece.quoted_problem("is not an IP address", EXPECTED_ADDRESS);
     };
     number.problem(
         format!("{} in {} is not part of an address", number.quoted(), piece.quoted()),
         "a number from 0 to 255 without leading zeros",
     )
-}
-
-/// One of the four numbers of an IPv4 address.
-struct Ipv4Part;
-
-impl core::str::FromStr for Ipv4Part {
-    type Err = ();
-
-    fn from_str(text: &str) -> Result<Self, ()> {
-        let plain = text.len() == 1 || !text.starts_with('0');
-        if plain && text.parse::<u8>().is_ok() { Ok(Self) } else { Err(()) }
-    }
 }
 
 /// `10.0.0.1:4379`, `[fd00::1]:4379` or `[fd00::1]`: the address, and what is too much.

@@ -35,7 +35,7 @@ pub fn numbered(list: &NodeList) -> Nodes {
 /// The first line that it has not.
 pub fn parse(text: &str) -> Result<NodeList, Problem> {
     let mut rows = lines(text);
-    let first = rows.next().unwrap_or(Piece { text: "", line: 1, column: 1 });
+    let first = rows.next().unwrap_or(Piece::START);
     let number = |word: Option<&str>| word?.parse::<u64>().ok();
     let made = || {
         let mut words = first.text.strip_prefix("made ")?.split(' ');

@@ -16,6 +16,7 @@ use core::fmt;
 use core::net::IpAddr;
 
 use super::{address_of, from_here, is_host, text_of};
+use crate::kinds::texts;
 use crate::text::{Piece, Problem, Problems, lines};
 
 /// Nodes of a cluster, deleted ones included. (Our limit.)
@@ -57,18 +58,14 @@ impl Nodes {
                 problems.push(line.problem("too many nodes", format!("at most {NODES_MAX} lines with one")));
                 break;
             }
-            nodes.push(match node(line, &mut seen) {
-                Ok(node) => node,
-                Err(problem) => {
-                    problems.push(problem);
-                    None
-                }
-            });
+            nodes.push(node(line, &mut seen).unwrap_or_else(|problem| {
+                problems.push(problem);
+                None
+            }));
         }
         if problems.is_empty() && nodes.iter().all(Option::is_none) {
             let what = if nodes.is_empty() { "the file is empty" } else { "all nodes are deleted" };
-            let start = Piece { text: "", line: 1, column: 1 };
-            problems.push(start.problem(what, "a line with the address of each node"));
+            problems.push(Piece::START.problem(what, "a line with the address of each node"));
         }
         problems.into_result(Self(nodes))
     }
@@ -136,15 +133,13 @@ fn node(line: Piece<'_>, seen: &mut SortedMap<IpAddr, usize>) -> Result<Option<I
         } else {
             "nothing: each node has a line of its own"
         };
-        return Err(rest.problem(format!("{} behind the address", rest.quoted()), expected));
+        return Err(rest.quoted_problem("behind the address", expected));
     }
-    if let Some(first) = seen.insert(address, line.line) {
-        seen.insert(address, first);
-        return Err(word.problem(
-            format!("{} is the node of line {first} already", word.quoted()),
-            "an address of its own for each node",
-        ));
+    if let Some(first) = seen.get(&address) {
+        let what = format!("is the node of line {first} already");
+        return Err(word.quoted_problem(&what, "an address of its own for each node"));
     }
+    seen.insert(address, line.line);
     Ok(Some(address))
 }
 
@@ -234,22 +229,13 @@ impl Refusal {
     }
 }
 
-impl fmt::Display for Refusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Missing { pnn } => {
-                write!(f, "pnn {pnn} is missing: a node is deleted by a `#` before its line")
-            }
-            Self::AddressChanged { pnn, from, to } => {
-                write!(f, "pnn {pnn} has changed from {from} to {to}: delete it and append the new address")
-            }
-            Self::DeletedButConnected { pnn } => {
-                write!(f, "pnn {pnn} is deleted but still connected: shut it down first")
-            }
-            Self::OtherFile { pnn } => {
-                write!(f, "pnn {pnn} has another nodes file, or does not tell: all have to have the same")
-            }
-        }
+texts! {
+    Refusal {
+        Self::Missing { pnn } => "pnn {pnn} is missing: a node is deleted by a `#` before its line";
+        Self::AddressChanged { pnn, from, to } =>
+            "pnn {pnn} has changed from {from} to {to}: delete it and append the new address";
+        Self::DeletedButConnected { pnn } => "pnn {pnn} is deleted but still connected: shut it down first";
+        Self::OtherFile { pnn } => "pnn {pnn} has another nodes file, or does not tell: all have to have the same";
     }
 }
 
@@ -444,17 +430,11 @@ nodes:7:10: `# five` behind the address
     }
 
     fn any_nodes() -> impl Strategy<Value = Nodes> {
-        proptest::collection::vec(proptest::option::of(any::<IpAddr>()), 0..12).prop_filter_map(
-            "nodes a file could have",
-            |nodes| {
-                let mut file = String::new();
-                for node in &nodes {
-                    file.push_str(&node.map_or("#".into(), |address| address.to_string()));
-                    file.push('\n');
-                }
-                Nodes::parse(file.as_bytes()).ok()
-            },
-        )
+        let nodes = proptest::collection::vec(proptest::option::of(any::<IpAddr>()), 0..12);
+        nodes.prop_filter_map("nodes a file could have", |nodes| {
+            let line = |node: &Option<IpAddr>| node.map_or("#\n".into(), |address| format!("{address}\n"));
+            Nodes::parse(nodes.iter().map(line).collect::<String>().as_bytes()).ok()
+        })
     }
 
     proptest! {

@@ -100,8 +100,7 @@ impl PublicAddresses {
             return Ok(all);
         };
         let text = text_of(file)?;
-        let last = lines(&text).filter(|line| !line.trim().text.is_empty()).last();
-        let last = last.unwrap_or(Piece { text: "", line: 1, column: 1 });
+        let last = lines(&text).filter(|line| !line.trim().text.is_empty()).last().unwrap_or(Piece::START);
         Err(last.problem(format!("{count} addresses are too many to be served by leases"), expected).into())
     }
 
@@ -136,9 +135,9 @@ fn entry(
         return Err(word.end().problem("the interface is missing", EXPECTED_INTERFACES));
     };
     if let Some(behind) = words.next().filter(|word| !word.text.starts_with('#')) {
-        let rest = from_here(line, behind);
-        let what = format!("{} behind the interfaces is passed over", rest.quoted());
-        warnings.push(rest.problem(what, "several interfaces with a comma between and no blanks"));
+        let expected = "several interfaces with a comma between and no blanks";
+        warnings
+            .push(from_here(line, behind).quoted_problem("behind the interfaces is passed over", expected));
     }
     let mut interfaces: Vec<String> = Vec::new();
     for name in list.split(',') {
@@ -148,7 +147,7 @@ fn entry(
         }
         let name_text = interface(name)?;
         if interfaces.iter().any(|held| held == name_text) {
-            return Err(name.problem(format!("{} is named twice", name.quoted()), "each interface once"));
+            return Err(name.quoted_problem("is named twice", "each interface once"));
         }
         interfaces.push(name_text.to_string());
     }
@@ -166,9 +165,8 @@ fn address_and_bits(word: Piece<'_>) -> Result<(IpAddr, u8), Problem> {
     };
     let address = address_of(address_piece)?;
     if address != address.to_canonical() {
-        let what = format!("{} is an IPv4 address written as IPv6", address_piece.quoted());
         return Err(address_piece
-            .problem(what, "the IPv4 address")
+            .quoted_problem("is an IPv4 address written as IPv6", "the IPv4 address")
             .or_nearest(Some(address.to_canonical().to_string())));
     }
     Ok((address, bits_of(bits_piece, address)?))
@@ -200,21 +198,14 @@ fn bits_of_mask(text: &str) -> Option<String> {
 }
 
 fn interface(name: Piece<'_>) -> Result<&str, Problem> {
-    if name.text.is_empty() {
-        return Err(name.problem("an interface's name is missing", EXPECTED_INTERFACES));
-    }
     if name.text.len() > INTERFACE_NAME_MAX {
-        return Err(name.problem(
-            format!("{} is too long for an interface's name", name.quoted()),
-            format!("at most {INTERFACE_NAME_MAX} characters"),
-        ));
+        let expected = format!("at most {INTERFACE_NAME_MAX} characters");
+        return Err(name.quoted_problem("is too long for an interface's name", expected));
     }
     let possible = |byte: u8| byte.is_ascii_graphic() && !b"/:".contains(&byte);
     if !name.text.bytes().all(possible) || matches!(name.text, "." | "..") {
-        return Err(name.problem(
-            format!("{} cannot be an interface's name", name.quoted()),
-            "visible ASCII characters but `/` and `:`",
-        ));
+        let expected = "visible ASCII characters but `/` and `:`";
+        return Err(name.quoted_problem("cannot be an interface's name", expected));
     }
     Ok(name.text)
 }

@@ -1,8 +1,6 @@
 //! The options of CTDB's event scripts (`script.options`): simple assignments of the shell,
 //! `NAME=value`, of which the last one counts. What else a shell could do there is passed over.
 
-use alloc::format;
-
 use crate::text::{Piece, Problems, decode, lines};
 
 /// Whether a node with one interface up is healthy, though others are down:
@@ -20,15 +18,13 @@ pub fn problems(file: &[u8]) -> Problems {
     let mut problems = Problems::new();
     let text = decode(file);
     if text.as_bytes() != file {
-        let start = Piece { text: "", line: 1, column: 1 };
         let what = "the shell reads this file, and not as it is saved";
-        problems.push(start.problem(what, "UTF-8 without a mark before it, and plain blanks"));
+        problems.push(Piece::START.problem(what, "UTF-8 without a mark before it, and plain blanks"));
     }
     if let Some(value) =
         value(&text, PARTIALLY_ONLINE).filter(|value| !["yes", "no", ""].contains(&value.text))
     {
-        let what = format!("{} means no to the script that reads it", value.quoted());
-        problems.push(value.problem(what, "`yes` or `no`"));
+        problems.push(value.quoted_problem("means no to the script that reads it", "`yes` or `no`"));
     }
     problems
 }

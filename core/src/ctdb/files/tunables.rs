@@ -71,8 +71,7 @@ pub fn parse_again(file: &[u8], was: &Tunables) -> (Tunables, Problems) {
 
 fn assignment(line: Piece<'_>) -> Result<(Piece<'_>, Piece<'_>), Problem> {
     if line.text.starts_with('[') {
-        return Err(line
-            .problem(format!("{} is a section, there are none in this file", line.quoted()), EXPECTED_LINE));
+        return Err(line.quoted_problem("is a section, there are none in this file", EXPECTED_LINE));
     }
     let Some((name, value)) = line.split_once('=') else {
         let mut words = line.words();
@@ -96,14 +95,14 @@ fn assignment(line: Piece<'_>) -> Result<(Piece<'_>, Piece<'_>), Problem> {
 fn known(name: Piece<'_>) -> Result<&'static str, Problem> {
     let Some(at) = tunables::position(name.text) else {
         return Err(name
-            .problem(format!("{} is not a tunable", name.quoted()), "the name of a tunable")
+            .quoted_problem("is not a tunable", "the name of a tunable")
             .or_nearest(tunables::nearest(name.text)));
     };
     let tunable = TUNABLES[at];
     if !tunable.obsolete {
         return Ok(tunable.name);
     }
-    Err(name.problem(format!("{} is obsolete, it decides nothing", name.quoted()), replacement(tunable.name)))
+    Err(name.quoted_problem("is obsolete, it decides nothing", replacement(tunable.name)))
 }
 
 /// What replaces an obsolete tunable, if anything does.
@@ -120,10 +119,8 @@ fn replacement(obsolete: &str) -> &'static str {
 /// A number in C notation.
 fn number(value: Piece<'_>) -> Result<u32, Problem> {
     if let Some(comment) = value.words().skip(1).find(|word| word.text.starts_with(['#', ';'])) {
-        return Err(from_here(value, comment).problem(
-            format!("{} behind the value", from_here(value, comment).quoted()),
-            "nothing: a comment has a line of its own",
-        ));
+        let expected = "nothing: a comment has a line of its own";
+        return Err(from_here(value, comment).quoted_problem("behind the value", expected));
     }
     let (digits, radix, notation) = match value.text.as_bytes() {
         [b'0', b'x' | b'X', ..] => (&value.text[2..], 16, "hexadecimal digits behind `0x`"),
@@ -133,21 +130,18 @@ fn number(value: Piece<'_>) -> Result<u32, Problem> {
     if digits.is_empty() || !digits.chars().all(|digit| digit.is_digit(radix)) {
         return Err(no_number(value, notation));
     }
-    u32::from_str_radix(digits, radix)
-        .map_err(|_| value.problem(format!("{} is too large", value.quoted()), EXPECTED_VALUE))
+    u32::from_str_radix(digits, radix).map_err(|_| value.quoted_problem("is too large", EXPECTED_VALUE))
 }
 
 fn no_number(value: Piece<'_>, notation: &str) -> Problem {
-    let word = value.quoted();
-    let problem = |what| value.problem(what, notation);
     let alone = value.text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
     if value.duration().is_ok() && alone.bytes().all(|byte| byte.is_ascii_digit()) {
-        return value.problem(format!("{word} has a unit"), "the number alone").or_nearest(Some(alone));
+        return value.quoted_problem("has a unit", "the number alone").or_nearest(Some(alone));
     }
     if value.text.strip_prefix('-').is_some_and(|rest| rest.bytes().all(|byte| byte.is_ascii_digit())) {
-        return problem(format!("{word} is negative"));
+        return value.quoted_problem("is negative", notation);
     }
-    problem(format!("{word} is not a number"))
+    value.quoted_problem("is not a number", notation)
 }
 
 #[cfg(test)]

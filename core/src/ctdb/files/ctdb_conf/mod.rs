@@ -229,16 +229,15 @@ fn section_of(line: &Line<'_>, warnings: &mut Problems) -> Section {
     let behind = behind.trim();
     if !behind.is_empty() && !behind.starts_with(['#', ';']) {
         let place = first.split_once(']').map_or(first, |(_, behind)| behind.trim());
-        let what = format!("{} behind a section counts for nothing", place.quoted());
-        warnings.push(place.problem(what, "it in a line of its own"));
+        warnings.push(place.quoted_problem("behind a section counts for nothing", "it in a line of its own"));
     }
     if let Some(known) = sections().find(|known| known.eq_ignore_ascii_case(name)) {
         return Section::Known(known);
     }
     let meant = sections().find(|known| known.eq_ignore_ascii_case(name.trim()));
     let piece = first.split_once(']').map_or(first, |(before, _)| first.part(0, before.text.len() + 1));
-    let what = format!("{} is not a section, and the options below count for nothing", piece.quoted());
-    let problem = piece.problem(what, EXPECTED_SECTION);
+    let problem =
+        piece.quoted_problem("is not a section, and the options below count for nothing", EXPECTED_SECTION);
     let meant = meant.or_else(|| nearest(name, sections()));
     warnings.push(problem.or_nearest(meant.map(|name| format!("[{name}]"))));
     Section::Unknown

@@ -47,7 +47,7 @@ const LEVEL_MAX: u8 = 10;
 
 impl Value<'_> {
     fn problem(&self, what: &str, expected: &str) -> Problem {
-        self.place.problem(format!("{} {what}", self.place.quoted()), expected)
+        self.place.quoted_problem(what, expected)
     }
 
     #[expect(clippy::unnecessary_wraps, reason = "as every reader of a value")]
@@ -56,8 +56,7 @@ impl Value<'_> {
     }
 
     pub(super) fn old_lock(&self, warnings: &mut Problems) -> Result<String, Problem> {
-        let what = format!("{} is the option's old name", self.name.quoted());
-        warnings.push(self.name.problem(what, "`cluster lock`"));
+        warnings.push(self.name.quoted_problem("is the option's old name", "`cluster lock`"));
         self.text(warnings)
     }
 
@@ -94,15 +93,9 @@ impl Value<'_> {
         let value = u32::from_str_radix(digits, radix).ok().filter(|&value| i32::try_from(value).is_ok());
         let value = value.ok_or_else(|| self.problem("is too large", expected))?;
         if !rest.is_empty() {
-            let what = format!("{} is read as {value}", self.place.quoted());
-            warnings.push(self.place.problem(what, "the number alone"));
+            warnings.push(self.problem(&format!("is read as {value}"), "the number alone"));
         }
         Ok(value)
-    }
-
-    fn seconds(&self, warnings: &mut Problems) -> Result<u32, Problem> {
-        let seconds = self.number(EXPECTED_SECONDS, warnings)?;
-        if seconds == 0 { Err(self.problem("is no time at all", EXPECTED_SECONDS)) } else { Ok(seconds) }
     }
 
     /// A time that may be none.
@@ -113,7 +106,10 @@ impl Value<'_> {
     /// ctdbd takes a second too, and elects and recovers for ever: its leader says once a second
     /// that it leads, and even to itself that comes too late every other time.
     pub(super) fn leader_timeout(&self, warnings: &mut Problems) -> Result<u32, Problem> {
-        let seconds = self.seconds(warnings)?;
+        let seconds = self.number(EXPECTED_SECONDS, warnings)?;
+        if seconds == 0 {
+            return Err(self.problem("is no time at all", EXPECTED_SECONDS));
+        }
         if seconds < LEADER_TIMEOUT_MIN {
             let what = "is no longer than a leader's silence: every second leaders are deposed";
             warnings.push(self.problem(what, EXPECTED_LEADER_TIMEOUT));
@@ -155,9 +151,8 @@ impl Value<'_> {
             return Err(self.problem("names no file", "the name of a file beside ctdb.conf"));
         }
         if name != self.text {
-            let what = format!("{} is looked for beside ctdb.conf", self.place.quoted());
             let expected = "the file's name alone: its directory counts for nothing";
-            warnings.push(self.place.problem(what, expected).or_nearest(Some(name)));
+            warnings.push(self.problem("is looked for beside ctdb.conf", expected).or_nearest(Some(name)));
         }
         Ok(name.to_string())
     }
