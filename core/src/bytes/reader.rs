@@ -77,6 +77,13 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// Takes a length of 4 bytes, little endian, and as many bytes.
+    #[inline]
+    pub(crate) fn counted_le(&mut self) -> Result<&'a [u8], DecodeError> {
+        let length = self.u32_le()?;
+        self.bytes(self.room_for(length, 1)?)
+    }
+
     /// Passes over `count` bytes, padding mostly.
     ///
     /// # Errors

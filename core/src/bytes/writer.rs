@@ -43,6 +43,13 @@ impl<'a> Writer<'a> {
         self.out.extend_from_slice(bytes);
     }
 
+    /// Appends the length of `bytes` as 4 bytes, little endian, and then them.
+    #[inline]
+    pub(crate) fn counted_le(&mut self, bytes: &[u8]) {
+        self.count_le(bytes.len());
+        self.bytes(bytes);
+    }
+
     /// Appends `count` zeros.
     #[inline(never)]
     pub fn zeros(&mut self, count: usize) {

@@ -317,8 +317,7 @@ fn take_report(from: &mut Reader<'_>) -> Result<Report, DecodeError> {
     let (life, order, leased) = (from.u64_le()?, from.u64_le()?, from.u32_le()? != 0);
     let (hears, reaches) = (MEMBERS.take(from)?, MEMBERS.take(from)?);
     let (word, digest) = (from.u64_le()?, from.u64_le()?);
-    let length = from.u32_le()?;
-    let lists = from.bytes(from.room_for(length, 1)?)?;
+    let lists = from.counted_le()?;
     let report = Report { life, order, leased, hears, reaches, word, digest, lists: None };
     if lists.is_empty() {
         return Ok(report);

@@ -64,9 +64,7 @@ impl<'a> ControlRequest<'a> {
         from.skip(4)?;
         let srvid = Wire::decode(from)?;
         let client = ClientId(from.u32_le()?);
-        let flags = Wire::decode(from)?;
-        let length = from.u32_le()?;
-        Ok(Self { opcode, srvid, client, flags, data: from.bytes(from.room_for(length, 1)?)? })
+        Ok(Self { opcode, srvid, client, flags: Wire::decode(from)?, data: from.counted_le()? })
     }
 }
 

@@ -47,18 +47,7 @@ impl Framing for ClientFraming {
 }
 
 /// Streams to and from the event daemon: a length, no padding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct EventFraming;
-
-impl Framing for EventFraming {
-    /// The length.
-    const HEAD: usize = 4;
-    const CEILING: usize = PACKET_CEILING;
-
-    fn frame_length(head: &[u8]) -> Result<usize, DecodeError> {
-        length_of(Reader::new(head).u32_le()?)
-    }
-}
+pub use ClientFraming as EventFraming;
 
 #[inline]
 fn length_of(length: u32) -> Result<usize, DecodeError> {

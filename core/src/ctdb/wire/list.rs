@@ -24,16 +24,8 @@ impl<T: Wire> Form<Vec<T>> for List {
 }
 
 /// A list of bytes.
-pub(super) const BYTES: By<Vec<u8>> = By(
-    |out, bytes| {
-        out.count_le(bytes.len());
-        out.bytes(bytes);
-    },
-    |from| {
-        let length = from.u32_le()?;
-        Ok(from.bytes(from.room_for(length, 1)?)?.to_vec())
-    },
-);
+pub(super) const BYTES: By<Vec<u8>> =
+    By(|out, bytes| out.counted_le(bytes), |from| Ok(from.counted_le()?.to_vec()));
 
 /// As many entries as there is room for.
 pub(super) fn decode_entries<T: Wire>(from: &mut Reader<'_>, count: usize) -> Result<Vec<T>, DecodeError> {

@@ -34,15 +34,12 @@ impl<'a> Message<'a> {
     pub(super) fn encode(&self, out: &mut Writer<'_>) {
         let Self { srvid, data } = self;
         srvid.encode(out);
-        out.count_le(data.len());
-        out.bytes(data);
+        out.counted_le(data);
     }
 
     #[inline]
     pub(super) fn decode(from: &mut Reader<'a>) -> Result<Self, DecodeError> {
-        let srvid = Wire::decode(from)?;
-        let length = from.u32_le()?;
-        Ok(Self { srvid, data: from.bytes(from.room_for(length, 1)?)? })
+        Ok(Self { srvid: Wire::decode(from)?, data: from.counted_le()? })
     }
 }
 

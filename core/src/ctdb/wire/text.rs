@@ -59,12 +59,10 @@ impl Form<Option<Text>> for Counted {
     }
 
     fn take(&self, from: &mut Reader<'_>) -> Result<Option<Text>, DecodeError> {
-        let length = from.u32_le()?;
-        let length = from.room_for(length, 1)?;
-        if length == 0 {
-            return Ok(None);
+        match from.counted_le()? {
+            [] => Ok(None),
+            bytes => Text::terminated(bytes, self.0).map(Some),
         }
-        Text::terminated(from.bytes(length)?, self.0).map(Some)
     }
 }
 

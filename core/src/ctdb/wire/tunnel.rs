@@ -21,15 +21,11 @@ impl<'a> Tunnel<'a> {
         let Self { id, flags, data } = self;
         id.encode(out);
         out.u32_le(*flags);
-        out.count_le(data.len());
-        out.bytes(data);
+        out.counted_le(data);
     }
 
     pub(super) fn decode(from: &mut Reader<'a>) -> Result<Self, DecodeError> {
-        let id = Wire::decode(from)?;
-        let flags = from.u32_le()?;
-        let length = from.u32_le()?;
-        Ok(Self { id, flags, data: from.bytes(from.room_for(length, 1)?)? })
+        Ok(Self { id: Wire::decode(from)?, flags: from.u32_le()?, data: from.counted_le()? })
     }
 }
 
