@@ -84,13 +84,16 @@ impl Leases {
         self.others().filter(counts).count() as u32
     }
 
+    /// A node's place among the voters; the first if it has no vote.
+    fn place(&self, member: Member) -> usize {
+        self.voters.iter().position(|voter| *voter == member).unwrap_or_default()
+    }
+
     /// The former leader's neighbour stands first, the others a little later each.
     pub(super) fn stands_at(&self, since: Instant) -> Instant {
-        let place =
-            |member: Member| self.voters.iter().position(|voter| *voter == member).unwrap_or_default();
         let voters = self.voters.len().max(1);
-        let behind = if self.term.number == 0 { 0 } else { place(self.term.leader) + 1 };
-        let turn = (place(self.me) + voters - behind % voters) % voters;
+        let behind = if self.term.number == 0 { 0 } else { self.place(self.term.leader) + 1 };
+        let turn = (self.place(self.me) + voters - behind % voters) % voters;
         let turn = match self.successor {
             Some(successor) if successor == self.me => 0,
             Some(_) => turn + 1,
@@ -125,8 +128,7 @@ impl Leases {
     fn stand(&mut self, now: Instant, real: bool, out: &mut Vec<Effect>) {
         let term = Term { number: self.term.number.saturating_add(1), leader: self.me, life: self.life };
         // Two that stand at the same time do not do so again.
-        let place = self.voters.iter().position(|voter| *voter == self.me).unwrap_or_default();
-        let apart = Duration(PROMISE.0 * place as u64 / self.voters.len().max(1) as u64);
+        let apart = Duration(PROMISE.0 * self.place(self.me) as u64 / self.voters.len().max(1) as u64);
         // Others notice that the leader is lost some milliseconds later, and this question binds none.
         let soon = !real && self.leaderless.is_some_and(|since| now.since(since) < PROMISE);
         self.stand_not_before = now + if soon { ASK_AGAIN } else { PROMISE + apart };
@@ -211,15 +213,9 @@ mod tests {
         for tenth in 1..50 {
             let now = Instant(tenth * 100_000);
             node.handle(now, Input::Wake, &mut out);
-            let answers: Vec<Message> = (1..=tenth * 4)
-                .map(|number| Message::Answer {
-                    number,
-                    life: 1,
-                    knows: 0,
-                    term: if tenth == 15 { last } else { Term::default() },
-                })
-                .collect();
-            for answer in answers {
+            let term = if tenth == 15 { last } else { Term::default() };
+            for number in 1..=tenth * 4 {
+                let answer = Message::Answer { number, life: 1, knows: 0, term };
                 node.handle(now, Input::Heard(Member(2), answer), &mut out);
             }
         }

@@ -31,23 +31,17 @@ impl Hosted {
         self.counts[state as usize] > 0
     }
 
-    /// Gives an address a state and returns the one before.
-    pub(super) fn set(&mut self, address: IpAddr, state: State) -> Option<State> {
+    pub(super) fn set(&mut self, address: IpAddr, state: State) {
         self.counts[state as usize] += 1;
-        let before = self.all.insert(address, state);
-        self.forget(before)
-    }
-
-    pub(super) fn remove(&mut self, address: IpAddr) -> Option<State> {
-        let before = self.all.remove(&address);
-        self.forget(before)
-    }
-
-    fn forget(&mut self, before: Option<State>) -> Option<State> {
-        if let Some(before) = before {
+        if let Some(before) = self.all.insert(address, state) {
             self.counts[before as usize] -= 1;
         }
-        before
+    }
+
+    pub(super) fn remove(&mut self, address: IpAddr) {
+        if let Some(before) = self.all.remove(&address) {
+            self.counts[before as usize] -= 1;
+        }
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (IpAddr, State)> {

@@ -33,7 +33,7 @@ const SHUN: Duration = Duration::from_secs(1);
 const SHUN_DOUBLED_MAX: u32 = 6;
 
 /// What the leader knows of a node.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Entry {
     /// Its life; none if its lease has surely ended.
     life: Option<u64>,
@@ -102,7 +102,7 @@ impl View<'_> {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Leader {
     term: Term,
     since: Option<Instant>,
@@ -128,22 +128,8 @@ pub(super) struct Leader {
 }
 
 impl Leader {
-    pub(super) const fn new(term: Term) -> Self {
-        Self {
-            term,
-            since: None,
-            table: BTreeMap::new(),
-            orders: BTreeMap::new(),
-            questions: BTreeMap::new(),
-            blocked: BTreeMap::new(),
-            goal: None,
-            plans_anew: true,
-            sent: BTreeMap::new(),
-            gone: Vec::new(),
-            silent: Vec::new(),
-            due: Instant::START,
-            waits: false,
-        }
+    pub(super) fn new(term: Term) -> Self {
+        Self { term, plans_anew: true, ..Self::default() }
     }
 
     /// Whether it leads this term, of which version 1 says the life alone.
@@ -256,8 +242,7 @@ impl Leader {
         out: &mut Vec<Effect>,
     ) {
         self.questions.remove(&of);
-        let (may, leaving) = (Addresses::new(), Addresses::new());
-        self.table.insert(of, Entry { life: None, leased: false, may, leaving, order: 0, digest: 0 });
+        self.table.insert(of, Entry::default());
         self.plans_anew = true;
         let life = granted.life(of);
         granted.refuse(of, life);
@@ -547,13 +532,11 @@ mod tests {
                 plants: Plants::default(),
             };
             leader.work(&mut view, &mut out);
-            let mut numbers = Vec::new();
-            for effect in out {
-                if let Effect::Send(_, Message::Order { number, .. }) = effect {
-                    numbers.push(number);
-                }
-            }
-            numbers
+            let number = |effect| {
+                let Effect::Send(_, Message::Order { number, .. }) = effect else { return None };
+                Some(number)
+            };
+            out.into_iter().filter_map(number).collect::<Vec<_>>()
         };
         assert_eq!(orders(0, &[]), [1]);
         assert_eq!(orders(1, &[address]), []);

@@ -57,9 +57,7 @@ impl Lists {
     fn can_tell(addresses: &Addresses) -> bool {
         let holds = addresses.clone();
         let all = Self { coming: holds.clone(), offers: holds.clone(), holds, ..Self::default() };
-        let mut bytes = Vec::new();
-        all.encode(&mut Writer::new(&mut bytes));
-        addresses.len() <= ADDRESSES_MAX && bytes.len() <= TRAVEL_MAX
+        addresses.len() <= ADDRESSES_MAX && all.to_bytes().len() <= TRAVEL_MAX
     }
 
     /// Whether a leader would place addresses as with these: how far changes have come does not matter.
@@ -69,18 +67,16 @@ impl Lists {
             == (&other.holds, &other.offers, &other.refused, &other.failed, &other.wants)
     }
 
-    /// Whether it would serve this address if no other node could.
-    #[must_use]
-    pub fn is_last_resort_for(&self, address: IpAddr) -> bool {
-        self.refused.contains(&address) || self.failed.contains(&address)
-    }
-
     /// A number that stands for exactly this.
     #[must_use]
     pub fn digest(&self) -> u64 {
+        digest(&self.to_bytes())
+    }
+
+    pub(super) fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         self.encode(&mut Writer::new(&mut bytes));
-        digest(&bytes)
+        bytes
     }
 
     pub(super) fn encode(&self, out: &mut Writer<'_>) {
@@ -131,16 +127,12 @@ pub(super) fn put_addresses(out: &mut Writer<'_>, addresses: &Addresses) {
             lasts.push(last);
         }
         blocks += 1;
-        match block {
-            Block::V4(shared) => {
-                out.u8(4);
-                out.bytes(&shared);
-            }
-            Block::V6(shared) => {
-                out.u8(6);
-                out.bytes(&shared);
-            }
-        }
+        let (family, shared): (u8, &[u8]) = match &block {
+            Block::V4(shared) => (4, shared),
+            Block::V6(shared) => (6, shared),
+        };
+        out.u8(family);
+        out.bytes(shared);
         out.u8((lasts.len() - 1) as u8);
         if lasts.len() <= LISTED_MAX {
             out.bytes(&lasts);
@@ -190,10 +182,8 @@ const fn split(address: IpAddr) -> (Block, u8) {
             (Block::V4([a, b, c]), last)
         }
         IpAddr::V6(six) => {
-            let octets = six.octets();
-            let (shared, last) = octets.split_last_chunk::<1>().expect("16 bytes");
-            let shared = *shared.first_chunk::<15>().expect("15 are left");
-            (Block::V6(shared), last[0])
+            let [shared @ .., last] = six.octets();
+            (Block::V6(shared), last)
         }
     }
 }

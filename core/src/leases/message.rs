@@ -271,7 +271,7 @@ variants! {
     9 => Order { term, life, answers, number, addresses: By(put_addresses, take_addresses) };
     10 => Gone { of, life, term };
     11 => ServedElsewhere { by_sender: YES_OR_NO };
-    12 => Nodes { in_use: YES_OR_NO, list: NODE_LIST };
+    12 => Nodes { in_use: YES_OR_NO, list };
     13 => Kept { made };
 }
 
@@ -291,8 +291,6 @@ const MEMBERS: By<Members> = By(
     |out, members| members.0.into_iter().for_each(|word| out.u64_le(word)),
     |from| Ok(Members([from.u64_le()?, from.u64_le()?, from.u64_le()?, from.u64_le()?])),
 );
-const NODE_LIST: By<Box<NodeList>> =
-    By(|out, list| list.encode(out), |from| NodeList::decode(from).map(Box::new));
 const REPORT: By<Report> = By(put_report, take_report);
 
 fn put_report(out: &mut Writer<'_>, report: &Report) {

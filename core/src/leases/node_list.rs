@@ -3,13 +3,12 @@
 //! A node keeps its number while others come and go.
 
 use alloc::collections::BTreeMap;
-use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use super::Member;
 use super::lists::digest;
 use super::message::Term;
-use crate::bytes::{DecodeError, Reader, Wire as _, Writer};
+use crate::bytes::{DecodeError, Reader, Wire, Writer};
 
 /// The most nodes that a list can have.
 pub const NODES_MAX: usize = 256;
@@ -115,12 +114,21 @@ impl NodeList {
     /// A number that stands for exactly this list.
     #[must_use]
     pub fn name(&self) -> u64 {
-        let mut bytes = Vec::new();
-        self.encode(&mut Writer::new(&mut bytes));
-        digest(&bytes)
+        digest(&self.to_bytes())
     }
 
-    pub(super) fn encode(&self, out: &mut Writer<'_>) {
+    /// Adds a node. None if the number cannot be, or it or the address is there already.
+    pub fn add(&mut self, member: Member, entry: Entry) -> Option<()> {
+        let address = entry.address;
+        let is_host =
+            !address.is_unspecified() && !address.is_multicast() && address == address.to_canonical();
+        let fits = is_host && (member.0 as usize) < NODES_MAX * 2 && self.find(address).is_none();
+        (fits && self.nodes.insert(member, entry).is_none()).then_some(())
+    }
+}
+
+impl Wire for NodeList {
+    fn encode(&self, out: &mut Writer<'_>) {
         self.made.term.encode(out);
         out.all_u32_le([self.made.number, self.nodes.len() as u32]);
         for (member, Entry { address, votes, stays }) in &self.nodes {
@@ -133,7 +141,7 @@ impl NodeList {
         }
     }
 
-    pub(super) fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let made = Made { term: Term::decode(from)?, number: from.u32_le()? };
         let count = from.u32_le()?;
         if count as usize > NODES_MAX {
@@ -155,19 +163,12 @@ impl NodeList {
         }
         Ok(list)
     }
-
-    /// Adds a node. None if the number cannot be, or it or the address is there already.
-    pub fn add(&mut self, member: Member, entry: Entry) -> Option<()> {
-        let address = entry.address;
-        let is_host =
-            !address.is_unspecified() && !address.is_multicast() && address == address.to_canonical();
-        let fits = is_host && (member.0 as usize) < NODES_MAX * 2 && self.find(address).is_none();
-        (fits && self.nodes.insert(member, entry).is_none()).then_some(())
-    }
 }
 
 #[cfg(test)]
 mod tests {
+    use alloc::vec::Vec;
+
     use proptest::prelude::*;
 
     use super::*;
@@ -201,11 +202,10 @@ mod tests {
             for (member, (last, votes, stays)) in nodes {
                 list.add(Member(member), Entry { address: address(last), votes, stays });
             }
-            let mut bytes = Vec::new();
-            list.encode(&mut Writer::new(&mut bytes));
+            let bytes = list.to_bytes();
             let is_whole = list.voters().next().is_some();
             let wanted = is_whole.then_some(list);
-            prop_assert_eq!(NodeList::decode(&mut Reader::new(&bytes)).ok(), wanted);
+            prop_assert_eq!(NodeList::from_bytes(&bytes).ok(), wanted);
         }
     }
 }

@@ -1,16 +1,16 @@
-use alloc::vec;
 use core::net::{IpAddr, Ipv4Addr};
 
 use proptest::prelude::*;
+use proptest::sample::Index;
 
 use super::*;
 
 fn term() -> impl Strategy<Value = Term> {
-    (0..9_u64, 0..9_u32, any::<u64>()).prop_map(|(number, leader, life)| Term {
-        number,
-        leader: Member(leader),
-        life,
-    })
+    (0..9_u64, member(), any::<u64>()).prop_map(|(number, leader, life)| Term { number, leader, life })
+}
+
+fn member() -> impl Strategy<Value = Member> {
+    (0..9_u32).prop_map(Member)
 }
 
 /// Neighbours, and any others.
@@ -44,44 +44,27 @@ fn report() -> impl Strategy<Value = Report> {
 }
 
 fn message() -> impl Strategy<Value = Message> {
-    let member = || (0..9_u32).prop_map(Member);
-    prop_oneof![
-        (any::<u64>(), any::<u64>(), term(), report(), members()).prop_map(
-            |(number, asks, term, report, shuns)| {
-                Message::Heartbeat { number, asks: Duration(asks), term, report, shuns }
-            }
-        ),
-        (any::<u64>(), any::<u64>(), term(), any::<u64>())
-            .prop_map(|(number, life, term, knows)| Message::Answer { number, life, term, knows }),
-        any::<u64>().prop_map(|life| Message::Over { life }),
-        (member(), any::<u64>(), term(), any::<u64>()).prop_map(|(of, number, term, lasts)| {
-            Message::HasEnded { of, number, term, lasts: Duration(lasts) }
-        }),
-        (member(), any::<u64>(), term()).prop_map(|(of, number, term)| Message::Ended { of, number, term }),
-        (term(), any::<bool>(), any::<u32>()).prop_map(|(term, real, reaches)| Message::Candidate {
-            term,
-            real,
-            reaches
-        }),
-        (term(), any::<bool>(), report()).prop_map(|(term, real, report)| Message::Vote {
-            term,
-            real,
-            report
-        }),
-        (term(), proptest::option::of(member()))
-            .prop_map(|(term, successor)| Message::Resigned { term, successor }),
-        any::<bool>().prop_map(|by_sender| Message::ServedElsewhere { by_sender }),
-        (member(), any::<u64>(), term()).prop_map(|(of, life, term)| Message::Gone { of, life, term }),
-        (term(), any::<u64>(), any::<u64>(), any::<u64>(), addresses()).prop_map(
-            |(term, life, answers, number, addresses)| Message::Order {
-                term,
-                life,
-                answers,
-                number,
-                addresses
-            }
-        ),
-    ]
+    let small =
+        (any::<[u64; 3]>(), any::<u32>(), any::<bool>(), term(), member(), proptest::option::of(member()));
+    (small, report(), members(), addresses(), any::<Index>()).prop_map(
+        |(small, report, shuns, addresses, kind)| {
+            let ([number, life, other], reaches, real, term, of, successor) = small;
+            let all = [
+                Message::Heartbeat { number, asks: Duration(other), term, report: report.clone(), shuns },
+                Message::Answer { number, life, term, knows: other },
+                Message::Over { life },
+                Message::HasEnded { of, number, term, lasts: Duration(other) },
+                Message::Ended { of, number, term },
+                Message::Candidate { term, real, reaches },
+                Message::Vote { term, real, report },
+                Message::Resigned { term, successor },
+                Message::ServedElsewhere { by_sender: real },
+                Message::Gone { of, life, term },
+                Message::Order { term, life, answers: other, number, addresses },
+            ];
+            kind.get(&all).clone()
+        },
+    )
 }
 
 proptest! {
@@ -125,8 +108,7 @@ fn five_thousand_neighbours_fit_into_a_few_packets() {
     let offers: Addresses = (first..first + 5_000).map(|address| Ipv4Addr::from(address).into()).collect();
     let holds: Addresses = offers.iter().copied().step_by(3).collect();
     let lists = Lists { holds, offers, ..Lists::default() };
-    let mut bytes = Vec::new();
-    lists.encode(&mut Writer::new(&mut bytes));
+    let bytes = lists.to_bytes();
     assert!(bytes.len() < 2_000, "{} bytes", bytes.len());
     assert_eq!(*Lists::decode(&bytes).unwrap().1, lists);
 }
