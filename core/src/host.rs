@@ -60,9 +60,9 @@ pub enum Job {
     /// Tell the neighbours once that an address lives here (gratuitous ARP, unsolicited NA);
     /// answered by [`Done::Announced`].
     Announce {
-        /// Where.
+        /// On which interface.
         interface: String,
-        /// What.
+        /// Which address.
         address: IpAddr,
     },
     /// Send one bare TCP ACK (sequence and acknowledgement 0, window 1234) as if from `from`, so
@@ -154,13 +154,13 @@ pub struct Script {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum ScriptEnd {
-    /// It succeeded.
+    /// The script succeeded.
     Ok,
-    /// It exited with this status, or was ended by a signal (128 + signal).
+    /// The script exited with this status, or was ended by a signal (128 + signal).
     Failed(u8),
     /// The limit passed and it was ended.
     TimedOut,
-    /// It could not be started.
+    /// The script could not be started.
     NotStarted,
 }
 
@@ -170,7 +170,7 @@ pub enum ScriptEnd {
 pub enum AddressError {
     /// No interface of that name.
     NoInterface,
-    /// It is there already (add) or not there (drop).
+    /// The address is there already (add) or not there (drop).
     Unchanged,
     /// Not allowed, or any other error.
     Other,
@@ -186,7 +186,7 @@ pub enum LockNews {
     Busy,
     /// The storage did not answer in time. The job has ended.
     TimedOut,
-    /// It could not be tried. The job has ended.
+    /// The lock could not be tried. The job has ended.
     Failed,
     /// Held before, now no more. The job has ended.
     Lost,

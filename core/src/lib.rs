@@ -3,7 +3,7 @@
 //! Reading order: [`time`], [`rng`], [`machine`] (the border), [`host`] (what a machine may ask
 //! of a computer), [`address_options`] (how its kernel keeps public addresses), [`timers`], [`bytes`]
 //! (cursor and framing), [`sorted`] (maps and sets), [`text`] (complaints about files), [`plants`]
-//! (bugs planted on purpose), [`leases`] (who may hold an address, by majority), then [`ctdb`], the
+//! (bugs planted on purpose), [`leases`] (which node may hold an address, by majority), then [`ctdb`], the
 //! CTDB machine, and [`gossip`], Redis Cluster's.
 #![no_std]
 // What only the protocols use.

@@ -89,7 +89,7 @@ pub struct AddressLease {
 /// Bytes that travel by themselves, and may be lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Datagram {
-    /// The other end: who sent it, or who is to have it.
+    /// The other end: its sender, or its receiver.
     pub peer: SocketAddr,
     /// What it says; no more than some 60,000 bytes, and better fewer than 1,400.
     pub bytes: Vec<u8>,
@@ -295,7 +295,7 @@ pub enum Effect<M: Machine> {
     },
     /// Close a listening port; links accepted from it live on.
     Unlisten {
-        /// Which.
+        /// Which port.
         port: PortId,
     },
     /// Open a link; ends in `Opened` or `Closed(why)`, and may be silent for minutes: keep a timer.
@@ -311,26 +311,26 @@ pub enum Effect<M: Machine> {
     Send {
         /// Which link. Bytes for a link that is not open are dropped.
         link: LinkId,
-        /// What.
+        /// The bytes.
         bytes: Vec<u8>,
     },
     /// Give a link up; nothing of it is heard afterwards.
     Close {
-        /// Which.
+        /// Which link.
         link: LinkId,
-        /// How.
+        /// In order, or at once.
         how: How,
     },
     /// Begin a job.
     Start {
         /// The machine's number for it.
         job: JobId,
-        /// What.
+        /// The work.
         what: M::Job,
     },
     /// End a job; nothing of it is heard afterwards.
     Cancel {
-        /// Which.
+        /// Which job.
         job: JobId,
     },
     /// Something worth a trace line happened.

@@ -91,7 +91,7 @@ impl Contacts {
         now < self.shuns.1 && self.shuns.0.contains(member)
     }
 
-    /// Another leads.
+    /// Another node leads.
     pub(super) fn forget_shuns(&mut self) {
         self.shuns = (Members::default(), Instant::START);
     }

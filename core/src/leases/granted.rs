@@ -32,13 +32,13 @@ pub(super) struct Granted {
 /// What becomes of a heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Heard {
-    /// It is answered, and this node waits.
+    /// The heartbeat is answered, and this node waits.
     Renewed,
-    /// It is answered, but what it says is older than what is known.
+    /// The heartbeat is answered, but what it says is older than what is known.
     Late,
-    /// It is not granted.
+    /// The heartbeat is not granted.
     Ignored,
-    /// A later life of its sender is known, this one: it is told so.
+    /// A later life of its sender is known, this one: the sender is told so.
     Older(u64),
     /// Its sender is told that this life is over.
     Over,
@@ -112,7 +112,7 @@ impl Granted {
 
     /// A majority has said so: this life is refused by name from now on.
     pub(super) fn refuse(&mut self, member: Member, life: u64) {
-        // One a node is enough: older lives are refused by their number.
+        // One life a node is enough: older lives are refused by their number.
         self.ended.retain(|(of, _)| *of != member);
         self.ended.insert((member, life));
     }
@@ -154,7 +154,7 @@ mod tests {
         assert_eq!(granted.heard(at(0), node, (1, 1), OTHER_RULES_WAIT, true), Heard::Renewed);
         assert!(granted.goes_by_other_rules(at(29_000), node) && !granted.waits_for(at(31_000), node));
         assert_eq!(granted.heard(at(100), node, (1, 3), short, true), Heard::Renewed);
-        // This one was sent before that.
+        // This heartbeat was sent before that.
         assert_eq!(granted.heard(at(110), node, (1, 2), OTHER_RULES_WAIT, true), Heard::Late);
         assert!(granted.waits_for(at(800), node) && !granted.goes_by_other_rules(at(800), node));
         assert!(!granted.waits_for(at(900), node));

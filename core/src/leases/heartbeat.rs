@@ -65,7 +65,7 @@ impl Leases {
         self.lead(now, out);
     }
 
-    /// Whether another node surely has this node's lists of that digest. One that is not heard may have started anew.
+    /// Whether another node surely has this node's lists of that digest. A silent node may have started anew.
     #[must_use]
     pub fn knows_lists(&self, now: Instant, other: Member, digest: u64) -> bool {
         self.contacts.silence(now, other).is_some_and(|silence| silence < self.timing.lease)
@@ -87,7 +87,7 @@ impl Leases {
                 self.lease_term = self.term;
                 // The leader orders nothing before it hears of the lease.
                 (self.leaseless_beat, self.heartbeat_at) = (self.beat.0, now);
-                // The guard hears of this one, and may have done nothing yet.
+                // The guard hears of this lease, and may have done nothing yet.
                 self.fenced.0 = Instant::NEVER;
             }
             self.in_force.get_or_insert(now);
@@ -112,7 +112,7 @@ impl Leases {
         }
     }
 
-    /// Whether this node speaks when that one has: who speaks at the same time wakes the others less often.
+    /// Whether this node speaks when the other has: nodes that speak at the same time wake the others less often.
     fn follows_beat_of(&self, other: Member) -> bool {
         other < self.me && self.voters.len() <= TOGETHER_MAX
     }

@@ -6,11 +6,11 @@ use core::net::IpAddr;
 /// How an address stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum State {
-    /// It is to be put on.
+    /// The address is to be put on.
     Comes,
-    /// It is on.
+    /// The address is on.
     On,
-    /// It is to go.
+    /// The address is to go.
     Leaves,
 }
 

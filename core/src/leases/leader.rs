@@ -1,6 +1,6 @@
 //! The leader's work: it gives an address only when it knows of every other node that it has not got it.
 //!
-//! It waits for no node for ever. Who reaches others and not the leader makes it give way to one that reaches more; where
+//! It waits for no node for ever. If a node reaches others and not the leader, a node that reaches more takes over; where
 //! there is none, and where a node takes no orders, all others shun that node until its lease is over.
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -250,7 +250,7 @@ impl Leader {
         self.tell_gone(now, out);
     }
 
-    /// Asks after silent nodes, and gives orders. Returns who is to lead instead, if this node misses one that others
+    /// Asks after silent nodes, and gives orders. Returns the node to lead instead, if this node misses one that others
     /// reach.
     pub(super) fn work(&mut self, view: &mut View<'_>, out: &mut Vec<Effect>) -> Option<Member> {
         let View { now, me, voters, .. } = *view;
@@ -298,7 +298,7 @@ impl Leader {
         let waits = !is_gone && (!is_heard || self.table.get(&voter).is_none_or(behind));
         let blocked = self.blocked.entry(voter).or_default();
         if let Some(until) = blocked.shunned_until {
-            // One that hears all much too late speaks, too.
+            // A node that hears all much too late speaks, too.
             let answers = view.own.answered_at(voter).is_some_and(|sent| now.since(sent) < WAIT_MAX);
             if now >= until && is_gone && answers {
                 (blocked.shunned_until, blocked.since) = (None, None);
@@ -306,7 +306,7 @@ impl Leader {
             return false;
         }
         if is_gone && !is_heard && view.better_leader(voter).is_some() {
-            // It is back where this node does not reach it, and may be the only one that can serve an address.
+            // The voter is back where this node does not reach it, and may be the only one that can serve an address.
             return now.since(*blocked.since.get_or_insert(now)) >= WAIT_MAX;
         }
         if !waits {
@@ -343,7 +343,7 @@ impl Leader {
     }
 
     fn wanted(&self, reported: bool) -> BTreeMap<Member, Addresses> {
-        // Of each address: who has it by an order, who has it at all, and how many do.
+        // Of each address: which node has it by an order, which has it at all, and how many do.
         let mut holders: BTreeMap<IpAddr, (Option<Member>, Member, u32)> = BTreeMap::new();
         for (member, entry) in &self.table {
             for (address, keeps) in
@@ -366,9 +366,9 @@ impl Leader {
             for (address, goal) in self.goal.iter().flatten() {
                 let to = match holders.get(address) {
                     None => Some(*goal),
-                    // It keeps what it has, though another may have it, too: that one is told to let it go.
+                    // The goal keeps what it has; another node that may have it, too, is told to let it go.
                     Some(_) if has(*goal, address) => Some(*goal),
-                    // It is let go first, and given then.
+                    // The address is let go first, and given then.
                     Some((_, holder, 1)) => (holder == goal).then_some(*goal),
                     // The goal could not have it yet, because a third node is not rid of it.
                     Some((keeps, ..)) => *keeps,
@@ -540,7 +540,7 @@ mod tests {
         };
         assert_eq!(orders(0, &[]), [1]);
         assert_eq!(orders(1, &[address]), []);
-        // It went by other rules meanwhile, and has nothing.
+        // The node went by other rules meanwhile, and has nothing.
         assert_eq!(orders(1, &[]), [2]);
     }
 }

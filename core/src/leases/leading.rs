@@ -45,12 +45,12 @@ impl Leases {
             }
         }
         if let Some(successor) = successor {
-            // It reaches nodes that this one does not.
+            // The successor reaches nodes that this node does not.
             self.hand_over(successor, out);
         }
     }
 
-    /// Another is to lead.
+    /// Another node is to lead.
     pub(super) fn hand_over(&mut self, successor: Member, out: &mut Vec<Effect>) {
         (self.leader, self.vacant, self.successor) = (None, true, Some(successor));
         out.push(Effect::SendAll(Message::Resigned { term: self.term, successor: Some(successor) }));

@@ -56,7 +56,7 @@ pub struct Membership {
 #[derive(Clone, Debug)]
 struct Next {
     list: NodeList,
-    /// It is on this node's disk.
+    /// The list is on this node's disk.
     kept: bool,
     /// Others go by it already.
     in_use: bool,
@@ -210,7 +210,7 @@ impl Membership {
         if knows && list.made < self.list.made {
             out.push(self.tells(from));
         }
-        // A node of a cluster is no other's because that one says so.
+        // A node of a cluster is no other's because a node of that other says so.
         let may_tell = knows || self.is_new() || self.file.0.contains(&from);
         if !may_tell || !self.is_behind(&list, leases) {
             return;
@@ -220,7 +220,7 @@ impl Membership {
             // A node that has never belonged to it waits to be taken in.
             if in_use && knows && !self.is_new() && !self.is_out {
                 (self.next, self.is_out, self.news) = (None, true, true);
-                // Its number may be another's by now.
+                // This node's number may be another node's by now.
                 let me = leases.me;
                 let voters = list.voters().filter(|voter| *voter != me).collect();
                 leases.vote_by(now, (me, voters), false, out);
@@ -394,7 +394,7 @@ impl Membership {
         let next = next.or_else(|| comes().map(|(member, _)| Step::GiveVote(member)));
         let next = next.or_else(|| empty().map(|(member, _)| Step::Remove(member)));
         if next.is_none() && !self.stays() && leaving().next().is_none() {
-            // Another removes this one.
+            // Another leader removes this node.
             let staying =
                 |member: &Member| self.list.get(*member).is_some_and(|entry| entry.stays && entry.votes);
             leases.make_way_for(now, staying, out);

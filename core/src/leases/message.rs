@@ -109,23 +109,23 @@ pub enum Message {
     },
     /// Says that this life of the receiver is over: a majority has said that its lease ended.
     Over {
-        /// Which.
+        /// Which life.
         life: u64,
     },
     /// Asks whether the lease of a node has ended as the receiver counts.
     HasEnded {
-        /// Whose.
+        /// Whose lease.
         of: Member,
         /// Counted up; the answer repeats it.
         number: u64,
-        /// Whose leader asks.
+        /// The term whose leader asks.
         term: Term,
         /// For how long the answer counts: longer where answers came too late.
         lasts: Duration,
     },
-    /// It has, and its heartbeats are not granted while the answer counts.
+    /// That lease has ended, and the node's heartbeats are not granted while the answer counts.
     Ended {
-        /// Whose.
+        /// Whose lease.
         of: Member,
         /// The question's.
         number: u64,
@@ -152,28 +152,28 @@ pub enum Message {
     },
     /// Says that the leader of this term stops: others may stand at once.
     Resigned {
-        /// Which.
+        /// Which term.
         term: Term,
         /// The node that is to stand first.
         successor: Option<Member>,
     },
-    /// Says that a majority found the lease of this life ended: who hears from it again tells it so.
+    /// Says that a majority found the lease of this life ended: a node that hears from it again tells it so.
     Gone {
-        /// Whose.
+        /// Whose lease.
         of: Member,
-        /// Which.
+        /// Which life.
         life: u64,
-        /// Whose leader says it.
+        /// The term whose leader says it.
         term: Term,
     },
-    /// Says that addresses are served by another list of voters than the receiver's: who has no lease waits.
+    /// Says that addresses are served by another list of voters than the receiver's: a node without a lease waits.
     ServedElsewhere {
         /// The sender has a lease by that list itself; else it has heard from one that has.
         by_sender: bool,
     },
     /// Says which addresses the receiver is to have, and no others.
     Order {
-        /// Whose leader says it.
+        /// The term whose leader says it.
         term: Term,
         /// Of the receiver.
         life: u64,
@@ -184,16 +184,16 @@ pub enum Message {
         /// All of them.
         addresses: Addresses,
     },
-    /// Says who belongs to the cluster. What this and [`Message::Kept`] say counts whatever list the datagram names.
+    /// Says the cluster's nodes. What this and [`Message::Kept`] say counts whatever list the datagram names.
     Nodes {
         /// The list.
         list: Box<NodeList>,
-        /// The sender goes by it; else it wants to know who has kept it.
+        /// The sender goes by it; else it wants to know which nodes have kept it.
         in_use: bool,
     },
     /// Says that a list is on the sender's disk.
     Kept {
-        /// Which.
+        /// Which list.
         made: Made,
     },
 }

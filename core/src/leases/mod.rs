@@ -6,7 +6,7 @@
 //! stay. [`timing`] says how long everything takes.
 //!
 //! - A node's own lease (`own_lease`) counts from when the newest heartbeat was *sent* that a majority has
-//!   answered; those who answer (`granted`) count from when it *came*, and longer.
+//!   answered; the nodes that answer (`granted`) count from when it *came*, and longer.
 //! - A lease that has ended stays ended: the node takes all off and begins a new life with empty hands. The
 //!   clock is looked at before any message.
 //! - The leader (`leader`) is elected (`election`) by a majority that no longer waits for the former one. It gives an address
@@ -15,7 +15,7 @@
 //!   promised.
 //! - Two nodes count for each other only if each hears the other (`contacts`): to hear is not to be heard. The leader
 //!   makes way for a node that reaches more, and a node that takes no orders loses its lease.
-//! - Who belongs to the cluster can change while it serves ([`membership`]).
+//! - A cluster can change its nodes while it serves ([`membership`]).
 //! - While some nodes know no leases, other rules say what each has on (`other_rules`).
 //! - A node that has no lease waits while others serve by another list of voters (`other_lists`).
 //! - Of two nodes either is enough (`Config::pairs`): one serves all once the other has been silent for a whole lease.
@@ -433,7 +433,7 @@ impl Leases {
         self.hosted.iter().filter(|(_, state)| *state != State::Leaves).map(|(address, _)| address)
     }
 
-    /// The leader: says who is to have each address. Others do nothing.
+    /// The leader: says which node is to have each address. Others do nothing.
     pub fn assign(&mut self, now: Instant, goal: BTreeMap<IpAddr, Member>, out: &mut Vec<Effect>) {
         if let Some(leader) = &mut self.leader {
             leader.assign(goal);

@@ -30,9 +30,9 @@ pub struct Made {
 pub struct Entry {
     /// Its private address.
     pub address: IpAddr,
-    /// It counts for majorities. A node that comes has no vote yet.
+    /// The node counts for majorities. A node that comes has no vote yet.
     pub votes: bool,
-    /// The file names it. One that does not stay serves nothing, and then loses its vote.
+    /// The file names the node. A node that does not stay serves nothing, and then loses its vote.
     pub stays: bool,
 }
 
@@ -82,7 +82,7 @@ impl NodeList {
         staying().count() == nodes.len() && staying().all(|entry| nodes.contains(&entry.address))
     }
 
-    /// These are to stay, and no others. Who is new gets a number, and no vote yet.
+    /// These are to stay, and no others. A new node gets a number, and no vote yet.
     pub(super) fn keep(&mut self, nodes: &[IpAddr]) {
         for entry in self.nodes.values_mut() {
             entry.stays = nodes.contains(&entry.address);

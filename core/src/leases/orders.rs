@@ -68,7 +68,7 @@ impl Leases {
             return;
         }
         self.hear_term(term);
-        // One that was under way when the leader stopped says nothing of who leads.
+        // An order that was under way when the leader stopped does not say which node leads.
         self.vacant = self.resigned == term;
         // Without a lease no order is taken, nor kept for later.
         if self.by_other_rules

@@ -1,6 +1,6 @@
 //! Nodes that go by different lists of voters, because their files differ: two majorities might share no node.
 //!
-//! A node without a lease waits while others serve by another list, and tells who goes by its own.
+//! A node without a lease waits while others serve by another list, and tells the nodes that go by its own.
 
 use alloc::vec::Vec;
 
@@ -24,7 +24,7 @@ impl Leases {
         let serves = match message {
             Message::Heartbeat { asks, number, report, .. } => {
                 let is_old = from.is_some_and(|from| self.granted.knows_later(from, (report.life, *number)));
-                // Only who has a lease has addresses by it.
+                // Only a node with a lease has addresses by it.
                 if is_old || *asks >= OTHER_RULES_WAIT {
                     return None;
                 }
@@ -93,7 +93,7 @@ impl Leases {
     }
 
     /// A node in its first second begins it anew, and one without a lease is silent for a moment. One that has a
-    /// lease goes on: it is who others wait for.
+    /// lease goes on: it is the node that others wait for.
     pub(super) fn wait_for_others(&mut self, now: Instant, heard_itself: bool) {
         if self.by_other_rules || self.lease_began && !self.is_new(now) {
             return;

@@ -54,7 +54,7 @@ impl OwnLease {
     /// When the newest heartbeat was sent that `others` other voters have answered, or a later one.
     pub(super) fn renewed_at(&self, others: usize) -> Option<Instant> {
         if others == 0 {
-            // One is enough: it counts from its own heartbeat.
+            // One node is enough: it counts from its own heartbeat.
             return self.sent.back().map(|(_, at)| *at);
         }
         Some(self.moments[self.moments.len().checked_sub(others)?])

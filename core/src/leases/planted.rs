@@ -30,7 +30,7 @@ plants! {
     TwoVotersAtOnce "two-voters-at-once",
     /// A node counts for another that it hears, whether it is heard or not.
     OneWayCounts "one-way-counts",
-    /// At a start the file says who votes, not the list that was in force.
+    /// At a start the file says which nodes vote, not the list that was in force.
     FileCounts "file-counts-at-a-start",
     /// The leader waits for a node that it cannot deal with for as long as that has a lease.
     WaitsForEver "waits-for-ever",

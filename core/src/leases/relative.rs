@@ -110,7 +110,7 @@ impl Leases {
         (seen.changes, seen.listed) = (u64::from(self.changes != self.listed), 0);
         seen.offers_changed = 0;
         if !self.lease_began {
-            // Only who has a lease is given orders, and it is noted anew when that begins.
+            // Only a node with a lease is given orders, and the heartbeat is noted anew when a lease begins.
             seen.leaseless_beat = 0;
         }
         if !self.by_other_rules {

@@ -96,7 +96,7 @@ impl Timing {
         LONGEST + self.many + kernel
     }
 
-    /// How long those who answer a heartbeat wait for this node.
+    /// How long the nodes that answer a heartbeat wait for this node.
     #[must_use]
     pub fn asked(&self) -> Duration {
         self.lease + self.fence

@@ -56,7 +56,7 @@ impl Leases {
         self.heartbeat_at = now;
     }
 
-    /// This node goes by a list of the whole cluster: its own number by it, and who votes. `anew`: the numbers mean
+    /// This node goes by a list of the whole cluster: its own number by it, and the voters. `anew`: the numbers mean
     /// other nodes than before, so it begins as if it had just started.
     pub(super) fn vote_by(
         &mut self,
@@ -100,7 +100,7 @@ impl Leases {
         may_lead: impl Fn(&Member) -> bool,
         out: &mut Vec<Effect>,
     ) {
-        // One that reaches fewer would give the lead back.
+        // A node that reaches fewer would give the lead back.
         let own = self.others().filter(|other| self.hears(now, *other)).count() as u32;
         let able = |(member, report): &(&Member, &Report)| {
             report.leased && may_lead(member) && self.hears(now, **member) && report.reaches.len() >= own

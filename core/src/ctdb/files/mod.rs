@@ -1,6 +1,6 @@
 //! The text files CTDB reads, turned into values.
 //!
-//! Read whole: [`ctdb_conf`] (how a daemon is set up) and, a line an entry, [`nodes`] (who belongs to
+//! Read whole: [`ctdb_conf`] (how a daemon is set up) and, a line an entry, [`nodes`] (which nodes belong to
 //! the cluster), [`tunables`] (its values), [`public_addresses`] (what it serves), [`home_nodes`] (where,
 //! if anywhere). A comment has a line of its own in each but two: a `#` in a nodes file is a deleted node,
 //! and [`home_nodes`] has no comments. These are read strictly and reported completely, see

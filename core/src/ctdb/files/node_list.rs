@@ -1,4 +1,4 @@
-//! The list of nodes in force as a node keeps it on disk: who made it, then a line for each node.
+//! The list of nodes in force as a node keeps it on disk: the leader that made it, then a line for each node.
 
 use alloc::format;
 use alloc::string::String;

@@ -1,4 +1,4 @@
-//! The nodes file: who belongs to the cluster, and what a reload changes.
+//! The nodes file: which nodes belong to the cluster, and what a reload changes.
 //!
 //! A node's number (PNN) is the number of its line, blank lines left out, from 0. A line that
 //! begins with `#` is a deleted node, which keeps its number so that the others keep theirs;

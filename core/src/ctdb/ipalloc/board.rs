@@ -1,4 +1,4 @@
-//! The addresses in their order, who could serve each and who does.
+//! The addresses in their order, which nodes could serve each and which node does.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -101,7 +101,7 @@ impl Board {
         self.giving && self.can[at * self.nodes() + node]
     }
 
-    /// Changes who holds an address.
+    /// Changes which node holds an address.
     pub(super) fn give(&mut self, at: usize, node: Option<usize>) {
         if let Some(before) = self.holders[at] {
             self.coverage[before] -= 1;

@@ -92,7 +92,7 @@ pub fn allocate_evenly(problem: &Problem) -> Plan {
     board.into_plan()
 }
 
-/// Says who shall serve which address.
+/// Says which node shall serve which address.
 #[must_use]
 pub fn allocate(problem: &Problem) -> Plan {
     allocate_with_homes(problem, &[])

@@ -109,7 +109,7 @@ impl Causes {
         // A node that gives its addresses away before it stops is lost a moment later.
         let state = || self.unfit(now, machine, one.from?, address);
         let left = match &one.left {
-            // It said why a moment later, or gave its addresses away and then ended.
+            // The node said why a moment later, or gave its addresses away and then ended.
             Some(Unfit::Unable) => Some(match state() {
                 Some(Unfit::Lost { .. }) => Unfit::Stopping,
                 later => later.unwrap_or(Unfit::Unable),

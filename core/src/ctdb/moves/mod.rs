@@ -42,7 +42,7 @@ pub struct Move {
 struct Moving {
     began: Instant,
     from: Option<Pnn>,
-    /// It left while this daemon did not run.
+    /// The address left while this daemon did not run.
     unseen: bool,
     last: Instant,
     /// What kept the node from serving when it left.
@@ -156,19 +156,19 @@ impl MoveLog {
         for public in machine.public_addresses() {
             let (address, holder) = (public.address, public.holder);
             let before = self.holders.insert(address, holder);
-            // It has come here since the start.
+            // The address has come here since the start.
             let here = holder.is_some() && holder == machine.pnn();
             let unseen = self.unseen.remove(&address) && !here;
             if before == Some(holder) || before.is_none() && holder.is_none() {
                 continue;
             }
             let from = before.flatten();
-            // It leaves the place that an operator chose: that order is over.
+            // The address leaves the place that an operator chose: that order is over.
             self.causes.take_order(machine, address, from);
             if from.is_some()
                 && let Some(earlier) = self.moving.remove(&address)
             {
-                // It had come to rest, and leaves again.
+                // The address had come to rest, and leaves again.
                 moves.extend(self.causes.moved(now, machine, address, earlier, from));
             }
             let left = from.and_then(|from| self.causes.unfit(now, machine, from, address));

@@ -26,7 +26,7 @@ pub enum Reason {
     First(Pnn),
     /// This node gave it up, and no other took it.
     NotTaken(Pnn),
-    /// It had vanished from this interface of the host, and was put back.
+    /// The address had vanished from this interface of the host, and was put back.
     PutBack {
         /// The interface.
         interface: Box<str>,
@@ -38,21 +38,21 @@ pub enum Reason {
         /// The one that has it now.
         to: Box<str>,
     },
-    /// It moved while the daemon on this node did not run.
+    /// The address moved while the daemon on this node did not run.
     Unseen,
 }
 
 /// What keeps a node from serving an address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unfit {
-    /// It is no node any more.
+    /// The node was taken out of the cluster.
     Removed,
-    /// It does not answer.
+    /// The node does not answer.
     Lost {
         /// When it was last heard, if this node knows.
         heard: Option<Instant>,
     },
-    /// It is banned after errors.
+    /// The node is banned after errors.
     Banned,
     /// An operator stopped it.
     Stopped,
@@ -63,7 +63,7 @@ pub enum Unfit {
     },
     /// Its daemon was told to stop.
     Stopping,
-    /// It heard no majority.
+    /// The node heard no majority.
     NoMajority,
     /// A check fails there.
     Unhealthy {
@@ -79,7 +79,7 @@ pub enum Unfit {
     Refused,
     /// An event script failed there that the address needs.
     ScriptFailed,
-    /// It says that it cannot serve the address, and not why.
+    /// The node says that it cannot serve the address, and not why.
     Unable,
 }
 

@@ -108,10 +108,10 @@ notices! {
     "recovery-mode" Info RecoveryModeChanged { to: RecoveryMode } [to] => "{to}";
     /// We, the leader, begin a recovery.
     "recovery" Info RecoveryStarted(trigger: Trigger) [trigger] => "{trigger}";
-    /// It is over; these many nodes have this generation.
+    /// The recovery is over; these many nodes have this generation.
     "recovered" Info RecoveryFinished { generation: Generation, nodes: u32 }
         [generation, nodes] => "generation {generation}, {nodes} nodes";
-    /// It came to nothing.
+    /// The recovery came to nothing.
     "recovery-failed" Warn RecoveryFailed { step: RecoveryStep, pnn: Option<Pnn> }
         [step, pnn] => "{step}{}", if_any(" at ", *pnn);
     /// A leader gave this node a generation and a list of location masters.
@@ -133,7 +133,7 @@ notices! {
     "taken-over" Info TakeoverFinished { moved: u32, unassigned: u32 }
         [moved, unassigned] => "{moved} moved{}",
             if *unassigned == 0 { String::new() } else { format!(", {unassigned} served by no node") };
-    /// It came to nothing.
+    /// The takeover run came to nothing.
     "takeover-failed" Warn TakeoverFailed { step: TakeoverStep, pnn: Option<Pnn> }
         [step, pnn] => "{step}{}", if_any(" at ", *pnn);
     /// We were told to release an address we do not have.
@@ -157,7 +157,7 @@ notices! {
     /// An address moves between our interfaces.
     "updating" Info Updating { address: IpAddr, from: Option<Box<str>>, to: Box<str> }
         [address, from, to] => "{address} {} to {to}", from.as_deref().unwrap_or("somewhere");
-    /// It has moved.
+    /// An address has moved between our interfaces.
     "updated" Info Updated { address: IpAddr, to: Box<str> } [address, to] => "{address} on {to}";
     /// An address could not be taken or moved: the status answered.
     "take-failed" Warn TakeFailed { address: IpAddr, status: i32 }
@@ -214,7 +214,7 @@ notices! {
         [name, from, to] => "{name} {from} to {to}";
     /// The tunables file could not be read, or has lines that mean nothing.
     "tunables-refused" Warn TunablesRefused(file: Box<BadFile>) [file] => "{file}";
-    /// We lead and are not told to recover databases; who keeps some may not lead, so we do.
+    /// We lead and are not told to recover databases; the nodes that keep some may not lead, so we do.
     "keepers-may-not-lead" Warn KeepersMayNotLead
         [] => "who keeps databases may not lead: recovering them here";
     /// A node that has run longer is of another version, which we say from now on.
@@ -227,7 +227,7 @@ notices! {
     "home-nodes-refused" Warn HomeNodesRefused(file: Box<BadFile>) [file] => "{file}";
     /// An interface for public addresses is down, has no carrier or is not there.
     "link-down" Warn LinkDown { interface: Box<str> } [interface] => "{interface} is down or has no carrier";
-    /// It is up again.
+    /// Such an interface is up again.
     "link-up" Info LinkUp { interface: Box<str> } [interface] => "{interface}";
     /// There has been no connection with a node for so long: said once until there is one.
     "node-unreachable" Warn NodeUnreachable { pnn: Pnn, at: SocketAddr, since: Duration, why: Obstacle }
@@ -247,7 +247,7 @@ notices! {
     "lease-taken" Info LeaseTaken [] => "a majority of nodes answers";
     /// No majority has answered in time: all public addresses are taken off.
     "lease-lost" Warn LeaseLost [] => "no majority of nodes answers: public addresses are taken off";
-    /// This node says from now on who serves which address.
+    /// This node says from now on which node serves which address.
     "leases-led" Info LeasesLed [] => "this node says who serves which address";
     /// A majority says that the lease of this node has ended: its addresses go to others.
     "lease-ended" Warn LeaseEnded { pnn: Pnn }
@@ -274,7 +274,7 @@ notices! {
     "served-by-leases" Warn ServedByLeases { at: IpAddr } [at] =>
         "{at} has another nodes file, and nodes with that one serve addresses by leases: this node gives \
          them up, and offers none until both are the same";
-    /// This node has just started, and waits: nodes with another nodes file serve the addresses, as this one says.
+    /// This node has just started, and waits: nodes with another nodes file serve the addresses, as one of them says.
     "served-elsewhere" Warn ServedElsewhere { at: IpAddr } [at] =>
         "{at} has another nodes file, and nodes with that one serve the addresses: this node waits until \
          both are the same, or they stop";

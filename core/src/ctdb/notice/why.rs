@@ -47,9 +47,9 @@ with_texts! {
         LinkOut(why: Why) => "our link {why}";
         /// The link it opened is no more.
         LinkIn(why: Why) => "its link {why}";
-        /// It wrote on the link that is ours to write on.
+        /// The node wrote on the link that is ours to write on.
         WroteOnOurLink => "wrote on our link";
-        /// Its stream cannot be read.
+        /// The node's stream cannot be read.
         BadFrame => "bad frame";
     }
 
@@ -57,11 +57,11 @@ with_texts! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     pub enum Obstacle {
-        /// It cannot be dialled.
+        /// The node cannot be dialled.
         Dial(why: Why) => "{}", dial_failed(*why);
-        /// It closes each connection of ours at once.
+        /// The node closes each connection of ours at once.
         HangsUp => "it closes each connection at once; most likely its nodes file lacks this node's address";
-        /// It keeps ours and opens none to us.
+        /// The node keeps our connection and opens none to us.
         NoneBack =>
             "it can be dialled and does not dial back; most likely a firewall keeps it from this node";
     }
@@ -91,7 +91,7 @@ with_texts! {
         NoInterface { address: IpAddr } => "{address} names an interface this host has not";
         /// The scripts of this event ended badly.
         Event { name: &'static str } => "the {name} event failed";
-        /// The list of nodes that this one kept is damaged in this line.
+        /// The list of nodes that this node kept is damaged in this line.
         BadNodeList { line: u32 } =>
             "the list of nodes that was in force cannot be read, or is damaged in line {line} (expected \
              /var/lib/standin/nodes as this node wrote it; without that file it asks the others)";
@@ -101,7 +101,7 @@ with_texts! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     #[cfg_attr(feature = "serde", derive(serde::Serialize))]
     pub enum AddRefused {
-        /// It is in the list, be it to be deleted.
+        /// The address is in the list, be it to be deleted.
         Duplicate => "is in the list already, and stays as it is: take it out first";
         /// This host has no such interface.
         NoInterface => "names an interface this host has not";
@@ -118,11 +118,11 @@ with_texts! {
     #[cfg_attr(feature = "serde", derive(serde::Serialize))]
     #[expect(missing_docs, reason = "each variant's sentence says what its fields are")]
     pub enum Oddity {
-        /// It claims to come from another node.
+        /// The packet claims to come from another node.
         Liar { claims: Pnn } => "claims to be {claims}";
         /// Its payload does not fit its opcode.
         Payload { opcode: Opcode } => "payload of {opcode} means nothing";
-        /// It answers nothing we asked.
+        /// The packet answers nothing we asked.
         Unasked => "answers nothing we asked";
         /// A message's payload does not fit its server id.
         Message { srvid: SrvId } => "message to {srvid} means nothing";
@@ -162,7 +162,7 @@ with_texts! {
         Busy => "another node holds it";
         /// The storage did not answer.
         TimedOut => "the storage does not answer";
-        /// It could not be tried.
+        /// The lock could not be tried.
         Failed => "it cannot be tried";
     }
 
@@ -287,7 +287,7 @@ with_texts! {
         /// We lost its holder, the leader has had time to give it to another, and we could serve it.
         /// (Ours: ctdbd does not look.)
         Abandoned => "stays with a dead node";
-        /// It is where a leader wanted it that leads no more, and the one that leads has not said so
+        /// The address is where a former leader wanted it, and the present leader has not said so
         /// since: an order may have come late. (Ours: ctdbd does not look.)
         Outdated => "is where a former leader wanted it";
     }
@@ -320,11 +320,11 @@ with_texts! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     #[cfg_attr(feature = "serde", derive(serde::Serialize))]
     pub enum Credit {
-        /// It caused a recovery.
+        /// The node caused a recovery.
         Recovery => "a recovery";
-        /// It does not answer.
+        /// The node does not answer.
         Unreachable => "no answer";
-        /// It made takeover runs fail.
+        /// The node made takeover runs fail.
         Takeover => "a failed takeover";
     }
 }
@@ -368,9 +368,9 @@ impl BadFile {
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[expect(missing_docs, reason = "each variant's sentence says what its fields are")]
 pub enum FileFault {
-    /// It could not be read.
+    /// The file could not be read.
     Unreadable(FileError),
-    /// It has lines that mean nothing.
+    /// The file has lines that mean nothing.
     Wrong(Problems),
     /// This address of it cannot be had, for this reason, nor so many more.
     Unfit { address: IpAddr, why: AddRefused, more: u32 },

@@ -29,7 +29,7 @@ pub struct PidSrvId {
 pub struct Notify {
     /// Where to.
     pub srvid: SrvId,
-    /// What.
+    /// The message.
     pub data: Vec<u8>,
 }
 
@@ -39,7 +39,7 @@ pub struct Notify {
 pub struct Echo {
     /// How long to wait before, in milliseconds; 4.17 does not wait.
     pub delay_ms: u32,
-    /// What.
+    /// The bytes.
     pub data: Vec<u8>,
 }
 

@@ -22,7 +22,7 @@ layouts! {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct DbEntry {
-    /// Which.
+    /// Which database.
     pub id: DbId,
     /// What kind.
     pub flags: DbFlags,
@@ -40,7 +40,7 @@ pub struct DbMap {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct DbStream {
-    /// Which.
+    /// Which database.
     pub id: DbId,
     /// Only records with this location master; [`Pnn::UNKNOWN`] for any. Garbage in a push.
     pub lmaster: Pnn,
@@ -78,7 +78,7 @@ pub struct TraverseExt {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct DbTransaction {
-    /// Which.
+    /// Which database.
     pub id: DbId,
     /// The recovery's generation.
     pub generation: Generation,

@@ -57,7 +57,7 @@ const SCRIPT: u32 = 3;
 pub enum EventRequest {
     /// Run an event's scripts.
     Run {
-        /// Whose scripts: `legacy`.
+        /// Which component's scripts: `legacy`.
         component: Option<Text>,
         /// The event.
         event: Option<Text>,
@@ -70,14 +70,14 @@ pub enum EventRequest {
     },
     /// How did an event go, the last time it ran?
     Status {
-        /// Whose scripts: `legacy`.
+        /// Which component's scripts: `legacy`.
         component: Option<Text>,
         /// The event.
         event: Option<Text>,
     },
     /// Switch a script on or off.
     Script {
-        /// Whose scripts: `legacy`.
+        /// Which component's scripts: `legacy`.
         component: Option<Text>,
         /// The script, without `.script`.
         script: Option<Text>,

@@ -73,7 +73,7 @@ use crate::bytes::{DecodeError, Reader, Wire, Writer};
 pub struct Pdu<'a> {
     /// Its sender and receiver.
     pub header: Header,
-    /// What.
+    /// What it says.
     pub body: Body<'a>,
 }
 
@@ -92,7 +92,7 @@ pub enum Body<'a> {
     Tunnel(Tunnel<'a>),
     /// A call on a record, or unknown.
     Other {
-        /// Which.
+        /// Which operation.
         operation: Operation,
         /// All that follows the header, padding included.
         body: &'a [u8],
@@ -167,7 +167,7 @@ pub struct Asked {
     pub srvid: SrvId,
     /// Which client asks; 0 for none.
     pub client: ClientId,
-    /// How.
+    /// Whether a reply is wanted, and what else the opcode allows.
     pub flags: ControlFlags,
 }
 

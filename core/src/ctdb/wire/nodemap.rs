@@ -84,7 +84,7 @@ pub struct NodeFlagChange {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct BanState {
-    /// Who.
+    /// Which node.
     pub pnn: Pnn,
     /// For how many seconds from the start of the ban; 0: unban, not banned.
     pub seconds: u32,

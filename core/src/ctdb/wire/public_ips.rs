@@ -18,7 +18,7 @@ layouts! {
     AddrInfo { address, mask, interfaces: Counted("interfaces") }
 }
 
-/// A public address and who holds it.
+/// A public address and the node that holds it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct PublicIp {
@@ -138,7 +138,7 @@ pub struct InterfaceList {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct PublicIpInfo {
-    /// The address and who holds it.
+    /// The address and the node that holds it.
     pub ip: PublicIp,
     /// Which of the interfaces it is on; `u32::MAX` for none.
     pub active: u32,
