@@ -242,15 +242,6 @@ impl<M: Machine> Process<M> {
         }
     }
 
-    /// A job that waited for a lock has it now.
-    pub(super) fn holds_lock(&mut self, job: JobId) {
-        if let Some(running) = self.jobs.get_mut(&job)
-            && let Running::WaitsForLock(name) = running
-        {
-            *running = Running::HoldsLock(std::mem::take(name));
-        }
-    }
-
     /// Whether it has taken its first input.
     pub(super) const fn has_begun(&self) -> bool {
         self.wake_serial > 0

@@ -28,33 +28,17 @@ impl<M: Machine> World<M> {
         let there = &mut self.hosts[host.index()];
         there.uses_disk |= matches!(what, Job::ReadFile { .. } | Job::WriteFile { .. });
         there.uses_locks |= matches!(what, Job::HoldLock { .. });
-        let mut running = Running::Plain;
         let (low, high) = match &what {
             Job::ReadFile { .. } | Job::ListScripts { .. } => READ,
             Job::WriteFile { .. } | Job::KeepSettings { .. } => WRITE,
-            Job::HoldLock { name } => {
-                running = Running::WaitsForLock(name.clone());
-                LOCK
-            }
-            Job::RunScript { .. } => (Duration::ZERO, Duration::ZERO),
+            Job::HoldLock { .. } => LOCK,
             Job::AddAddress(_) | Job::DropAddress(_) | Job::Announce { .. } | Job::Tickle { .. } => NETLINK,
-        };
-        let (takes, work) = match what {
             Job::RunScript { path, event, arguments, limit } => {
-                let run = ScriptRun { path: &path, event: &event, arguments: &arguments };
-                self.plan_script(host, &run, limit)
+                return self.start_script(host, job, &ScriptRun { path, event, arguments }, *limit);
             }
-            other @ (Job::ReadFile { .. }
-            | Job::WriteFile { .. }
-            | Job::KeepSettings { .. }
-            | Job::ListScripts { .. }
-            | Job::AddAddress(_)
-            | Job::DropAddress(_)
-            | Job::Announce { .. }
-            | Job::Tickle { .. }
-            | Job::HoldLock { .. }) => (self.effort.span(low, high), Work::Do(other)),
         };
-        self.schedule_job(host, job, running, takes, work);
+        let takes = self.effort.span(low, high);
+        self.schedule_job(host, job, takes, Work::Do(what));
     }
 
     pub(super) fn start_disk_job(&mut self, host: HostId, job: JobId, what: DiskJob) {
@@ -64,11 +48,15 @@ impl<M: Machine> World<M> {
         (there.uses_disk, there.disk.busy_until) = (true, self.now + takes);
         let Some(process) = &mut there.process else { return };
         process.disk_jobs.push_back((job, what));
-        self.schedule_job(host, job, Running::Plain, takes, Work::Disk);
+        self.schedule_job(host, job, takes, Work::Disk);
     }
 
-    fn schedule_job(&mut self, host: HostId, job: JobId, running: Running, takes: Duration, work: Work) {
-        let Some(process) = self.hosts[host.index()].process.as_mut() else { return };
+    fn schedule_job(&mut self, host: HostId, job: JobId, takes: Duration, work: Work) {
+        let Some(process) = &mut self.hosts[host.index()].process else { return };
+        let running = match &work {
+            Work::Do(Job::HoldLock { name }) => Running::WaitsForLock(name.clone()),
+            Work::Do(_) | Work::Script(..) | Work::Disk => Running::Plain,
+        };
         let former = process.jobs.insert(job, running);
         assert!(former.is_none(), "{host} started {job:?} while a job of that number was under way");
         let life = process.life;
@@ -77,54 +65,58 @@ impl<M: Machine> World<M> {
 
     /// The time a job takes has passed: its effect and its answer happen together.
     pub(super) fn finish_job(&mut self, host: HostId, life: u32, job: JobId, work: Work) {
-        let alive = self.hosts[host.index()]
-            .process
-            .as_ref()
-            .is_some_and(|process| process.life == life && process.jobs.contains_key(&job));
-        if !alive {
+        let is_awaited = |world: &Self| {
+            let process = world.host(host).process.as_ref();
+            process.is_some_and(|process| process.life == life && process.jobs.contains_key(&job))
+        };
+        if !is_awaited(self) {
             return;
         }
-        if self.hosts[host.index()].suspended.is_some() {
-            // It sleeps with its host, and ends when that wakes.
-            let work = Box::new(work);
-            self.schedule.push(self.now + ASLEEP, Event::Job { host, life, job, work });
-            return;
+        let again = |work| Event::Job { host, life, job, work: Box::new(work) };
+        let there = &mut self.hosts[host.index()];
+        if there.suspended.is_some() {
+            // The job sleeps with its host, and ends when that wakes.
+            return self.schedule.push(self.now + ASLEEP, again(work));
         }
         let done = match work {
             Work::Script(acts, end) => Some(Done::Script(self.script_ends(host, acts, end))),
             Work::Do(what) => self.perform(host, what),
             Work::Disk => {
-                let there = &mut self.hosts[host.index()];
                 let Some(process) = &mut there.process else { return };
                 // After a suspend, jobs wake in any order.
                 let Some((_, what)) = process.disk_jobs.pop_front_if(|(first, _)| *first == job) else {
-                    return self
-                        .schedule
-                        .push(self.now + WRITE.1, Event::Job { host, life, job, work: Box::new(work) });
+                    return self.schedule.push(self.now + WRITE.1, again(work));
                 };
                 Some(there.disk.perform(what))
             }
         };
-        let Some(done) = done else { return };
-        // The daemon may have heard of the effect before the answer, and cancelled it or ended.
-        let process = self.hosts[host.index()].process.as_mut().filter(|process| process.life == life);
-        let Some(process) = process.filter(|process| process.jobs.contains_key(&job)) else { return };
-        if done == Done::Lock(LockNews::Held) {
-            process.holds_lock(job);
-        } else {
+        // The daemon may have heard of the effect before the answer, and cancelled the job or ended.
+        if let Some(done) = done.filter(|_| is_awaited(self)) {
+            self.answer_job(host, job, done);
+        }
+    }
+
+    /// Tells the daemon how a job went. That ends the job, unless it holds a lock from now on.
+    fn answer_job(&mut self, host: HostId, job: JobId, done: Done) {
+        let Some(process) = &mut self.hosts[host.index()].process else { return };
+        if done != Done::Lock(LockNews::Held) {
             process.jobs.remove(&job);
+        } else if let Some(running) = process.jobs.get_mut(&job)
+            && let Running::WaitsForLock(name) = running
+        {
+            *running = Running::HoldsLock(std::mem::take(name));
         }
         self.deliver(host, QueuedInput::Job(job, Box::new(done)));
     }
 
     /// Asks the protocol what a script does, and the host what becomes of that.
-    fn plan_script(&mut self, host: HostId, run: &ScriptRun<'_>, limit: Duration) -> (Duration, Work) {
+    fn start_script(&mut self, host: HostId, job: JobId, run: &ScriptRun<'_>, limit: Duration) {
         let there = &self.hosts[host.index()];
         let view = ScriptView { host, now: self.now, kernel: &there.kernel, disk: &there.disk };
         let outcome = self.translator.script(&view, run);
         let planned = there.scripts.plan(run, &outcome, limit, &mut self.scripts);
         let acts = if planned.acts { outcome.acts } else { Vec::new() };
-        (planned.takes, Work::Script(acts, planned.end))
+        self.schedule_job(host, job, planned.takes, Work::Script(acts, planned.end));
     }
 
     /// Carries out a script's acts, and ends it.
@@ -211,23 +203,13 @@ impl<M: Machine> World<M> {
         for lock::News { host, name, news } in news {
             let Some(process) = self.hosts[host.index()].process.as_mut() else { continue };
             // A process may hold a lock and try it at the same time, or try it twice.
-            let concerned = match news {
-                LockNews::Lost => Running::HoldsLock(name),
-                LockNews::Held | LockNews::Busy | LockNews::TimedOut | LockNews::Failed => {
-                    Running::WaitsForLock(name)
-                }
-            };
+            let concerned =
+                if news == LockNews::Lost { Running::HoldsLock(name) } else { Running::WaitsForLock(name) };
             let jobs = process.jobs.iter().filter(|(_, running)| **running == concerned);
             let jobs: Vec<_> = jobs.map(|(&job, _)| job).collect();
             for (place, job) in jobs.into_iter().enumerate() {
                 let news = if news == LockNews::Held && place > 0 { LockNews::Busy } else { news };
-                let Some(process) = self.hosts[host.index()].process.as_mut() else { break };
-                if news == LockNews::Held {
-                    process.holds_lock(job);
-                } else {
-                    process.jobs.remove(&job);
-                }
-                self.deliver(host, QueuedInput::Job(job, Box::new(Done::Lock(news))));
+                self.answer_job(host, job, Done::Lock(news));
             }
         }
     }
