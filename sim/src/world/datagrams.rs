@@ -108,7 +108,7 @@ impl<M: Machine> World<M> {
         const NO_LINK: &str = "the sender has no link";
         let socket =
             self.host(host).machine().and_then(Machine::datagrams_at).ok_or("the sender has no socket")?;
-        let far = HostId(self.home(to.ip()).ok_or(NO_HOST)? as u32);
+        let far = self.home(to.ip()).ok_or(NO_HOST)?;
         let net = self.hosts[far.index()].kernel.net_of(to.ip()).ok_or(NO_HOST)?;
         let here = &self.hosts[host.index()];
         let ours = match socket.ip() {

@@ -8,7 +8,7 @@ use standin_core::rng::Rng;
 use standin_core::time::{Duration, Instant};
 
 use super::endpoint::Owner;
-use super::host::{Accepted, Listener, Pace, Process, QueuedInput};
+use super::host::{Listener, Pace, Process, QueuedInput};
 use super::ids::HostId;
 use super::kernel::Interface;
 use super::{Event, News, World};
@@ -110,7 +110,7 @@ impl<M: Machine> World<M> {
                 }
                 QueuedInput::Wake
                 | QueuedInput::Port(..)
-                | QueuedInput::Accepted(_)
+                | QueuedInput::Accepted(..)
                 | QueuedInput::Fact(_)
                 | QueuedInput::Datagram(_)
                 | QueuedInput::Order(_) => false,
@@ -153,10 +153,7 @@ impl<M: Machine> World<M> {
             }
             QueuedInput::Port(port, answer) => Some(Input::Port(port, answer)),
             QueuedInput::Opened { link, local } => Some(Input::Link(link, LinkInput::Opened { local })),
-            QueuedInput::Accepted(accepted) => {
-                let Accepted { link, port, from, local, peer_pid } = *accepted;
-                Some(Input::Link(link, LinkInput::Accepted { port, from, local, peer_pid }))
-            }
+            QueuedInput::Accepted(link, accepted) => Some(Input::Link(link, *accepted)),
             QueuedInput::Closed(link, why) => {
                 if let Some(process) = &mut self.hosts[host.index()].process {
                     process.links.remove(&link);
@@ -369,15 +366,13 @@ impl<M: Machine> World<M> {
     pub(super) fn end_process(&mut self, host: HostId) {
         let Some(process) = self.hosts[host.index()].process.take() else { return };
         self.translator.ended(&process.machine, &mut self.hosts[host.index()].disk, false);
-        let unread: Vec<_> = process
-            .inbox
-            .iter()
-            .filter_map(|(_, input)| if let QueuedInput::Bytes(link, _) = input { Some(*link) } else { None })
-            .collect();
+        let unread = |link: LinkId| {
+            process.inbox.iter().any(|(_, input)| matches!(input, QueuedInput::Bytes(on, _) if *on == link))
+        };
         let mut links: Vec<_> = process.links.into_iter().collect();
         links.sort_unstable();
         for (link, end) in links {
-            let how = if unread.contains(&link) { How::Abort } else { How::Orderly };
+            let how = if unread(link) { How::Abort } else { How::Orderly };
             self.tcp_close(end, how);
         }
         self.locks.died(host);

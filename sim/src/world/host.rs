@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 
 use standin_core::host::{Done, Fact};
-use standin_core::machine::{Datagram, Endpoint, JobId, LinkId, Machine, PortId, Why};
+use standin_core::machine::{Datagram, Endpoint, JobId, LinkId, LinkInput, Machine, PortId, Why};
 use standin_core::time::{Duration, Instant};
 
 use super::disk::Disk;
@@ -255,7 +255,7 @@ impl<M: Machine> Process<M> {
 
     /// Connections its kernel has completed and it has not taken.
     pub(super) fn unaccepted(&self) -> usize {
-        self.inbox.iter().filter(|(_, input)| matches!(input, QueuedInput::Accepted(_))).count()
+        self.inbox.iter().filter(|(_, input)| matches!(input, QueuedInput::Accepted(..))).count()
     }
 
     /// Links it has open or is opening.
@@ -279,7 +279,7 @@ pub(super) enum QueuedInput<M: Machine> {
     Wake,
     Port(PortId, Result<Endpoint, Why>),
     Opened { link: LinkId, local: Endpoint },
-    Accepted(Box<Accepted>),
+    Accepted(LinkId, Box<LinkInput<'static>>),
     Bytes(LinkId, Vec<u8>),
     Closed(LinkId, Why),
     Job(JobId, Box<Done>),
@@ -292,16 +292,6 @@ impl<M: Machine> QueuedInput<M> {
     pub(super) fn is_time_of_day(&self) -> bool {
         matches!(self, Self::Fact(fact) if matches!(**fact, Fact::TimeOfDay { .. }))
     }
-}
-
-/// A connection handed to a listening process.
-#[derive(Clone, Debug)]
-pub(super) struct Accepted {
-    pub(super) link: LinkId,
-    pub(super) port: PortId,
-    pub(super) from: Endpoint,
-    pub(super) local: Endpoint,
-    pub(super) peer_pid: Option<u32>,
 }
 
 /// A host's monotonic clock, which may run fast or slow and jump forward. It counts suspend.

@@ -234,7 +234,7 @@ pub struct World<M: Machine> {
     /// Grows with every change of power, kernels or cuts; connections work out their paths anew then.
     topology: u64,
     /// Which host has an address, for those looked up in this topology.
-    homes: (u64, FxHashMap<IpAddr, Option<usize>>),
+    homes: (u64, FxHashMap<IpAddr, Option<HostId>>),
     next_serial: u32,
     next_port: u16,
     effort: Rng,

@@ -3,13 +3,13 @@
 use std::net::{IpAddr, SocketAddr};
 
 use rustc_hash::FxHashMap;
-use standin_core::machine::{Endpoint, LinkId, Machine, Why};
+use standin_core::machine::{Endpoint, LinkId, LinkInput, Machine, Why};
 use standin_core::time::Duration;
 
 use super::conn::{Conn, Origin, Piece};
 use super::timeouts::IDLE_MAX;
 use crate::world::endpoint::{ConnId, EndRef, Owner, Side};
-use crate::world::host::{Accepted, Host, QueuedInput};
+use crate::world::host::{Host, QueuedInput};
 use crate::world::ids::{HostId, Net};
 use crate::world::{Event, World};
 
@@ -20,6 +20,9 @@ const BACKLOG: usize = 10;
 /// How long address resolution takes to fail.
 const UNREACHABLE_AFTER: Duration = Duration::from_secs(3);
 
+/// The host that is dialled and the network to it; or after how long the dial fails, and why.
+type Reach = Result<(HostId, Option<Net>), (Duration, Why)>;
+
 impl<M: Machine> World<M> {
     /// Opens a connection for `owner`; what becomes of it arrives later.
     pub(in crate::world) fn tcp_dial(
@@ -29,59 +32,46 @@ impl<M: Machine> World<M> {
         from: Option<IpAddr>,
         to: &Endpoint,
     ) -> EndRef {
-        let (local, remote, net, failure) = self.route(host, from, to);
-        let now = self.now;
-        let origins = [local, to.clone()].map(|address| Origin { address, opened: now });
-        let conn = Conn::new(host, owner, remote.unwrap_or(host), net, now);
-        let conn = self.conns.insert(conn, origins);
-        match failure {
-            Some((after, why)) => {
+        let (local, reach) = self.route(host, from, to);
+        let (far, net) = reach.unwrap_or((host, None));
+        let origins = [local, to.clone()].map(|address| Origin { address, opened: self.now });
+        let conn = self.conns.insert(Conn::new(host, owner, far, net, self.now), origins);
+        match reach {
+            Ok(_) => self.tcp_syn(conn, 0),
+            Err((after, why)) => {
                 self.schedule.push(self.now + after, Event::Reset { conn, to: Side::Dialler, why });
             }
-            None => self.tcp_syn(conn, 0),
         }
         EndRef { conn, side: Side::Dialler }
     }
 
-    /// Our end's address, the host and network of the other one, and what is wrong at once.
-    #[expect(clippy::type_complexity, reason = "four answers of one question")]
-    fn route(
-        &mut self,
-        host: HostId,
-        from: Option<IpAddr>,
-        to: &Endpoint,
-    ) -> (Endpoint, Option<HostId>, Option<Net>, Option<(Duration, Why)>) {
-        let Endpoint::Tcp(to) = to else {
-            return (Endpoint::Unix("".into()), Some(host), None, None);
-        };
+    /// Our end's address, and where the other end is.
+    fn route(&mut self, host: HostId, from: Option<IpAddr>, to: &Endpoint) -> (Endpoint, Reach) {
+        let Endpoint::Tcp(to) = to else { return (Endpoint::Unix("".into()), Ok((host, None))) };
         self.next_port = if self.next_port == u16::MAX { 32_768 } else { self.next_port + 1 };
         let port = self.next_port;
         let kernel = &self.hosts[host.index()].kernel;
         let local = |ip| Endpoint::Tcp(SocketAddr::new(ip, port));
         if let Some(from) = from.filter(|from| !kernel.holds(*from)) {
-            return (local(from), None, None, Some((Duration::ZERO, Why::NoAddress)));
+            return (local(from), Err((Duration::ZERO, Why::NoAddress)));
         }
         if kernel.holds(to.ip()) {
-            return (local(from.unwrap_or(to.ip())), Some(host), None, None);
+            return (local(from.unwrap_or(to.ip())), Ok((host, None)));
         }
         let far = self.home(to.ip());
         let kernel = &self.hosts[host.index()].kernel;
-        let net = far.and_then(|far| self.hosts[far].kernel.net_of(to.ip()));
+        let net = far.and_then(|far| self.hosts[far.index()].kernel.net_of(to.ip()));
         let ours = from.or_else(|| net.and_then(|net| kernel.source_on(net, to.ip())));
-        match (far, net, ours) {
-            (Some(far), Some(net), Some(ours)) if kernel.usable(ours) => {
-                (local(ours), Some(HostId(far as u32)), Some(net), None)
-            }
-            (None, ..) => {
-                let ours = ours.unwrap_or(to.ip());
-                (local(ours), None, None, Some((UNREACHABLE_AFTER, Why::Unreachable)))
-            }
-            _ => (local(ours.unwrap_or(to.ip())), None, None, Some((Duration::ZERO, Why::Unreachable))),
-        }
+        let reach = match (far, net, ours) {
+            (Some(far), Some(_), Some(ours)) if kernel.usable(ours) => Ok((far, net)),
+            (None, ..) => Err((UNREACHABLE_AFTER, Why::Unreachable)),
+            _ => Err((Duration::ZERO, Why::Unreachable)),
+        };
+        (local(ours.unwrap_or(to.ip())), reach)
     }
 
     /// Which host has an address; looked up once a topology, however many dial it.
-    pub(in crate::world) fn home(&mut self, address: IpAddr) -> Option<usize> {
+    pub(in crate::world) fn home(&mut self, address: IpAddr) -> Option<HostId> {
         if self.homes.0 != self.topology {
             self.homes = (self.topology, FxHashMap::default());
         }
@@ -90,7 +80,7 @@ impl<M: Machine> World<M> {
             let there = |far: &Host<M>| far.kernel.holds(address);
             // A host without power may have an address that another has got since.
             let far = hosts.iter().position(|far| far.powered && there(far));
-            far.or_else(|| hosts.iter().position(there))
+            far.or_else(|| hosts.iter().position(there)).map(|far| HostId(far as u32))
         })
     }
 
@@ -200,7 +190,8 @@ impl<M: Machine> World<M> {
         conn.way_mut(Side::Acceptor).established = true;
         self.conns.origins(id)[1].opened = self.now;
         self.watch_idle(EndRef { conn: id, side: Side::Acceptor });
-        self.deliver(host, QueuedInput::Accepted(Box::new(Accepted { link, port, from, local, peer_pid })));
+        let accepted = LinkInput::Accepted { port, from, local, peer_pid };
+        self.deliver(host, QueuedInput::Accepted(link, Box::new(accepted)));
     }
 
     pub(in crate::world) fn tcp_reset(&mut self, conn: ConnId, to: Side, why: Why) {

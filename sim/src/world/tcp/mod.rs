@@ -48,11 +48,8 @@ impl<M: Machine> World<M> {
 
     /// Whether a segment sent now from `side` gets through.
     fn passes(&mut self, id: ConnId, side: Side) -> bool {
-        if !self.open(id, side) {
-            return false;
-        }
-        let Some(conn) = self.conns.get(id) else { return false };
-        let &Way { net, from, to, .. } = conn.way(side);
+        let way = self.way(EndRef { conn: id, side }).filter(|way| way.is_open(side));
+        let Some(&mut Way { net, from, to, .. }) = way else { return false };
         !self.network.loses(net, from, to)
     }
 

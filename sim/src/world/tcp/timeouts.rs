@@ -41,17 +41,14 @@ impl<M: Machine> World<M> {
             // write.
             stuck.queue.pop_front();
             stuck.first = stuck.first.saturating_sub(1);
-            let unsent = !stuck.queue.is_empty();
-            if !unsent {
-                way.stuck = None;
-            }
             if way.reader == Owner::SynReceived {
                 way.reader = Owner::Gone;
             }
-            if !unsent {
-                return;
+            if stuck.queue.is_empty() {
+                way.stuck = None;
+            } else {
+                self.schedule.push(next, Event::Retransmit { end: at, serial });
             }
-            self.schedule.push(next, Event::Retransmit { end: at, serial });
             return;
         }
         if tries > if orphan { ORPHAN_TRIES_MAX } else { TRIES_MAX } {
