@@ -382,15 +382,9 @@ impl fmt::Display for CutScope {
             Self::OneWay(from, to) => write!(f, "{from} -> {to}"),
             Self::Between(one, other) => write!(f, "{one} <-> {other}"),
             Self::Sides(sides) => {
-                for (at, side) in sides.iter().enumerate() {
-                    if at > 0 {
-                        f.write_str(" | ")?;
-                    }
-                    for (place, host) in side.iter().enumerate() {
-                        write!(f, "{}{host}", if place > 0 { " " } else { "" })?;
-                    }
-                }
-                Ok(())
+                let side =
+                    |hosts: &Vec<HostId>| hosts.iter().map(HostId::to_string).collect::<Vec<_>>().join(" ");
+                f.write_str(&sides.iter().map(side).collect::<Vec<_>>().join(" | "))
             }
         }
     }

@@ -12,22 +12,12 @@ use super::guard::Guard;
 use super::host::{Pace, QueuedInput};
 use super::ids::{HostId, Net};
 use super::lock::Storage;
-use super::tcp::Piece;
 use super::{Event, News, World};
-
-/// A later part of a fault.
-#[derive(Clone, Debug)]
-pub(super) enum DelayedFault {
-    /// The interface of a restarted network comes back.
-    InterfaceReturns(HostId, Net),
-    /// A flapping link goes down or up.
-    FlapToggles(u64),
-}
 
 /// A link that flaps.
 #[derive(Clone, Debug)]
 pub(super) struct Flapping {
-    serial: u64,
+    serial: u32,
     net: Net,
     ways: CutScope,
     down: Duration,
@@ -47,24 +37,17 @@ impl<M: Machine> World<M> {
                 world.end_process(host);
                 world.start(host);
             }),
-            Fault::Hang(who) | Fault::Pause(who) => {
-                self.each(*who, |world, host| world.pace(host, Pace::Stopped));
-            }
-            Fault::Resume(who) => self.each(*who, |world, host| world.pace(host, Pace::Running)),
-            Fault::Slow(who, Duration::ZERO) => {
-                self.each(*who, |world, host| world.pace(host, Pace::Running));
-            }
-            Fault::Slow(who, late) => self.each(*who, |world, host| world.pace(host, Pace::Slow(*late))),
+            Fault::Hang(who) | Fault::Pause(who) => self.pace(*who, Pace::Stopped),
+            Fault::Resume(who) | Fault::Slow(who, Duration::ZERO) => self.pace(*who, Pace::Running),
+            Fault::Slow(who, late) => self.pace(*who, Pace::Slow(*late)),
             Fault::Suspend(who) => self.each(*who, Self::suspend),
             Fault::Wake(who) => self.each(*who, Self::wake_up),
             Fault::ClockRate(who, ppm) => self.each(*who, |world, host| {
-                let now = world.now;
-                world.hosts[host.index()].clock.set_drift(now, *ppm);
+                world.hosts[host.index()].clock.set_drift(world.now, *ppm);
                 world.clock_changed(host, Duration::ZERO);
             }),
             Fault::ClockJump(who, ahead) => self.each(*who, |world, host| {
-                let now = world.now;
-                world.hosts[host.index()].clock.jump(now, *ahead);
+                world.hosts[host.index()].clock.jump(world.now, *ahead);
                 world.clock_changed(host, *ahead);
             }),
             Fault::NetworkRestart(who, net, gap) => self.each(*who, |world, host| {
@@ -75,10 +58,7 @@ impl<M: Machine> World<M> {
                 let Ok(gone) = there.kernel.remove_interface(&name) else { return };
                 facts.extend(gone);
                 world.kernel_changed(host, facts);
-                world.schedule.push(
-                    world.now + *gap,
-                    Event::DelayedFault(Box::new(DelayedFault::InterfaceReturns(host, *net))),
-                );
+                world.schedule.push(world.now + *gap, Event::InterfaceReturns { host, net: *net });
             }),
             Fault::InterfaceDown(who, net) => self.each(*who, |world, host| world.admin(host, *net, false)),
             Fault::InterfaceUp(who, net) => self.each(*who, |world, host| {
@@ -91,7 +71,7 @@ impl<M: Machine> World<M> {
             Fault::Cut(net, ways) => self.set_cut(*net, ways, true),
             Fault::Mend(net, ways) => self.set_cut(*net, ways, false),
             Fault::Flap { net, ways, down, up } => {
-                let serial = u64::from(self.next_serial);
+                let serial = self.next_serial;
                 self.next_serial += 1;
                 let (net, ways, down, up) = (*net, ways.clone(), *down, *up);
                 self.flaps.push(Flapping { serial, net, ways, down, up, is_down: false });
@@ -105,20 +85,14 @@ impl<M: Machine> World<M> {
                     self.set_cut(*net, ways, false);
                 }
             }
-            Fault::Weather(net, Target::One(host), weather) => {
-                self.network.set_weather(*net, Some(*host), *weather);
-                self.changed();
-            }
-            Fault::Weather(net, Target::All, weather) => {
-                self.network.set_weather(*net, None, *weather);
+            Fault::Weather(net, who, weather) => {
+                self.network.set_weather(*net, *who, *weather);
                 self.changed();
             }
             Fault::Knock(who) => self.each(*who, Self::knock),
             Fault::Garbage(from, to) => self.garbage(*from, *to),
-            Fault::DiskFull(who) => self.each(*who, |world, host| world.hosts[host.index()].disk.full = true),
-            Fault::DiskFree(who) => {
-                self.each(*who, |world, host| world.hosts[host.index()].disk.full = false);
-            }
+            Fault::DiskFull(who) => self.each(*who, |world, host| world.disk(host).full = true),
+            Fault::DiskFree(who) => self.each(*who, |world, host| world.disk(host).full = false),
             Fault::AddressDel(who, which) => self.address_del(*who, *which),
             Fault::AddressAdd(who, net, which, bits) => self.address_add(*who, *net, *which, *bits),
             Fault::Readdress(who) => self.each_awake(*who, |world, host| {
@@ -161,13 +135,6 @@ impl<M: Machine> World<M> {
         }
     }
 
-    pub(super) fn delayed_fault(&mut self, step: DelayedFault) {
-        match step {
-            DelayedFault::InterfaceReturns(host, net) => self.interface_returns(host, net),
-            DelayedFault::FlapToggles(serial) => self.toggle_flap(serial),
-        }
-    }
-
     pub(super) fn each(&mut self, who: Target, mut what: impl FnMut(&mut Self, HostId)) {
         match who {
             Target::One(host) => what(self, host),
@@ -201,7 +168,6 @@ impl<M: Machine> World<M> {
     }
 
     fn power_on(&mut self, host: HostId) {
-        let now = self.now;
         let there = &mut self.hosts[host.index()];
         if there.powered {
             return;
@@ -209,29 +175,34 @@ impl<M: Machine> World<M> {
         there.powered = true;
         there.kernel.boot(&there.wiring);
         there.guard = Guard::default();
-        there.clock.set_drift(now, 0);
+        there.clock.set_drift(self.now, 0);
         self.added_by_hand.retain(|(stray, _)| *stray != host);
         self.changed();
         self.start(host);
     }
 
-    fn pace(&mut self, host: HostId, pace: Pace) {
-        let now = self.now;
+    fn pace(&mut self, who: Target, pace: Pace) {
+        self.each(who, |world, host| {
+            let Some(process) = &mut world.hosts[host.index()].process else { return };
+            process.pace = pace;
+            if pace != Pace::Stopped {
+                world.hasten_inbox(host);
+            }
+            world.changed();
+        });
+    }
+
+    /// All that waits for a host's daemon is due now.
+    fn hasten_inbox(&mut self, host: HostId) {
         let Some(process) = &mut self.hosts[host.index()].process else { return };
-        process.pace = pace;
-        let life = process.life;
-        if pace != Pace::Stopped {
-            process.inbox.iter_mut().for_each(|(ready, _)| *ready = (*ready).min(now));
-            self.schedule.push(now, Event::Inbox { host, life });
-        }
-        self.changed();
+        process.inbox.iter_mut().for_each(|(ready, _)| *ready = (*ready).min(self.now));
+        self.schedule.push(self.now, Event::Inbox { host, life: process.life });
     }
 
     fn suspend(&mut self, host: HostId) {
-        let now = self.now;
         let there = &mut self.hosts[host.index()];
         if there.awake() {
-            there.suspended = Some(now);
+            there.suspended = Some(self.now);
             self.changed();
         }
     }
@@ -247,13 +218,11 @@ impl<M: Machine> World<M> {
     /// for the daemon already. So is the time of day if the clock has left it: what a wrong rate has
     /// done is told when the rate changes again.
     fn clock_changed(&mut self, host: HostId, ahead: Duration) {
-        let now = self.now;
         self.schedule_guard(host);
         if let Some(process) = &mut self.hosts[host.index()].process {
-            let (life, waiting) = (process.life, process.inbox.len());
+            let waiting = process.inbox.len();
             process.deadline = None;
-            process.inbox.iter_mut().for_each(|(ready, _)| *ready = (*ready).min(now));
-            self.schedule.push(now, Event::Inbox { host, life });
+            self.hasten_inbox(host);
             let jumped = ahead != Duration::ZERO;
             let news = if jumped {
                 QueuedInput::Fact(Box::new(Fact::Woke { slept: ahead }))
@@ -297,7 +266,7 @@ impl<M: Machine> World<M> {
     }
 
     /// The interface is there again, with what the host itself configures on it.
-    fn interface_returns(&mut self, host: HostId, net: Net) {
+    pub(super) fn interface_returns(&mut self, host: HostId, net: Net) {
         let there = &mut self.hosts[host.index()];
         let Some(name) = there.plug(net) else { return };
         let Some(mac) = there.wiring.interface(&name).map(|interface| interface.mac) else { return };
@@ -312,23 +281,18 @@ impl<M: Machine> World<M> {
 
     fn set_cut(&mut self, net: Net, ways: &CutScope, cut: bool) {
         for (from, to) in ways.pairs() {
-            if cut {
-                self.network.cut(net, from, to);
-            } else {
-                self.network.mend(net, from, to);
-            }
+            self.network.set_cut(net, from, to, cut);
         }
         self.changed();
     }
 
-    fn toggle_flap(&mut self, serial: u64) {
+    pub(super) fn toggle_flap(&mut self, serial: u32) {
         let Some(flap) = self.flaps.iter_mut().find(|flap| flap.serial == serial) else { return };
         flap.is_down = !flap.is_down;
         let (net, ways, cut) = (flap.net, flap.ways.clone(), flap.is_down);
         let lasts = if cut { flap.down } else { flap.up };
         self.set_cut(net, &ways, cut);
-        self.schedule
-            .push(self.now + lasts, Event::DelayedFault(Box::new(DelayedFault::FlapToggles(serial))));
+        self.schedule.push(self.now + lasts, Event::FlapToggles { serial });
     }
 
     fn knock(&mut self, host: HostId) {
@@ -344,8 +308,7 @@ impl<M: Machine> World<M> {
         };
         let doors: Vec<_> = process.listens_on().map(place).collect();
         for door in doors {
-            let mut says = vec![0; self.chance.between(1, 120) as usize];
-            says.fill_with(|| self.chance.bits() as u8);
+            let says = self.noise(120);
             self.scripted_dial(stranger, None, &Endpoint::Tcp(door), says);
         }
     }
@@ -353,10 +316,14 @@ impl<M: Machine> World<M> {
     fn garbage(&mut self, from: HostId, to: HostId) {
         self.forge_datagram(Some(from), to);
         for end in self.dialled(from, to) {
-            let mut bytes = vec![0; self.chance.between(1, 200) as usize];
-            bytes.fill_with(|| self.chance.bits() as u8);
+            let bytes = self.noise(200);
             self.send_forged(from, to, end, bytes);
         }
+    }
+
+    /// Random bytes, one at least.
+    fn noise(&mut self, most: u64) -> Vec<u8> {
+        (0..self.chance.between(1, most)).map(|_| self.chance.bits() as u8).collect()
     }
 
     /// A daemon's ends of the streams that it has dialled to a host.
@@ -372,7 +339,7 @@ impl<M: Machine> World<M> {
     /// Bytes on a stream that its owner never sent.
     fn send_forged(&mut self, from: HostId, to: HostId, end: EndRef, bytes: Vec<u8>) {
         self.news.push(News::Meddled(from, to));
-        self.transmit(end.conn, end.side, Piece::Bytes(bytes));
+        self.tcp_send(end, bytes);
     }
 
     /// Like [`Fault::Garbage`], with bytes of the caller's choice.
@@ -400,19 +367,18 @@ impl<M: Machine> World<M> {
                     self.readdress(host, net);
                 }
             }
-            let now = self.now;
             let there = &mut self.hosts[host.index()];
             (there.disk.full, there.disk.fault, there.datagram_fault) = (false, None, None);
             there.scripts.clear_fault(None);
             there.kernel.promote_secondaries = there.wiring.promote_secondaries;
             if there.clock.drift_ppm() != 0 {
-                there.clock.set_drift(now, 0);
+                there.clock.set_drift(self.now, 0);
                 self.clock_changed(host, Duration::ZERO);
             }
             self.wake_up(host);
             match self.hosts[host.index()].process.as_ref().map(|process| process.pace) {
                 Some(Pace::Running) => {}
-                Some(Pace::Stopped | Pace::Slow(_)) => self.pace(host, Pace::Running),
+                Some(Pace::Stopped | Pace::Slow(_)) => self.pace(Target::One(host), Pace::Running),
                 None => {
                     self.power_on(host);
                     self.start(host);

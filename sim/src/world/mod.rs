@@ -44,7 +44,7 @@ use standin_core::time::Duration;
 
 use self::endpoint::{ConnId, EndRef, Side};
 use self::host::{Host, QueuedInput};
-use self::ids::HostId;
+use self::ids::{HostId, Net};
 use self::network::Network;
 use self::schedule::Schedule;
 use self::scripted_connection::ScriptedConnection;
@@ -177,7 +177,8 @@ enum Event {
     Job { host: HostId, life: u32, job: JobId, work: Box<jobs::Work> },
     LockTimeout,
     Prober,
-    DelayedFault(Box<fault_injection::DelayedFault>),
+    InterfaceReturns { host: HostId, net: Net },
+    FlapToggles { serial: u32 },
     Datagram(Box<datagrams::InFlight>),
     Guard { host: HostId, serial: u32 },
     Kernel { host: HostId },
@@ -435,7 +436,8 @@ impl<M: Machine> World<M> {
             Event::Job { host, life, job, work } => self.finish_job(host, life, job, *work),
             Event::LockTimeout => self.lock_timeout(),
             Event::Prober => self.prober_due(),
-            Event::DelayedFault(step) => self.delayed_fault(*step),
+            Event::InterfaceReturns { host, net } => self.interface_returns(host, net),
+            Event::FlapToggles { serial } => self.toggle_flap(serial),
             Event::Datagram(flight) => self.datagram_arrives(*flight),
             Event::Guard { host, serial } => self.guard_due(host, serial),
             Event::Kernel { host } => self.kernel_due(host),

@@ -5,6 +5,7 @@ use std::fmt;
 use standin_core::rng::Rng;
 use standin_core::time::Duration;
 
+use super::fault::Target;
 use super::ids::{HostId, Net};
 
 /// Delay and loss of one host's port on a network; a segment meets both ends' weather.
@@ -55,14 +56,8 @@ impl Network {
     /// Networks without hosts.
     #[must_use]
     pub(super) fn new(latency: Rng, loss: Rng) -> Self {
-        Self {
-            hosts: 0,
-            cuts: [Vec::new(), Vec::new()],
-            weather: [Vec::new(), Vec::new()],
-            calm: [true; 2],
-            latency,
-            loss,
-        }
+        let (cuts, weather) = Default::default();
+        Self { hosts: 0, cuts, weather, calm: [true; 2], latency, loss }
     }
 
     /// Makes room for one more host; call before any cut.
@@ -84,17 +79,11 @@ impl Network {
         self.cuts[net as usize][self.cell(from, to)] == 0
     }
 
-    /// Adds a cut in one direction.
-    pub(super) fn cut(&mut self, net: Net, from: HostId, to: HostId) {
-        let cell = self.cell(from, to);
-        self.cuts[net as usize][cell] += 1;
-    }
-
-    /// Takes one cut away; more mends than cuts change nothing.
-    pub(super) fn mend(&mut self, net: Net, from: HostId, to: HostId) {
+    /// Adds a cut in one direction, or takes one away; more mends than cuts change nothing.
+    pub(super) fn set_cut(&mut self, net: Net, from: HostId, to: HostId, cut: bool) {
         let cell = self.cell(from, to);
         let cuts = &mut self.cuts[net as usize][cell];
-        *cuts = cuts.saturating_sub(1);
+        *cuts = if cut { *cuts + 1 } else { cuts.saturating_sub(1) };
     }
 
     /// Takes every cut away and calms the weather.
@@ -107,10 +96,10 @@ impl Network {
     }
 
     /// Sets the weather at one host's port, or at all.
-    pub(super) fn set_weather(&mut self, net: Net, host: Option<HostId>, weather: Weather) {
-        match host {
-            Some(host) => self.weather[net as usize][host.index()] = weather,
-            None => self.weather[net as usize].fill(weather),
+    pub(super) fn set_weather(&mut self, net: Net, who: Target, weather: Weather) {
+        match who {
+            Target::One(host) => self.weather[net as usize][host.index()] = weather,
+            Target::All => self.weather[net as usize].fill(weather),
         }
         self.calm[net as usize] = self.weather[net as usize].iter().all(|held| *held == Weather::CALM);
     }
