@@ -5,8 +5,6 @@
 //! and does it when the script ends. One that is ended before (by its limit, by the daemon, or
 //! with the daemon) has done nothing.
 
-use standin_core::sorted::SortedMap;
-
 use standin_core::host::{Placed, Script, ScriptEnd};
 use standin_core::machine::Endpoint;
 use standin_core::rng::Rng;
@@ -109,12 +107,14 @@ pub enum ScriptFault {
 pub struct Scripts {
     /// By name.
     installed: Vec<Script>,
-    fault_of_all: Option<Fault>,
-    faults: SortedMap<String, Fault>,
+    /// One at most for an event.
+    faults: Vec<Fault>,
 }
 
 #[derive(Clone, Debug)]
 struct Fault {
+    /// The event it is about; none for all events without a fault of their own.
+    event: Option<String>,
     trouble: ScriptFault,
     /// The script it is about, if not the usual one.
     script: Option<String>,
@@ -135,7 +135,7 @@ impl Scripts {
     /// A directory without scripts.
     #[must_use]
     pub const fn new() -> Self {
-        Self { installed: Vec::new(), fault_of_all: None, faults: SortedMap::new() }
+        Self { installed: Vec::new(), faults: Vec::new() }
     }
 
     /// Puts a script there, or changes whether it may be executed. There is one directory of
@@ -165,32 +165,23 @@ impl Scripts {
     /// else (of [`ScriptFault::FailsLate`]) whichever has something to do. A run under way keeps the
     /// end it was promised; an earlier fault of the same event is forgotten.
     pub fn set_fault(&mut self, event: Option<&str>, trouble: ScriptFault, script: Option<&str>) {
-        let fault = Fault { trouble, script: script.map(str::to_owned) };
-        match event {
-            Some(event) => {
-                self.faults.insert(event.to_owned(), fault);
-            }
-            None => self.fault_of_all = Some(fault),
-        }
+        self.faults.retain(|fault| fault.event.as_deref() != event);
+        self.faults.push(Fault {
+            event: event.map(str::to_owned),
+            trouble,
+            script: script.map(str::to_owned),
+        });
     }
 
     /// Takes back the fault of an event, or (`None`) every fault.
     pub fn clear_fault(&mut self, event: Option<&str>) {
-        match event {
-            Some(event) => {
-                self.faults.remove(event);
-            }
-            None => {
-                self.faults.clear();
-                self.fault_of_all = None;
-            }
-        }
+        self.faults.retain(|fault| event.is_some() && fault.event.as_deref() != event);
     }
 
     /// Whether something is wrong with the scripts of any event.
     #[must_use]
     pub fn have_fault(&self) -> bool {
-        self.fault_of_all.is_some() || !self.faults.is_empty()
+        !self.faults.is_empty()
     }
 
     /// What becomes of a run whose script wants `outcome`. It never takes longer than `limit`; at
@@ -210,27 +201,22 @@ impl Scripts {
             outcome.acts.iter().any(|act| matches!(act, ScriptAction::Add(_) | ScriptAction::Drop(_)));
         let (low, high) = outcome.takes.unwrap_or(if rewires { TAKES_REWIRING } else { TAKES });
         let takes = rng.span(low, high.max(low));
+        let fine = Planned { takes, acts: true, end: outcome.end };
+        let timed_out = Planned { takes: limit, acts: false, end: ScriptEnd::TimedOut };
         let planned = match self.trouble(run, outcome) {
-            None => Planned { takes, acts: true, end: outcome.end },
-            Some(ScriptFault::Slow(late)) => Planned { takes: takes + late, acts: true, end: outcome.end },
-            Some(ScriptFault::Fails(status)) => {
-                Planned { takes, acts: false, end: ScriptEnd::Failed(status) }
-            }
-            Some(ScriptFault::FailsLate(status)) => {
-                Planned { takes, acts: true, end: ScriptEnd::Failed(status) }
-            }
-            Some(ScriptFault::Hangs) => Planned { takes: limit, acts: false, end: ScriptEnd::TimedOut },
+            None => fine,
+            Some(ScriptFault::Slow(late)) => Planned { takes: takes + late, ..fine },
+            Some(ScriptFault::Fails(code)) => Planned { acts: false, end: ScriptEnd::Failed(code), ..fine },
+            Some(ScriptFault::FailsLate(code)) => Planned { end: ScriptEnd::Failed(code), ..fine },
+            Some(ScriptFault::Hangs) => timed_out,
         };
-        if planned.takes < limit {
-            planned
-        } else {
-            Planned { takes: limit, acts: false, end: ScriptEnd::TimedOut }
-        }
+        if planned.takes < limit { planned } else { timed_out }
     }
 
     /// What is wrong with this run.
     fn trouble(&self, run: &ScriptRun<'_>, outcome: &ScriptOutcome) -> Option<ScriptFault> {
-        let fault = self.faults.get(run.event).or(self.fault_of_all.as_ref())?;
+        let of = |event| self.faults.iter().find(|fault| fault.event.as_deref() == event);
+        let fault = of(Some(run.event)).or_else(|| of(None))?;
         let hit = match (&fault.script, fault.trouble) {
             (Some(script), _) => script == run.name(),
             (None, ScriptFault::FailsLate(_)) => !outcome.acts.is_empty(),
