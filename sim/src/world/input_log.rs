@@ -185,11 +185,8 @@ impl<M: Machine> World<M> {
         text = with_texts(&text);
         let length = text.chars().count();
         if length > TEXT_MAX {
-            let (from, to) = (TEXT_MAX / 2, length - TEXT_MAX / 2);
-            let kept = |(at, _): &(usize, char)| *at < from || *at >= to;
-            let mut kept: Vec<char> = text.chars().enumerate().filter(kept).map(|(_, c)| c).collect();
-            kept.splice(from..from, " ... ".chars());
-            text = kept.into_iter().collect();
+            let half = |from| text.chars().skip(from).take(TEXT_MAX / 2).collect::<String>();
+            text = format!("{} ... {}", half(0), half(length - TEXT_MAX / 2));
         }
         self.log.push(LoggedStep { at: self.now, host, kind, text });
     }

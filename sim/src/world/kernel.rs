@@ -117,13 +117,11 @@ impl Kernel {
     /// If there is an interface of that name, or the prefix is longer than the address.
     #[must_use]
     pub fn plugged(mut self, name: &str, net: Net, address: IpAddr, prefix: u8) -> Self {
-        let last = match address {
+        let [a, b, c, d] = match address {
             IpAddr::V4(address) => address.octets(),
-            IpAddr::V6(address) => {
-                [address.octets()[12], address.octets()[13], address.octets()[14], address.octets()[15]]
-            }
+            IpAddr::V6(address) => (address.to_bits() as u32).to_be_bytes(),
         };
-        let mac = [2, net as u8, last[0], last[1], last[2], last[3]];
+        let mac = [2, net as u8, a, b, c, d];
         self.add_interface(name, net, mac);
         let placed = Placed { interface: name.to_owned(), address, prefix };
         let wired = self.set_admin(name, true).and_then(|_| self.add_address(&placed));
@@ -217,7 +215,15 @@ impl Kernel {
     /// # Errors
     /// `NoInterface`; `Unchanged` if it is not there with this prefix.
     pub fn drop_address(&mut self, placed: &Placed) -> Result<Vec<Fact>, AddressError> {
-        let promote = self.promote_secondaries;
+        self.drop_promoting(placed, self.promote_secondaries)
+    }
+
+    /// [`drop_address`](Self::drop_address), as if `promote_secondaries` were `promote`.
+    pub(super) fn drop_promoting(
+        &mut self,
+        placed: &Placed,
+        promote: bool,
+    ) -> Result<Vec<Fact>, AddressError> {
         let interface = self.find_mut(&placed.interface)?;
         let matches =
             |held: &InterfaceAddress| held.address == placed.address && held.prefix == placed.prefix;
@@ -256,10 +262,7 @@ impl Kernel {
         if there.is_empty() {
             return Err(AddressError::Unchanged);
         }
-        let promotes = std::mem::replace(&mut self.promote_secondaries, true);
-        let facts = there.iter().flat_map(|placed| self.drop_address(placed).unwrap_or_default()).collect();
-        self.promote_secondaries = promotes;
-        Ok(facts)
+        Ok(there.iter().flat_map(|placed| self.drop_promoting(placed, true).unwrap_or_default()).collect())
     }
 
     /// Takes every address off an interface, one after the other.
@@ -343,20 +346,17 @@ impl Kernel {
 
     /// The addresses on all interfaces, interface by interface, tentative ones too.
     pub fn addresses(&self) -> impl Iterator<Item = Placed> {
-        let of = |interface: &Interface| -> Vec<Placed> {
-            interface.addresses.iter().map(|held| interface.placed(held)).collect()
-        };
-        self.interfaces.iter().flat_map(of)
+        self.held().map(|(interface, held)| interface.placed(held))
     }
 
     /// What the kernel says of its addresses when asked: nothing of tentative ones.
     pub fn address_facts(&self) -> impl Iterator<Item = Fact> {
-        let usable = |held: &&InterfaceAddress| held.tentative_until.is_none();
-        let of = move |interface: &'_ Interface| -> Vec<Fact> {
-            let usable = interface.addresses.iter().filter(usable);
-            usable.map(|held| Fact::Appeared(interface.placed(held))).collect()
-        };
-        self.interfaces.iter().flat_map(of)
+        let usable = self.held().filter(|(_, held)| held.tentative_until.is_none());
+        usable.map(|(interface, held)| Fact::Appeared(interface.placed(held)))
+    }
+
+    fn held(&self) -> impl Iterator<Item = (&Interface, &InterfaceAddress)> {
+        self.interfaces.iter().flat_map(|on| on.addresses.iter().map(move |held| (on, held)))
     }
 
     fn with(&self, address: IpAddr) -> impl Iterator<Item = &Interface> {

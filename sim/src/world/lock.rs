@@ -26,7 +26,7 @@ pub struct Locks {
     waiting: Vec<Waiting>,
     /// Holders that have lost their lock, and cannot be told yet.
     unaware: Vec<(HostId, String)>,
-    /// How a host reaches the storage, where that is not well.
+    /// How a host reaches the storage; without an entry, well.
     trouble: BTreeMap<HostId, Storage>,
     stalled: bool,
 }
@@ -96,7 +96,7 @@ impl Locks {
 
     /// A host tries to take a lock. If it waits for this one already, it now waits anew.
     pub fn take(&mut self, name: &str, host: HostId, now: Moment) -> Taken {
-        self.waiting.retain(|waiting| waiting.host != host || waiting.name != name);
+        self.withdraw(name, host);
         match self.storage(host) {
             Storage::Fine if self.held.contains_key(name) => Taken::Busy,
             Storage::Fine => {
@@ -144,11 +144,7 @@ impl Locks {
 
     /// Fault, or its end: how a host reaches the storage.
     pub fn set_storage(&mut self, host: HostId, storage: Storage) -> Vec<News> {
-        if storage == Storage::Fine {
-            self.trouble.remove(&host);
-        } else {
-            self.trouble.insert(host, storage);
-        }
+        self.trouble.insert(host, storage);
         self.settle()
     }
 
@@ -160,26 +156,24 @@ impl Locks {
 
     /// Fault: the lock vanishes under its holder. Says who must be told now.
     pub fn lose(&mut self, name: &str) -> Vec<News> {
-        if let Some(holder) = self.held.remove(name).filter(|holder| !holder.gone) {
-            self.unaware.push((holder.host, name.to_owned()));
-        }
-        self.settle()
+        self.lose_those(|held, _| held == name)
     }
 
     /// Fault: every lock vanishes under its holder. Says who must be told now.
     pub fn lose_all(&mut self) -> Vec<News> {
-        let lost = std::mem::take(&mut self.held).into_iter().filter(|(_, holder)| !holder.gone);
-        self.unaware.extend(lost.map(|(name, holder)| (holder.host, name)));
-        self.settle()
+        self.lose_those(|_, _| true)
     }
 
     /// The storage revokes all a host holds: its lease ran out. Says who must be told now.
     pub fn revoke(&mut self, host: HostId) -> Vec<News> {
-        for (name, holder) in self.held.extract_if(.., |_, holder| holder.host == host) {
-            if !holder.gone {
-                self.unaware.push((host, name));
-            }
-        }
+        self.lose_those(|_, holder| holder == host)
+    }
+
+    /// Locks vanish under their holders, by name and holder.
+    fn lose_those(&mut self, vanishes: impl Fn(&str, HostId) -> bool) -> Vec<News> {
+        let lost = self.held.extract_if(.., |name, holder| vanishes(name, holder.host));
+        self.unaware
+            .extend(lost.filter(|(_, holder)| !holder.gone).map(|(name, holder)| (holder.host, name)));
         self.settle()
     }
 

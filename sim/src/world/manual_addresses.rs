@@ -76,11 +76,7 @@ impl<M: Machine> World<M> {
     /// Deletes the addresses that were added by hand, and no secondaries with them.
     pub(super) fn drop_added_by_hand(&mut self) {
         for (host, placed) in std::mem::take(&mut self.added_by_hand) {
-            let kernel = &mut self.hosts[host.index()].kernel;
-            let promotes = std::mem::replace(&mut kernel.promote_secondaries, true);
-            let dropped = kernel.drop_address(&placed);
-            kernel.promote_secondaries = promotes;
-            if let Ok(facts) = dropped {
+            if let Ok(facts) = self.hosts[host.index()].kernel.drop_promoting(&placed, true) {
                 self.kernel_changed(host, facts);
             }
         }

@@ -50,14 +50,8 @@ impl Messages {
         if lost.is_none() {
             self.under_way.entry((route, bytes.to_vec())).or_default().push_back(self.all.len());
         }
-        self.all.push(Message {
-            sent,
-            from: route.0,
-            to: route.1,
-            text,
-            end: lost.map(Err),
-            cause: self.handled,
-        });
+        let (from, to, _) = route;
+        self.all.push(Message { sent, from, to, text, end: lost.map(Err), cause: self.handled });
     }
 
     /// Of equal messages it is the first on a stream, and the last of datagrams.

@@ -90,7 +90,7 @@ pub struct Spans {
 }
 
 /// What a client saw of an address.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
     /// How long the client had to ask until it was served for the first time, if it ever was.
     pub served_after: Option<Duration>,
@@ -133,7 +133,15 @@ impl Client {
     /// Begins to ask an address. Does nothing if it does so already.
     pub fn watch(&mut self, now: Moment, address: IpAddr, lan: &Lan) -> Vec<Change> {
         let history = self.keeps_history.then(Vec::new);
-        self.watched.entry(address).or_insert_with(|| Watched { history, ..Watched::new(now) });
+        // Not served so far: the client broadcasts at once.
+        let (entry, seen) = (Neighbour::Unknown { asks: now }, Summary::default());
+        self.watched.entry(address).or_insert(Watched {
+            entry,
+            answering: Vec::new(),
+            since: now,
+            seen,
+            history,
+        });
         self.holders_changed(now, address, lan)
     }
 
@@ -146,11 +154,7 @@ impl Client {
     /// Tells the client that `lan` has other holders of an address.
     pub fn holders_changed(&mut self, now: Moment, address: IpAddr, lan: &Lan) -> Vec<Change> {
         let answering = self.answering(address, lan);
-        let Some(watched) = self.watched.get_mut(&address) else { return Vec::new() };
-        let mut changes = watched.catch_up(address, now, &mut self.reachable);
-        watched.answering = answering;
-        changes.extend(watched.look(address, now, &mut self.reachable));
-        changes
+        self.change(now, address, |watched| watched.answering = answering)
     }
 
     /// Opens or cuts the way to a host.
@@ -169,12 +173,10 @@ impl Client {
 
     /// A host announces an address; the client hears it if the way back is open.
     pub fn announced(&mut self, now: Moment, host: HostId, address: IpAddr) -> Vec<Change> {
-        let heard = self.path(host).back;
-        let Some(watched) = self.watched.get_mut(&address).filter(|_| heard) else { return Vec::new() };
-        let mut changes = watched.catch_up(address, now, &mut self.reachable);
-        watched.entry = watched.entry.announced(host, now);
-        changes.extend(watched.look(address, now, &mut self.reachable));
-        changes
+        if !self.path(host).back {
+            return Vec::new();
+        }
+        self.change(now, address, |watched| watched.entry = watched.entry.announced(host, now))
     }
 
     /// Does what is due in the neighbour table before or at `now`.
@@ -219,6 +221,16 @@ impl Client {
         client.watched.into_iter().map(until_now).collect()
     }
 
+    /// Takes a change at `now` in, after what fell due before it: a question that is due now already sees it.
+    fn change(&mut self, now: Moment, address: IpAddr, change: impl FnOnce(&mut Watched)) -> Vec<Change> {
+        let Some(watched) = self.watched.get_mut(&address) else { return Vec::new() };
+        let mut changes = watched.catch_up(address, now, &mut self.reachable);
+        change(watched);
+        changes.extend(watched.account(address, now));
+        changes.extend(watched.catch_up(address, now, &mut self.reachable));
+        changes
+    }
+
     /// Which hosts would answer a broadcast, the nearest first.
     fn answering(&self, address: IpAddr, lan: &Lan) -> Vec<HostId> {
         let mut hosts: Vec<HostId> =
@@ -233,25 +245,6 @@ impl Client {
 }
 
 impl Watched {
-    /// Not served so far: the client broadcasts at once.
-    fn new(now: Moment) -> Self {
-        let seen = Summary {
-            served_after: None,
-            served_by: None,
-            out: Spans::default(),
-            stale: Spans::default(),
-            twice: Spans::default(),
-            twice_hosts: BTreeSet::new(),
-        };
-        Self {
-            entry: Neighbour::Unknown { asks: now },
-            answering: Vec::new(),
-            since: now,
-            seen,
-            history: None,
-        }
-    }
-
     /// Whether time alone may change who serves the address.
     fn could_change(&self) -> bool {
         self.seen.served_by.is_none() && !self.answering.is_empty()
@@ -266,14 +259,6 @@ impl Watched {
             self.entry = self.entry.next(&self.answering, reachable);
             changes.extend(self.account(address, at));
         }
-        changes
-    }
-
-    /// Takes a change at `now` in: a question that is due now already sees it.
-    fn look(&mut self, address: IpAddr, now: Moment, reachable: &mut ReachableTime) -> Vec<Change> {
-        let first = self.account(address, now);
-        let mut changes: Vec<Change> = first.into_iter().collect();
-        changes.extend(self.catch_up(address, now, reachable));
         changes
     }
 

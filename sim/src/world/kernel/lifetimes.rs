@@ -97,12 +97,9 @@ impl Kernel {
     /// When [`passed`](Self::passed) has something to do next.
     #[must_use]
     pub fn next_change(&self) -> Option<Moment> {
-        let of_address = |held: &InterfaceAddress| held.tentative_until.into_iter().chain(held.ends).min();
-        let of_interface = |interface: &super::Interface| {
-            let addresses = interface.addresses.iter().filter_map(of_address);
-            addresses.chain(interface.routes.iter().filter_map(|route| route.ends)).min()
-        };
-        self.interfaces.iter().filter_map(of_interface).min()
+        let of_addresses = self.held().flat_map(|(_, held)| [held.tentative_until, held.ends]);
+        let routes = self.interfaces.iter().flat_map(|interface| &interface.routes);
+        of_addresses.chain(routes.map(|route| route.ends)).flatten().min()
     }
 
     /// Time has passed: tentative addresses are usable, and those whose lifetime has ended are taken off.
