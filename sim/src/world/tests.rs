@@ -5,12 +5,12 @@ mod recorder;
 use std::net::{IpAddr, SocketAddr};
 
 use standin_core::host::{LockNews, Script, ScriptEnd};
+use standin_core::machine::{Effect, Endpoint, LinkId, PortId};
 use standin_core::time::Instant;
 
 use self::recorder::{Order, Received, Recorder, RecorderTranslator};
 
 use super::fault::{AddressRef, CutScope, Fault, Target};
-use super::ids::Net;
 use super::kernel::Kernel;
 use super::network::Weather;
 use super::scripts::ScriptFault;
@@ -78,11 +78,15 @@ fn facts(world: &mut World<Recorder>) -> Vec<Fact> {
     facts.collect()
 }
 
-fn run(world: &mut World<Recorder>, job: u64, script: &str, event: &str, arguments: &str) {
-    let arguments = arguments.split_whitespace().map(str::to_owned).collect();
-    let (path, event) = (format!("events/{script}"), event.to_owned());
-    let limit = Duration::from_secs(30);
-    world.order(HOST, Order::Start(job, Job::RunScript { path, event, arguments, limit }));
+fn start(job: u64, what: Job) -> Order {
+    Order::Ask(Effect::Start { job: JobId(job), what })
+}
+
+/// Has the first host run the script that takes the public address.
+fn takeip(world: &mut World<Recorder>, job: u64) {
+    let arguments = ["eth1", PUBLIC, "24"].map(str::to_owned).into();
+    let (path, event, limit) = ("events/10.wires".into(), "takeip".into(), Duration::from_secs(30));
+    world.order(HOST, start(job, Job::RunScript { path, event, arguments, limit }));
 }
 
 fn ended(job: u64, end: ScriptEnd) -> Received {
@@ -173,8 +177,8 @@ fn a_jump_of_the_clock_is_told_before_what_waited() {
 fn scripts_are_listed_and_those_that_are_off_do_not_start() {
     let mut world = started();
     world.scripts(HOST).install("10.wires", false);
-    world.order(HOST, Order::Start(1, Job::ListScripts { directory: "events".into() }));
-    run(&mut world, 2, "10.wires", "takeip", &format!("eth1 {PUBLIC} 24"));
+    world.order(HOST, start(1, Job::ListScripts { directory: "events".into() }));
+    takeip(&mut world, 2);
     pass(&mut world, secs(2));
     let script = |name: &str, enabled| Script { name: name.into(), enabled };
     let listed = Done::Scripts(Ok(vec![script("00.first", true), script("10.wires", false)]));
@@ -187,7 +191,7 @@ fn scripts_are_listed_and_those_that_are_off_do_not_start() {
 #[test]
 fn a_script_acts_when_it_ends_and_the_daemon_hears_the_acts_first() {
     let mut world = started();
-    run(&mut world, 1, "10.wires", "takeip", &format!("eth1 {PUBLIC} 24"));
+    takeip(&mut world, 1);
     pass(&mut world, Moment(1_014_000));
     assert!(!world.host(HOST).kernel.holds(ip(PUBLIC)), "not before its end");
     pass(&mut world, secs(2));
@@ -196,33 +200,29 @@ fn a_script_acts_when_it_ends_and_the_daemon_hears_the_acts_first() {
     let expected: Vec<Received> = [appeared, ended(1, ScriptEnd::Ok)].into_iter().chain(said).collect();
     assert_eq!(heard(&mut world), expected);
 
-    run(&mut world, 2, "10.wires", "takeip", &format!("eth1 {PUBLIC} 24"));
+    takeip(&mut world, 2);
     pass(&mut world, secs(3));
-    assert_eq!(
-        heard(&mut world),
-        [ended(2, ScriptEnd::Failed(1))],
-        "the kernel refuses, and nothing is said"
-    );
+    assert_eq!(heard(&mut world), [ended(2, ScriptEnd::Failed(1))], "the kernel refuses; nothing is said");
 }
 
 #[test]
 fn a_script_that_is_ended_has_done_nothing() {
     let mut world = started();
-    run(&mut world, 1, "10.wires", "takeip", &format!("eth1 {PUBLIC} 24"));
+    takeip(&mut world, 1);
     pass(&mut world, Moment(1_005_000));
-    world.order(HOST, Order::Cancel(1));
+    world.order(HOST, Order::Ask(Effect::Cancel { job: JobId(1) }));
     world.inject(&Fault::Script(ONE, Some("takeip".into()), ScriptFault::Hangs, Some("10.wires".into())));
-    run(&mut world, 2, "10.wires", "takeip", &format!("eth1 {PUBLIC} 24"));
+    takeip(&mut world, 2);
     pass(&mut world, secs(40));
     assert_eq!(heard(&mut world), [ended(2, ScriptEnd::TimedOut)]);
     world.inject(&Fault::Script(ONE, None, ScriptFault::Fails(3), Some("10.wires".into())));
     world.inject(&Fault::ScriptFine(ONE, Some("takeip".into())));
-    run(&mut world, 3, "10.wires", "takeip", &format!("eth1 {PUBLIC} 24"));
+    takeip(&mut world, 3);
     pass(&mut world, secs(41));
     assert_eq!(heard(&mut world), [ended(3, ScriptEnd::Failed(3))]);
     assert!(!world.host(HOST).kernel.holds(ip(PUBLIC)));
     world.inject(&Fault::Heal);
-    run(&mut world, 4, "10.wires", "takeip", &format!("eth1 {PUBLIC} 24"));
+    takeip(&mut world, 4);
     pass(&mut world, secs(42));
     assert!(world.host(HOST).kernel.holds(ip(PUBLIC)));
 }
@@ -231,7 +231,7 @@ fn a_script_that_is_ended_has_done_nothing() {
 fn a_script_that_fails_late_has_put_the_address_there() {
     let mut world = started();
     world.inject(&Fault::Script(ONE, Some("takeip".into()), ScriptFault::FailsLate(1), None));
-    run(&mut world, 1, "10.wires", "takeip", &format!("eth1 {PUBLIC} 24"));
+    takeip(&mut world, 1);
     pass(&mut world, secs(2));
     assert!(world.host(HOST).kernel.holds(ip(PUBLIC)));
     assert!(heard(&mut world).contains(&ended(1, ScriptEnd::Failed(1))));
@@ -241,7 +241,7 @@ fn a_script_that_fails_late_has_put_the_address_there() {
 fn a_job_cancelled_over_its_own_effect_is_not_answered() {
     let mut world = started();
     world.order(HOST, Order::CancelOnFact(1));
-    world.order(HOST, Order::Start(1, Job::AddAddress(placed("eth1", PUBLIC, 24))));
+    world.order(HOST, start(1, Job::AddAddress(placed("eth1", PUBLIC, 24))));
     pass(&mut world, secs(2));
     assert_eq!(facts(&mut world), [Fact::Appeared(placed("eth1", PUBLIC, 24))]);
 }
@@ -274,8 +274,8 @@ fn healing_takes_away_what_was_added_by_hand_and_nothing_with_it() {
     world.inject(&Fault::AddressAdd(ONE, Net::Public, stray(5), Some(24)));
     world.inject(&Fault::AddressAdd(ONE, Net::Public, stray(7), Some(24)));
     world.inject(&Fault::AddressDel(ONE, stray(7)));
-    world.order(HOST, Order::Start(1, Job::AddAddress(placed("eth1", "10.0.2.6", 24))));
-    world.order(HOST, Order::Start(2, Job::AddAddress(placed("eth1", "10.0.2.7", 24))));
+    world.order(HOST, start(1, Job::AddAddress(placed("eth1", "10.0.2.6", 24))));
+    world.order(HOST, start(2, Job::AddAddress(placed("eth1", "10.0.2.7", 24))));
     pass(&mut world, secs(2));
     world.inject(&Fault::Heal);
     let holds = |last: u8| world.host(HOST).kernel.holds([10, 0, 2, last].into());
@@ -286,7 +286,7 @@ fn healing_takes_away_what_was_added_by_hand_and_nothing_with_it() {
 fn an_interface_set_down_loses_ipv6_and_a_network_restart_all_but_the_hosts_own() {
     let mut world = started();
     for (job, address, prefix) in [(1, PUBLIC, 24), (2, "fd00::5", 64), (3, "10.0.9.1", 24)] {
-        world.order(HOST, Order::Start(job, Job::AddAddress(placed("eth1", address, prefix))));
+        world.order(HOST, start(job, Job::AddAddress(placed("eth1", address, prefix))));
     }
     pass(&mut world, secs(2));
     heard(&mut world);
@@ -314,17 +314,17 @@ fn a_lost_lock_is_told_and_one_lost_behind_a_cut_is_told_once_it_is_mended() {
     let mut world = started();
     let hold = || Job::HoldLock { name: "lock".into() };
     let news = |job, news| Received::Done(JobId(job), Done::Lock(news));
-    world.order(HOST, Order::Start(1, hold()));
+    world.order(HOST, start(1, hold()));
     pass(&mut world, secs(2));
     world.inject(&Fault::LockLost);
     assert_eq!(heard(&mut world), [news(1, LockNews::Held), news(1, LockNews::Lost)]);
 
-    world.order(HOST, Order::Start(2, hold()));
+    world.order(HOST, start(2, hold()));
     pass(&mut world, secs(3));
     world.inject(&Fault::LockUnreachable(ONE));
     world.inject(&Fault::LockLost);
     assert_eq!(heard(&mut world), [news(2, LockNews::Held)]);
-    world.order(OTHER, Order::Start(1, hold()));
+    world.order(OTHER, start(1, hold()));
     pass(&mut world, secs(4));
     assert_eq!(world.locks.believers("lock").collect::<Vec<_>>(), [OTHER, HOST], "two at once");
     world.inject(&Fault::LockReachable(ONE));
@@ -337,16 +337,16 @@ fn stalled_storage_is_given_up_and_healing_brings_it_back() {
     let hold = || Job::HoldLock { name: "lock".into() };
     let news = |job, news| Received::Done(JobId(job), Done::Lock(news));
     world.inject(&Fault::LockStall);
-    world.order(HOST, Order::Start(1, hold()));
+    world.order(HOST, start(1, hold()));
     pass(&mut world, secs(12));
     assert_eq!(heard(&mut world), [news(1, LockNews::TimedOut)]);
-    world.order(HOST, Order::Start(2, hold()));
+    world.order(HOST, start(2, hold()));
     pass(&mut world, secs(13));
     world.inject(&Fault::Heal);
     assert_eq!(heard(&mut world), [news(2, LockNews::Held)]);
     world.inject(&Fault::LockStall);
     world.inject(&Fault::LockUnstall);
-    world.order(HOST, Order::Start(3, hold()));
+    world.order(HOST, start(3, hold()));
     pass(&mut world, secs(14));
     assert_eq!(heard(&mut world), [news(3, LockNews::Busy)]);
 }
@@ -373,7 +373,7 @@ fn the_client_sees_who_holds_what_it_watches() {
     assert_eq!((out.twice.total, out.out.since), (Duration::from_secs(2), Some(secs(6))));
     assert_eq!(out.stale.since, Some(secs(6)), "the other one would answer");
     let announce = |host, interface: &str| {
-        (host, Order::Start(9, Job::Announce { interface: interface.into(), address: ip(PUBLIC) }))
+        (host, start(9, Job::Announce { interface: interface.into(), address: ip(PUBLIC) }))
     };
     for ((host, order), by) in [(announce(OTHER, "eth0"), None), (announce(OTHER, "eth1"), Some(OTHER))] {
         world.order(host, order);
@@ -399,8 +399,8 @@ fn a_lossy_stream_keeps_its_order() {
 fn heard_through(jitter_ms: u64) -> Vec<u32> {
     let mut world = started();
     let to = SocketAddr::from(([10, 0, 0, 1], 4379));
-    world.order(HOST, Order::Listen(to));
-    world.order(OTHER, Order::Dial(to));
+    world.order(HOST, Order::Ask(Effect::Listen { port: PortId(2), on: Endpoint::Tcp(to) }));
+    world.order(OTHER, Order::Ask(Effect::Dial { link: LinkId(2), from: None, to }));
     pass(&mut world, secs(2));
     let jitter = Duration::from_millis(jitter_ms);
     let storm = Weather { latency: Duration::from_millis(10), jitter, loss_ppm: 50_000 };
@@ -409,7 +409,8 @@ fn heard_through(jitter_ms: u64) -> Vec<u32> {
     // Two at a time: the second may be lost while the first is on its way.
     for number in 0..200_u32 {
         for half in 0..2 {
-            world.order(OTHER, Order::Say((2 * number + half).to_be_bytes().to_vec()));
+            let bytes = (2 * number + half).to_be_bytes().to_vec();
+            world.order(OTHER, Order::Ask(Effect::Send { link: LinkId(2), bytes }));
         }
         if number % 40 == 39 {
             world.inject(&Fault::Cut(Net::Private, CutScope::OneWay(OTHER, HOST)));

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::net::SocketAddr;
 
-use standin_core::machine::{Datagram, Depth, Effect, Endpoint, Input, LinkId, LinkInput, Noticed, PortId};
+use standin_core::machine::{Datagram, Effect, Endpoint, Input, LinkInput, Noticed, PortId};
 use standin_core::time::Instant;
 
 use super::super::scripts::{ScriptAction, ScriptOutcome, ScriptRun, ScriptView};
@@ -31,14 +31,9 @@ pub(super) enum Received {
 
 #[derive(Clone, Debug)]
 pub(super) enum Order {
-    Start(u64, Job),
-    Cancel(u64),
+    /// Asks the host for this.
+    Ask(Effect<Recorder>),
     CancelOnFact(u64),
-    /// Listens at this address.
-    Listen(SocketAddr),
-    Dial(SocketAddr),
-    /// On the link it has dialled.
-    Say(Vec<u8>),
     Datagram(SocketAddr, Vec<u8>),
 }
 
@@ -82,10 +77,9 @@ impl Machine for Recorder {
     fn handle(&mut self, now: Instant, input: Input<'_, Self>, out: &mut Outbox<Self>) {
         let heard = match input {
             Input::Wake => {
-                if std::mem::replace(&mut self.listens, true) {
-                    return self.heard.push((now, Received::Wake));
+                if !std::mem::replace(&mut self.listens, true) {
+                    out.push(Effect::Listen { port: PortId(1), on: Endpoint::Unix(SOCKET.into()) });
                 }
-                out.push(Effect::Listen { port: PortId(1), on: Endpoint::Unix(SOCKET.into()) });
                 Received::Wake
             }
             Input::Fact(fact) => {
@@ -99,22 +93,12 @@ impl Machine for Recorder {
             Input::Link(_, LinkInput::Bytes(bytes)) => Received::Bytes(bytes.to_vec()),
             Input::Link(_, LinkInput::Closed(_)) => Received::Closed,
             Input::Link(..) => return,
-            Input::Order(Order::Start(job, what)) => {
-                return out.push(Effect::Start { job: JobId(job), what });
-            }
-            Input::Order(Order::Cancel(job)) => return out.push(Effect::Cancel { job: JobId(job) }),
+            Input::Order(Order::Ask(effect)) => return out.push(effect),
             Input::Order(Order::CancelOnFact(job)) => {
                 self.cancels = Some(JobId(job));
                 return;
             }
-            Input::Order(Order::Listen(on)) => {
-                return out.push(Effect::Listen { port: PortId(2), on: Endpoint::Tcp(on) });
-            }
-            Input::Order(Order::Dial(to)) => {
-                return out.push(Effect::Dial { link: LinkId(2), from: None, to });
-            }
             Input::Order(Order::Datagram(to, bytes)) => return out.send_datagram(to, bytes),
-            Input::Order(Order::Say(bytes)) => return out.push(Effect::Send { link: LinkId(2), bytes }),
         };
         self.heard.push((now, heard));
     }
@@ -122,8 +106,6 @@ impl Machine for Recorder {
     fn next_deadline(&self) -> Option<Deadline> {
         None
     }
-
-    fn check(&self, _: Depth) {}
 }
 
 /// `takeip INTERFACE ADDRESS PREFIX` puts an address there and says so on the daemon's socket.
