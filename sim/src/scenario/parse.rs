@@ -4,7 +4,7 @@
 use standin_core::text::{Piece, Problem, Problems, lines, nearest};
 use standin_core::time::Duration;
 
-use super::words::{Words, span};
+use super::words::{Words, complaint, not_a, span};
 use super::{Expectation, Scenario, When, parse_fault};
 use crate::kit::Kit;
 use crate::plan::{NODES_MAX, Setup, Step, StepAction};
@@ -22,6 +22,10 @@ pub const AFTERMATH: Duration = Duration::from_secs(60);
 
 const HEADERS: &[&str] = &["protocol", "nodes", "seed", "set", "plant", "start", "exits"];
 const STORY: &[&str] = &["at", "expect", "end"];
+/// The words that may stand between `expect` and its fact.
+const OF_EXPECT: &[&str] = &["within", "after", "throughout", "for", "not"];
+/// Where a problem of the whole text is shown.
+const BEGINNING: Piece<'_> = Piece { text: "", line: 1, column: 1 };
 
 /// Reads a scenario of a kit's protocol.
 ///
@@ -29,8 +33,7 @@ const STORY: &[&str] = &["at", "expect", "end"];
 /// Everything that is wrong with it.
 pub fn parse<K: Kit>(text: &str) -> Result<Scenario<K::Action, K::Fact>, Problems> {
     if text.len() > SIZE_MAX {
-        let start = Piece { text: "", line: 1, column: 1 };
-        return Err(start.problem("this is too long for a scenario", "at most 1 MiB").into());
+        return Err(BEGINNING.problem("this is too long for a scenario", "at most 1 MiB").into());
     }
     let mut reader = Reader::<K>::new();
     for statement in lines(text).map(without_comment).flat_map(|line| line.split(';')) {
@@ -149,15 +152,12 @@ impl<'t, K: Kit> Reader<'t, K> {
                 "`protocol`, `nodes`, `seed`, `set`, `plant`, `start`, `exits`, `at`, `expect` or `end`"
                     .to_owned()
             };
-            return Err(first
-                .problem(format!("{} begins no line", first.quoted()), expected)
+            return Err(complaint(first, "begins no line", expected)
                 .or_nearest(nearest(first.text, known).filter(|_| !is_verb)));
         }
         if let Some((_, end)) = self.end {
-            return Err(first.problem(
-                format!("{} stands after the end", first.quoted()),
-                format!("nothing after the `end` of line {}", end.line),
-            ));
+            let expected = format!("nothing after the `end` of line {}", end.line);
+            return Err(complaint(first, "stands after the end", expected));
         }
         match first.text {
             "at" => self.at(words),
@@ -212,10 +212,7 @@ impl<'t, K: Kit> Reader<'t, K> {
         let value = both.part(name.text.len(), both.text.len()).trim();
         if let Some(before) = self.settings.iter().find(|one| one.name.text.eq_ignore_ascii_case(name.text)) {
             let line = before.name.line;
-            return Err(name.problem(
-                format!("{} is set twice", name.quoted()),
-                format!("only the value of line {line}"),
-            ));
+            return Err(complaint(name, "is set twice", format!("only the value of line {line}")));
         }
         self.settings.push(Setting { name, value, both });
         Ok(())
@@ -245,10 +242,8 @@ impl<'t, K: Kit> Reader<'t, K> {
         let at = Moment::START + span(word)?;
         let (last, line) = self.last;
         if at < last {
-            return Err(word.problem(
-                format!("{} lies before the `at` of line {line}", word.quoted()),
-                format!("`{}` or later", last.since(Moment::START)),
-            ));
+            let expected = format!("`{}` or later", last.since(Moment::START));
+            return Err(complaint(word, &format!("lies before the `at` of line {line}"), expected));
         }
         Ok(at)
     }
@@ -272,12 +267,7 @@ impl<'t, K: Kit> Reader<'t, K> {
             return K::parse_action(words, self.hosts).map(StepAction::Protocol);
         }
         let known = parse_fault::VERBS.iter().chain(K::VERBS).copied().chain(["look"]);
-        Err(verb
-            .problem(
-                format!("{} is not a verb", verb.quoted()),
-                format!("a fault, or {}'s {}", K::NAME, listed(K::VERBS)),
-            )
-            .or_nearest(nearest(verb.text, known)))
+        Err(not_a(verb, "a verb", format!("a fault, or {}'s {}", K::NAME, listed(K::VERBS)), known))
     }
 
     fn expect(&mut self, whole: Piece<'t>, words: &[Piece<'t>]) -> Result<(), Problem> {
@@ -289,14 +279,11 @@ impl<'t, K: Kit> Reader<'t, K> {
         let expected = format!("a fact: {}", listed(K::FACTS));
         let Some(first) = rest.peek() else { return Err(rest.missing(expected)) };
         if !K::FACTS.contains(&first.text) {
-            if matches!(first.text, "within" | "after" | "throughout" | "for" | "not") {
-                let what = format!("{} stands in the wrong place", first.quoted());
-                return Err(first.problem(what, "the time first: `expect within 30s not …`"));
+            if OF_EXPECT.contains(&first.text) {
+                let expected = "the time first: `expect within 30s not …`";
+                return Err(complaint(first, "stands in the wrong place", expected));
             }
-            let known = K::FACTS.iter().copied().chain(["within", "after", "throughout", "for", "not"]);
-            return Err(first
-                .problem(format!("{} is not a fact", first.quoted()), expected)
-                .or_nearest(nearest(first.text, known)));
+            return Err(not_a(first, "a fact", expected, K::FACTS.iter().chain(OF_EXPECT).copied()));
         }
         let fact = K::parse_fact(rest.rest(), self.hosts)?;
         let text: Vec<_> = whole.words().map(|word| word.text).collect();
@@ -326,8 +313,7 @@ impl<'t, K: Kit> Reader<'t, K> {
 
     fn finish(mut self, title: Option<String>) -> Result<Scenario<K::Action, K::Fact>, Problems> {
         if !self.story {
-            let place = Piece { text: "", line: 1, column: 1 };
-            self.problems.push(place.problem("nothing happens", "at least one `at` or `expect`"));
+            self.problems.push(BEGINNING.problem("nothing happens", "at least one `at` or `expect`"));
         }
         let setup = self.setup();
         let settles = self.settles(&setup);
@@ -383,7 +369,7 @@ impl<'t, K: Kit> Reader<'t, K> {
                 // A name nearly right is the culprit alone; otherwise it may be either.
                 Some(at) if wrong.nearest.is_some() => left[at].name,
                 Some(at) => left[at].both,
-                None => Piece { text: "", line: 1, column: 1 },
+                None => BEGINNING,
             };
             self.problems.push(word.problem(wrong.what, wrong.expected).or_nearest(wrong.nearest));
             let Some(at) = at else { return Duration::ZERO };
@@ -432,10 +418,8 @@ fn when<'t>(words: &mut Words<'_, 't>, expect: Piece<'t>) -> Result<(When, Durat
         words.literal("within")?;
         let within = time(words)?;
         if after >= within {
-            return Err(over.problem(
-                format!("{} leaves no time after {after}", over.quoted()),
-                format!("more than `{after}`: both count from the same moment"),
-            ));
+            let expected = format!("more than `{after}`: both count from the same moment");
+            return Err(complaint(over, &format!("leaves no time after {after}"), expected));
         }
         When::Between(after, within)
     } else {
@@ -453,8 +437,7 @@ fn any_or_none(words: &mut Words<'_, '_>, any: &'static str, kind: &str) -> Resu
     if word.text == any || word.text == "none" {
         return Ok(word.text == any);
     }
-    let what = format!("{} is not {kind}", word.quoted());
-    Err(word.problem(what, expected).or_nearest(nearest(word.text, [any, "none"])))
+    Err(not_a(word, kind, expected, [any, "none"]))
 }
 
 /// Refuses an event that the protocol runs no scripts for: a fault of it would do nothing.
@@ -466,12 +449,7 @@ fn known_event<K: Kit>(word: Piece<'_>) -> Result<(), Problem> {
         return Err(word.problem(format!("{} runs no scripts", K::NAME), "`any`, which then is none"));
     }
     let known = K::EVENTS.iter().copied().chain([ANY_EVENT]);
-    Err(word
-        .problem(
-            format!("{} is not an event", word.quoted()),
-            format!("`{ANY_EVENT}`, or an event: {}", listed(K::EVENTS)),
-        )
-        .or_nearest(nearest(word.text, known)))
+    Err(not_a(word, "an event", format!("`{ANY_EVENT}`, or an event: {}", listed(K::EVENTS)), known))
 }
 
 /// `` `a`, `b` or `c` ``.

@@ -3,7 +3,7 @@
 use standin_core::text::{Piece, Problem, nearest};
 use standin_core::time::Duration;
 
-use super::words::{Words, host};
+use super::words::{Words, complaint, host, not_a};
 use crate::world::datagrams::DatagramFault;
 use crate::world::disk::DiskFault;
 use crate::world::fault::{self, ANY_EVENT, AddressRef, CutScope, Fault, WATCHED};
@@ -27,9 +27,7 @@ macro_rules! readers {
                 $(let $word = words.$word()?;)*
                 return Ok(Fault::$($fault)*);
             })*
-            Err(verb
-                .problem(format!("{} is not a verb", verb.quoted()), "a fault")
-                .or_nearest(nearest(verb.text, VERBS.iter().copied())))
+            Err(not_a(verb, "a verb", "a fault", VERBS.iter().copied()))
         }
     };
 }
@@ -83,8 +81,15 @@ impl Words<'_, '_> {
     fn to(&mut self) -> Result<HostId, Problem> {
         let from = host(self.last(), self.hosts())?;
         self.take_if("->");
-        let word = self.peek();
-        apart(from, (self.host()?, word))
+        self.other_host(from)
+    }
+
+    fn other_host(&mut self, from: HostId) -> Result<HostId, Problem> {
+        let to = self.host()?;
+        if to == from {
+            return Err(self.last().problem(format!("`{from}` has no way to itself"), "two different hosts"));
+        }
+        Ok(to)
     }
 
     /// `10.0.1.5`, `fd00::5` or `watched-3`, whatever its network.
@@ -108,7 +113,7 @@ impl Words<'_, '_> {
         match (watched, name.text.parse()) {
             (Some(number), _) => Ok(AddressRef::Watched(number)),
             (_, Ok(address)) => Ok(AddressRef::Given(address)),
-            _ => Err(name.problem(format!("{} is not an address", name.quoted()), EXPECTED)),
+            _ => Err(complaint(name, "is not an address", EXPECTED)),
         }
     }
 
@@ -119,12 +124,8 @@ impl Words<'_, '_> {
         let most = if address.contains(':') { 128 } else { 32 };
         let bits = word.part(address.len() + 1, word.text.len());
         let number = bits.text.parse().ok().filter(|number| (0..=most).contains(number));
-        number.map(Some).ok_or_else(|| {
-            bits.problem(
-                format!("{} are no network bits", bits.quoted()),
-                format!("a whole number from 0 to {most}"),
-            )
-        })
+        let expected = format!("a whole number from 0 to {most}");
+        number.map(Some).ok_or_else(|| complaint(bits, "are no network bits", expected))
     }
 
     /// How long a flapping link is cut.
@@ -140,14 +141,11 @@ impl Words<'_, '_> {
     }
 
     fn turn(&mut self) -> Result<Duration, Problem> {
-        let word = self.peek();
         let span = self.span()?;
-        match word {
-            Some(word) if span < FLAP_MIN => {
-                Err(word.problem(format!("{} is too short", word.quoted()), format!("at least `{FLAP_MIN}`")))
-            }
-            _ => Ok(span),
+        if span < FLAP_MIN {
+            return Err(complaint(self.last(), "is too short", format!("at least `{FLAP_MIN}`")));
         }
+        Ok(span)
     }
 
     fn rate(&mut self) -> Result<i32, Problem> {
@@ -164,10 +162,10 @@ impl Words<'_, '_> {
         }
         let mut weather = Weather::CALM;
         let mut said = Vec::new();
-        let mut word = self.take(EXPECTED)?;
-        loop {
+        while said.is_empty() || self.peek().is_some() {
+            let word = self.take(EXPECTED)?;
             if said.contains(&word.text) {
-                return Err(word.problem(format!("{} is said twice", word.quoted()), "each only once"));
+                return Err(complaint(word, "is said twice", "each only once"));
             }
             said.push(word.text);
             match word.text {
@@ -179,16 +177,12 @@ impl Words<'_, '_> {
                     weather.loss_ppm = u32::try_from(ppm).unwrap_or_default();
                 }
                 _ => {
-                    return Err(word
-                        .problem(format!("{} is no weather", word.quoted()), EXPECTED)
+                    return Err(complaint(word, "is no weather", EXPECTED)
                         .or_nearest(nearest(word.text, ["latency", "jitter", "loss", "calm"])));
                 }
             }
-            if self.peek().is_none() {
-                return Ok(weather);
-            }
-            word = self.take(EXPECTED)?;
         }
+        Ok(weather)
     }
 
     /// `n0 -> n1`, `n0 <-> n1` or `n0 n1 | n2`, up to the end or the word `down`. Blanks around the
@@ -210,8 +204,7 @@ impl Words<'_, '_> {
         let mut pair = Words::new(&pieces, self.hosts());
         let from = pair.host()?;
         pair.literal(if arrow.text == "->" { "->" } else { "<->" })?;
-        let to = pair.peek();
-        let to = apart(from, (pair.host()?, to))?;
+        let to = pair.other_host(from)?;
         pair.end()?;
         Ok(if arrow.text == "->" { CutScope::OneWay(from, to) } else { CutScope::Between(from, to) })
     }
@@ -219,7 +212,7 @@ impl Words<'_, '_> {
 
 /// Parts of a million: `200ppm`, `-5ppm`, `0.5%`.
 fn parts(word: Piece<'_>, from: i64, to: i64, expected: &str) -> Result<i64, Problem> {
-    let no_share = || word.problem(format!("{} is not a share", word.quoted()), expected);
+    let no_share = || complaint(word, "is not a share", expected);
     let (negative, rest) = match word.text.strip_prefix('-') {
         Some(rest) => (true, rest),
         None => (false, word.text.strip_prefix('+').unwrap_or(word.text)),
@@ -236,40 +229,38 @@ fn parts(word: Piece<'_>, from: i64, to: i64, expected: &str) -> Result<i64, Pro
     }
     let fraction = fraction.trim_end_matches('0');
     if fraction.len() > decimals {
-        return Err(word.problem(format!("{} is finer than a part of a million", word.quoted()), expected));
+        return Err(complaint(word, "is finer than a part of a million", expected));
     }
     let ppm = format!("{whole}{fraction:0<decimals$}").parse::<i64>().unwrap_or(i64::MAX);
     let ppm = if negative { -ppm } else { ppm };
     if !(from..=to).contains(&ppm) {
-        return Err(word.problem(format!("{} is out of range", word.quoted()), expected));
+        return Err(complaint(word, "is out of range", expected));
     }
     Ok(ppm)
 }
 
 fn sides(pieces: &[Piece<'_>], hosts: u32, expected: &str) -> Result<CutScope, Problem> {
-    let mut seen = Vec::new();
-    let mut sides = vec![Vec::new()];
+    let (mut sides, mut side) = (Vec::<Vec<HostId>>::new(), Vec::new());
     for piece in pieces {
-        if piece.text == "|" {
-            if sides.last().is_some_and(Vec::is_empty) {
-                return Err(piece.problem("a side has no hosts", expected));
+        if piece.text != "|" {
+            let host = host(*piece, hosts)?;
+            if sides.iter().chain([&side]).any(|side| side.contains(&host)) {
+                return Err(
+                    piece.problem(format!("`{host}` is named twice"), "each host on one side at most")
+                );
             }
-            sides.push(Vec::new());
-            continue;
-        }
-        let host = host(*piece, hosts)?;
-        if seen.contains(&host) {
-            return Err(piece.problem(format!("`{host}` is named twice"), "each host on one side at most"));
-        }
-        seen.push(host);
-        if let Some(side) = sides.last_mut() {
             side.push(host);
+        } else if side.is_empty() {
+            return Err(piece.problem("a side has no hosts", expected));
+        } else {
+            sides.push(std::mem::take(&mut side));
         }
     }
     let end = pieces[pieces.len() - 1].end();
-    if sides.last().is_some_and(Vec::is_empty) {
+    if side.is_empty() {
         return Err(end.problem("a side has no hosts", expected));
     }
+    sides.push(side);
     if sides.len() < 2 {
         return Err(end.problem("the other side is missing here", expected));
     }
@@ -292,16 +283,6 @@ fn at_marks<'t>(word: Piece<'t>, pieces: &mut Vec<Piece<'t>>) {
     pieces.push(word.part(at, at + length));
     if at + length < word.text.len() {
         at_marks(word.part(at + length, word.text.len()), pieces);
-    }
-}
-
-/// The second of two hosts that must not be one.
-fn apart(from: HostId, (to, word): (HostId, Option<Piece<'_>>)) -> Result<HostId, Problem> {
-    match word {
-        Some(word) if from == to => {
-            Err(word.problem(format!("`{from}` has no way to itself"), "two different hosts"))
-        }
-        _ => Ok(to),
     }
 }
 

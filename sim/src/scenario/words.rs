@@ -84,9 +84,7 @@ impl<'s, 't> Words<'s, 't> {
         if word.text == text {
             return Ok(());
         }
-        Err(word
-            .problem(format!("{} does not belong here", word.quoted()), expected)
-            .or_nearest(nearest(word.text, [text])))
+        Err(complaint(word, "does not belong here", expected).or_nearest(nearest(word.text, [text])))
     }
 
     /// Takes a host: `n3`.
@@ -127,12 +125,8 @@ impl<'s, 't> Words<'s, 't> {
             return Ok(Net::Private);
         }
         let Some(word) = self.peek() else { return Ok(Net::Private) };
-        match nearest(word.text, ["private", "public"]) {
-            None => Ok(Net::Private),
-            meant => Err(word
-                .problem(format!("{} is not a network", word.quoted()), "`private` or `public`")
-                .or_nearest(meant)),
-        }
+        let misspelt = not_a(word, "a network", "`private` or `public`", ["private", "public"]);
+        if misspelt.nearest.is_some() { Err(misspelt) } else { Ok(Net::Private) }
     }
 
     /// Takes a span of time.
@@ -154,10 +148,8 @@ impl<'s, 't> Words<'s, 't> {
         let plain = word.text.bytes().all(|byte| byte.is_ascii_digit());
         match word.text.parse() {
             Ok(number) if plain && (from..=to).contains(&number) => Ok(number),
-            _ if plain && !word.text.is_empty() => {
-                Err(word.problem(format!("{} is out of range", word.quoted()), expected))
-            }
-            _ => Err(word.problem(format!("{} is not a number", word.quoted()), expected)),
+            _ if plain && !word.text.is_empty() => Err(complaint(word, "is out of range", expected)),
+            _ => Err(complaint(word, "is not a number", expected)),
         }
     }
 
@@ -181,12 +173,7 @@ impl<'s, 't> Words<'s, 't> {
     /// # Errors
     /// If there are.
     pub fn end(&self) -> Result<(), Problem> {
-        match self.peek() {
-            None => Ok(()),
-            Some(word) => {
-                Err(word.problem(format!("{} is one word too many", word.quoted()), "the end of the line"))
-            }
-        }
+        self.peek().map_or(Ok(()), |word| Err(complaint(word, "is one word too many", "the end of the line")))
     }
 }
 
@@ -196,10 +183,8 @@ impl<'s, 't> Words<'s, 't> {
 /// If the word is not in the table.
 pub fn one_of<T: Copy>(word: Piece<'_>, what: &str, table: &[(T, &'static str)]) -> Result<T, Problem> {
     let found = table.iter().find(|(_, name)| *name == word.text);
-    found.map(|(value, _)| *value).ok_or_else(|| {
-        word.problem(format!("{} is not {what}", word.quoted()), listed(what, table))
-            .or_nearest(nearest(word.text, table.iter().map(|(_, name)| *name)))
-    })
+    let names = table.iter().map(|(_, name)| *name);
+    found.map(|(value, _)| *value).ok_or_else(|| not_a(word, what, listed(what, table), names))
 }
 
 /// The word that a table has for a value.
@@ -209,8 +194,22 @@ pub(crate) fn word_of<T: PartialEq>(table: &[(T, &'static str)], value: &T) -> &
 
 /// That a word is none of the known ones. `what` says what these are: `a verb`.
 pub(crate) fn unknown(word: Piece<'_>, what: &str, known: &[&'static str]) -> Problem {
-    let problem = word.problem(format!("{} is not {what}", word.quoted()), known.join(", "));
-    problem.or_nearest(nearest(word.text, known.iter().copied()))
+    not_a(word, what, known.join(", "), known.iter().copied())
+}
+
+/// [`unknown`], where what is `expected` is more than a list of the known words.
+pub(super) fn not_a<'k>(
+    word: Piece<'_>,
+    what: &str,
+    expected: impl Into<String>,
+    known: impl IntoIterator<Item = &'k str>,
+) -> Problem {
+    complaint(word, &format!("is not {what}"), expected).or_nearest(nearest(word.text, known))
+}
+
+/// A problem whose sentence begins with its word: `` `9000h` is too long ``.
+pub(super) fn complaint(word: Piece<'_>, rest: &str, expected: impl Into<String>) -> Problem {
+    word.problem(format!("{} {rest}", word.quoted()), expected)
 }
 
 /// `a flag: ok, stopped, banned`.
@@ -239,8 +238,7 @@ pub fn host(word: Piece<'_>, hosts: u32) -> Result<HostId, Problem> {
         && (digits == "0" || !digits.starts_with('0'));
     if !shaped {
         let named = word.text.parse::<u32>().ok().filter(|number| *number < hosts);
-        return Err(word
-            .problem(format!("{} is not a host", word.quoted()), hosts_in_words(hosts))
+        return Err(complaint(word, "is not a host", hosts_in_words(hosts))
             .or_nearest(named.map(|number| format!("n{number}"))));
     }
     match digits.parse::<u32>() {
@@ -256,7 +254,7 @@ pub fn host(word: Piece<'_>, hosts: u32) -> Result<HostId, Problem> {
 pub fn span(word: Piece<'_>) -> Result<Duration, Problem> {
     let span = word.duration()?;
     if span > SPAN_MAX {
-        return Err(word.problem(format!("{} is too long", word.quoted()), "at most `8784h`, a year"));
+        return Err(complaint(word, "is too long", "at most `8784h`, a year"));
     }
     Ok(span)
 }
