@@ -35,14 +35,21 @@ pub fn parse<K: Kit>(text: &str) -> Result<Scenario<K::Action, K::Fact>, Problem
     if text.len() > SIZE_MAX {
         return Err(BEGINNING.problem("this is too long for a scenario", "at most 1 MiB").into());
     }
-    let mut reader = Reader::<K>::new();
-    for statement in lines(text).map(without_comment).flat_map(|line| line.split(';')) {
+    let mut reader = Reader::<K>::new(title(text));
+    for statement in statements(text) {
         let words: Vec<_> = statement.words().collect();
-        if !words.is_empty() {
-            reader.statement(statement.trim(), &words);
+        if !words.is_empty()
+            && let Err(problem) = reader.statement(statement.trim(), &words)
+        {
+            reader.problems.push(problem);
         }
     }
-    reader.finish(title(text))
+    reader.finish()
+}
+
+/// What stands between line ends and semicolons, without comments.
+fn statements(text: &str) -> impl Iterator<Item = Piece<'_>> {
+    lines(text).map(without_comment).flat_map(|line| line.split(';'))
 }
 
 /// A line without its comment: `#` at the beginning or behind a blank, and what follows.
@@ -60,9 +67,7 @@ fn without_comment(line: Piece<'_>) -> Piece<'_> {
 /// The protocol a scenario names in its head.
 #[must_use]
 pub fn protocol(text: &str) -> Option<&str> {
-    let statements = lines(text).map(without_comment).flat_map(|line| line.split(';'));
-    let mut words = statements.map(Piece::words);
-    words.find_map(|mut words| {
+    statements(text).map(Piece::words).find_map(|mut words| {
         (words.next()?.text == "protocol").then(|| words.next().map(|word| word.text))?
     })
 }
@@ -77,69 +82,58 @@ pub fn title(text: &str) -> Option<String> {
         .map(str::to_owned)
 }
 
-/// A `set`: its name, its value, and both together.
+/// A `set`: its name, and both name and value.
 struct Setting<'t> {
     name: Piece<'t>,
-    value: Piece<'t>,
     both: Piece<'t>,
 }
 
 struct Reader<'t, K: Kit> {
+    /// As far as it is read. While the number of its hosts is unclear it has the most there can be.
+    scenario: Scenario<K::Action, K::Fact>,
     problems: Vec<Problem>,
     /// Headers seen, with their lines.
     headers: Vec<(&'static str, usize)>,
-    /// Hosts for the words that name one; the most there can be while their number is unclear.
-    hosts: u32,
-    seed: u64,
-    starts: bool,
-    may_exit: bool,
     settings: Vec<Setting<'t>>,
     plant: Option<Piece<'t>>,
     story: bool,
     /// The last `at`, and its line.
     last: (Moment, usize),
-    steps: Vec<Step<K::Action>>,
-    /// Theirs.
-    step_lines: Vec<usize>,
-    /// Each with the word that says when it is over.
-    expectations: Vec<(Expectation<K::Fact>, Piece<'t>)>,
+    /// Of each expectation, the word that says when it is over.
+    deadlines: Vec<Piece<'t>>,
     end: Option<(Moment, Piece<'t>)>,
 }
 
 impl<'t, K: Kit> Reader<'t, K> {
-    const fn new() -> Self {
-        Self {
-            problems: Vec::new(),
-            headers: Vec::new(),
-            hosts: NODES_DEFAULT,
-            seed: SEED_DEFAULT,
+    const fn new(title: Option<String>) -> Self {
+        let scenario = Scenario {
+            title,
+            setup: Setup { seed: SEED_DEFAULT, nodes: NODES_DEFAULT, settings: Vec::new(), plant: None },
             starts: true,
             may_exit: true,
+            steps: Vec::new(),
+            lines: Vec::new(),
+            expectations: Vec::new(),
+            end: Moment::START,
+        };
+        Self {
+            scenario,
+            problems: Vec::new(),
+            headers: Vec::new(),
             settings: Vec::new(),
             plant: None,
             story: false,
             last: (Moment::START, 0),
-            steps: Vec::new(),
-            step_lines: Vec::new(),
-            expectations: Vec::new(),
+            deadlines: Vec::new(),
             end: None,
         }
     }
 
-    fn statement(&mut self, whole: Piece<'t>, words: &[Piece<'t>]) {
-        let read = self.try_statement(whole, words);
-        self.note(read);
-    }
-
-    /// The value, or the problem put on the list.
-    fn note<T>(&mut self, read: Result<T, Problem>) -> Option<T> {
-        read.map_err(|problem| self.problems.push(problem)).ok()
-    }
-
-    fn try_statement(&mut self, whole: Piece<'t>, words: &[Piece<'t>]) -> Result<(), Problem> {
-        let first = words[0];
+    fn statement(&mut self, whole: Piece<'t>, words: &[Piece<'t>]) -> Result<(), Problem> {
+        let mut rest = Words::new(words, self.scenario.setup.nodes);
+        let first = rest.take("a statement")?;
         if let Some(header) = HEADERS.iter().copied().find(|word| *word == first.text) {
-            return self.header(header, whole, words);
+            return self.header(header, whole, rest);
         }
         if !STORY.contains(&first.text) {
             let known = HEADERS.iter().chain(STORY).copied();
@@ -160,35 +154,35 @@ impl<'t, K: Kit> Reader<'t, K> {
             return Err(complaint(first, "stands after the end", expected));
         }
         match first.text {
-            "at" => self.at(words),
-            "expect" => self.expect(whole, words),
-            _ => self.end(words),
+            "at" => self.at(rest),
+            "expect" => self.expect(whole, rest),
+            _ => self.end(rest),
         }
     }
 
-    fn header(&mut self, header: &'static str, whole: Piece<'t>, words: &[Piece<'t>]) -> Result<(), Problem> {
+    fn header(
+        &mut self,
+        header: &'static str,
+        whole: Piece<'t>,
+        mut rest: Words<'_, 't>,
+    ) -> Result<(), Problem> {
+        let first = rest.last();
         if self.story {
-            return Err(words[0]
-                .problem(format!("`{header}` comes too late"), "it before the first `at` or `expect`"));
+            return Err(complaint(first, "comes too late", "it before the first `at` or `expect`"));
         }
-        let before = self.headers.iter().find(|(name, _)| *name == header && header != "set");
-        if let Some((_, line)) = before {
-            return Err(
-                words[0].problem(format!("`{header}` is said twice"), format!("only that of line {line}"))
-            );
+        if let Some((_, line)) = self.headers.iter().find(|(name, _)| *name == header && header != "set") {
+            return Err(complaint(first, "is said twice", format!("only that of line {line}")));
         }
-        self.headers.push((header, words[0].line));
-        let mut rest = Words::new(words, self.hosts);
-        rest.take(header)?;
+        self.headers.push((header, first.line));
+        let Scenario { setup, starts, may_exit, .. } = &mut self.scenario;
         match header {
             "nodes" => {
-                self.hosts = NODES_MAX;
-                let hosts = rest.number(1, u64::from(NODES_MAX))?;
-                self.hosts = u32::try_from(hosts).unwrap_or(NODES_MAX);
+                setup.nodes = NODES_MAX;
+                setup.nodes = rest.number(1, NODES_MAX.into())? as u32;
             }
-            "seed" => self.seed = rest.number(0, u64::MAX)?,
-            "start" => self.starts = any_or_none(&mut rest, "all", "a way to start")?,
-            "exits" => self.may_exit = any_or_none(&mut rest, "any", "a rule for exits")?,
+            "seed" => setup.seed = rest.number(0, u64::MAX)?,
+            "start" => *starts = any_or_none(&mut rest, "all", "a way to start")?,
+            "exits" => *may_exit = any_or_none(&mut rest, "any", "a rule for exits")?,
             "plant" => self.plant = Some(rest.take("the name of a planted bug")?),
             "protocol" => {
                 let word = rest.take("the name of a protocol")?;
@@ -214,26 +208,19 @@ impl<'t, K: Kit> Reader<'t, K> {
             let line = before.name.line;
             return Err(complaint(name, "is set twice", format!("only the value of line {line}")));
         }
-        self.settings.push(Setting { name, value, both });
+        self.scenario.setup.settings.push((name.text.to_owned(), value.text.to_owned()));
+        self.settings.push(Setting { name, both });
         Ok(())
     }
 
-    fn at(&mut self, words: &[Piece<'t>]) -> Result<(), Problem> {
+    fn at(&mut self, mut rest: Words<'_, 't>) -> Result<(), Problem> {
         self.story = true;
-        let mut rest = Words::new(words, self.hosts);
-        rest.take("at")?;
         let time = rest.take("a time since the start: `20s`")?;
-        let at = self.moment(time);
-        let at = self.note(at).unwrap_or(self.last.0);
-        let action = if rest.rest().is_empty() {
-            Err(rest.missing("what is done: `power-off n0`, `look`"))
-        } else {
-            self.action(rest.rest())
-        };
+        let at = self.moment(time).map_err(|problem| self.problems.push(problem)).unwrap_or(self.last.0);
         // Kept even if it cannot be read: what follows belongs to it.
         self.last = (at, time.line);
-        self.steps.push(Step { at, deed: action?, family: None });
-        self.step_lines.push(time.line);
+        self.scenario.steps.push(Step { at, deed: Self::action(rest)?, family: None });
+        self.scenario.lines.push(time.line);
         Ok(())
     }
 
@@ -248,15 +235,14 @@ impl<'t, K: Kit> Reader<'t, K> {
         Ok(at)
     }
 
-    fn action(&self, words: &[Piece<'t>]) -> Result<StepAction<K::Action>, Problem> {
-        let verb = words[0];
+    fn action(mut rest: Words<'_, 't>) -> Result<StepAction<K::Action>, Problem> {
+        let (words, hosts) = (rest.rest(), rest.hosts());
+        let verb = rest.take("what is done: `power-off n0`, `look`")?;
         if verb.text == "look" {
-            let mut rest = Words::new(words, self.hosts);
-            rest.take("look")?;
             return rest.end().map(|()| StepAction::Look);
         }
         if parse_fault::VERBS.contains(&verb.text) {
-            let fault = parse_fault::read(words, self.hosts)?;
+            let fault = parse_fault::read(words, hosts)?;
             if let Fault::Script(_, Some(_), ..) | Fault::ScriptFine(_, Some(_)) = fault {
                 // The verb, whom, the event.
                 known_event::<K>(words[2])?;
@@ -264,17 +250,16 @@ impl<'t, K: Kit> Reader<'t, K> {
             return Ok(StepAction::Fault(fault));
         }
         if K::VERBS.contains(&verb.text) {
-            return K::parse_action(words, self.hosts).map(StepAction::Protocol);
+            return K::parse_action(words, hosts).map(StepAction::Protocol);
         }
         let known = parse_fault::VERBS.iter().chain(K::VERBS).copied().chain(["look"]);
         Err(not_a(verb, "a verb", format!("a fault, or {}'s {}", K::NAME, listed(K::VERBS)), known))
     }
 
-    fn expect(&mut self, whole: Piece<'t>, words: &[Piece<'t>]) -> Result<(), Problem> {
+    fn expect(&mut self, whole: Piece<'t>, mut rest: Words<'_, 't>) -> Result<(), Problem> {
         self.story = true;
-        let mut rest = Words::new(words, self.hosts);
-        rest.take("expect")?;
-        let (when, lasting, over) = when(&mut rest, words[0])?;
+        let (when, lasting) = when(&mut rest)?;
+        let over = rest.last();
         let holds = !rest.take_if("not");
         let expected = format!("a fact: {}", listed(K::FACTS));
         let Some(first) = rest.peek() else { return Err(rest.missing(expected)) };
@@ -285,25 +270,15 @@ impl<'t, K: Kit> Reader<'t, K> {
             }
             return Err(not_a(first, "a fact", expected, K::FACTS.iter().chain(OF_EXPECT).copied()));
         }
-        let fact = K::parse_fact(rest.rest(), self.hosts)?;
-        let text: Vec<_> = whole.words().map(|word| word.text).collect();
-        let expectation = Expectation {
-            line: whole.line,
-            text: text.join(" "),
-            steps: self.steps.len(),
-            since: self.last.0,
-            when,
-            lasting,
-            holds,
-            fact,
-        };
-        self.expectations.push((expectation, over));
+        let fact = K::parse_fact(rest.rest(), rest.hosts())?;
+        let text = whole.words().map(|word| word.text).collect::<Vec<_>>().join(" ");
+        let (line, steps, since) = (whole.line, self.scenario.steps.len(), self.last.0);
+        self.scenario.expectations.push(Expectation { line, text, steps, since, when, lasting, holds, fact });
+        self.deadlines.push(over);
         Ok(())
     }
 
-    fn end(&mut self, words: &[Piece<'t>]) -> Result<(), Problem> {
-        let mut rest = Words::new(words, self.hosts);
-        rest.take("end")?;
+    fn end(&mut self, mut rest: Words<'_, 't>) -> Result<(), Problem> {
         let time = rest.take("a time since the start: `300s`")?;
         self.end = Some((self.last.0, time));
         let end = self.moment(time)?;
@@ -311,53 +286,36 @@ impl<'t, K: Kit> Reader<'t, K> {
         rest.end()
     }
 
-    fn finish(mut self, title: Option<String>) -> Result<Scenario<K::Action, K::Fact>, Problems> {
+    fn finish(mut self) -> Result<Scenario<K::Action, K::Fact>, Problems> {
         if !self.story {
             self.problems.push(BEGINNING.problem("nothing happens", "at least one `at` or `expect`"));
         }
-        let setup = self.setup();
-        let settles = self.settles(&setup);
-        let end = self.ends(settles);
-        let expectations = self.expectations.into_iter().map(|(expectation, _)| expectation).collect();
+        self.plant();
+        let settles = self.settles();
+        self.scenario.end = self.ends(settles);
         self.problems.sort_by_key(|problem| (problem.line, problem.column));
         let mut problems = Problems::new();
         self.problems.into_iter().for_each(|problem| problems.push(problem));
-        problems.into_result(Scenario {
-            title,
-            setup,
-            starts: self.starts,
-            may_exit: self.may_exit,
-            steps: self.steps,
-            lines: self.step_lines,
-            expectations,
-            end,
-        })
+        problems.into_result(self.scenario)
     }
 
-    fn setup(&mut self) -> Setup {
-        let name = |&(name, _): &(&'static str, u64)| name;
-        let plant = self.plant.filter(|plant| K::PLANTS.iter().map(name).any(|known| known == plant.text));
-        if let (Some(word), None) = (self.plant, plant) {
-            let known: Vec<_> = K::PLANTS.iter().map(name).collect();
+    /// Takes the planted bug that is named, if the kit has it.
+    fn plant(&mut self) {
+        let Some(word) = self.plant else { return };
+        let known: Vec<_> = K::PLANTS.iter().map(|(name, _)| *name).collect();
+        if known.contains(&word.text) {
+            self.scenario.setup.plant = Some(word.text.to_owned());
+        } else {
             let expected = if known.is_empty() { "none: there are none".into() } else { listed(&known) };
-            self.problems.push(
-                word.problem(format!("there is no planted bug {}", word.quoted()), expected)
-                    .or_nearest(nearest(word.text, known)),
-            );
-        }
-        let pair = |one: &Setting<'_>| (one.name.text.to_owned(), one.value.text.to_owned());
-        Setup {
-            seed: self.seed,
-            nodes: self.hosts,
-            settings: self.settings.iter().map(pair).collect(),
-            plant: plant.map(|plant| plant.text.to_owned()),
+            let problem = word.problem(format!("there is no planted bug {}", word.quoted()), expected);
+            self.problems.push(problem.or_nearest(nearest(word.text, known)));
         }
     }
 
     /// Asks the kit what it thinks of the settings, one by one until it has no complaint.
     /// Answers how long a healed cluster has until it must be whole.
-    fn settles(&mut self, setup: &Setup) -> Duration {
-        let mut trial = setup.clone();
+    fn settles(&mut self) -> Duration {
+        let mut trial = self.scenario.setup.clone();
         let mut left: Vec<_> = self.settings.iter().collect();
         loop {
             let wrong = match K::new(&trial) {
@@ -380,54 +338,45 @@ impl<'t, K: Kit> Reader<'t, K> {
 
     /// When the run is over. An expectation that would outlive it cannot be kept.
     fn ends(&mut self, settles: Duration) -> Moment {
-        let latest = self.expectations.iter().map(|(one, _)| one.deadline()).max().unwrap_or_default();
-        let last = self.steps.last();
-        let healed = last.is_some_and(|step| step.deed == StepAction::Fault(Fault::Heal));
+        let Scenario { steps, expectations, .. } = &self.scenario;
+        let latest = expectations.iter().map(Expectation::deadline).max().unwrap_or_default();
+        let healed = steps.last().is_some_and(|step| step.deed == StepAction::Fault(Fault::Heal));
         let Some((end, _)) = self.end else {
             // As long as a seed's own run, so that its text leaves the same trace.
             let aftermath = if healed { settles } else { AFTERMATH };
             return latest.max(self.last.0 + aftermath);
         };
-        for (one, word) in self.expectations.iter().filter(|(one, _)| one.deadline() > end) {
+        for (one, word) in expectations.iter().zip(&self.deadlines).filter(|(one, _)| one.deadline() > end) {
             let (since, end) = (one.since.since(Moment::START), end.since(Moment::START));
-            self.problems.push(word.problem(
-                format!(
-                    "the run ends at {end}, before this is over ({since} + {})",
-                    one.deadline().since(one.since)
-                ),
-                "a later `end`, or none",
-            ));
+            let takes = one.deadline().since(one.since);
+            let what = format!("the run ends at {end}, before this is over ({since} + {takes})");
+            self.problems.push(word.problem(what, "a later `end`, or none"));
         }
         end
     }
 }
 
-/// The time of an expectation, how long it has to last, and the word that says when it is over.
-fn when<'t>(words: &mut Words<'_, 't>, expect: Piece<'t>) -> Result<(When, Duration, Piece<'t>), Problem> {
-    let mut over = expect;
-    let mut time = |words: &mut Words<'_, 't>| {
-        over = words.peek().unwrap_or(over);
-        words.span()
-    };
+/// The time of an expectation, and how long it has to last.
+fn when(words: &mut Words<'_, '_>) -> Result<(When, Duration), Problem> {
     let when = if words.take_if("within") {
-        When::Within(time(words)?)
+        When::Within(words.span()?)
     } else if words.take_if("throughout") {
-        When::Throughout(time(words)?)
+        When::Throughout(words.span()?)
     } else if words.take_if("after") {
-        let after = time(words)?;
+        let after = words.span()?;
         words.literal("within")?;
-        let within = time(words)?;
+        let within = words.span()?;
         if after >= within {
             let expected = format!("more than `{after}`: both count from the same moment");
-            return Err(complaint(over, &format!("leaves no time after {after}"), expected));
+            return Err(complaint(words.last(), &format!("leaves no time after {after}"), expected));
         }
         When::Between(after, within)
     } else {
         When::Now
     };
     let lasts = matches!(when, When::Within(_) | When::Between(..)) && words.take_if("for");
-    let lasting = if lasts { time(words)? } else { Duration::ZERO };
-    Ok((when, lasting, over))
+    let lasting = if lasts { words.span()? } else { Duration::ZERO };
+    Ok((when, lasting))
 }
 
 /// `none`, or the word that is its contrary.
