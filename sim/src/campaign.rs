@@ -102,21 +102,20 @@ pub fn check_plan<K: Kit>(plan: &Plan<K::Action>) -> Result<Result<Outcome, Diff
     let first = run_plan::<K>(plan, true)?;
     let second = run_plan::<K>(plan, true)?;
     let what = first_difference(&first.lines, &second.lines).or_else(|| {
-        let same = first.hash == second.hash && first.verdict == second.verdict;
-        (!same).then(|| {
-            format!(
-                "the traces read the same, but hash {:016x} and {:016x}; the runs ended `{}` and `{}`",
-                first.hash,
-                second.hash,
-                first.verdict.signature(),
-                second.verdict.signature(),
-            )
-        })
+        let [one, other] = [&first, &second].map(|run| run.verdict.signature());
+        let hashes = format!("hash {:016x} and {:016x}", first.hash, second.hash);
+        (first.hash != second.hash || first.verdict != second.verdict)
+            .then(|| format!("the traces read the same, but {hashes}; the runs ended `{one}` and `{other}`"))
     });
     Ok(match what {
         None => Ok(first),
         Some(what) => Err(Difference { first: Box::new(first), what }),
     })
+}
+
+/// [`check_plan`], where two runs that differ are a failure like any other.
+pub(crate) fn run_twice<K: Kit>(plan: &Plan<K::Action>) -> Result<Outcome, WrongSetting> {
+    Ok(check_plan::<K>(plan)?.unwrap_or_else(Difference::into_outcome))
 }
 
 /// Brings what was finished in any order back into the order it was begun.
@@ -254,9 +253,7 @@ impl Totals {
         self.notices += outcome.notices;
         self.hash.add(outcome.seed, outcome.hash);
         add_counts(&mut self.counts, outcome.counts);
-        for (family, times) in outcome.faults {
-            *self.faults.entry(family).or_default() += times;
-        }
+        add_up(&mut self.faults, outcome.faults);
         add_named(&mut self.kinds, &outcome.kinds);
         add_named(&mut self.checks, &outcome.checks);
         for (what, samples) in outcome.figures {
@@ -330,6 +327,14 @@ pub(crate) fn add_counts(all: &mut Counts, more: Counts) {
     all.connections_max = all.connections_max.max(more.connections_max);
 }
 
+/// Adds to the sums under their keys.
+pub(crate) fn add_up<K: Ord>(all: &mut BTreeMap<K, u64>, more: impl IntoIterator<Item = (K, u64)>) {
+    for (key, times) in more {
+        let sum = all.entry(key).or_default();
+        *sum = sum.saturating_add(times);
+    }
+}
+
 fn add_named(all: &mut Vec<(&'static str, u64)>, one: &[(&'static str, u64)]) {
     for &(name, times) in one {
         match all.iter_mut().find(|(known, _)| *known == name) {
@@ -369,13 +374,11 @@ impl Percentiles {
     pub(crate) fn of_counted(samples: &BTreeMap<u64, u64>) -> Option<Self> {
         let n = samples.values().fold(0_u64, |sum, times| sum.saturating_add(*times));
         let rank = |percent: u128| {
-            let mut left = (u128::from(n) * percent).div_ceil(100);
-            let at = samples.iter().find(|&(_, &times)| {
-                let there = left <= u128::from(times);
-                left = left.saturating_sub(u128::from(times));
-                there
-            });
-            at.map(|(&sample, _)| sample)
+            let (rank, mut below) = ((u128::from(n) * percent).div_ceil(100), 0);
+            samples.iter().find_map(|(&sample, &times)| {
+                below += u128::from(times);
+                (below >= rank).then_some(sample)
+            })
         };
         let ((&min, _), (&max, _)) = (samples.first_key_value()?, samples.last_key_value()?);
         Some(Self { n, min, median: rank(50)?, p99: rank(99)?, max })

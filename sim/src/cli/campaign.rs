@@ -19,8 +19,8 @@ use super::report::{
 use super::wall_clock::Stopwatch;
 pub use super::workers::fan_out;
 use super::workers::run_seeds;
-use super::{INTERRUPTED, Program, Refusal, print, report};
-use crate::campaign::{Difference, Totals, check_determinism, failure_groups, prepare, run_seed};
+use super::{Program, Refusal, print, report};
+use crate::campaign::{Totals, failure_groups, prepare, run_seed, run_twice};
 use crate::kit::{Kit, WrongSetting};
 use crate::outcome::Outcome;
 use crate::plan::Overrides;
@@ -35,7 +35,6 @@ pub(super) struct Participant {
     checks: Vec<Check>,
     overrides: Overrides,
     run: fn(u64, &Overrides) -> Result<Outcome, WrongSetting>,
-    twice: fn(u64, &Overrides) -> Result<Outcome, WrongSetting>,
 }
 
 impl Participant {
@@ -43,13 +42,14 @@ impl Participant {
     pub(super) fn of<K: Kit>(args: &Sim) -> Result<Self, Refusal> {
         let overrides = args.overrides::<K>()?;
         prepare::<K>(args.from, &Overrides { families: Some(Vec::new()), ..overrides.clone() })?;
-        let twice = |seed, overrides: &Overrides| {
-            let same = check_determinism::<K>(seed, overrides)?;
-            let outcome = same.unwrap_or_else(Difference::into_outcome);
-            Ok(Outcome { lines: Vec::new(), ..outcome })
+        let run: fn(_, &_) -> _ = if args.check_determinism {
+            |seed, overrides| {
+                Ok(Outcome { lines: Vec::new(), ..run_twice::<K>(&prepare::<K>(seed, overrides)?.1)? })
+            }
+        } else {
+            |seed, overrides| run_seed::<K>(seed, overrides, false)
         };
-        let run = |seed, overrides: &Overrides| run_seed::<K>(seed, overrides, false);
-        Ok(Self { name: K::NAME, plants: K::PLANTS, checks: checks::of::<K>()?, overrides, run, twice })
+        Ok(Self { name: K::NAME, plants: K::PLANTS, checks: checks::of::<K>()?, overrides, run })
     }
 }
 
@@ -79,18 +79,15 @@ pub(super) fn run(
     let names: Vec<_> = participants.iter().map(|participant| participant.name).collect();
     print(&header(paint, &names, ours, &crowd));
 
-    let runs: Vec<_> = participants
-        .iter()
-        .map(|it| (if args.check_determinism { it.twice } else { it.run }, it.overrides.clone()))
-        .collect();
+    let runs: Vec<_> = participants.iter().map(|it| (it.run, it.overrides.clone())).collect();
     let run = move |seed: u64| {
         let at = turn(seed, runs.len());
         (at, runs[at].0(seed, &runs[at].1))
     };
     let watch = Stopwatch::start();
     let until = args.minutes.as_ref().map(|minutes| Wall::from_micros(minutes.span.as_micros()));
-    let mut totals: Vec<Totals> = participants.iter().map(|_| Totals::new()).collect();
-    let mut hashes: Vec<Vec<u64>> = participants.iter().map(|_| Vec::new()).collect();
+    let mut totals = vec![Totals::new(); participants.len()];
+    let mut hashes = vec![Vec::new(); participants.len()];
     let mut wrong = None;
     let mut progress = Progress::new(ours.seeds, watch);
     let interrupted = run_seeds(ours, jobs, until, run, |(at, ended)| match ended {
@@ -139,8 +136,7 @@ pub(super) fn run(
     if args.plant.is_none() {
         print(&stopped_after(ran, ours.seeds));
     }
-    let worst = file.exit_status();
-    Ok(if worst == 0 && file.interrupted { INTERRUPTED } else { worst })
+    Ok(file.exit_status())
 }
 
 /// Writes a single run as a campaign of one seed.
@@ -301,11 +297,8 @@ pub(super) fn result_text(
 fn found(plant: &str, participant: &Participant, result: &ProtocolResult) -> String {
     let limit = participant.plants.iter().find(|(name, _)| *name == plant).map_or(0, |(_, limit)| *limit);
     let seeds = report::seeds(result.seeds);
-    match result.failures.first() {
-        Some(first) => {
-            let seed = first.failure.seed;
-            format!("plant {plant}: found within {seeds}, by seed {seed}; its limit is {limit}\n")
-        }
+    match result.failures.first().map(|first| first.failure.seed) {
+        Some(seed) => format!("plant {plant}: found within {seeds}, by seed {seed}; its limit is {limit}\n"),
         None => format!("plant {plant}: not found within {seeds}; its limit is {limit}\n"),
     }
 }

@@ -12,7 +12,7 @@ use super::checks::Check;
 use super::option_values::Part;
 use super::options::Sim;
 use super::report::as_shown;
-use super::{Program, Refusal};
+use super::{INTERRUPTED, Program, Refusal};
 use crate::campaign::{Addresses, Failure, Percentiles, Totals, worst_status};
 use crate::plan::Overrides;
 use crate::world::Counts;
@@ -223,9 +223,10 @@ impl CampaignFile {
         self.protocols.iter().fold(0, |sum, protocol| sum.saturating_add(protocol.seeds))
     }
 
-    /// The worst failure's.
+    /// The worst failure's; without one, whether the campaign was interrupted.
     pub(super) fn exit_status(&self) -> u8 {
-        worst_status(self.protocols.iter().map(|protocol| protocol.status))
+        let worst = worst_status(self.protocols.iter().map(|protocol| protocol.status));
+        if worst == 0 && self.interrupted { INTERRUPTED } else { worst }
     }
 
     /// Writes it. With one protocol its fields stand at the top too, where they were before there was a list.

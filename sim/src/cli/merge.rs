@@ -9,13 +9,12 @@ use serde_json::{Value, json};
 use standin_core::text::decode;
 
 use super::campaign::{header, result_text, stopped_after};
-use super::campaign_file::{CampaignFile, FORMAT, FailureEntry, ProtocolResult, Seeds, turn};
+use super::campaign_file::{CampaignFile, FORMAT, ProtocolResult, Seeds, turn};
 use super::option_values::Part;
 use super::output_file::AtomicFile;
 use super::report::Paint;
-use super::{BAD_FILE, INTERRUPTED, Refusal, print};
-use crate::campaign::{Addresses, CampaignHash, Percentiles, add_counts, worst_status};
-use crate::world::Counts;
+use super::{BAD_FILE, Refusal, print};
+use crate::campaign::{CampaignHash, Percentiles, add_counts, add_up, worst_status};
 
 /// Put the parts of a campaign together: the same report and hash as in one piece.
 #[derive(Clone, Debug, clap::Args)]
@@ -47,8 +46,7 @@ pub(super) fn run(args: &Merge) -> Result<u8, Refusal> {
         print(&result_text(paint, protocol, names.len() > 1, &[]));
     }
     print(&stopped_after(whole.ran(), whole.campaign.seeds));
-    let status = whole.exit_status();
-    Ok(if status == 0 && whole.interrupted { INTERRUPTED } else { status })
+    Ok(whole.exit_status())
 }
 
 /// A part, and the name of its file.
@@ -216,17 +214,6 @@ fn merge(mut parts: Vec<PartFile>) -> Result<CampaignFile, Refusal> {
 
 /// One protocol's results in a row, added up.
 fn join(results: &[&ProtocolResult]) -> ProtocolResult {
-    let sum = |of: fn(&ProtocolResult) -> u64| {
-        results.iter().fold(0_u64, |sum, result| sum.saturating_add(of(result)))
-    };
-    let tally = |of: fn(&ProtocolResult) -> &BTreeMap<String, u64>| {
-        let mut all: BTreeMap<String, u64> = BTreeMap::new();
-        for (name, times) in results.iter().flat_map(|result| of(result)) {
-            let sum = all.entry(name.clone()).or_default();
-            *sum = sum.saturating_add(*times);
-        }
-        all
-    };
     let names = |of: fn(&ProtocolResult) -> &[String]| {
         let mut all: Vec<String> = Vec::new();
         for name in results.iter().flat_map(|result| of(result)) {
@@ -236,49 +223,31 @@ fn join(results: &[&ProtocolResult]) -> ProtocolResult {
         }
         all
     };
-    let (mut counts, mut addresses) = (Counts::default(), Addresses::default());
-    for result in results {
-        add_counts(&mut counts, result.counts);
-        addresses.append(&result.addresses);
+    let mut all = ProtocolResult { figures_us: figures(results), merge: None, ..results[0].clone() };
+    for later in &results[1..] {
+        all.seeds = all.seeds.saturating_add(later.seeds);
+        all.passed = all.passed.saturating_add(later.passed);
+        all.simulated_us = all.simulated_us.saturating_add(later.simulated_us);
+        all.notices = all.notices.saturating_add(later.notices);
+        add_counts(&mut all.counts, later.counts);
+        add_up(&mut all.kinds, later.kinds.clone());
+        add_up(&mut all.faults, later.faults.clone());
+        add_up(&mut all.checks, later.checks.clone());
+        all.addresses.append(&later.addresses);
+        all.failures.extend_from_slice(&later.failures);
     }
-    let kinds = tally(|result| &result.kinds);
-    let mut never_noticed = names(|result| &result.never_noticed);
-    never_noticed.retain(|kind| kinds.get(kind) == Some(&0));
-    let failures: Vec<FailureEntry> = results.iter().flat_map(|result| &result.failures).cloned().collect();
-    ProtocolResult {
-        protocol: results[0].protocol.clone(),
-        options: results[0].options.clone(),
-        from: results[0].from,
-        seeds: sum(|result| result.seeds),
-        passed: sum(|result| result.passed),
-        status: worst_status(failures.iter().map(|failure| failure.failure.status)),
-        hash: String::new(),
-        simulated_us: sum(|result| result.simulated_us),
-        counts,
-        notices: sum(|result| result.notices),
-        kinds,
-        never_noticed,
-        faults: tally(|result| &result.faults),
-        checks: tally(|result| &result.checks),
-        figures_us: figures(results),
-        addresses,
-        failures,
-        merge: None,
-        check_order: names(|result| result.merge.as_ref().map_or(&[], |merge| &merge.check_order)),
-    }
+    all.status = worst_status(all.failures.iter().map(|entry| entry.failure.status));
+    all.never_noticed = names(|result| &result.never_noticed);
+    all.never_noticed.retain(|kind| all.kinds.get(kind) == Some(&0));
+    all.check_order = names(|result| result.merge.as_ref().map_or(&[], |merge| &merge.check_order));
+    all
 }
 
 /// The percentiles of all samples: number, least and most exactly, the others as reports show them.
 fn figures(results: &[&ProtocolResult]) -> BTreeMap<String, Percentiles> {
     let mut samples: BTreeMap<&str, BTreeMap<u64, u64>> = BTreeMap::new();
-    for (what, counted) in
-        results.iter().filter_map(|result| result.merge.as_ref()).flat_map(|it| &it.samples_us)
-    {
-        let all = samples.entry(what).or_default();
-        for &(sample, times) in counted {
-            let sum = all.entry(sample).or_default();
-            *sum = sum.saturating_add(times);
-        }
+    for (what, counted) in results.iter().flat_map(|result| &result.merge).flat_map(|it| &it.samples_us) {
+        add_up(samples.entry(what).or_default(), counted.iter().copied());
     }
     let exact = |what: &str| {
         let parts = results.iter().filter_map(|result| result.figures_us.get(what));

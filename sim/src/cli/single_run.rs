@@ -10,7 +10,7 @@ use super::report::{
 };
 use super::trace_view::Traced;
 use super::{Program, Refusal, campaign, lead_up, print, wall_clock};
-use crate::campaign::{Difference, check_determinism, check_plan, prepare};
+use crate::campaign::{prepare, run_twice};
 use crate::kit::Kit;
 use crate::outcome::{Exit, Outcome, Verdict};
 use crate::page;
@@ -53,7 +53,7 @@ pub(super) fn run<K: Kit>(
     let spinner = spinner(format!("seed {seed} runs"));
     let (outcome, cpu) = wall_clock::cpu_of(|| {
         if args.check_determinism {
-            check_determinism::<K>(seed, overrides).map(|same| same.unwrap_or_else(Difference::into_outcome))
+            run_twice::<K>(&plan)
         } else if html.is_some() {
             Ok(play_in(Run::recorded(kit, &plan.setup), &plan, args.view.inputs_from()))
         } else {
@@ -102,10 +102,7 @@ fn shrunk<K: Kit>(program: Program<'_>, args: &Sim, plan: Plan<K::Action>) -> Re
         spinner.set_message(format!("seed {seed}: {} of {steps} steps are left", plan.steps.len()));
     };
     let smaller = if args.check_determinism {
-        let twice = |plan: &Plan<K::Action>| {
-            check_plan::<K>(plan).map(|same| same.unwrap_or_else(Difference::into_outcome))
-        };
-        shrink_by::<K>(plan, twice, told)
+        shrink_by::<K>(plan, run_twice::<K>, told)
     } else {
         shrink::<K>(plan, told)
     };
