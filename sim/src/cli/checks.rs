@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use standin_core::text::nearest;
 
 use super::report::facts;
-use super::{Program, Protocol, Refusal, print};
-use crate::check::{BoundedWork, Checker, OF_EVERY_RUN, Promise};
+use super::{Protocol, Refusal};
+use crate::check::{BoundedWork, OF_EVERY_RUN, Promise};
 use crate::former_names;
 use crate::kit::Kit;
 use crate::plan::Setup;
@@ -35,57 +35,40 @@ const WITHOUT_CHECKER: [(&str, &str); 4] = [
 
 /// The checks of a protocol's runs, in the order of its reports.
 pub(super) fn of<K: Kit>() -> Result<Vec<Check>, Refusal> {
-    let mut checks: Vec<Check> = Vec::new();
-    let mut add = |checkers: Vec<Box<dyn Checker<K::Machine>>>| {
-        for checker in checkers {
-            if !checks.iter().any(|check| check.name == checker.name()) {
-                let name = checker.name();
-                let renamed = former_names::CHECKS
-                    .iter()
-                    .find(|(protocol, _, now)| (*protocol, *now) == (K::NAME, name));
-                let former_name = renamed.map(|(_, former, _)| *former).or(checker.former_name());
-                checks.push(Check { name, former_name, promise: checker.promise() });
-            }
-        }
-    };
     let nodes = K::SIZES.into_iter().max().unwrap_or(1);
-    let plain = Setup { seed: 1, nodes, settings: Vec::new(), plant: None };
-    add(K::new(&plain)?.checkers(&plain));
-    for (name, value) in K::CHECKED_SETTINGS {
-        let setup = Setup { settings: vec![((*name).to_owned(), (*value).to_owned())], ..plain.clone() };
-        add(K::new(&setup)?.checkers(&setup));
+    let settings = K::CHECKED_SETTINGS.iter().map(|&(name, value)| vec![(name.to_owned(), value.to_owned())]);
+    let mut checkers = Vec::new();
+    for settings in [Vec::new()].into_iter().chain(settings) {
+        let setup = Setup { seed: 1, nodes, settings, plant: None };
+        checkers.extend(K::new(&setup)?.checkers(&setup));
     }
-    add(vec![Box::new(BoundedWork::default())]);
+    checkers.push(Box::new(BoundedWork::default()));
+    let mut checks: Vec<Check> = Vec::new();
+    for checker in checkers {
+        let name = checker.name();
+        let renamed = former_names::CHECKS.iter().find(|(of, _, now)| (*of, *now) == (K::NAME, name));
+        let former_name = renamed.map(|(_, former, _)| *former).or(checker.former_name());
+        if !checks.iter().any(|check| check.name == name) {
+            checks.push(Check { name, former_name, promise: checker.promise() });
+        }
+    }
     checks.extend(WITHOUT_CHECKER.map(|(name, promise)| Check { name, former_name: None, promise }));
     Ok(checks)
 }
 
-/// Prints the checks of these names, their own or those of their promises, or with `list` all, protocol by protocol.
-pub(super) fn run(program: Program<'_>, protocol: Option<&str>, asked: &str) -> Result<u8, Refusal> {
-    let protocols = match protocol {
-        Some(name) if name != program.all_protocols() => vec![program.protocol(name)?],
-        _ => program.protocols.to_vec(),
-    };
-    print(&told(&protocols, asked)?);
-    Ok(0)
-}
-
-fn told(protocols: &[Protocol], asked: &str) -> Result<String, Refusal> {
+/// The checks of these names, their own or those of their promises, or with `list` all, protocol by protocol.
+pub(super) fn told(protocols: &[Protocol], asked: &str) -> Result<String, Refusal> {
     let mut all = Vec::new();
     for protocol in protocols {
         let promises: Vec<Promise> = protocol.promises.iter().chain(OF_EVERY_RUN).copied().collect();
         all.push((protocol.name, (protocol.checks)()?, promises));
     }
     let names: Vec<&str> = if asked == "list" { Vec::new() } else { asked.split(',').collect() };
-    let known = |name: &str| {
-        all.iter().any(|(_, checks, promises)| {
-            checks.iter().any(|check| check.is_called(name)) || promises.iter().any(|(it, ..)| *it == name)
-        })
-    };
+    let checks = || all.iter().flat_map(|(_, checks, _)| checks);
+    let promises: BTreeSet<_> = all.iter().flat_map(|(.., promises)| promises).map(|it| it.0).collect();
+    let known = |name: &str| promises.contains(name) || checks().any(|check| check.is_called(name));
     if let Some(name) = names.iter().find(|name| !known(name)) {
-        let checks = all.iter().flat_map(|(_, checks, _)| checks.iter().map(|check| check.name));
-        let promises = all.iter().flat_map(|(.., promises)| promises.iter().map(|(promise, ..)| *promise));
-        return Err(unknown(name, &checks.collect(), &promises.collect()));
+        return Err(unknown(name, &checks().map(|check| check.name).collect(), &promises));
     }
     let mut text = String::new();
     for (protocol, checks, promises) in &all {
@@ -139,12 +122,9 @@ mod tests {
                 let sentence = check.promise.ends_with('.') && check.promise.len() < 100;
                 assert!(sentence, "{}: {}", check.name, check.promise);
                 let others = checks.iter().skip(place + 1);
-                let names = check.former_name.into_iter().chain([check.name]);
-                assert!(
-                    names.clone().all(|name| !others.clone().any(|it| it.is_called(name))),
-                    "{}",
-                    check.name
-                );
+                let mut names = check.former_name.into_iter().chain([check.name]);
+                let is_own = names.all(|name| !others.clone().any(|it| it.is_called(name)));
+                assert!(is_own, "{}", check.name);
             }
         }
     }

@@ -164,11 +164,19 @@ Examples:
 With --plant a campaign stops at the first seed that fails.";
 
 impl Sim {
-    /// Whether names are asked for and no run.
-    pub(crate) fn lists(&self) -> Option<()> {
-        let plants = self.plant.as_deref() == Some("list");
-        let families = self.faults.as_ref().is_some_and(|faults| faults.text == "list");
-        (plants || families).then_some(())
+    /// Whether the names of the fault families are asked for, and no run.
+    pub(crate) fn lists_families(&self) -> bool {
+        self.faults.as_ref().is_some_and(|faults| faults.text == "list")
+    }
+
+    /// The configuration files that are named, each with its kind and its option.
+    fn files(&self) -> impl Iterator<Item = (ConfigFile, &'static str, &PathBuf)> {
+        let files = [
+            (ConfigFile::Nodes, "--nodes-file", &self.nodes_file),
+            (ConfigFile::Tunables, "--tunables-file", &self.tunables_file),
+            (ConfigFile::PublicAddresses, "--public-addresses-file", &self.public_addresses_file),
+        ];
+        files.into_iter().filter_map(|(kind, option, path)| Some((kind, option, path.as_ref()?)))
     }
 
     /// What is fixed of every plan.
@@ -208,13 +216,7 @@ impl Sim {
     /// What the files that were named say.
     fn configured<K: Kit>(&self) -> Result<Configured, Refusal> {
         let mut all = Configured::default();
-        let files = [
-            (ConfigFile::Nodes, "--nodes-file", &self.nodes_file),
-            (ConfigFile::Tunables, "--tunables-file", &self.tunables_file),
-            (ConfigFile::PublicAddresses, "--public-addresses-file", &self.public_addresses_file),
-        ];
-        for (kind, option, path) in files {
-            let Some(path) = path else { continue };
+        for (kind, option, path) in self.files() {
             let text = std::fs::read(path).map_err(|why| Refusal::file(path, &why.to_string()))?;
             let Some(read) = K::read_config(kind, &text) else {
                 return Err(Refusal::usage(format!("{option}: {} reads no such file", K::NAME)));
@@ -251,37 +253,17 @@ impl Sim {
     /// The command that runs a seed of this again: every option that shapes a run.
     pub(super) fn again(&self, program: Program<'_>, seed: u64) -> String {
         let mut words = vec![format!("{} sim --seed {seed}", program.name)];
-        let mut say = |option: &str, value: &str| words.push(format!("{option} {}", quoted(value)));
-        if let Some(protocol) = self.protocol.as_deref().filter(|protocol| !program.is_default(protocol)) {
-            say("--protocol", protocol);
-        }
-        if let Some(nodes) = self.nodes {
-            say("--nodes", &nodes.to_string());
-        }
-        for (option, file) in [
-            ("--nodes-file", &self.nodes_file),
-            ("--tunables-file", &self.tunables_file),
-            ("--public-addresses-file", &self.public_addresses_file),
-        ] {
-            if let Some(file) = file {
-                say(option, &file.display().to_string());
-            }
-        }
-        for (name, value) in &self.settings {
-            say("--set", &format!("{name}={value}"));
-        }
-        if let Some(plant) = &self.plant {
-            say("--plant", plant);
-        }
-        if let Some(hours) = &self.hours {
-            say("--hours", &hours.text);
-        }
-        if let Some(faults) = &self.faults {
-            say("--faults", &faults.text);
-        }
-        if let Some(file) = &self.trace_json {
-            say("--trace-json", &file.display().to_string());
-        }
+        let mut say = |option: &str, value: Option<String>| {
+            words.extend(value.map(|value| format!("{option} {}", quoted(&value))));
+        };
+        say("--protocol", self.protocol.clone().filter(|protocol| !program.is_default(protocol)));
+        say("--nodes", self.nodes.map(|nodes| nodes.to_string()));
+        self.files().for_each(|(_, option, file)| say(option, Some(file.display().to_string())));
+        self.settings.iter().for_each(|(name, value)| say("--set", Some(format!("{name}={value}"))));
+        say("--plant", self.plant.clone());
+        say("--hours", self.hours.as_ref().map(|hours| hours.text.clone()));
+        say("--faults", self.faults.as_ref().map(|faults| faults.text.clone()));
+        say("--trace-json", self.trace_json.as_ref().map(|file| file.display().to_string()));
         words.extend(self.tuned.then(|| "--tuned".to_owned()));
         words.extend(self.view.words());
         words.extend(self.check_determinism.then(|| "--check-determinism".to_owned()));

@@ -2,7 +2,6 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::fmt::Write;
 use std::io::{self, IsTerminal};
 
 use indicatif::{ProgressBar, ProgressStyle};
@@ -80,14 +79,10 @@ pub fn seeds(number: u64) -> String {
 
 /// A measured span: `150us`, `12.3ms`, `27.3s`, `312.0s`.
 pub fn measured(micros: u64) -> String {
-    let tenths = |unit: u64, name: &str| {
-        let tenths = micros.saturating_add(unit / 20) / (unit / 10);
-        format!("{}.{}{name}", tenths / 10, tenths % 10)
-    };
-    match micros {
-        0..1_000 => format!("{micros}us"),
-        1_000..999_950 => tenths(1_000, "ms"),
-        _ => tenths(1_000_000, "s"),
+    match as_shown(micros) {
+        shown @ 0..1_000 => format!("{shown}us"),
+        shown @ 1_000..1_000_000 => format!("{}.{}ms", shown / 1_000, shown / 100 % 10),
+        shown => format!("{}.{}s", shown / 1_000_000, shown / 100_000 % 10),
     }
 }
 
@@ -128,21 +123,12 @@ pub fn rate(count: u64, nanos: u128) -> u64 {
 /// Rows in columns: the first aligned left, the rest right.
 pub fn columns(rows: &[Vec<String>]) -> String {
     let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(String::len).max();
-    let mut text = String::new();
-    for row in rows {
-        let mut line = String::from("  ");
-        for (column, cell) in row.iter().enumerate() {
-            let width = width(column).unwrap_or(0);
-            if column == 0 {
-                let _ = write!(line, "{cell:<width$}");
-            } else {
-                let _ = write!(line, "  {cell:>width$}");
-            }
-        }
-        text.push_str(line.trim_end());
-        text.push('\n');
-    }
-    text
+    let cell = |(column, cell): (usize, &String)| {
+        let width = width(column).unwrap_or(0);
+        if column == 0 { format!("  {cell:<width$}") } else { format!("  {cell:>width$}") }
+    };
+    let line = |row: &Vec<String>| row.iter().enumerate().map(cell).collect::<String>();
+    rows.iter().map(|row| format!("{}\n", line(row).trim_end())).collect()
 }
 
 /// A heading and what stands under it; nothing at all if that is nothing.
@@ -229,12 +215,8 @@ pub fn worst(all: &Addresses) -> String {
         return String::new();
     }
     let told = |worst: &Option<Worst>| {
-        worst.as_ref().map_or_else(
-            || "never".to_owned(),
-            |Worst { longest, at, address, seed }| {
-                format!("{}, {address} at {}s, seed {seed}", measured(longest.0), at.0 / 1_000_000)
-            },
-        )
+        let Some(Worst { longest, at, address, seed }) = worst else { return "never".to_owned() };
+        format!("{}, {address} at {}s, seed {seed}", measured(longest.0), at.0 / 1_000_000)
     };
     facts(&[
         ("worst outage", told(worst_out)),
@@ -250,22 +232,14 @@ pub fn indented(text: &str, by: usize) -> String {
 
 /// Words wrapped at 90 columns.
 pub fn wrapped(words: &[&str]) -> String {
-    let mut text = String::new();
-    let mut line = String::from(" ");
+    let (mut text, mut line) = (String::new(), String::from(" "));
     for word in words {
         if line.len() + word.len() > 90 {
-            text += &line;
-            text.push('\n');
-            line = String::from(" ");
+            text += &(std::mem::replace(&mut line, String::from(" ")) + "\n");
         }
-        line.push(' ');
-        line += word;
+        line += &format!(" {word}");
     }
-    if !words.is_empty() {
-        text += &line;
-        text.push('\n');
-    }
-    text
+    if words.is_empty() { text } else { text + &line + "\n" }
 }
 
 #[cfg(test)]

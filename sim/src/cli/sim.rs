@@ -10,24 +10,23 @@ pub(super) fn run(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
     if let Some(Verb::Merge(args)) = &args.verb {
         return merge::run(args);
     }
-    if let Some(asked) = &args.checks {
-        return checks::run(program, args.protocol.as_deref(), asked);
-    }
-    let all = program.all_protocols();
-    let asked = args.protocol.as_deref();
-    if args.plant.as_deref() == Some("list") {
+    let (all, asked) = (program.all_protocols(), args.protocol.as_deref());
+    if args.checks.is_some() || args.plant.as_deref() == Some("list") {
         let protocols = match asked {
             Some(name) if name != all => &[program.protocol(name)?][..],
             _ => program.protocols,
         };
-        print(&plants(protocols));
+        print(&match &args.checks {
+            Some(names) => checks::told(protocols, names)?,
+            None => plants(protocols),
+        });
         return Ok(0);
     }
     let Some(first) = program.protocols.first() else {
         return Err(Refusal::usage("there is no protocol to simulate".to_owned()));
     };
     match (args.seeds, asked) {
-        (Some(seeds), _) if args.lists().is_none() && asked.is_none_or(|asked| asked == all) => {
+        (Some(seeds), _) if !args.lists_families() && asked.is_none_or(|asked| asked == all) => {
             campaign::run(program, args, seeds, &participants(program, args)?)
         }
         (_, Some(asked)) if asked == all => {
@@ -61,15 +60,13 @@ fn participants(program: Program<'_>, args: &Sim) -> Result<Vec<Participant>, Re
 
 /// The same of one protocol.
 pub(super) fn alone<K: Kit>(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
-    if args.faults.as_ref().is_some_and(|faults| faults.text == "list") {
+    if args.lists_families() {
         print(&families::<K>().iter().map(|name| format!("{name}\n")).collect::<String>());
         return Ok(0);
     }
-    if args.seeds.is_none() {
-        let campaign_only = [("--jobs", args.jobs.is_some()), ("--minutes", args.minutes.is_some())];
-        if let Some((option, _)) = campaign_only.into_iter().find(|(_, given)| *given) {
-            return Err(Refusal::usage(format!("{option} is a campaign's: it goes with --seeds")));
-        }
+    let campaign_only = [("--jobs", args.jobs.is_some()), ("--minutes", args.minutes.is_some())];
+    if let Some((option, _)) = campaign_only.into_iter().find(|(_, given)| *given && args.seeds.is_none()) {
+        return Err(Refusal::usage(format!("{option} is a campaign's: it goes with --seeds")));
     }
     let overrides = args.overrides::<K>()?;
     match args.seeds {

@@ -3,6 +3,8 @@
 use std::io::{self, BufWriter, Write};
 use std::time::Duration as Wall;
 
+use standin_core::time::Duration;
+
 use super::options::{Sim, families};
 use super::output_file::AtomicFile;
 use super::report::{
@@ -137,10 +139,7 @@ fn drew<K: Kit>(paint: Paint, plan: &Plan<K::Action>) -> String {
         ("families", or(plan.families.join(" "), "none")),
         ("", format!("{} of {} are on", plan.families.len(), families::<K>().len())),
         ("faults", grouped(faults as u64)),
-        (
-            "length",
-            format!("{} until everything is healed", long(standin_core::time::Duration(plan.heal_at.0))),
-        ),
+        ("length", format!("{} until everything is healed", long(Duration(plan.heal_at.0)))),
     ];
     if let Some(plant) = &setup.plant {
         rows.insert(1, ("planted", plant.clone()));
@@ -150,17 +149,12 @@ fn drew<K: Kit>(paint: Paint, plan: &Plan<K::Action>) -> String {
 
 /// The verdict in a line, and what broke under it.
 pub(crate) fn verdict(paint: Paint, verdict: &Verdict) -> String {
-    match verdict {
-        Verdict::Passed => format!("{}\n", paint.good("PASSED")),
-        Verdict::Broken(_) | Verdict::Crash(_) => {
-            let (kind, who) = match verdict.signature().split_once(": ") {
-                Some((kind, who)) if kind != "crash" => (kind.to_owned(), format!("  {who}")),
-                _ => ("crash".to_owned(), String::new()),
-            };
-            let head = format!("{}  {kind}{who}", paint.bad("FAILED"));
-            format!("{head}\n{}", indented(verdict.what(), 2))
-        }
-    }
+    let how = match verdict {
+        Verdict::Passed => return format!("{}\n", paint.good("PASSED")),
+        Verdict::Broken(_) => verdict.signature().replacen(": ", "  ", 1),
+        Verdict::Crash(_) => "crash".to_owned(),
+    };
+    format!("{}  {how}\n{}", paint.bad("FAILED"), indented(verdict.what(), 2))
 }
 
 fn report<K: Kit>(
@@ -191,18 +185,12 @@ fn report<K: Kit>(
     text +=
         &section(paint, "faults", &tally(outcome.faults.iter().map(|(name, times)| (name.as_str(), *times))));
     let simulated = rate(outcome.simulated.as_micros(), nanos) / 1_000_000;
+    let speed = grouped(rate(outcome.counts.events, nanos));
     let mut rows = vec![
         ("simulated", long(outcome.simulated)),
         ("events", grouped(outcome.counts.events)),
         ("notices", grouped(outcome.notices)),
-        (
-            "speed",
-            format!(
-                "{} events/s, {} simulated s per CPU s",
-                grouped(rate(outcome.counts.events, nanos)),
-                grouped(simulated)
-            ),
-        ),
+        ("speed", format!("{speed} events/s, {} simulated s per CPU s", grouped(simulated))),
     ];
     if args.check_determinism && outcome.verdict.signature() != "safety: determinism" {
         rows.push(("repeats", "two runs, one trace".to_owned()));
