@@ -63,6 +63,7 @@ pub(crate) const OF_EVERY_RUN: &[Promise] = &[
 ///
 /// [`news`](Self::news) comes after every event that is news, [`look`](Self::look) at the time that
 /// [`due`](Self::due) asked for, [`end`](Self::end) once. The first error ends the run.
+#[expect(unused_variables, reason = "defaults name what they are given")]
 pub trait Checker<M: Machine> {
     /// Its name, as reports print it.
     fn name(&self) -> &'static str;
@@ -93,7 +94,6 @@ pub trait Checker<M: Machine> {
     /// # Errors
     /// The promise that broke.
     fn look(&mut self, world: &World<M>) -> Result<(), Violation> {
-        let _ = world;
         Ok(())
     }
 
@@ -102,7 +102,6 @@ pub trait Checker<M: Machine> {
     /// # Errors
     /// The promise that broke.
     fn end(&mut self, world: &World<M>, settled: bool) -> Result<(), Violation> {
-        let _ = (world, settled);
         Ok(())
     }
 
@@ -161,19 +160,14 @@ impl<M: Machine> Checker<M> for BoundedWork {
 fn bounded<M: Machine>(world: &World<M>, host: HostId) -> Result<(), Violation> {
     let Some(process) = &world.host(host).process else { return Ok(()) };
     let links_max = LINKS_PER_HOST_MAX * world.host_count();
-    if process.waiting() > WAITING_MAX {
-        return Err(Violation::safety(
-            "bounded-queues",
-            format!("{} inputs wait for {host}", process.waiting()),
-        ));
+    let (waiting, held) = (process.waiting(), process.links_held());
+    let unbounded = |what| Err(Violation::safety("bounded-queues", what));
+    if waiting > WAITING_MAX {
+        return unbounded(format!("{waiting} inputs wait for {host}"));
     }
-    let held = process.links_held();
     // Operators and clients may stay for as long as they like.
     if held > links_max && held > links_max + world.scripted_connections_open() {
-        return Err(Violation::safety(
-            "bounded-queues",
-            format!("{host} holds {held} links, more than {links_max}"),
-        ));
+        return unbounded(format!("{host} holds {held} links, more than {links_max}"));
     }
     Ok(())
 }

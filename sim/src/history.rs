@@ -192,19 +192,11 @@ impl<M: Model> Search<'_, M> {
         if !ends.is_empty() && (self.is_last || !gave_up) {
             return Ok(ends);
         }
-        let (promise, mut what) = if gave_up {
-            (
-                "history-too-hard",
-                format!(
-                    "{} operations overlap, too many to judge; no order was found beyond:",
-                    self.part.len()
-                ),
-            )
+        let promise = if gave_up { "history-too-hard" } else { "linearizable" };
+        let mut what = if gave_up {
+            format!("{} operations overlap, too many to judge; no order was found beyond:", self.part.len())
         } else {
-            (
-                "linearizable",
-                format!("after {before:?} at {since}, no order explains the answers up to these:"),
-            )
+            format!("after {before:?} at {since}, no order explains the answers up to these:")
         };
         let reached = self.reached.get();
         for Operation { asked: (asked, _), request, answered: (answered, _), answer } in

@@ -20,6 +20,7 @@ use crate::world::ids::HostId;
 /// [`checkers`](Self::checkers), [`opening`](Self::opening); then [`act`](Self::act) and
 /// [`holds`](Self::holds) as steps and expectations come, and [`heal`](Self::heal). Every time is the
 /// world's, and none of these calls lets time pass.
+#[expect(unused_variables, reason = "defaults name what they are given")]
 pub trait Kit: Sized {
     /// Its machine.
     type Machine: Machine;
@@ -63,7 +64,6 @@ pub trait Kit: Sized {
     /// # Errors
     /// Everything that is wrong with it.
     fn read_config(file: ConfigFile, text: &[u8]) -> Option<Result<Configured, Problems>> {
-        let _ = (file, text);
         None
     }
 
@@ -89,7 +89,6 @@ pub trait Kit: Sized {
 
     /// What undoes an action, if anything has to.
     fn undo(&self, action: &Self::Action) -> Option<Self::Action> {
-        let _ = action;
         None
     }
 
@@ -106,7 +105,6 @@ pub trait Kit: Sized {
     /// # Errors
     /// What is wrong, at which word.
     fn parse_action(words: &[Piece<'_>], hosts: u32) -> Result<Self::Action, Problem> {
-        let _ = hosts;
         Err(words[0].problem(format!("{} has no actions of its own", Self::NAME), "a fault"))
     }
 
@@ -115,7 +113,6 @@ pub trait Kit: Sized {
     /// # Errors
     /// What is wrong, at which word.
     fn parse_fact(words: &[Piece<'_>], hosts: u32) -> Result<Self::Fact, Problem> {
-        let _ = hosts;
         Err(words[0].problem(format!("{} has no facts of its own", Self::NAME), "what any cluster can be"))
     }
 
@@ -127,7 +124,6 @@ pub trait Kit: Sized {
 
     /// Settings a seed may draw: (name, value).
     fn draw_settings(rng: &mut Rng) -> Vec<(String, String)> {
-        let _ = rng;
         Vec::new()
     }
 
@@ -150,13 +146,11 @@ pub trait Kit: Sized {
     /// What one host at a time should do, and which hosts do it now: lead, or serve a range of slots. A
     /// page about the run shows each over time.
     fn duties(&self, world: &World<Self::Machine>) -> Vec<Duty> {
-        let _ = world;
         Vec::new()
     }
 
     /// How much its nodes have to say to each other while nothing happens, if that is known.
     fn idle_rate(nodes: u32) -> Option<IdleRate> {
-        let _ = nodes;
         None
     }
 }

@@ -1,12 +1,10 @@
 //! What a page about a run shows beyond its trace: each host's state over time, who did what one host
 //! should do, faults with their ends, and what clients saw.
 
-use std::marker::PhantomData;
 use std::net::IpAddr;
 
 use crate::kit::{ColumnMeaning, Duty, Kit};
 use crate::plan::{Setup, StepAction};
-use crate::world::World;
 use crate::world::availability::history::Sighting;
 use crate::world::fault::Fault;
 use crate::world::ids::HostId;
@@ -56,15 +54,14 @@ pub struct FaultSpan {
 }
 
 /// Writes a recording while a run goes on.
-pub(crate) struct Recorder<K: Kit> {
+pub(crate) struct Recorder {
     recording: Recording,
     /// The words that will undo each fault that lasts, by its place.
     undoings: Vec<(usize, String)>,
-    protocol: PhantomData<K>,
 }
 
-impl<K: Kit> Recorder<K> {
-    pub(crate) fn new(setup: &Setup) -> Self {
+impl Recorder {
+    pub(crate) fn new<K: Kit>(setup: &Setup) -> Self {
         let recording = Recording {
             setup: setup.clone(),
             legend: K::LEGEND,
@@ -73,7 +70,7 @@ impl<K: Kit> Recorder<K> {
             faults: Vec::new(),
             addresses: Vec::new(),
         };
-        Self { recording, undoings: Vec::new(), protocol: PhantomData }
+        Self { recording, undoings: Vec::new() }
     }
 
     /// Takes down how the hosts are now.
@@ -90,7 +87,7 @@ impl<K: Kit> Recorder<K> {
     }
 
     /// Takes down what is about to be done.
-    pub(crate) fn apply(&mut self, kit: &K, now: Moment, action: &StepAction<K::Action>) {
+    pub(crate) fn apply<K: Kit>(&mut self, kit: &K, now: Moment, action: &StepAction<K::Action>) {
         let undo = match action {
             StepAction::Look => return,
             StepAction::Fault(fault) => fault.undo().map(|undo| undo.to_string()),
@@ -113,9 +110,8 @@ impl<K: Kit> Recorder<K> {
             }
         }
         let hosts = self.concerned(&text, matches!(action, StepAction::Fault(_)));
-        let faults = &mut self.recording.faults;
+        let (faults, lasts) = (&mut self.recording.faults, undo.is_some());
         self.undoings.extend(undo.map(|undo| (faults.len(), undo)));
-        let lasts = self.undoings.last().is_some_and(|(place, _)| *place == faults.len());
         faults.push(FaultSpan { at: now, until: None, lasts, text, hosts });
     }
 
@@ -146,9 +142,9 @@ impl<K: Kit> Recorder<K> {
         (number < nodes).then(|| vec![HostId(number)])
     }
 
-    /// The recording, once nothing more happens.
-    pub(crate) fn finish(self, world: &World<K::Machine>) -> Recording {
-        Recording { addresses: world.client_history(), ..self.recording }
+    /// The recording, once nothing more happens, with what a client saw of the addresses.
+    pub(crate) fn finish(self, addresses: Vec<(IpAddr, Vec<Sighting>)>) -> Recording {
+        Recording { addresses, ..self.recording }
     }
 }
 

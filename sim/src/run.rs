@@ -54,7 +54,7 @@ pub struct Run<K: Kit> {
     faults: BTreeMap<String, u64>,
     setup: Setup,
     /// Writes down what a page about the run shows.
-    recorder: Option<Recorder<K>>,
+    recorder: Option<Recorder>,
 }
 
 /// A promise that broke.
@@ -93,7 +93,7 @@ impl<K: Kit> Run<K> {
     pub fn recorded(kit: K, setup: &Setup) -> Self {
         let mut run = Self::new(kit, setup, true);
         run.world.keep_client_history();
-        run.recorder = Some(Recorder::new(setup));
+        run.recorder = Some(Recorder::new::<K>(setup));
         run
     }
 
@@ -133,30 +133,24 @@ impl<K: Kit> Run<K> {
     /// stop the run there by answering false.
     pub fn until(&mut self, until: Moment, mut each: impl FnMut(&mut Self) -> bool) {
         while self.broken.is_none() {
-            let due = self
-                .checkers
-                .iter()
-                .filter_map(|checker| checker.due())
-                .chain(self.branch.map(|(at, _)| at))
-                .min();
+            let due = self.checkers.iter().filter_map(|checker| checker.due());
+            let due = due.chain(self.branch.map(|(at, _)| at)).min();
             let next = due.map_or(until, |due| due.min(until)).max(self.world.now());
             let limit = self.work.1 + WORK_MAX.0 * self.world.host_count().max(1) as u64;
             let news = self.world.advance_within(next, limit);
             self.trace_inputs();
-            if news && self.world.news.is_empty() {
+            if !news {
+                self.look();
+                if next == until {
+                    return;
+                }
+            } else if self.world.news.is_empty() {
                 self.check_work();
-                continue;
-            }
-            if news {
+            } else {
                 self.digest();
                 if !each(self) {
                     return;
                 }
-                continue;
-            }
-            self.look();
-            if next == until {
-                return;
             }
         }
     }
@@ -206,11 +200,6 @@ impl<K: Kit> Run<K> {
                 }
             }
         }
-        self.record_states();
-    }
-
-    /// Has the recorder, if there is one, take down how the hosts are now.
-    fn record_states(&mut self) {
         if let Some(recorder) = &mut self.recorder {
             let (world, kit) = (&self.world, &self.kit);
             recorder.look(world.now(), columns(kit, world), kit.duties(world));
@@ -316,7 +305,7 @@ impl<K: Kit> Run<K> {
             checks: self.checkers.iter().map(|checker| (checker.name(), checker.looked())).collect(),
             figures,
             addresses: view.iter().map(|(address, seen)| AddressOutcome::new(*address, seen)).collect(),
-            recording: self.recorder.map(|recorder| recorder.finish(&self.world)),
+            recording: self.recorder.map(|recorder| recorder.finish(self.world.client_history())),
             lines: self.trace.into_lines(),
         }
     }

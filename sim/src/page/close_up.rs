@@ -69,15 +69,8 @@ impl CloseUp {
         for it in all.iter().skip(first).take(MESSAGES_MAX) {
             let text = kept.place(&with_texts(&it.text).chars().take(TEXT_MAX).collect::<String>());
             let cause = it.cause.and_then(|cause| cause.checked_sub(first));
-            kept.messages.push((
-                it.sent,
-                it.from,
-                it.to,
-                text,
-                it.end.and_then(Result::ok),
-                it.end.and_then(Result::err),
-                cause,
-            ));
+            let (read, lost) = (it.end.and_then(Result::ok), it.end.and_then(Result::err));
+            kept.messages.push((it.sent, it.from, it.to, text, read, lost, cause));
         }
         (kept, outcome)
     }

@@ -24,9 +24,8 @@ const WORLD_LEGEND: [ColumnMeaning; 4] = [
 /// All of it.
 #[derive(Debug, Serialize)]
 pub(super) struct Data<'a> {
-    title: &'a str,
-    again: &'a str,
-    traced: &'a str,
+    #[serde(flatten)]
+    heading: Heading<'a>,
     protocol: &'a str,
     /// Text: JavaScript's numbers do not hold 64 bits.
     seed: String,
@@ -88,15 +87,12 @@ impl<'a> Data<'a> {
     /// What there is to show of a run.
     pub(super) fn new(heading: Heading<'a>, outcome: &'a Outcome, recording: &'a Recording) -> Self {
         let end = Moment(outcome.simulated.0);
-        let failure = match &outcome.verdict {
-            Verdict::Passed => None,
-            Verdict::Broken(_) | Verdict::Crash(_) => Some(Failure {
-                signature: outcome.verdict.signature(),
-                what: outcome.verdict.what(),
-                at: outcome.failed_at.unwrap_or(end),
-                expected: outcome.promise,
-            }),
-        };
+        let failure = (outcome.verdict != Verdict::Passed).then(|| Failure {
+            signature: outcome.verdict.signature(),
+            what: outcome.verdict.what(),
+            at: outcome.failed_at.unwrap_or(end),
+            expected: outcome.promise,
+        });
         let services = services(recording);
         let stretches = stretches::worst(&services, end);
         let mut focus = stretches::focus(&services, end, failure.as_ref().map(|failure| failure.at));
@@ -112,9 +108,7 @@ impl<'a> Data<'a> {
         let ends = stretches.iter().flat_map(|stretch| [stretch.from, stretch.to]);
         let near: Vec<Moment> = ends.chain(failure.as_ref().map(|failure| failure.at)).collect();
         Self {
-            title: heading.title,
-            again: heading.again,
-            traced: heading.traced,
+            heading,
             protocol: outcome.protocol,
             seed: outcome.seed.to_string(),
             nodes: outcome.nodes,

@@ -40,7 +40,7 @@ const SCRIPTS: [&str; 9] = [
 ];
 
 /// What a page tells besides the run itself.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, serde::Serialize)]
 pub struct Heading<'a> {
     /// What the run is called: `seed 42`, or a scenario's title.
     pub title: &'a str,

@@ -74,10 +74,8 @@ impl<P: Peer> Kit for PeerKit<P> {
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {
         let names: Vec<_> = P::SETTINGS.iter().map(|it| it.0).collect();
         for (name, value) in &setup.settings {
-            let (_, values) = P::SETTINGS
-                .iter()
-                .find(|it| it.0 == name)
-                .ok_or_else(|| WrongSetting::unknown(name, &names))?;
+            let known = P::SETTINGS.iter().find(|it| it.0 == name);
+            let (_, values) = known.ok_or_else(|| WrongSetting::unknown(name, &names))?;
             if !values.contains(&value.as_str()) {
                 return Err(WrongSetting::value(name, value, &values.join(" or ")));
             }

@@ -54,18 +54,16 @@ pub use crate::former_names::world::*;
 
 /// How a protocol's machine fits a simulated host: how one starts, and which jobs, answers and facts of
 /// the host its own stand for.
+#[expect(unused_variables, reason = "defaults name what they are given")]
 pub trait Translator<M: Machine>: Debug {
     /// A machine for a daemon that starts on `host` now, configured by what its disk holds.
     fn boot(&self, host: HostId, disk: &disk::Disk, seed: u64) -> M;
     /// A daemon ends, with its host's power or without: what it has left on the disk other than by its jobs.
-    fn ended(&self, machine: &M, disk: &mut disk::Disk, lost_power: bool) {
-        let _ = (machine, disk, lost_power);
-    }
+    fn ended(&self, machine: &M, disk: &mut disk::Disk, lost_power: bool) {}
     /// A machine's job as the host understands it.
     fn job(&self, job: M::Job) -> Job;
     /// What a job does to a log on the disk, if it is such a one; [`job`](Self::job) is not asked then.
     fn disk_job(&self, job: &M::Job) -> Option<disk::DiskJob> {
-        let _ = job;
         None
     }
     /// A host's answer as the machine understands it.
@@ -73,7 +71,6 @@ pub trait Translator<M: Machine>: Debug {
     /// What an event script does on a host where nothing is wrong with it: asked when it starts,
     /// done when it ends.
     fn script(&self, host: &scripts::ScriptView<'_>, run: &scripts::ScriptRun<'_>) -> scripts::ScriptOutcome {
-        let _ = (host, run);
         scripts::ScriptOutcome::default()
     }
     /// A host's observation, if the machine has a word for it. Among them is that the clock jumped
@@ -86,20 +83,18 @@ pub trait Translator<M: Machine>: Debug {
 }
 
 /// A [`Translator`] for a machine whose jobs, answers and facts are the host's own: it only starts them.
+#[expect(unused_variables, reason = "defaults name what they are given")]
 pub trait Boot<M: Machine>: Debug {
     /// See [`Translator::boot`].
     fn boot(&self, host: HostId, disk: &disk::Disk, seed: u64) -> M;
     /// See [`Translator::ended`].
-    fn ended(&self, machine: &M, disk: &mut disk::Disk, lost_power: bool) {
-        let _ = (machine, disk, lost_power);
-    }
+    fn ended(&self, machine: &M, disk: &mut disk::Disk, lost_power: bool) {}
     /// See [`Translator::describe_bytes`].
     fn describe_bytes(&self, bytes: &[u8]) -> String {
         input_log::hexadecimal(bytes)
     }
     /// See [`Translator::script`].
     fn script(&self, host: &scripts::ScriptView<'_>, run: &scripts::ScriptRun<'_>) -> scripts::ScriptOutcome {
-        let _ = (host, run);
         scripts::ScriptOutcome::default()
     }
 }
