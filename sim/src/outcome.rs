@@ -192,19 +192,12 @@ mod tests {
     use super::*;
 
     fn outcome() -> AddressOutcome {
-        let spans = |total, longest, at, count| Spans {
-            total: Duration(total),
-            longest: Duration(longest),
-            longest_at: Some(Moment(at)),
-            count,
-            since: None,
-        };
         AddressOutcome {
             address: [10, 0, 1, 5].into(),
             served_after: Some(Duration(2_100_000)),
-            out: spans(27_300_000, 26_000_000, 312_000_000, 2),
+            out: Spans::of(&[26_000_000, 1_300_000], Moment(312_000_000)),
             stale: Spans::default(),
-            twice: spans(300_000, 300_000, 7, 1),
+            twice: Spans::of(&[300_000], Moment(7)),
         }
     }
 

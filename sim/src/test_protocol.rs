@@ -7,7 +7,7 @@ use std::num::NonZeroU64;
 use std::rc::Rc;
 
 use standin_core::host::{Done, Fact, Job};
-use standin_core::machine::{Deadline, Depth, Input, Level, Machine, Noticed, Outbox};
+use standin_core::machine::{Deadline, Depth, Input, Machine, Noticed, Outbox};
 use standin_core::rng::Rng;
 use standin_core::text::{Piece, Problem};
 use standin_core::time::{Duration, Instant};
@@ -56,10 +56,6 @@ impl Noticed for Notice {
             Self::Tick(_) => 0,
             Self::Poked => 1,
         }
-    }
-
-    fn level(&self) -> Level {
-        Level::Info
     }
 
     fn words(&self, put: &mut dyn FnMut(u64)) {
@@ -196,13 +192,8 @@ impl Kit for TickerKit {
         let mut world = World::new(setup.seed, Rc::new(Self { first, ..*self }));
         for host in 0..setup.nodes {
             let address = |net| [10, 9, net as u8, host as u8 + 1].into();
-            let kernel = Kernel::new().plugged("eth0", Net::Private, address(Net::Private), 24).plugged(
-                "eth1",
-                Net::Public,
-                address(Net::Public),
-                24,
-            );
-            world.add_member(kernel);
+            let kernel = Kernel::new().plugged("eth0", Net::Private, address(Net::Private), 24);
+            world.add_member(kernel.plugged("eth1", Net::Public, address(Net::Public), 24));
         }
         world.add_stranger(Kernel::new());
         world

@@ -69,12 +69,7 @@ mod tests {
 
     #[test]
     fn the_worst_outage_of_a_campaign_has_its_seed() {
-        let spans = |longest: u64| Spans {
-            total: Duration(longest),
-            longest: Duration(longest),
-            longest_at: (longest > 0).then_some(Moment(7)),
-            ..Spans::default()
-        };
+        let spans = |longest| Spans::of(&[longest], Moment(7));
         let saw = |seed, last, after: u64, out, twice| {
             let (address, served_after) = (IpAddr::from([10, 0, 1, last]), Some(Duration(after)));
             let stale = Spans::default();

@@ -79,16 +79,8 @@ mod tests {
 
     #[test]
     fn the_last_lines_are_those_of_the_hosts_concerned() {
-        let line = |at: u64, host| Line {
-            at: Moment(at),
-            host,
-            columns: "..".to_owned(),
-            kind: "said".to_owned(),
-            text: at.to_string(),
-            hash: 0,
-        };
-        let lines =
-            [line(1, Some(HostId(1))), line(2, Some(HostId(0))), line(3, None), line(4, Some(HostId(1)))];
+        let line = |at: u64, host| Line { text: at.to_string(), ..Line::bare(at, host, "said") };
+        let lines = [line(1, Some(1)), line(2, Some(0)), line(3, None), line(4, Some(1))];
         let shown = last_lines(&lines, Moment(2), &[HostId(1)]);
         assert_eq!(shown.len(), 2);
         assert!(shown[0].ends_with("said 3") && shown[1].ends_with("said 4"), "{shown:?}");

@@ -302,13 +302,7 @@ mod tests {
     }
 
     fn seen(last: u8, after: Option<u64>, out: &[u64], twice: &[u64]) -> AddressOutcome {
-        let spans = |all: &[u64]| Spans {
-            total: Duration(all.iter().sum()),
-            longest: Duration(all.iter().copied().max().unwrap_or_default()),
-            longest_at: (!all.is_empty()).then_some(Moment(312_400_000)),
-            count: all.len() as u32,
-            since: None,
-        };
+        let spans = |all| Spans::of(all, Moment(312_400_000));
         AddressOutcome {
             address: [10, 0, 1, last].into(),
             served_after: after.map(Duration),

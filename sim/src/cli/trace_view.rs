@@ -158,11 +158,6 @@ fn moment(text: &str) -> Result<Moment, String> {
 mod tests {
     use super::*;
 
-    fn line(at: u64, host: Option<u32>, kind: &str) -> Line {
-        let (columns, text) = (String::new(), String::new());
-        Line { at: Moment(at), host: host.map(HostId), columns, kind: kind.to_owned(), text, hash: 0 }
-    }
-
     #[test]
     fn lines_are_left_out_by_time_host_and_kind() {
         let view = TraceView {
@@ -171,6 +166,7 @@ mod tests {
             hide: vec!["input".to_owned()],
             ..TraceView::default()
         };
+        let line = Line::bare;
         assert!(view.shows(&line(5, Some(1), "said")) && view.shows(&line(5, None, "power")));
         assert!(!view.shows(&line(4, Some(1), "said")));
         assert!(!view.shows(&line(5, Some(0), "said")));

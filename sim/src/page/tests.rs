@@ -8,10 +8,9 @@ use serde_json::{Value, json};
 use super::data::Data;
 use super::{Heading, write};
 use crate::ctdb::CtdbKit;
-use crate::kit::Kit as _;
 use crate::outcome::Outcome;
 use crate::run::Run;
-use crate::scenario::parse::parse;
+use crate::scenario::command::prepare;
 use crate::scenario::run::play_in;
 
 /// A follower loses power for a while; a nodes file is no such thing.
@@ -25,8 +24,7 @@ const HEADING: Heading<'_> =
     Heading { title: "</script> & \"<b>'", again: "run '</title><!--'", traced: "run --trace" };
 
 fn story() -> Outcome {
-    let scenario = parse::<CtdbKit>(STORY).unwrap_or_else(|problems| panic!("{problems}"));
-    let kit = CtdbKit::new(&scenario.setup).expect("its settings are right");
+    let (kit, scenario) = prepare::<CtdbKit>(STORY).unwrap();
     play_in(Run::recorded(kit, &scenario.setup), &scenario).outcome
 }
 
@@ -64,8 +62,7 @@ fn a_page_knows_hosts_faults_leaders_and_what_clients_saw() {
 
 #[test]
 fn recording_a_run_changes_nothing_in_it() {
-    let scenario = parse::<CtdbKit>(STORY).unwrap_or_else(|problems| panic!("{problems}"));
-    let kit = CtdbKit::new(&scenario.setup).expect("its settings are right");
+    let (kit, scenario) = prepare::<CtdbKit>(STORY).unwrap();
     let plain = play_in(Run::new(kit, &scenario.setup, false), &scenario).outcome;
     assert_eq!(plain.hash, story().hash);
     assert!(plain.recording.is_none());

@@ -76,13 +76,9 @@ fn distance(at: Moment, near: &[Moment]) -> u64 {
 mod tests {
     use super::*;
 
-    fn line(at: u64, host: Option<u32>) -> Line {
-        let (columns, kind, text) = (String::new(), "said".to_owned(), "a thing".to_owned());
-        Line { at: Moment(at), host: host.map(HostId), columns, kind, text, hash: 0 }
-    }
-
     #[test]
     fn of_a_long_trace_the_lines_near_the_trouble_and_all_faults_are_kept() {
+        let line = |at, host| Line { text: "a thing".to_owned(), ..Line::bare(at, host, "said") };
         let lines: Vec<Line> = (0..10).map(|at| line(at, (at != 1).then_some(0))).collect();
         let times = |kept: &TraceLines<'_>| kept.lines.iter().map(|line| line.0.0).collect::<Vec<_>>();
         let all = TraceLines::at_most(9, &lines, &[Moment(5)]);

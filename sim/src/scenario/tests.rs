@@ -7,9 +7,10 @@ use standin_core::text::Problems;
 use super::parse::parse;
 use super::run::{Played, play};
 use super::{Scenario, When};
+use crate::campaign::prepare;
 use crate::kit::Kit;
 use crate::outcome::Verdict;
-use crate::plan::{Generator, NODES_MAX, Overrides, StepAction, expand};
+use crate::plan::{NODES_MAX, Overrides, Step, StepAction};
 use crate::test_protocol::{Poke, TickerFact, TickerKit};
 use crate::world::fault::{Fault, Target};
 use crate::world::ids::HostId;
@@ -177,22 +178,16 @@ fn a_panicking_machine_is_a_crash() {
     assert_eq!(outcome.verdict, Verdict::Crash("5 ticks are too many".to_owned()));
 }
 
-fn refused(text: &str, rendered: &str) {
-    let problems = read(text).err().unwrap_or_default();
-    assert_eq!(problems.render("a.scn", text), rendered);
-}
-
 #[test]
 fn a_scenario_reports_all_its_errors_at_once() {
-    refused(
-        "\
+    let text = "\
 nodes 3
 set evry 5; set Every often
 at 20s powr-off n0
 expect within 40s leder n1
 at 10s crash n3
-",
-        "\
+";
+    let rendered = "\
 a.scn:2:5: there is no setting `evry`
   2 | set evry 5; set Every often
     |     ^^^^
@@ -224,8 +219,8 @@ a.scn:5:14: there is no host `n3`
   5 | at 10s crash n3
     |              ^^
     = expected a host: `n0` to `n2`, or `all`
-",
-    );
+";
+    assert_eq!(read(text).err().unwrap_or_default().render("a.scn", text), rendered);
 }
 
 #[test]
@@ -301,36 +296,16 @@ fn a_plan_reads_back_from_its_text_and_runs_alike() {
     for seed in 1..60 {
         let overrides =
             Overrides { plant: (seed % 2 == 0).then(|| "stalls".to_owned()), ..Overrides::default() };
-        let (settings, own) = (TickerKit::draw_settings, TickerKit::families());
-        let later_settings = TickerKit::draw_later_settings;
-        let dependent_settings = TickerKit::draw_dependent_settings;
-        let (sizes, tuning) = (TickerKit::SIZES, TickerKit::TUNING);
-        let spared = TickerKit::SPARED;
-        let drawn = Generator {
-            sizes,
-            settings,
-            later_settings,
-            dependent_settings,
-            tuning,
-            spared,
-            own,
-            opening: Vec::new(),
-        };
-        let plan = expand(seed, &overrides, &drawn, |_| None);
+        let (kit, plan) = prepare::<TickerKit>(seed, &overrides).unwrap();
         let text = plan.to_string();
         let scenario = read(&text).unwrap_or_else(|problems| panic!("{}", problems.render("plan", &text)));
         assert_eq!(scenario.setup, plan.setup);
         let (last, steps) = scenario.steps.split_last().unwrap_or_else(|| panic!("{text}"));
         assert_eq!((last.at, &last.deed), (plan.heal_at, &StepAction::Fault(Fault::Heal)));
-        assert!(
-            steps
-                .iter()
-                .map(|step| (step.at, &step.deed))
-                .eq(plan.steps.iter().map(|step| (step.at, &step.deed)))
-        );
+        let timed = |step: &Step<Poke>| (step.at, step.deed.clone());
+        assert!(steps.iter().map(timed).eq(plan.steps.iter().map(timed)));
 
-        let kit = || TickerKit::new(&plan.setup).unwrap_or_else(|wrong| panic!("{wrong:?}"));
-        let (one, other) = (crate::run::play(kit(), &plan, false), play(kit(), &scenario, false).outcome);
+        let (one, other) = (crate::run::play(kit, &plan, false), play(kit, &scenario, false).outcome);
         assert_eq!((one.hash, one.verdict), (other.hash, other.verdict), "{text}");
     }
 }

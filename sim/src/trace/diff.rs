@@ -25,21 +25,13 @@ pub fn first_difference(one: &[Line], other: &[Line]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::world::time::Moment;
-
-    fn line(at: u64, kind: &str) -> Line {
-        let (columns, text) = (String::new(), String::new());
-        Line { at: Moment(at), host: None, columns, kind: kind.to_owned(), text, hash: at }
-    }
 
     #[test]
     fn the_first_difference_is_shown_with_what_came_before() {
-        let one = [line(1, "a"), line(2, "b")];
-        let other = [line(1, "a"), line(3, "b")];
+        let one = [Line::bare(1, None, "a"), Line::bare(2, None, "b")];
+        let other = [Line::bare(1, None, "a"), Line::bare(3, None, "b")];
         let shown = first_difference(&one, &other).unwrap_or_default();
-        assert!(
-            shown.contains("agree for 1 lines") && shown.contains("0.000002") && shown.contains("0.000003")
-        );
+        assert!(["agree for 1 lines", "0.000002", "0.000003"].iter().all(|it| shown.contains(it)), "{shown}");
         assert_eq!(first_difference(&one, &one), None);
         assert!(first_difference(&one, &one[..1]).unwrap_or_default().contains("(ended)"));
     }

@@ -33,6 +33,15 @@ pub struct Line {
     pub hash: u64,
 }
 
+#[cfg(test)]
+impl Line {
+    /// A line of a kind, without columns or words.
+    pub(crate) fn bare(at: u64, host: Option<u32>, kind: &str) -> Self {
+        let (columns, text) = Default::default();
+        Self { at: Moment(at), host: host.map(HostId), columns, kind: kind.to_owned(), text, hash: at }
+    }
+}
+
 /// ` 27.100000  n1  .#.  node-dead pnn 0 keepalive`.
 impl fmt::Display for Line {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

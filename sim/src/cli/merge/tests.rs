@@ -24,11 +24,7 @@ fn outcome(seed: u64) -> Outcome {
     });
     let drawn = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let samples = |shift: u32| (0..seed % 7).map(|n| (drawn >> shift) / (n + 1)).collect::<Vec<u64>>();
-    let spans = |longest: u64| Spans {
-        longest: Duration(longest),
-        longest_at: (longest > 0).then_some(Moment(seed)),
-        ..Spans::default()
-    };
+    let spans = |longest| Spans::of(&[longest], Moment(seed));
     let address = AddressOutcome {
         address: IpAddr::from([10, 0, 0, (seed % 250) as u8]),
         served_after: (!seed.is_multiple_of(5)).then_some(Duration(seed)),

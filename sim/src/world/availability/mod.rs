@@ -283,6 +283,14 @@ impl Watched {
 }
 
 impl Spans {
+    /// Stretches of these microseconds, all over; the longest began `at`.
+    #[cfg(test)]
+    pub(crate) fn of(all: &[u64], at: Moment) -> Self {
+        let (total, longest) = (Duration(all.iter().sum()), Duration(*all.iter().max().unwrap_or(&0)));
+        let longest_at = (longest > Duration::ZERO).then_some(at);
+        Self { total, longest, longest_at, count: all.len() as u32, since: None }
+    }
+
     /// From `now` on it is so, or is not.
     fn set(&mut self, now: Moment, so: bool) {
         if so && self.since.is_none() {
