@@ -67,9 +67,9 @@ pub fn run_seed<K: Kit>(seed: u64, overrides: &Overrides, keep_trace: bool) -> R
 /// Two runs of one seed that were not the same.
 #[derive(Clone, Debug)]
 pub struct Difference {
-    /// What came of the first.
+    /// The outcome of the first run.
     pub first: Box<Outcome>,
-    /// Where the second parts from it.
+    /// Where the second run parts from the first.
     pub what: String,
 }
 
@@ -132,12 +132,12 @@ impl<T> ReorderBuffer<T> {
         Self { next: 0, waiting: BTreeMap::new() }
     }
 
-    /// The one numbered `place` is finished.
+    /// The item numbered `place` is finished.
     pub fn put(&mut self, place: u64, item: T) {
         self.waiting.insert(place, item);
     }
 
-    /// The next one in order, if it is finished.
+    /// The next item in order, if it is finished.
     pub fn take(&mut self) -> Option<T> {
         let item = self.waiting.remove(&self.next)?;
         self.next += 1;
@@ -207,7 +207,7 @@ impl CampaignHash {
 /// The failures of one signature.
 #[derive(Clone, Debug)]
 pub struct Group<'a> {
-    /// The first of them.
+    /// The first failure.
     pub first: &'a Failure,
     /// Their seeds, in the order they ran.
     pub seeds: Vec<u64>,

@@ -84,12 +84,12 @@ pub trait Checker<M: Machine> {
     /// The promise that broke.
     fn news(&mut self, world: &World<M>, news: &News<M>) -> Result<(), Violation>;
 
-    /// When it wants to look by itself.
+    /// When the checker wants to look by itself.
     fn due(&self) -> Option<Moment> {
         None
     }
 
-    /// The time it asked for has come.
+    /// The time that the checker asked for has come.
     ///
     /// # Errors
     /// The promise that broke.
@@ -105,7 +105,7 @@ pub trait Checker<M: Machine> {
         Ok(())
     }
 
-    /// How many single promises it has looked at.
+    /// How many single promises the checker has looked at.
     fn looked(&self) -> u64 {
         0
     }

@@ -23,10 +23,10 @@ const SHOWN: usize = 12;
 pub trait Model: Clone + Debug + Default + Eq + Hash {
     /// What a client asks.
     type Request: Clone + Debug;
-    /// What it is answered.
+    /// What the client is answered.
     type Answer: Clone + Debug + PartialEq;
 
-    /// Does it.
+    /// Carries a request out.
     fn apply(&mut self, request: &Self::Request) -> Self::Answer;
 }
 
@@ -63,8 +63,9 @@ pub struct History<M: Model> {
 }
 
 impl<M: Model> History<M> {
-    /// A client asks; returns the operation's number. One that is never answered may take effect at any later
-    /// time, or never, which makes the search long: leave out reads without an answer, and what was refused.
+    /// A client asks; returns the operation's number. An operation that is never answered may take effect at
+    /// any later time, or never, which makes the search long: leave out reads without an answer, and what was
+    /// refused.
     pub fn ask(&mut self, at: Moment, request: M::Request) -> usize {
         self.recorded += 1;
         self.operations.push(Operation {
@@ -87,7 +88,7 @@ impl<M: Model> History<M> {
         (operation.answered, operation.answer) = (at, Some(answer));
     }
 
-    /// Judges it, in parts between which no operation is under way.
+    /// Judges the history, in parts between which no operation is under way.
     ///
     /// # Errors
     /// `linearizable` if no order explains the answers; `history-too-hard` if the search was given up.

@@ -166,7 +166,7 @@ pub struct ColumnMeaning {
     pub well: bool,
 }
 
-/// What one host at a time should do.
+/// A duty: what one host at a time should do.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Duty {
     /// In a few words; the same at any time.
@@ -230,7 +230,7 @@ impl WrongSetting {
         Self { name: name.to_owned(), what: format!("there is no setting `{name}`"), expected, nearest }
     }
 
-    /// There is, but not with that value.
+    /// The setting cannot have that value.
     #[must_use]
     pub fn value(name: &str, value: &str, expected: &str) -> Self {
         let (name, what) = (name.to_owned(), format!("`{name}` cannot be `{value}`"));

@@ -1,5 +1,5 @@
-//! What a page about a run shows beyond its trace: each host's state over time, who did what one host
-//! should do, faults with their ends, and what clients saw.
+//! What a page about a run shows beyond its trace: each host's state over time, which host had each
+//! duty, faults with their ends, and what clients saw.
 
 use std::net::IpAddr;
 
@@ -19,7 +19,7 @@ pub struct Recording {
     pub legend: &'static [ColumnMeaning],
     /// One character a member, as in the trace, whenever one changed.
     pub columns: Vec<(Moment, String)>,
-    /// What one host at a time should do.
+    /// The protocol's duties, each for one host at a time.
     pub duties: Vec<DutyHistory>,
     /// In order of time.
     pub faults: Vec<FaultSpan>,
@@ -27,7 +27,7 @@ pub struct Recording {
     pub addresses: Vec<(IpAddr, Vec<Sighting>)>,
 }
 
-/// Which hosts did what one host at a time should do.
+/// Which hosts had a duty, over time.
 #[derive(Clone, Debug)]
 pub struct DutyHistory {
     /// In a few words.

@@ -124,7 +124,7 @@ impl<K: Kit> Run<K> {
         place.is_some_and(|place| self.recent.contains(&(host, place)))
     }
 
-    /// Forgets who noticed what.
+    /// Forgets which host noticed what.
     pub fn forget_recent(&mut self) {
         self.recent.clear();
     }
@@ -275,7 +275,7 @@ impl<K: Kit> Run<K> {
         }
     }
 
-    /// What came of it.
+    /// The run's outcome.
     #[must_use]
     pub fn outcome(mut self, verdict: Option<Verdict>) -> Outcome {
         self.trace_inputs();

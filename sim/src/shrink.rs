@@ -18,11 +18,11 @@ const LEAST_WAIT: Duration = Duration::from_secs(5);
 /// A plan that fails, with little in it that could be left out.
 #[derive(Clone, Debug)]
 pub struct Shrunk<A> {
-    /// What is left.
+    /// The smallest plan that still fails.
     pub plan: Plan<A>,
-    /// How it fails.
+    /// How that plan fails.
     pub verdict: Verdict,
-    /// How many runs it took.
+    /// How many runs the shrinking took.
     pub runs: u32,
 }
 

@@ -38,7 +38,7 @@ pub(super) struct Participant {
 }
 
 impl Participant {
-    /// A kit's, if what is asked for can be done with it.
+    /// A kit's protocol, if the options fit the kit.
     pub(super) fn of<K: Kit>(args: &Sim) -> Result<Self, Refusal> {
         let overrides = args.overrides::<K>()?;
         prepare::<K>(args.from, &Overrides { families: Some(Vec::new()), ..overrides.clone() })?;
@@ -53,7 +53,7 @@ impl Participant {
     }
 }
 
-/// Runs it; the answer is the worst failure's exit status. Several protocols take turns, seed by
+/// Runs a campaign; the answer is the worst failure's exit status. Several protocols take turns, seed by
 /// seed: of two the first has the odd ones.
 pub(super) fn run(
     program: Program<'_>,

@@ -53,7 +53,7 @@ impl Seeds {
         self.from + (self.seeds - 1)
     }
 
-    /// A part of them. Parts are alike in size, to within a seed; `None` if there are more parts than seeds.
+    /// The seeds of a part. Parts are alike in size, to within a seed; `None` if they outnumber the seeds.
     pub(super) fn part(self, part: Part) -> Option<Self> {
         let before = |parts: u32| {
             let seeds = u128::from(self.seeds) * u128::from(parts) / u128::from(part.of);
@@ -133,7 +133,7 @@ impl MergeData {
     }
 }
 
-/// Whose runs they were.
+/// The program, options and protocol of some runs.
 pub(super) struct Runs<'a> {
     pub(super) program: Program<'a>,
     pub(super) args: &'a Sim,
@@ -143,7 +143,7 @@ pub(super) struct Runs<'a> {
 }
 
 impl ProtocolResult {
-    /// Of the seeds `from` that on; the hash of each if this is to be merged.
+    /// The result of the seeds from `from` on; with each one's hash if it is to be merged.
     pub(super) fn new(runs: &Runs<'_>, from: u64, totals: &Totals, hashes: Option<&[u64]>) -> Self {
         let Runs { program, args, protocol, checks, overrides } = *runs;
         let args = args.bare();
@@ -229,7 +229,7 @@ impl CampaignFile {
         if worst == 0 && self.interrupted { INTERRUPTED } else { worst }
     }
 
-    /// Writes it. With one protocol its fields stand at the top too, where they were before there was a list.
+    /// Writes the file. A single protocol's fields stand at the top too, for readers that know no list.
     pub(super) fn write(&self, out: &mut dyn Write) -> io::Result<()> {
         let mut told = serde_json::to_value(self)?;
         if let [only] = &self.protocols[..]

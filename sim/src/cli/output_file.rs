@@ -18,7 +18,7 @@ pub struct AtomicFile {
 }
 
 impl AtomicFile {
-    /// Begins one; refused now rather than after an hour's work.
+    /// Begins a file; refused now rather than after an hour's work.
     pub fn begin(to: &Path) -> Result<Self, Refusal> {
         let refuse = |why: String| Refusal::file(to, &why);
         // What a link names is replaced, not the link; a device or a pipe is written to.
@@ -50,7 +50,7 @@ impl AtomicFile {
     }
 }
 
-/// What was not finished is not left behind.
+/// A file that was not finished is not left behind.
 impl Drop for AtomicFile {
     fn drop(&mut self) {
         // After a rename there is nothing to remove.

@@ -17,7 +17,7 @@ pub struct Paint {
 }
 
 impl Paint {
-    /// None.
+    /// No colours.
     pub const PLAIN: Self = Self { on: false };
 
     /// Colours for standard output: on a terminal, unless `NO_COLOR` is set.
@@ -41,7 +41,7 @@ impl Paint {
         self.with("1;32", text)
     }
 
-    /// For what did not.
+    /// For what failed.
     pub fn bad(self, text: &str) -> String {
         self.with("1;31", text)
     }

@@ -163,7 +163,7 @@ fn run_closely(
     (program.protocol(protocol.name)?.closely)(program, file, &text, asked)
 }
 
-/// The same of one protocol.
+/// [`run_closely`], once the scenario's protocol is known.
 pub(super) fn closely<K: Kit>(
     program: Program<'_>,
     file: &Path,

@@ -58,7 +58,7 @@ fn participants(program: Program<'_>, args: &Sim) -> Result<Vec<Participant>, Re
     Ok(all.into_iter().flatten().collect())
 }
 
-/// The same of one protocol.
+/// Does what `sim` was asked for, with one protocol.
 pub(super) fn alone<K: Kit>(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
     if args.lists_families() {
         print(&families::<K>().iter().map(|name| format!("{name}\n")).collect::<String>());

@@ -24,7 +24,7 @@ use crate::trace::Line;
 
 const EXITS_SHOWN: usize = 5;
 
-/// Runs it; the answer is the verdict's exit status.
+/// Runs a seed; the answer is the verdict's exit status.
 pub(super) fn run<K: Kit>(
     program: Program<'_>,
     args: &Sim,

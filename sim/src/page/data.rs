@@ -21,7 +21,7 @@ const WORLD_LEGEND: [ColumnMeaning; 4] = [
     ColumnMeaning { shown: '~', means: "slow", well: false },
 ];
 
-/// All of it.
+/// All that a page shows.
 #[derive(Debug, Serialize)]
 pub(super) struct Data<'a> {
     #[serde(flatten)]
@@ -61,7 +61,7 @@ struct Failure<'a> {
     expected: &'a str,
 }
 
-/// What one host at a time should do, and who did it: a public address, or a duty of the protocol.
+/// What one host at a time should do, and which did it: a public address, or a duty of the protocol.
 #[derive(Debug, Serialize)]
 pub(super) struct Service {
     /// `10.1.0.10`, or `leader`.

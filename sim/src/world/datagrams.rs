@@ -133,7 +133,7 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// One arrives, if its socket is still there.
+    /// A datagram arrives, if its socket is still there.
     pub(super) fn datagram_arrives(&mut self, flight: InFlight) {
         let InFlight { to, on, datagram } = flight;
         let there = &self.hosts[to.index()];

@@ -50,7 +50,7 @@ pub enum DiskJob {
 /// Bytes that are damaged together.
 const BLOCK: usize = 512;
 
-/// At least one of the two is there.
+/// A file has durable content, unsynced content, or both.
 #[derive(Clone, Debug, Default)]
 struct File {
     durable: Option<Vec<u8>>,

@@ -21,9 +21,9 @@ pub const WATCHED: &str = "watched-";
 /// One host, or every member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
-    /// This one.
+    /// This host.
     One(HostId),
-    /// All that run a daemon.
+    /// All hosts that run a daemon.
     All,
 }
 
@@ -41,9 +41,9 @@ pub enum CutScope {
 /// The address that a fault concerns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AddressRef {
-    /// This one.
+    /// This address.
     Given(IpAddr),
-    /// The one of this number among those the client watches, counted from 0 and round again;
+    /// The address of this number among those the client watches, counted from 0 and round again;
     /// for plans drawn without knowing the addresses.
     Watched(u32),
 }
@@ -69,7 +69,7 @@ pub enum Fault {
     Resume(Target),
     /// The whole host sleeps; its clock will have jumped.
     Suspend(Target),
-    /// It wakes.
+    /// The host wakes.
     Wake(Target),
     /// Every input is taken this much late; zero ends it.
     Slow(Target, Duration),
@@ -90,13 +90,13 @@ pub enum Fault {
     CablePlug(Target, Net),
     /// A network stops carrying these ways.
     Cut(Net, CutScope),
-    /// It carries them again.
+    /// The network carries them again.
     Mend(Net, CutScope),
     /// Cut and mended in turn.
     Flap {
-        /// Where.
+        /// The network.
         net: Net,
-        /// What.
+        /// The ways that flap.
         ways: CutScope,
         /// How long it is cut.
         down: Duration,
@@ -113,7 +113,7 @@ pub enum Fault {
     Garbage(HostId, HostId),
     /// The disk takes no more.
     DiskFull(Target),
-    /// It does again.
+    /// The disk has room again.
     DiskFree(Target),
     /// An address is deleted by hand, wherever on the host it is; a primary's secondaries go
     /// with it.
@@ -125,7 +125,7 @@ pub enum Fault {
     Readdress(Target),
     /// The kernel takes no further address, as where IPv6 is off.
     AddressesRefuse(Target),
-    /// It does again.
+    /// The kernel takes addresses again.
     AddressesAccept(Target),
     /// Whether the kernel promotes a secondary when its primary goes.
     Promote(Target, bool),
@@ -138,11 +138,11 @@ pub enum Fault {
     LockLost,
     /// The locks' storage answers no host.
     LockStall,
-    /// It answers again.
+    /// The locks' storage answers again.
     LockUnstall,
     /// The locks' storage cannot be reached from here, and gives no error.
     LockUnreachable(Target),
-    /// It can again.
+    /// The locks' storage can be reached again.
     LockReachable(Target),
     /// Everything above is undone.
     Heal,

@@ -10,7 +10,7 @@ use super::{Event, World};
 /// What a host's guard was told. Without a lease it has nothing to do.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Guard {
-    /// Whether there is one.
+    /// Whether the host has a guard.
     runs: bool,
     /// The lease's end, by the host's clock.
     end: Option<Instant>,
@@ -18,7 +18,7 @@ pub(super) struct Guard {
     fence: Duration,
     /// The number of the one live event.
     serial: u32,
-    /// Whether it is under way.
+    /// Whether that event is under way.
     due: bool,
 }
 

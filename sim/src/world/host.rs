@@ -40,7 +40,7 @@ pub struct Host<M: Machine> {
     pub process: Option<Process<M>>,
     /// How often the daemon was started; numbers its lives.
     pub lives: u32,
-    /// Whether it is started again once it has ended by itself.
+    /// Whether the daemon is started again once it has ended by itself.
     pub(super) returns: bool,
     pub(super) guard: Guard,
     /// Its kernel ends public addresses that the daemon does not renew.

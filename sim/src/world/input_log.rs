@@ -191,7 +191,7 @@ impl<M: Machine> World<M> {
         self.log.push(LoggedStep { at: self.now, host, kind, text });
     }
 
-    /// `n2, link 7`: who is at the other end of a daemon's link.
+    /// `n2, link 7`: the host at the other end of a daemon's link.
     fn far_end(&self, host: HostId, link: LinkId) -> String {
         self.link_route(host, link)
             .map_or_else(|| format!("link {}", link.0), |(_, far, _)| format!("{far}, link {}", link.0))

@@ -63,7 +63,7 @@ pub struct Interface {
     pub carrier: bool,
     /// Its addresses: IPv4 primaries, their secondaries, IPv6, each in the order they came.
     pub addresses: Vec<InterfaceAddress>,
-    /// Those to IPv6 networks.
+    /// Its routes to IPv6 networks.
     routes: Vec<PrefixRoute>,
 }
 

@@ -45,7 +45,7 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// Has the kernel do in time what it does by itself. One that sleeps does so when it wakes.
+    /// Has the kernel do in time what it does by itself. A host that sleeps does so when it wakes.
     pub(super) fn schedule_kernel(&mut self, host: HostId) {
         let there = &mut self.hosts[host.index()];
         if let Some(next) = there.kernel.next_change()

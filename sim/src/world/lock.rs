@@ -22,7 +22,7 @@ pub struct Locks {
     /// How long a host waits for silent storage.
     pub patience: Duration,
     held: BTreeMap<String, Holder>,
-    /// In the order they asked.
+    /// Hosts that wait for silent storage, in the order they asked.
     waiting: Vec<Waiting>,
     /// Holders that have lost their lock, and cannot be told yet.
     unaware: Vec<(HostId, String)>,
@@ -34,7 +34,7 @@ pub struct Locks {
 #[derive(Clone, Copy, Debug)]
 struct Holder {
     host: HostId,
-    /// It let go or died, but the storage has not heard of it.
+    /// The holder let go or died, but the storage has not heard of it.
     gone: bool,
 }
 
@@ -48,7 +48,7 @@ struct Waiting {
 /// How a host reaches the storage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Storage {
-    /// It answers.
+    /// The storage answers.
     Fine,
     /// No answer, no error.
     Silent,
@@ -136,7 +136,7 @@ impl Locks {
         self.hear_of_the_gone();
     }
 
-    /// Those whose patience is over by `now` give up.
+    /// The hosts whose patience is over by `now` give up.
     pub fn give_up(&mut self, now: Moment) -> Vec<News> {
         let over = self.waiting.extract_if(.., |waiting| waiting.until <= now);
         over.map(|Waiting { host, name, .. }| News { host, name, news: LockNews::TimedOut }).collect()
@@ -154,17 +154,17 @@ impl Locks {
         self.settle()
     }
 
-    /// Fault: the lock vanishes under its holder. Says who must be told now.
+    /// Fault: the lock vanishes under its holder. Says which hosts must be told now.
     pub fn lose(&mut self, name: &str) -> Vec<News> {
         self.lose_those(|held, _| held == name)
     }
 
-    /// Fault: every lock vanishes under its holder. Says who must be told now.
+    /// Fault: every lock vanishes under its holder. Says which hosts must be told now.
     pub fn lose_all(&mut self) -> Vec<News> {
         self.lose_those(|_, _| true)
     }
 
-    /// The storage revokes all a host holds: its lease ran out. Says who must be told now.
+    /// The storage revokes all a host holds: its lease ran out. Says which hosts must be told now.
     pub fn revoke(&mut self, host: HostId) -> Vec<News> {
         self.lose_those(|_, holder| holder == host)
     }
@@ -199,8 +199,8 @@ impl Locks {
         }
     }
 
-    /// What the reachable can be told after a change: first who let go, then who lost, then the
-    /// answers to those who wait.
+    /// The news for hosts that reach the storage, after a change. Locks that were let go are freed first;
+    /// then come lost locks, then the answers to waiting hosts.
     fn settle(&mut self) -> Vec<News> {
         self.hear_of_the_gone();
         let mut all = Vec::new();

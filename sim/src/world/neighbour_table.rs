@@ -149,7 +149,7 @@ impl Neighbour {
         }
     }
 
-    /// What it is after it did what is [`due`](Self::due), if `answering` are those who would
+    /// The entry after it did what is [`due`](Self::due), if `answering` are the hosts that would
     /// answer then, the nearest first.
     #[must_use]
     pub fn next(self, answering: &[HostId], reachable: &mut ReachableTime) -> Self {
@@ -172,7 +172,7 @@ impl Neighbour {
         }
     }
 
-    /// What it is after it heard `host` announce the address.
+    /// The entry after the client heard `host` announce the address.
     #[must_use]
     pub fn announced(self, host: HostId, now: Moment) -> Self {
         if self.host() == Some(host) { self } else { Self::Delay { host, until: now + DELAY } }

@@ -1,6 +1,6 @@
 //! Connections without a machine behind them: an operator's tool on a local socket, a foreign host.
 //!
-//! What one sends is given when it dials, and sent once the connection opens; what it receives is
+//! What such a connection sends is given when it dials, and sent once the connection opens; what it receives is
 //! kept for checkers to read.
 
 use std::net::IpAddr;
@@ -21,7 +21,7 @@ pub enum ConnectionState {
     Dialling,
     /// Open.
     Open,
-    /// No more.
+    /// Closed, for this reason.
     Closed(Why),
 }
 
@@ -40,7 +40,7 @@ pub struct ScriptedConnection {
     pub born: Moment,
     /// What it sends once it opens.
     pub says: Vec<u8>,
-    /// It closes once that is sent.
+    /// Whether it closes once `says` is sent.
     hangs_up: bool,
     pub(super) end: EndRef,
 }
@@ -95,7 +95,7 @@ impl<M: Machine> World<M> {
         self.tcp_send(end, buffer);
     }
 
-    /// Closes it.
+    /// Closes a connection.
     pub fn scripted_close(&mut self, id: ScriptedConnectionId) {
         let connection = &mut self.scripted[id.0 as usize];
         if !matches!(connection.standing, ConnectionState::Closed(_)) {
@@ -114,13 +114,13 @@ impl<M: Machine> World<M> {
         &self.scripted[id.0 as usize]
     }
 
-    /// How many there have been.
+    /// How many scripted connections there have been.
     #[must_use]
     pub fn scripted_connection_count(&self) -> u32 {
         self.scripted.len() as u32
     }
 
-    /// How many are open, or being opened.
+    /// How many scripted connections are open, or being opened.
     #[must_use]
     pub fn scripted_connections_open(&self) -> usize {
         self.scripted

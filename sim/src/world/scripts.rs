@@ -2,7 +2,7 @@
 //!
 //! What a script does is the protocol's business: the world asks its
 //! [`Translator`](super::Translator) when one starts ([`ScriptRun`] in, [`ScriptOutcome`] out)
-//! and does it when the script ends. One that is ended before (by its limit, by the daemon, or
+//! and does it when the script ends. A script that is ended before (by its limit, by the daemon, or
 //! with the daemon) has done nothing.
 
 use standin_core::host::{Placed, Script, ScriptEnd};
@@ -78,11 +78,11 @@ impl Default for ScriptOutcome {
 /// Something a script does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ScriptAction {
-    /// It puts an address on an interface.
+    /// The script puts an address on an interface.
     Add(Placed),
-    /// It takes an address off an interface.
+    /// The script takes an address off an interface.
     Drop(Placed),
-    /// It sets the interface of this name up.
+    /// The script sets the interface of this name up.
     InterfaceUp(String),
     /// A program it starts connects to this socket, writes these bytes and closes, without
     /// waiting for an answer.
@@ -92,13 +92,13 @@ pub enum ScriptAction {
 /// What is wrong with a script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScriptFault {
-    /// It takes this much longer.
+    /// The script takes this much longer.
     Slow(Duration),
-    /// It exits with this status and has done nothing.
+    /// The script exits with this status and has done nothing.
     Fails(u8),
-    /// It does all it should, then exits with this status.
+    /// The script does all it should, then exits with this status.
     FailsLate(u8),
-    /// It never ends by itself.
+    /// The script never ends by itself.
     Hangs,
 }
 

@@ -33,11 +33,11 @@ use super::time::{Moment, micros};
 #[derive(Clone, Debug)]
 pub struct Client {
     reachable: ReachableTime,
-    /// Where the way is not open.
+    /// The hosts to which the way is not open.
     paths: BTreeMap<HostId, Path>,
     distances: BTreeMap<HostId, Duration>,
     watched: BTreeMap<IpAddr, Watched>,
-    /// Whether what is watched from now on is written down.
+    /// Whether addresses that are watched from now on get a history.
     keeps_history: bool,
 }
 
@@ -109,7 +109,7 @@ pub struct Summary {
 #[derive(Clone, Debug)]
 struct Watched {
     entry: Neighbour,
-    /// Those who would answer, the nearest first, since the last change.
+    /// The hosts that would answer, the nearest first, since the last change.
     answering: Vec<HostId>,
     /// When the client began to ask.
     since: Moment,
@@ -145,7 +145,7 @@ impl Client {
         self.holders_changed(now, address, lan)
     }
 
-    /// Whether it asks an address.
+    /// Whether the client asks an address.
     #[must_use]
     pub fn watches(&self, address: IpAddr) -> bool {
         self.watched.contains_key(&address)

@@ -12,14 +12,14 @@ use crate::world::neighbour_table::Lan;
 use crate::world::time::Moment;
 use crate::world::{Event, World};
 
-/// The client, who holds which address, and the addresses it asks for.
+/// The client, the addresses it asks for, and the hosts that hold them.
 #[derive(Clone, Debug)]
 pub(in crate::world) struct Prober {
     /// Each once, in the order of [`World::watch`].
     watched: Vec<IpAddr>,
     lan: Lan,
     pub(super) client: Client,
-    /// What it was last told of each member.
+    /// What the client was last told of each member.
     told: Vec<KnownHost>,
     /// When the one scheduled look happens.
     due: Option<Moment>,

@@ -120,7 +120,7 @@ impl Kernel {
             let ended = interface.addresses.iter().filter(|held| is_over(held.ends));
             over.extend(ended.map(|held| interface.placed(held)));
         }
-        // One of them may have gone with another.
+        // A secondary may have gone with its primary.
         facts.extend(over.iter().flat_map(|placed| self.drop_address(placed).unwrap_or_default()));
         facts
     }

@@ -37,7 +37,7 @@ impl Interface {
         }
     }
 
-    /// An address has gone, or has no part in the route any more. One that had an end leaves the route its own.
+    /// An address has gone, or has no part in the route any more. An address with an end leaves the route as it is.
     pub(super) fn leave_route(&mut self, held: &InterfaceAddress) {
         if held.ends.is_some() || !held.prefix_route {
             return;

@@ -34,7 +34,7 @@ pub(in crate::world) struct Way {
     seen: u64,
     /// Whose segments, of the two ends, reach the other kernel.
     open: [bool; 2],
-    /// The connection's.
+    /// The connection's serial number.
     serial: u32,
 }
 
@@ -215,7 +215,7 @@ impl Conns {
         live.map(|(slot, (_, &serial))| ConnId { slot: slot as u32, serial }).collect()
     }
 
-    /// How many there are.
+    /// How many connections there are.
     pub(in crate::world) fn len(&self) -> usize {
         self.slots.len() - self.free.len()
     }

@@ -28,7 +28,7 @@ impl<M: Machine> World<M> {
         theirs.iter().all(|&(_, opened)| opened < heard).then_some(heard)
     }
 
-    /// Every connection between daemons that the second has accepted: (who dialled, who accepted).
+    /// Every connection between daemons that the second has accepted: (dialler, acceptor).
     pub fn links_accepted(&self) -> impl Iterator<Item = (HostId, HostId)> {
         let accepted = self.conns.live().filter(|(conn, origins)| {
             let (dialled, accepted) = (conn.owner(Side::Dialler), conn.owner(Side::Acceptor));
