@@ -1,7 +1,6 @@
 //! `scenario run`, `check`, `list` and `accept`: files in, text and a status out.
 
 use std::ffi::OsStr;
-use std::fmt::Write as _;
 use std::fs;
 use std::io::{self, Read as _, Write};
 use std::path::{Path, PathBuf};
@@ -317,8 +316,7 @@ impl Report {
 impl std::fmt::Display for Report {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         for Kept { text, after, .. } in &self.kept {
-            let mut time = String::new();
-            write!(time, "+{}.{:03}s", after.0 / 1_000_000, after.0 / 1_000 % 1_000)?;
+            let time = format!("+{}s", snapshot::seconds(Moment(after.0)));
             writeln!(f, "kept  {time:>12}  {text}")?;
         }
         for line in &self.outcome.lines {

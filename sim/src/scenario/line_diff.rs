@@ -5,13 +5,8 @@ const AROUND: usize = 2;
 /// Pairs of lines compared to find the shortest difference; beyond, it is old against new.
 const PAIRS_MAX: usize = 4_000_000;
 
-/// A line of one text, of the other, or of both.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Edit<'a> {
-    Same(&'a str),
-    Gone(&'a str),
-    Came(&'a str),
-}
+/// A line with its mark: `-` of the old text alone, `+` of the new one, a blank of both.
+type Edit<'a> = (char, &'a str);
 
 /// The lines that differ: `-` only in the old text, `+` only in the new one, a few common lines
 /// around them. After `lines_max` lines only the number of those left is told. `None` if all
@@ -19,7 +14,7 @@ enum Edit<'a> {
 #[must_use]
 pub fn difference(old: &str, new: &str, lines_max: usize) -> Option<String> {
     let edits = edits(&old.lines().collect::<Vec<_>>(), &new.lines().collect::<Vec<_>>());
-    let changed: Vec<_> = edits.iter().map(|edit| !matches!(edit, Edit::Same(_))).collect();
+    let changed: Vec<_> = edits.iter().map(|(mark, _)| *mark != ' ').collect();
     if !changed.contains(&true) {
         return None;
     }
@@ -28,7 +23,7 @@ pub fn difference(old: &str, new: &str, lines_max: usize) -> Option<String> {
         changed[first..last].contains(&true)
     };
     let (mut text, mut shown, mut left, mut gap) = (String::new(), 0, 0, false);
-    for (at, edit) in edits.iter().enumerate() {
+    for (at, (mark, line)) in edits.iter().enumerate() {
         if !near(at) {
             gap = true;
             continue;
@@ -40,11 +35,6 @@ pub fn difference(old: &str, new: &str, lines_max: usize) -> Option<String> {
         if std::mem::take(&mut gap) {
             text.push_str("  …\n");
         }
-        let (mark, line) = match edit {
-            Edit::Same(line) => (' ', line),
-            Edit::Gone(line) => ('-', line),
-            Edit::Came(line) => ('+', line),
-        };
         text.push_str(&format!("  {mark} {line}\n"));
         shown += 1;
     }
@@ -59,14 +49,14 @@ fn edits<'a>(old: &[&'a str], new: &[&'a str]) -> Vec<Edit<'a>> {
     let (mine, yours) = (&old[before..], &new[before..]);
     let after = mine.iter().rev().zip(yours.iter().rev()).take_while(|(one, other)| one == other).count();
     let (mine, yours) = (&mine[..mine.len() - after], &yours[..yours.len() - after]);
-    let mut edits: Vec<_> = old[..before].iter().map(|&line| Edit::Same(line)).collect();
+    let mut edits: Vec<_> = old[..before].iter().map(|&line| (' ', line)).collect();
     if mine.len().saturating_mul(yours.len()) <= PAIRS_MAX {
         shortest(mine, yours, &mut edits);
     } else {
-        edits.extend(mine.iter().map(|&line| Edit::Gone(line)));
-        edits.extend(yours.iter().map(|&line| Edit::Came(line)));
+        edits.extend(mine.iter().map(|&line| ('-', line)));
+        edits.extend(yours.iter().map(|&line| ('+', line)));
     }
-    edits.extend(old[old.len() - after..].iter().map(|&line| Edit::Same(line)));
+    edits.extend(old[old.len() - after..].iter().map(|&line| (' ', line)));
     edits
 }
 
@@ -86,15 +76,15 @@ fn shortest<'a>(old: &[&'a str], new: &[&'a str], edits: &mut Vec<Edit<'a>>) {
     let (mut i, mut j) = (0, 0);
     while i < old.len() || j < new.len() {
         if i < old.len() && j < new.len() && old[i] == new[j] {
-            edits.push(Edit::Same(old[i]));
+            edits.push((' ', old[i]));
             (i, j) = (i + 1, j + 1);
         } else if j == new.len()
             || (i < old.len() && common[(i + 1) * width + j] >= common[i * width + j + 1])
         {
-            edits.push(Edit::Gone(old[i]));
+            edits.push(('-', old[i]));
             i += 1;
         } else {
-            edits.push(Edit::Came(new[j]));
+            edits.push(('+', new[j]));
             j += 1;
         }
     }

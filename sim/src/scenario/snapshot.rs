@@ -108,7 +108,7 @@ fn short(line: &Line) -> String {
 }
 
 /// `60.504`.
-fn seconds(at: Moment) -> String {
+pub(super) fn seconds(at: Moment) -> String {
     format!("{}.{:03}", at.0 / 1_000_000, at.0 / 1_000 % 1_000)
 }
 
