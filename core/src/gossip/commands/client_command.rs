@@ -9,6 +9,7 @@ use super::super::resp::{Resp, is, number};
 use super::client_greeting::{bad_name, is_name, set};
 use super::command_spec::CommandSpec;
 use super::command_table::{admin, sub};
+use super::pubsub::Topic;
 use super::{Client, Request, client_kill, client_pause, client_tracking};
 use crate::machine::{Endpoint, LinkId};
 use crate::time::Instant;
@@ -103,7 +104,7 @@ impl Kind {
     pub(super) fn is(self, client: &Client) -> bool {
         let kind = if client.replica.takes_stream() {
             Self::Replica
-        } else if client.listens() {
+        } else if !client.subscriptions.is_empty() {
             Self::Listener
         } else {
             Self::Normal
@@ -114,15 +115,11 @@ impl Kind {
 
 /// A client in the fields of Redis 8. Buffers are the driver's, and count as empty.
 fn describe(now: Instant, link: LinkId, client: &Client) -> String {
-    let channels = |sharded| match sharded {
-        true => client.shard_channels,
-        false => client.channels.len() - client.shard_channels,
-    };
     let mut flags = String::new();
     if client.replica.takes_stream() {
         flags.push('S');
     }
-    if client.listens() {
+    if !client.subscriptions.is_empty() {
         flags.push('P');
     }
     if client.transaction.is_some() {
@@ -149,9 +146,9 @@ fn describe(now: Instant, link: LinkId, client: &Client) -> String {
         end_text(&client.remote),
         end_text(&client.local),
         link.0,
-        channels(false),
-        client.patterns.len(),
-        channels(true),
+        client.subscriptions.of(Topic::Channel).len(),
+        client.subscriptions.of(Topic::Pattern).len(),
+        client.subscriptions.of(Topic::Shard).len(),
         client.transaction.as_ref().map_or(-1, |queued| queued.requests().len() as i64),
         client.watched.len(),
         client.requests.held(),

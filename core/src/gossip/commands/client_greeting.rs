@@ -106,7 +106,7 @@ pub(super) fn quit(machine: &mut Gossip, call: &mut Request<'_>) {
 /// As if the client had just come.
 pub(super) fn reset(machine: &mut Gossip, call: &mut Request<'_>) {
     machine.discard(call.link);
-    machine.unsubscribe_all(call.link);
+    machine.clients.unsubscribe_all(call.link);
     if let Some(client) = machine.clients.all.get_mut(&call.link) {
         client.resp = Resp::Two;
         client.name.clear();

@@ -2,6 +2,7 @@
 
 use super::super::machine::Gossip;
 use super::command_spec::{CommandSpec, Flags, KeyPositions};
+use super::pubsub::Topic::{Channel, Pattern, Shard};
 use super::{
     Request, acl, client_command, client_greeting, cluster, command_list, config_command, empty_keyspace,
     functions, info, key_commands, login, pubsub, register_commands, replica_commands, transactions,
@@ -15,10 +16,13 @@ pub(super) const A: Flags = Flags::ADMIN;
 pub(super) const MAY: Flags = Flags::MAY_REPLICATE;
 pub(super) const ENDS: Flags = Flags::ENDS_MULTI.union(Flags::FAST);
 pub(super) const LISTEN: Flags = Flags::PUBSUB.union(Flags::WHILE_LISTENING);
+const PUBLISH: Flags = Flags::PUBSUB.union(F).union(MAY);
 pub(super) const ONE: KeyPositions = KeyPositions::At(1, 1, 1);
 pub(super) const TWO: KeyPositions = KeyPositions::At(1, 2, 1);
 pub(super) const ALL: KeyPositions = KeyPositions::At(1, -1, 1);
 pub(super) const SECOND: KeyPositions = KeyPositions::At(2, 2, 1);
+const ONE_CHANNEL: KeyPositions = KeyPositions::Channels(1, 1);
+const CHANNELS: KeyPositions = KeyPositions::Channels(1, -1);
 const NO_KEYS: Flags = Flags::NO_MANDATORY_KEYS;
 pub(super) const BUT_LAST: KeyPositions = KeyPositions::At(1, -2, 1);
 
@@ -129,14 +133,14 @@ pub(super) static TABLE: &[CommandSpec] = &[
     row("discard", 1, ENDS, transactions::discard),
     keyed("watch", -2, ENDS, ALL, transactions::watch),
     row("unwatch", 1, F, transactions::unwatch),
-    row("subscribe", -2, LISTEN, pubsub::subscribe),
-    row("unsubscribe", -1, LISTEN, pubsub::unsubscribe),
-    row("psubscribe", -2, LISTEN, pubsub::psubscribe),
-    row("punsubscribe", -1, LISTEN, pubsub::punsubscribe),
-    row("publish", 3, Flags::PUBSUB.union(F).union(MAY), pubsub::publish),
-    keyed("ssubscribe", -2, LISTEN, KeyPositions::Channels(1, -1), pubsub::ssubscribe),
-    keyed("sunsubscribe", -1, LISTEN, KeyPositions::Channels(1, -1), pubsub::sunsubscribe),
-    keyed("spublish", 3, Flags::PUBSUB.union(F).union(MAY), KeyPositions::Channels(1, 1), pubsub::spublish),
+    row("subscribe", -2, LISTEN, |machine, call| pubsub::subscribe(machine, call, Channel)),
+    row("unsubscribe", -1, LISTEN, |machine, call| pubsub::unsubscribe(machine, call, Channel)),
+    row("psubscribe", -2, LISTEN, |machine, call| pubsub::subscribe(machine, call, Pattern)),
+    row("punsubscribe", -1, LISTEN, |machine, call| pubsub::unsubscribe(machine, call, Pattern)),
+    row("publish", 3, PUBLISH, |machine, call| pubsub::publish(machine, call, Channel)),
+    keyed("ssubscribe", -2, LISTEN, CHANNELS, |machine, call| pubsub::subscribe(machine, call, Shard)),
+    keyed("sunsubscribe", -1, LISTEN, CHANNELS, |machine, call| pubsub::unsubscribe(machine, call, Shard)),
+    keyed("spublish", 3, PUBLISH, ONE_CHANNEL, |machine, call| pubsub::publish(machine, call, Shard)),
     keyed("get", 2, R.union(F), ONE, register_commands::get),
     keyed("set", -3, W, ONE, register_commands::set),
     keyed("incr", 2, W.union(F), ONE, register_commands::incr),

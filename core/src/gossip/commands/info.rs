@@ -8,6 +8,7 @@ use core::fmt::Write as _;
 use super::super::config::Server;
 use super::super::machine::Gossip;
 use super::super::resp::is;
+use super::pubsub::Topic;
 use super::redirection::ip;
 use super::statistics::Calls;
 use super::{CLIENTS_MAX, Request};
@@ -211,9 +212,9 @@ fn stats(machine: &Gossip, _: &Request<'_>, text: &mut String) {
     line!(text, "total_net_output_bytes:{}", machine.clients.statistics.bytes_out);
     line!(text, "total_error_replies:{}", machine.clients.statistics.errors.values().sum::<u64>());
     line!(text, "rejected_connections:{}", machine.clients.refused);
-    line!(text, "pubsub_channels:{}", machine.channels(false).count());
-    line!(text, "pubsub_patterns:{}", machine.patterns());
-    line!(text, "pubsubshard_channels:{}", machine.channels(true).count());
+    line!(text, "pubsub_channels:{}", machine.clients.subscribed(Topic::Channel).len());
+    line!(text, "pubsub_patterns:{}", machine.clients.subscribed(Topic::Pattern).len());
+    line!(text, "pubsubshard_channels:{}", machine.clients.subscribed(Topic::Shard).len());
     line!(text, "standin_bus_bytes_sent:{}", traffic.bytes_sent);
     line!(text, "standin_bus_bytes_received:{}", traffic.bytes_received);
 }

@@ -47,6 +47,7 @@ use self::client_tracking::Tracking;
 use self::command_spec::{CommandSpec, Flags};
 use self::login::{Login, Rights};
 pub(super) use self::peer_questions::PeerQuestions;
+use self::pubsub::Subscriptions;
 use self::replica_commands::Replica;
 use self::request::{Request, shown};
 use self::statistics::{Activity, Statistics};
@@ -104,12 +105,7 @@ pub(super) struct Client {
     postponed: Option<Postponed>,
     /// The job whose end is its answer.
     awaits: Option<JobId>,
-    /// Channels; true: of a shard.
-    channels: BTreeSet<(bool, Vec<u8>)>,
-    /// How many of them are of a shard.
-    shard_channels: usize,
-    patterns: BTreeSet<Vec<u8>>,
-    channel_bytes: usize,
+    subscriptions: Subscriptions,
     /// Whether it wants answers.
     answers: ReplyMode,
     /// Whether it caches what it reads.
@@ -130,9 +126,7 @@ impl Client {
         let postponed = self.postponed.as_ref().map_or(0, |it| cost(&it.words));
         let queued = self.transaction.as_ref().map_or(0, Transaction::bytes);
         let watched = 16 * self.watched.len();
-        // Each name is kept twice, here and among all subscribers.
-        let names = self.channel_bytes + (self.channels.len() + self.patterns.len()) * ARGUMENT_COST;
-        let followed = 2 * names + self.tracking.as_ref().map_or(0, Tracking::bytes);
+        let followed = self.subscriptions.weight() + self.tracking.as_ref().map_or(0, Tracking::bytes);
         self.requests.weight()
             + postponed
             + queued
@@ -148,12 +142,10 @@ impl Client {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Clients {
     all: BTreeMap<LinkId, Client>,
-    /// Subscriptions to channels; true: a channel of a shard.
-    subscribers: BTreeSet<(bool, Vec<u8>, LinkId)>,
+    /// Names and their subscribers, by [`pubsub::Topic`].
+    subscribers: [BTreeSet<(Vec<u8>, LinkId)>; 3],
     /// Slots that shard channels may be in, once that was looked at.
     shard_slots: Option<super::slots::SlotSet>,
-    /// Subscriptions to patterns.
-    patterns: BTreeSet<(Vec<u8>, LinkId)>,
     /// Clients with requests left that could not be served yet.
     waiting: BTreeSet<LinkId>,
     /// Whose requests an operator has wait.
@@ -211,10 +203,7 @@ impl Clients {
             watched: Vec::new(),
             postponed: None,
             awaits: None,
-            channels: BTreeSet::new(),
-            shard_channels: 0,
-            patterns: BTreeSet::new(),
-            channel_bytes: 0,
+            subscriptions: Subscriptions::default(),
             answers: ReplyMode::default(),
             tracking: None,
             replica: Replica::default(),
@@ -226,15 +215,10 @@ impl Clients {
 
     /// Whether it was a client's.
     pub(super) fn closed(&mut self, link: LinkId) -> bool {
+        self.unsubscribe_all(link);
         let Some(client) = self.all.remove(&link) else { return false };
         self.kept -= client.kept;
         self.waiting.remove(&link);
-        for (sharded, channel) in client.channels {
-            self.subscribers.remove(&(sharded, channel, link));
-        }
-        for pattern in client.patterns {
-            self.patterns.remove(&(pattern, link));
-        }
         true
     }
 

@@ -1,31 +1,23 @@
 //! Channels: passes on to subscribers what clients publish here or what comes by the bus.
 
-use alloc::format;
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
+use self::Topic::{Channel, Pattern, Shard};
 use super::super::machine::Gossip;
-use super::super::resp::{ReplyWriter, Resp};
+use super::super::resp::{ARGUMENT_COST, ReplyWriter, Resp};
 use super::super::slots::key_slot;
 use super::super::table::Ix;
 use super::super::wire::{self, Kind};
 use super::command_spec::{CommandSpec, Flags};
-use super::command_table::sub;
+use super::command_table::row;
 use super::glob_pattern::glob;
-use super::{Client, Request, empty_keyspace};
+use super::{Clients, Request, empty_keyspace};
 use crate::machine::LinkId;
 
 /// Channels one client may subscribe to, and the bytes of their names.
 pub(super) const CHANNELS_MAX: usize = 1 << 16;
 const CHANNEL_BYTES_MAX: usize = 4 << 20;
-
-pub(super) static PUBSUB: &[CommandSpec] = &[
-    CommandSpec { flags: Flags::PUBSUB, ..sub("pubsub|channels", -2, channels) },
-    CommandSpec { flags: Flags::PUBSUB, ..sub("pubsub|numpat", 2, numpat) },
-    CommandSpec { flags: Flags::PUBSUB, ..sub("pubsub|numsub", -2, numsub) },
-    CommandSpec { flags: Flags::PUBSUB, ..sub("pubsub|shardchannels", -2, shardchannels) },
-    CommandSpec { flags: Flags::PUBSUB, ..sub("pubsub|shardnumsub", -2, shardnumsub) },
-];
-
 /// Bytes of all clients' patterns together, and of a channel's name that they are looked at with:
 /// each message is held against every pattern.
 const PATTERN_BYTES_MAX: usize = 64 << 10;
@@ -33,39 +25,97 @@ const NAME_MAX: usize = 1 << 10;
 /// The same for PUBSUB CHANNELS: letters of the pattern times those of all channels.
 const COMPARED_MAX: usize = 64 << 20;
 
-/// What a subscriber is told, unasked: in RESP3 it can be told apart.
-fn push(bytes: &mut Vec<u8>, resp: Resp, word: &str, channel: Option<&[u8]>) {
-    begin_push(bytes, resp, 3, word);
-    let mut write = ReplyWriter::new(bytes, resp);
-    match channel {
-        Some(channel) => write.bulk(channel),
-        None => write.null(),
+pub(super) static PUBSUB: &[CommandSpec] = &[
+    row("pubsub|channels", -2, Flags::PUBSUB, |machine, call| channels(machine, call, Channel)),
+    row("pubsub|numpat", 2, Flags::PUBSUB, numpat),
+    row("pubsub|numsub", -2, Flags::PUBSUB, |machine, call| numsub(machine, call, Channel)),
+    row("pubsub|shardchannels", -2, Flags::PUBSUB, |machine, call| channels(machine, call, Shard)),
+    row("pubsub|shardnumsub", -2, Flags::PUBSUB, |machine, call| numsub(machine, call, Shard)),
+];
+
+/// What a subscription is to. Each has names of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Topic {
+    Channel,
+    /// A channel of a shard: its name falls into a slot, as a key does.
+    Shard,
+    Pattern,
+}
+
+/// What one client has subscribed to.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Subscriptions {
+    /// By [`Topic`].
+    names: [BTreeSet<Vec<u8>>; 3],
+    bytes: usize,
+}
+
+impl Subscriptions {
+    pub(super) fn of(&self, topic: Topic) -> &BTreeSet<Vec<u8>> {
+        &self.names[topic as usize]
+    }
+
+    fn len(&self) -> usize {
+        self.names.iter().map(BTreeSet::len).sum()
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// What they take in memory, roughly. Each name is kept twice, here and among all subscribers.
+    pub(super) fn weight(&self) -> usize {
+        2 * (self.bytes + self.len() * ARGUMENT_COST)
+    }
+
+    /// Tells the client of a change, and how many subscriptions it has now. Patterns count as channels.
+    fn confirm(&self, mut reply: ReplyWriter<'_>, topic: Topic, word: &str, name: Option<&[u8]>) {
+        let of_shard = self.of(Shard).len();
+        reply.push(3);
+        reply.bulk(word);
+        match name {
+            Some(name) => reply.bulk(name),
+            None => reply.null(),
+        }
+        reply.integer(if topic == Shard { of_shard } else { self.len() - of_shard } as i64);
     }
 }
 
-fn begin_push(bytes: &mut Vec<u8>, resp: Resp, count: usize, word: &str) {
-    match resp {
-        Resp::Two => ReplyWriter::new(bytes, resp).array(count),
-        Resp::Three => bytes.extend_from_slice(format!(">{count}\r\n").as_bytes()),
-    }
-    ReplyWriter::new(bytes, resp).bulk(word);
-}
-
-impl Client {
-    /// To how much it has subscribed; true: of its shard. Patterns count as channels.
-    pub(super) fn subscriptions(&self, sharded: bool) -> usize {
-        let others = self.channels.len() - self.shard_channels + self.patterns.len();
-        if sharded { self.shard_channels } else { others }
+impl Clients {
+    /// The subscribers of a channel.
+    fn listeners(&self, topic: Topic, channel: &[u8]) -> Vec<LinkId> {
+        let from = self.subscribers[topic as usize].range((channel.to_vec(), LinkId(0))..);
+        from.take_while(|(name, _)| name == channel).map(|&(_, link)| link).collect()
     }
 
-    pub(super) fn listens(&self) -> bool {
-        !self.channels.is_empty() || !self.patterns.is_empty()
+    /// Names with a subscriber.
+    pub(super) fn subscribed(&self, topic: Topic) -> Vec<&Vec<u8>> {
+        let mut names: Vec<_> = self.subscribers[topic as usize].iter().map(|(name, _)| name).collect();
+        names.dedup();
+        names
     }
 
-    fn has_room(&self, names: &[Vec<u8>]) -> bool {
-        let bytes: usize = names.iter().map(Vec::len).sum();
-        self.channels.len() + self.patterns.len() + names.len() <= CHANNELS_MAX
-            && self.channel_bytes + bytes <= CHANNEL_BYTES_MAX
+    /// Ends a subscription, if the client has it, and confirms that in any case.
+    fn unsubscribe(&mut self, link: LinkId, topic: Topic, name: Option<&[u8]>, bytes: &mut Vec<u8>) {
+        let Some(client) = self.all.get_mut(&link) else { return };
+        if let Some(name) = name.and_then(|name| client.subscriptions.names[topic as usize].take(name)) {
+            client.subscriptions.bytes -= name.len();
+            self.subscribers[topic as usize].remove(&(name, link));
+        }
+        let word = ["unsubscribe", "sunsubscribe", "punsubscribe"][topic as usize];
+        client.subscriptions.confirm(ReplyWriter::new(bytes, client.resp), topic, word, name);
+    }
+
+    /// Ends all subscriptions of a client, without a word.
+    pub(super) fn unsubscribe_all(&mut self, link: LinkId) {
+        let Some(client) = self.all.get_mut(&link) else { return };
+        let ended = core::mem::take(&mut client.subscriptions);
+        for (subscribers, names) in self.subscribers.iter_mut().zip(ended.names) {
+            for name in names {
+                subscribers.remove(&(name, link));
+            }
+        }
     }
 }
 
@@ -73,285 +123,134 @@ impl Gossip {
     /// Whether a client may say nothing else: RESP2 could not tell an answer from a message.
     pub(super) fn only_listens(&self, link: LinkId) -> bool {
         let client = self.clients.all.get(&link);
-        client.is_some_and(|client| client.resp == Resp::Two && client.listens())
+        client.is_some_and(|client| client.resp == Resp::Two && !client.subscriptions.is_empty())
     }
 
     /// Ends subscriptions to channels whose slot has left this shard, so that their clients subscribe anew.
     pub(in super::super) fn end_shard_channels(&mut self) {
         let shard = self.table.me().master.unwrap_or(Ix::ME);
         let slots = self.table.get(shard).slots();
-        if self.clients.subscribers.is_empty()
-            || self.clients.shard_slots.replace(slots.clone()).as_ref() == Some(slots)
-        {
+        let subscribers = &self.clients.subscribers[Shard as usize];
+        if subscribers.is_empty() || self.clients.shard_slots.replace(slots.clone()).as_ref() == Some(slots) {
             return;
         }
-        let sharded = self.clients.subscribers.range((true, Vec::new(), LinkId(0))..);
-        let gone: Vec<_> =
-            sharded.filter(|it| self.table.owner(key_slot(&it.1)) != Some(shard)).cloned().collect();
-        for subscription in gone {
-            self.clients.subscribers.remove(&subscription);
-            let (_, channel, link) = subscription;
-            let Some(client) = self.clients.all.get_mut(&link) else { continue };
-            client.shard_channels -= 1;
-            client.channel_bytes -= channel.len();
+        let gone = subscribers.iter().filter(|(name, _)| self.table.owner(key_slot(name)) != Some(shard));
+        for (channel, link) in gone.cloned().collect::<Vec<_>>() {
             let mut bytes = Vec::new();
-            push(&mut bytes, client.resp, "sunsubscribe", Some(&channel));
-            ReplyWriter::new(&mut bytes, client.resp).integer(client.shard_channels as i64);
-            client.channels.remove(&(true, channel));
+            self.clients.unsubscribe(link, Shard, Some(&channel), &mut bytes);
             self.answer(link, bytes);
         }
     }
 
-    /// The subscribers of a channel.
-    fn listeners(&self, sharded: bool, channel: &[u8]) -> Vec<LinkId> {
-        let from = (sharded, channel.to_vec(), LinkId(0));
-        let same = |of: &&(bool, Vec<u8>, LinkId)| of.0 == sharded && of.1 == channel;
-        self.clients.subscribers.range(from..).take_while(same).map(|&(_, _, link)| link).collect()
-    }
-
-    /// Channels with a subscriber.
-    pub(super) fn channels(&self, sharded: bool) -> impl Iterator<Item = &Vec<u8>> {
-        let mut last = None;
-        let of_kind = self.clients.subscribers.iter().filter(move |of| of.0 == sharded);
-        of_kind.map(|(_, channel, _)| channel).filter(move |&channel| last.replace(channel) != Some(channel))
-    }
-
-    /// How many patterns have a subscriber.
-    pub(super) fn patterns(&self) -> usize {
-        let mut all: Vec<&Vec<u8>> = self.clients.patterns.iter().map(|(pattern, _)| pattern).collect();
-        all.dedup();
-        all.len()
-    }
-
-    /// PUBLISH on the bus, or here: to those who subscribed here. How many they are.
+    /// PUBLISH on the bus, or here: to the clients that subscribed here. Returns how many they are; a client
+    /// with several matching patterns gets the message several times.
     pub(in super::super) fn publish(&mut self, sharded: bool, channel: &[u8], message: &[u8]) -> usize {
-        // It would wait for the disk, with all that follow.
+        // The message would wait for the disk, with all that follow.
         if self.cannot_save() {
             return 0;
         }
-        let listeners = self.listeners(sharded, channel);
+        let (topic, word) = if sharded { (Shard, "smessage") } else { (Channel, "message") };
+        let listeners = self.clients.listeners(topic, channel);
         for &link in &listeners {
-            let Some(client) = self.clients.all.get(&link) else { continue };
-            let mut bytes = Vec::with_capacity(channel.len() + message.len() + 64);
-            push(&mut bytes, client.resp, if sharded { "smessage" } else { "message" }, Some(channel));
-            ReplyWriter::new(&mut bytes, client.resp).bulk(message);
-            self.answer(link, bytes);
+            self.push_to(link, &[word.as_bytes(), channel, message]);
         }
-        let by_pattern = if sharded { 0 } else { self.publish_by_pattern(channel, message) };
-        listeners.len() + by_pattern
-    }
-
-    /// A client with several matching patterns gets the message several times.
-    fn publish_by_pattern(&mut self, channel: &[u8], message: &[u8]) -> usize {
-        if channel.len() > NAME_MAX {
-            return 0;
+        if sharded || channel.len() > NAME_MAX {
+            return listeners.len();
         }
-        let matching = self.clients.patterns.iter().filter(|(pattern, _)| glob(pattern, channel));
-        let matching: Vec<(Vec<u8>, LinkId)> = matching.cloned().collect();
+        let patterns = self.clients.subscribers[Pattern as usize].iter();
+        let matching: Vec<_> = patterns.filter(|(pattern, _)| glob(pattern, channel)).cloned().collect();
         for (pattern, link) in &matching {
-            let Some(client) = self.clients.all.get(link) else { continue };
-            let mut bytes = Vec::with_capacity(pattern.len() + channel.len() + message.len() + 64);
-            begin_push(&mut bytes, client.resp, 4, "pmessage");
-            let mut write = ReplyWriter::new(&mut bytes, client.resp);
-            write.bulk(pattern);
-            write.bulk(channel);
-            write.bulk(message);
-            self.answer(*link, bytes);
+            self.push_to(*link, &[b"pmessage", pattern, channel, message]);
         }
-        matching.len()
+        listeners.len() + matching.len()
     }
 
-    fn publish_everywhere(&mut self, call: &mut Request<'_>, sharded: bool) {
-        let (channel, message) = (call.word(1), call.word(2));
-        let here = self.publish(sharded, channel, message);
-        let kind = if sharded { Kind::PublishShard } else { Kind::Publish };
-        let mut bytes = self.begin(kind, 0, channel.len() + message.len() + 8);
-        wire::push_publish(&mut bytes, channel, message);
-        let told = if sharded { self.tell_shard(kind, &bytes) } else { self.broadcast(kind, &bytes) };
-        self.clients.spent += told * bytes.len();
-        call.reply().integer(here as i64);
+    fn push_to(&mut self, link: LinkId, words: &[&[u8]]) {
+        let Some(client) = self.clients.all.get(&link) else { return };
+        let mut bytes = Vec::with_capacity(words.iter().map(|word| word.len() + 16).sum());
+        let mut reply = ReplyWriter::new(&mut bytes, client.resp);
+        reply.push(words.len());
+        words.iter().for_each(|word| reply.bulk(word));
+        self.answer(link, bytes);
     }
+}
 
-    fn subscribe_all(&mut self, call: &mut Request<'_>, sharded: bool) {
-        let names = &call.words[1..];
-        let Some(client) = self.clients.all.get_mut(&call.link) else { return };
-        if !client.has_room(names) {
-            return call.error("too many channels for one client");
-        }
-        let word = if sharded { "ssubscribe" } else { "subscribe" };
-        for name in names {
-            if client.channels.insert((sharded, name.clone())) {
-                client.shard_channels += usize::from(sharded);
-                if let Some(slots) = self.clients.shard_slots.as_mut().filter(|_| sharded) {
-                    slots.insert(key_slot(name));
-                }
-                client.channel_bytes += name.len();
-                self.clients.subscribers.insert((sharded, name.clone(), call.link));
+pub(super) fn publish(machine: &mut Gossip, call: &mut Request<'_>, topic: Topic) {
+    let (sharded, channel, message) = (topic == Shard, call.word(1), call.word(2));
+    let here = machine.publish(sharded, channel, message);
+    let kind = if sharded { Kind::PublishShard } else { Kind::Publish };
+    let mut bytes = machine.begin(kind, 0, channel.len() + message.len() + 8);
+    wire::push_publish(&mut bytes, channel, message);
+    let told = if sharded { machine.tell_shard(kind, &bytes) } else { machine.broadcast(kind, &bytes) };
+    machine.clients.spent += told * bytes.len();
+    call.reply().integer(here as i64);
+}
+
+pub(super) fn subscribe(machine: &mut Gossip, call: &mut Request<'_>, topic: Topic) {
+    let names = &call.words[1..];
+    let more: usize = names.iter().map(Vec::len).sum();
+    let Some(client) = machine.clients.all.get_mut(&call.link) else { return };
+    let (own, all) = (&mut client.subscriptions, &mut machine.clients.subscribers[topic as usize]);
+    if own.len() + names.len() > CHANNELS_MAX || own.bytes + more > CHANNEL_BYTES_MAX {
+        return call.error("too many channels for one client");
+    }
+    if topic == Pattern && all.iter().map(|(name, _)| name.len()).sum::<usize>() + more > PATTERN_BYTES_MAX {
+        return call.error("too many patterns of all clients");
+    }
+    let word = ["subscribe", "ssubscribe", "psubscribe"][topic as usize];
+    for name in names {
+        if own.names[topic as usize].insert(name.clone()) {
+            own.bytes += name.len();
+            all.insert((name.clone(), call.link));
+            if let Some(slots) = machine.clients.shard_slots.as_mut().filter(|_| topic == Shard) {
+                slots.insert(key_slot(name));
             }
-            push(call.bytes, call.resp, word, Some(name));
-            ReplyWriter::new(call.bytes, call.resp).integer(client.subscriptions(sharded) as i64);
         }
+        own.confirm(call.reply(), topic, word, Some(name));
     }
+}
 
-    /// Those named, or all.
-    fn unsubscribe_named(&mut self, call: &mut Request<'_>, sharded: bool) {
-        let Some(client) = self.clients.all.get_mut(&call.link) else { return };
-        let word = if sharded { "sunsubscribe" } else { "unsubscribe" };
-        let mut count = client.subscriptions(sharded);
-        let names: Vec<Vec<u8>> = match &call.words[1..] {
-            [] => client.channels.iter().filter(|of| of.0 == sharded).map(|of| of.1.clone()).collect(),
-            names => names.to_vec(),
-        };
-        if names.is_empty() {
-            push(call.bytes, call.resp, word, None);
-            ReplyWriter::new(call.bytes, call.resp).integer(count as i64);
-        }
-        for name in names {
-            if client.channels.remove(&(sharded, name.clone())) {
-                client.shard_channels -= usize::from(sharded);
-                client.channel_bytes -= name.len();
-                count -= 1;
+/// Of the names given, or of all.
+pub(super) fn unsubscribe(machine: &mut Gossip, call: &mut Request<'_>, topic: Topic) {
+    let Some(client) = machine.clients.all.get(&call.link) else { return };
+    let names: Vec<Vec<u8>> = match &call.words[1..] {
+        [] => client.subscriptions.of(topic).iter().cloned().collect(),
+        names => names.to_vec(),
+    };
+    if names.is_empty() {
+        machine.clients.unsubscribe(call.link, topic, None, call.bytes);
+    }
+    for name in names {
+        machine.clients.unsubscribe(call.link, topic, Some(&name), call.bytes);
+    }
+}
+
+fn channels(machine: &Gossip, call: &mut Request<'_>, topic: Topic) {
+    let mut names = machine.clients.subscribed(topic);
+    match call.words {
+        [_, _] => {}
+        [_, _, pattern] => {
+            let letters: usize = names.iter().map(|name| name.len()).sum();
+            if pattern.len().saturating_mul(letters) > COMPARED_MAX {
+                return call.error("too long a pattern for so many channels");
             }
-            push(call.bytes, call.resp, word, Some(&name));
-            ReplyWriter::new(call.bytes, call.resp).integer(count as i64);
-            self.clients.subscribers.remove(&(sharded, name, call.link));
+            names.retain(|name| glob(pattern, name));
         }
+        _ => return empty_keyspace::wrong_subcommand(call),
     }
+    call.reply().bulks(&names);
+}
 
-    fn subscribe_patterns(&mut self, call: &mut Request<'_>) {
-        let names = &call.words[1..];
-        let all: usize = self.clients.patterns.iter().map(|(pattern, _)| pattern.len()).sum();
-        let more: usize = names.iter().map(Vec::len).sum();
-        let Some(client) = self.clients.all.get_mut(&call.link) else { return };
-        if !client.has_room(names) {
-            return call.error("too many channels for one client");
-        }
-        if all + more > PATTERN_BYTES_MAX {
-            return call.error("too many patterns of all clients");
-        }
-        for name in names {
-            if client.patterns.insert(name.clone()) {
-                client.channel_bytes += name.len();
-                self.clients.patterns.insert((name.clone(), call.link));
-            }
-            push(call.bytes, call.resp, "psubscribe", Some(name));
-            ReplyWriter::new(call.bytes, call.resp).integer(client.subscriptions(false) as i64);
-        }
+fn numsub(machine: &Gossip, call: &mut Request<'_>, topic: Topic) {
+    let names = &call.words[2..];
+    let mut reply = call.reply();
+    reply.array(2 * names.len());
+    for name in names {
+        reply.bulk(name);
+        reply.integer(machine.clients.listeners(topic, name).len() as i64);
     }
-
-    /// Those named, or all.
-    fn unsubscribe_patterns(&mut self, call: &mut Request<'_>) {
-        let Some(client) = self.clients.all.get_mut(&call.link) else { return };
-        let names: Vec<Vec<u8>> = match &call.words[1..] {
-            [] => client.patterns.iter().cloned().collect(),
-            names => names.to_vec(),
-        };
-        let mut count = client.subscriptions(false);
-        if names.is_empty() {
-            push(call.bytes, call.resp, "punsubscribe", None);
-            ReplyWriter::new(call.bytes, call.resp).integer(count as i64);
-        }
-        for name in names {
-            if client.patterns.remove(&name) {
-                client.channel_bytes -= name.len();
-                count -= 1;
-            }
-            push(call.bytes, call.resp, "punsubscribe", Some(&name));
-            ReplyWriter::new(call.bytes, call.resp).integer(count as i64);
-            self.clients.patterns.remove(&(name, call.link));
-        }
-    }
-
-    pub(super) fn unsubscribe_all(&mut self, link: LinkId) {
-        let Some(client) = self.clients.all.get_mut(&link) else { return };
-        client.channel_bytes = 0;
-        client.shard_channels = 0;
-        for (sharded, channel) in core::mem::take(&mut client.channels) {
-            self.clients.subscribers.remove(&(sharded, channel, link));
-        }
-        for pattern in core::mem::take(&mut client.patterns) {
-            self.clients.patterns.remove(&(pattern, link));
-        }
-    }
-
-    fn tell_channels(&self, call: &mut Request<'_>, sharded: bool) {
-        let mut names: Vec<&Vec<u8>> = self.channels(sharded).collect();
-        match call.words {
-            [_, _] => {}
-            [_, _, pattern] => {
-                let letters: usize = names.iter().map(|name| name.len()).sum();
-                if pattern.len().saturating_mul(letters) > COMPARED_MAX {
-                    return call.error("too long a pattern for so many channels");
-                }
-                names.retain(|name| glob(pattern, name));
-            }
-            _ => return empty_keyspace::wrong_subcommand(call),
-        }
-        let mut reply = call.reply();
-        reply.array(names.len());
-        names.iter().for_each(|name| reply.bulk(name));
-    }
-
-    fn count_listeners(&self, call: &mut Request<'_>, sharded: bool) {
-        let counts: Vec<_> =
-            call.words[2..].iter().map(|name| (name, self.listeners(sharded, name).len())).collect();
-        let mut reply = call.reply();
-        reply.array(2 * counts.len());
-        for (name, count) in counts {
-            reply.bulk(name);
-            reply.integer(count as i64);
-        }
-    }
-}
-
-pub(super) fn subscribe(machine: &mut Gossip, call: &mut Request<'_>) {
-    machine.subscribe_all(call, false);
-}
-
-pub(super) fn ssubscribe(machine: &mut Gossip, call: &mut Request<'_>) {
-    machine.subscribe_all(call, true);
-}
-
-pub(super) fn unsubscribe(machine: &mut Gossip, call: &mut Request<'_>) {
-    machine.unsubscribe_named(call, false);
-}
-
-pub(super) fn sunsubscribe(machine: &mut Gossip, call: &mut Request<'_>) {
-    machine.unsubscribe_named(call, true);
-}
-
-pub(super) fn psubscribe(machine: &mut Gossip, call: &mut Request<'_>) {
-    machine.subscribe_patterns(call);
-}
-
-pub(super) fn punsubscribe(machine: &mut Gossip, call: &mut Request<'_>) {
-    machine.unsubscribe_patterns(call);
-}
-
-pub(super) fn publish(machine: &mut Gossip, call: &mut Request<'_>) {
-    machine.publish_everywhere(call, false);
-}
-
-pub(super) fn spublish(machine: &mut Gossip, call: &mut Request<'_>) {
-    machine.publish_everywhere(call, true);
-}
-
-fn channels(machine: &mut Gossip, call: &mut Request<'_>) {
-    machine.tell_channels(call, false);
-}
-
-fn shardchannels(machine: &mut Gossip, call: &mut Request<'_>) {
-    machine.tell_channels(call, true);
-}
-
-fn numsub(machine: &mut Gossip, call: &mut Request<'_>) {
-    machine.count_listeners(call, false);
-}
-
-fn shardnumsub(machine: &mut Gossip, call: &mut Request<'_>) {
-    machine.count_listeners(call, true);
 }
 
 fn numpat(machine: &mut Gossip, call: &mut Request<'_>) {
-    call.reply().integer(machine.patterns() as i64);
+    call.reply().integer(machine.clients.subscribed(Pattern).len() as i64);
 }

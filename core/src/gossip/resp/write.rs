@@ -95,6 +95,12 @@ impl<'a> ReplyWriter<'a> {
         }
     }
 
+    /// `>3`: three replies follow that no request asked for; in RESP2 `*3`.
+    pub(crate) fn push(&mut self, count: usize) {
+        let mark = if self.resp == Resp::Three { b'>' } else { b'*' };
+        self.line(mark, format_args!("{count}"));
+    }
+
     /// A key of a map; its value is to follow.
     pub(crate) fn key(&mut self, key: &str) -> &mut Self {
         self.bulk(key);
