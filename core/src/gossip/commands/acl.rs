@@ -1,10 +1,12 @@
 //! ACL: users are kept by the nodes with data, and only Redis' `default` is listed here.
 
+use alloc::vec::Vec;
+
 use super::super::machine::Gossip;
-use super::super::resp::{is, number};
+use super::super::resp::is;
 use super::command_spec::{self, CommandSpec};
 use super::command_table::{admin, sub};
-use super::{Request, empty_keyspace};
+use super::request::{Outcome, Request, refuse};
 
 pub(super) static ACL: &[CommandSpec] = &[
     sub("acl|cat", -2, cat),
@@ -19,40 +21,34 @@ pub(super) static ACL: &[CommandSpec] = &[
 
 const USER: &str = "default";
 
-fn whoami(machine: &mut Gossip, call: &mut Request<'_>) {
+fn whoami(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let user = machine.clients.all.get(&call.link).map_or(USER, |client| client.login.user());
-    call.reply().bulk(user);
+    call.bulk(user)
 }
 
-fn users(_: &mut Gossip, call: &mut Request<'_>) {
-    call.reply().array(1);
-    call.reply().bulk(USER);
+fn users(_: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    call.bulks(&[USER])
 }
 
-/// Redis tells a digest of the password; what could be guessed from that is not told here. Whether
-/// there is none.
-fn tells_all(machine: &Gossip, call: &mut Request<'_>) -> bool {
-    let open = machine.config.password.is_none();
-    if !open {
-        call.error("a standin node does not show a digest of its password");
-    }
-    open
-}
-
-fn list(machine: &mut Gossip, call: &mut Request<'_>) {
-    if tells_all(machine, call) {
-        call.reply().array(1);
-        call.reply().bulk("user default on nopass ~* &* +@all");
+/// Redis tells a digest of the password; what could be guessed from that is not told here.
+fn check_no_password(machine: &Gossip) -> Outcome {
+    if machine.config.password.is_none() {
+        Ok(())
+    } else {
+        refuse("a standin node does not show a digest of its password")
     }
 }
 
-fn getuser(machine: &mut Gossip, call: &mut Request<'_>) {
+fn list(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    check_no_password(machine)?;
+    call.bulks(&["user default on nopass ~* &* +@all"])
+}
+
+fn getuser(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     if call.word(2) != USER.as_bytes() {
-        return call.reply().null();
+        return call.null();
     }
-    if !tells_all(machine, call) {
-        return;
-    }
+    check_no_password(machine)?;
     let mut reply = call.reply();
     reply.map(6);
     reply.key("flags").set(2);
@@ -63,43 +59,38 @@ fn getuser(machine: &mut Gossip, call: &mut Request<'_>) {
         reply.key(what).bulk(rule);
     }
     reply.key("selectors").array(0);
+    Ok(())
 }
 
 /// `ACL DELUSER name …`
-fn deluser(_: &mut Gossip, call: &mut Request<'_>) {
+fn deluser(_: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     if call.words[2..].iter().any(|name| name == USER.as_bytes()) {
-        return call.error("The 'default' user cannot be removed");
+        return refuse("The 'default' user cannot be removed");
     }
-    call.reply().integer(0);
+    call.integer(0)
 }
 
 /// `ACL DRYRUN user command …`: whether the user may; the command is not run.
-fn dryrun(_: &mut Gossip, call: &mut Request<'_>) {
+fn dryrun(_: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     if call.word(2) != USER.as_bytes() {
-        let user = call.text(2);
-        return call.error(format_args!("User '{user}' not found"));
+        return refuse(format_args!("User '{}' not found", call.text(2)));
     }
     let words = &call.words[3..];
     match command_spec::named(words) {
         Ok(row) if row.takes(words.len()) => call.ok(),
-        Ok(row) => call.error(command_spec::NoCommand::WordCount(row.name)),
-        Err(_) => {
-            let name = call.text(3);
-            call.error(format_args!("Command '{name}' not found"));
-        }
+        Ok(row) => refuse(command_spec::NoCommand::WordCount(row.name)),
+        Err(_) => refuse(format_args!("Command '{}' not found", call.text(3))),
     }
 }
 
 /// `ACL LOG [count|RESET]`: what was refused is not kept.
-fn log(_: &mut Gossip, call: &mut Request<'_>) {
+fn log(_: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     match call.words {
-        [_, _] => {}
-        [_, _, what] if is(what, "reset") => return call.ok(),
-        [_, _, count] if number(count).is_some() => {}
-        [_, _, _] => return call.not_an_integer(),
-        _ => return empty_keyspace::wrong_subcommand(call),
+        [_, _] => call.empty_list(),
+        [_, _, what] if is(what, "reset") => call.ok(),
+        [_, _, _] => call.number(2).and_then(|_| call.empty_list()),
+        _ => call.misused(),
     }
-    call.reply().array(0);
 }
 
 /// Redis' categories; what belongs to each is not kept.
@@ -108,20 +99,13 @@ const CATEGORIES: &str = "\
     blocking dangerous connection transaction scripting";
 
 /// `ACL CAT [category]`
-fn cat(_: &mut Gossip, call: &mut Request<'_>) {
+fn cat(_: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     match call.words {
-        [_, _] => {
-            let mut reply = call.reply();
-            reply.array(CATEGORIES.split(' ').count());
-            CATEGORIES.split(' ').for_each(|name| reply.bulk(name));
-        }
+        [_, _] => call.bulks(&CATEGORIES.split(' ').collect::<Vec<_>>()),
         [_, _, name] if CATEGORIES.split(' ').any(|known| is(name, known)) => {
-            call.error("ACL CAT of a category is not offered by a standin node");
+            refuse("ACL CAT of a category is not offered by a standin node")
         }
-        [_, _, _] => {
-            let name = call.text(2);
-            call.error(format_args!("Unknown category '{name}'"));
-        }
-        _ => empty_keyspace::wrong_subcommand(call),
+        [_, _, _] => refuse(format_args!("Unknown category '{}'", call.text(2))),
+        _ => call.misused(),
     }
 }

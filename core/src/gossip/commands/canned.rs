@@ -5,9 +5,9 @@ use alloc::vec::Vec;
 
 use self::Canned::{EmptyList, EmptyMap, Error, Help, Lines, Saved, Status, Text, Zero};
 use super::super::machine::Gossip;
-use super::Request;
 use super::command_spec::{self, CommandSpec, Flags};
 use super::command_table::{A, F, N, W, row};
+use super::request::{Outcome, Request, refuse_with_code};
 
 /// An answer that does not depend on the request's arguments.
 #[derive(Clone, Copy, Debug)]
@@ -27,7 +27,7 @@ pub(super) enum Canned {
 }
 
 const fn says(name: &'static str, arity: i32, flags: Flags, answer: Canned) -> CommandSpec {
-    CommandSpec { canned: Some(answer), ..row(name, arity, flags, |_, _| ()) }
+    CommandSpec { canned: Some(answer), ..row(name, arity, flags, |_, _| Ok(())) }
 }
 
 const OK: Canned = Status("OK");
@@ -88,14 +88,14 @@ pub(super) static CANNED: &[CommandSpec] = &[
 ];
 
 impl Canned {
-    pub(super) fn give(self, machine: &mut Gossip, call: &mut Request<'_>) {
+    pub(super) fn give(self, machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
         match self {
             Status(text) => call.reply().simple(text),
             Saved(text) => {
                 machine.clients.saved = call.now;
                 call.reply().simple(text);
             }
-            Error(text) => call.reply().error_code(text),
+            Error(text) => return refuse_with_code(text),
             Text(text) => call.reply().verbatim(text),
             Lines(text) => {
                 call.reply().array(text.lines().count());
@@ -104,17 +104,19 @@ impl Canned {
             Zero => call.reply().integer(0),
             EmptyList => call.reply().array(0),
             EmptyMap => call.reply().map(0),
-            Help => help(call),
+            Help => return help(call),
         }
+        Ok(())
     }
 }
 
-fn help(call: &mut Request<'_>) {
-    let Ok(family) = command_spec::named(&call.words[..1]) else { return };
+fn help(call: &mut Request<'_>) -> Outcome {
+    let Ok(family) = command_spec::named(&call.words[..1]) else { return Ok(()) };
     let mut names: Vec<_> = family.members().map(|row| row.short().to_ascii_uppercase()).collect();
     names.sort_unstable();
     let (mut reply, family) = (call.reply(), family.name.to_ascii_uppercase());
     reply.array(names.len() + 1);
     reply.simple(&format!("{family} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"));
     names.iter().for_each(|name| reply.simple(name));
+    Ok(())
 }

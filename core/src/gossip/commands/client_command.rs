@@ -6,11 +6,13 @@ use alloc::string::String;
 
 use super::super::machine::Gossip;
 use super::super::resp::{Resp, is, number};
-use super::client_greeting::{bad_name, is_name, set};
+use super::client_greeting::{client_name, is_name, set};
+use super::client_tracking::Tracking;
 use super::command_spec::CommandSpec;
 use super::command_table::{admin, sub};
 use super::pubsub::Topic;
-use super::{Client, Request, client_kill, client_pause, client_tracking};
+use super::request::{Outcome, Request, SYNTAX_ERROR, refuse, shown};
+use super::{Client, client_kill, client_pause, client_tracking};
 use crate::machine::{Endpoint, LinkId};
 use crate::time::Instant;
 
@@ -34,37 +36,35 @@ pub(super) static CLIENT: &[CommandSpec] = &[
     admin("client|unpause", 2, client_pause::unpause),
 ];
 
-fn getname(machine: &mut Gossip, call: &mut Request<'_>) {
+fn getname(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let name = machine.clients.all.get(&call.link).map_or(&[][..], |client| &client.name);
-    if name.is_empty() { call.reply().null() } else { call.reply().bulk(name) }
+    if name.is_empty() { call.null() } else { call.bulk(name) }
 }
 
-fn setname(machine: &mut Gossip, call: &mut Request<'_>) {
-    let name = call.word(2).to_vec();
-    if is_name(&name) { set(machine, call, |client| client.name = name) } else { bad_name(call) }
+fn setname(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    let name = client_name(call.word(2))?;
+    set(machine, call, |client| client.name = name)
 }
 
 /// `CLIENT SETINFO LIB-NAME|LIB-VER text`
-fn setinfo(machine: &mut Gossip, call: &mut Request<'_>) {
+fn setinfo(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let (option, text) = (call.text(2), call.word(3).to_vec());
     match ["lib-name", "lib-ver"].iter().position(|it| is(call.word(2), it)) {
         Some(at) if is_name(&text) => set(machine, call, |client| client.library[at] = text),
-        Some(_) => {
-            call.error(format_args!("{option} cannot contain spaces, newlines or special characters."));
-        }
-        None => call.error(format_args!("Unrecognized option '{option}'")),
+        Some(_) => refuse(format_args!("{option} cannot contain spaces, newlines or special characters.")),
+        None => refuse(format_args!("Unrecognized option '{option}'")),
     }
 }
 
 /// No client is evicted, and no key is touched.
-fn on_or_off(_: &mut Gossip, call: &mut Request<'_>) {
+fn on_or_off(_: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let known = is(call.word(2), "on") || is(call.word(2), "off");
-    if known { call.ok() } else { call.syntax_error() }
+    if known { call.ok() } else { refuse(SYNTAX_ERROR) }
 }
 
-fn id(machine: &mut Gossip, call: &mut Request<'_>) {
+fn id(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let id = machine.clients.all.get(&call.link).map_or(0, |client| client.id);
-    call.reply().integer(id as i64);
+    call.integer(id as i64)
 }
 
 /// An end of a client's stream.
@@ -85,7 +85,7 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    pub(super) fn read(word: &[u8]) -> Option<Self> {
+    pub(super) fn read(word: &[u8]) -> Outcome<Self> {
         let kinds = [
             ("normal", Self::Normal),
             ("master", Self::Master),
@@ -93,12 +93,8 @@ impl Kind {
             ("slave", Self::Replica),
             ("pubsub", Self::Listener),
         ];
-        kinds.into_iter().find(|(name, _)| is(word, name)).map(|(_, kind)| kind)
-    }
-
-    pub(super) fn unknown(call: &mut Request<'_>, word: &[u8]) {
-        let word = super::shown(word);
-        call.error(format_args!("Unknown client type '{word}'"));
+        let known = kinds.into_iter().find(|(name, _)| is(word, name));
+        Ok(known.ok_or_else(|| format!("Unknown client type '{}'", shown(word)))?.1)
     }
 
     pub(super) fn is(self, client: &Client) -> bool {
@@ -115,25 +111,15 @@ impl Kind {
 
 /// A client in the fields of Redis 8. Buffers are the driver's, and count as empty.
 fn describe(now: Instant, link: LinkId, client: &Client) -> String {
-    let mut flags = String::new();
-    if client.replica.takes_stream() {
-        flags.push('S');
-    }
-    if !client.subscriptions.is_empty() {
-        flags.push('P');
-    }
-    if client.transaction.is_some() {
-        flags.push('x');
-    }
-    if client.readonly {
-        flags.push('r');
-    }
-    if let Some(tracking) = &client.tracking {
-        flags.push_str(tracking.letters());
-    }
-    if flags.is_empty() {
-        flags.push('N');
-    }
+    let letters = [
+        (client.replica.takes_stream(), "S"),
+        (!client.subscriptions.is_empty(), "P"),
+        (client.transaction.is_some(), "x"),
+        (client.readonly, "r"),
+    ];
+    let letters = letters.into_iter().filter_map(|(applies, letter)| applies.then_some(letter));
+    let flags: String = letters.chain(client.tracking.as_ref().map(Tracking::letters)).collect();
+    let flags = if flags.is_empty() { "N" } else { &flags };
     let Client { id, database, activity, kept, .. } = client;
     let [name, library, version] =
         [&client.name, &client.library[0], &client.library[1]].map(|it| String::from_utf8_lossy(it));
@@ -162,39 +148,31 @@ fn describe(now: Instant, link: LinkId, client: &Client) -> String {
     )
 }
 
-fn info(machine: &mut Gossip, call: &mut Request<'_>) {
-    let Some(client) = machine.clients.all.get(&call.link) else { return };
+fn info(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    let Some(client) = machine.clients.all.get(&call.link) else { return Ok(()) };
     let text = describe(call.now, call.link, client);
-    call.reply().verbatim(&text);
+    call.verbatim(&text)
 }
 
 /// `CLIENT LIST [TYPE normal|master|replica|pubsub] [ID id …]`
-fn list(machine: &mut Gossip, call: &mut Request<'_>) {
+fn list(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let (mut kind, mut among) = (None, None);
     match call.words {
         [_, _] => {}
-        [_, _, option, word] if is(option, "type") => {
-            kind = Kind::read(word);
-            if kind.is_none() {
-                return Kind::unknown(call, word);
-            }
-        }
+        [_, _, option, word] if is(option, "type") => kind = Some(Kind::read(word)?),
         [_, _, option, ids @ ..] if is(option, "id") && !ids.is_empty() => {
             let ids: Option<BTreeSet<u64>> =
                 ids.iter().map(|id| number(id).and_then(|id| u64::try_from(id).ok())).collect();
-            let Some(ids) = ids else { return call.error("Invalid client ID") };
-            among = Some(ids);
+            among = Some(ids.ok_or("Invalid client ID")?);
         }
-        _ => return call.syntax_error(),
+        _ => return refuse(SYNTAX_ERROR),
     }
     let wanted = |client: &Client| {
         kind.is_none_or(|kind| kind.is(client)) && among.as_ref().is_none_or(|ids| ids.contains(&client.id))
     };
-    let mut text = String::new();
-    for (&link, client) in machine.clients.all.iter().filter(|(_, client)| wanted(client)) {
-        text.push_str(&describe(call.now, link, client));
-    }
-    call.reply().verbatim(&text);
+    let listed = machine.clients.all.iter().filter(|(_, client)| wanted(client));
+    let text: String = listed.map(|(&link, client)| describe(call.now, link, client)).collect();
+    call.verbatim(&text)
 }
 
 /// Whether a client wants answers: `CLIENT REPLY`. What is published it hears anyway.
@@ -224,18 +202,18 @@ impl Gossip {
     }
 }
 
-fn reply(machine: &mut Gossip, call: &mut Request<'_>) {
+fn reply(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let answers = match call.word(2) {
         word if is(word, "on") => ReplyMode::On,
         word if is(word, "off") => ReplyMode::Off,
         word if is(word, "skip") => ReplyMode::SkipThis,
-        _ => return call.syntax_error(),
+        _ => return refuse(SYNTAX_ERROR),
     };
-    let Some(client) = machine.clients.all.get_mut(&call.link) else { return };
+    let Some(client) = machine.clients.all.get_mut(&call.link) else { return Ok(()) };
     // A client that is told nothing at all needs to skip nothing.
     if answers == ReplyMode::SkipThis && client.answers == ReplyMode::Off {
-        return;
+        return Ok(());
     }
     client.answers = answers;
-    call.ok();
+    call.ok()
 }

@@ -4,8 +4,9 @@ use alloc::vec::Vec;
 
 use super::super::machine::Gossip;
 use super::super::resp::{is, number};
+use super::Client;
 use super::client_command::{Kind, end_text};
-use super::{Client, Request};
+use super::request::{Outcome, Request, SYNTAX_ERROR, refuse};
 use crate::machine::LinkId;
 
 /// Which clients to end: those that match every filter.
@@ -33,43 +34,34 @@ impl Wanted<'_> {
 }
 
 /// `CLIENT KILL address`, or `CLIENT KILL option value …`: ID, TYPE, USER, ADDR, LADDR, SKIPME.
-pub(super) fn kill(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn kill(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let words = call.words;
     if let [_, _, address] = words {
         let killed = end(machine, call, &Wanted { remote: Some(address), me: true, ..Wanted::default() });
-        return if killed == 0 { call.error("No such client") } else { call.ok() };
+        return if killed == 0 { refuse("No such client") } else { call.ok() };
     }
     let mut wanted = Wanted::default();
     for pair in words[2..].chunks(2) {
-        let [option, value] = pair else { return call.syntax_error() };
+        let [option, value] = pair else { return refuse(SYNTAX_ERROR) };
         if is(option, "id") {
-            wanted.id = number(value).and_then(|id| u64::try_from(id).ok()).filter(|&id| id > 0);
-            if wanted.id.is_none() {
-                return call.error("client-id should be greater than 0");
-            }
+            let id = number(value).filter(|&id| id > 0).ok_or("client-id should be greater than 0")?;
+            wanted.id = Some(id as u64);
         } else if is(option, "type") {
-            wanted.kind = Kind::read(value);
-            if wanted.kind.is_none() {
-                return Kind::unknown(call, value);
-            }
+            wanted.kind = Some(Kind::read(value)?);
         } else if is(option, "user") {
             wanted.user = Some(value);
         } else if is(option, "addr") {
             wanted.remote = Some(value);
         } else if is(option, "laddr") {
             wanted.local = Some(value);
-        } else if is(option, "skipme") {
-            wanted.me = match value {
-                _ if is(value, "yes") => false,
-                _ if is(value, "no") => true,
-                _ => return call.syntax_error(),
-            };
+        } else if is(option, "skipme") && (is(value, "yes") || is(value, "no")) {
+            wanted.me = is(value, "no");
         } else {
-            return call.syntax_error();
+            return refuse(SYNTAX_ERROR);
         }
     }
     let killed = end(machine, call, &wanted);
-    call.reply().integer(killed as i64);
+    call.integer(killed as i64)
 }
 
 /// How many were ended; the one who asks is, once it has its answer.

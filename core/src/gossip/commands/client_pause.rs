@@ -3,9 +3,8 @@
 use alloc::vec::Vec;
 
 use super::super::machine::Gossip;
-use super::super::resp::{is, number};
-use super::Request;
-use super::empty_keyspace::wrong_subcommand;
+use super::super::resp::is;
+use super::request::{Outcome, Request, refuse};
 use crate::machine::LinkId;
 use crate::time::{Duration, Instant};
 
@@ -47,41 +46,34 @@ impl Gossip {
 
 /// `CLIENT PAUSE timeout [WRITE|ALL]`, in milliseconds. Beside another that lasts still it only
 /// holds more, and longer.
-pub(super) fn pause(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn pause(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let all = match &call.words[3..] {
         [] => true,
         [mode] if is(mode, "all") => true,
         [mode] if is(mode, "write") => false,
-        [_] => return call.error("CLIENT PAUSE mode must be WRITE or ALL"),
-        _ => return wrong_subcommand(call),
+        [_] => return refuse("CLIENT PAUSE mode must be WRITE or ALL"),
+        _ => return call.misused(),
     };
-    let span = match number(call.word(2)).map(u64::try_from) {
-        Some(Ok(span)) => Duration::from_millis(1).times(span),
-        Some(Err(_)) => return call.error("timeout is negative"),
-        None => return call.error("timeout is not an integer or out of range"),
-    };
-    let asked = Pause { until: call.now + span, all };
+    let asked = Pause { until: call.now + Duration::from_millis(1).times(call.timeout(2)?), all };
     let known = machine.pause(call.now).unwrap_or(asked);
     machine.clients.pause = Some(Pause { until: known.until.max(asked.until), all: known.all || all });
-    call.ok();
+    call.ok()
 }
 
-pub(super) fn unpause(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn unpause(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     machine.clients.pause = None;
-    call.ok();
+    call.ok()
 }
 
 /// `CLIENT UNBLOCK id [TIMEOUT|ERROR]`: no command that is served here waits for anything that
 /// could be given up.
-pub(super) fn unblock(_: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn unblock(_: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     match &call.words[3..] {
         [] => {}
         [how] if is(how, "timeout") || is(how, "error") => {}
-        [_] => return call.error("CLIENT UNBLOCK reason should be TIMEOUT or ERROR"),
-        _ => return wrong_subcommand(call),
+        [_] => return refuse("CLIENT UNBLOCK reason should be TIMEOUT or ERROR"),
+        _ => return call.misused(),
     }
-    match number(call.word(2)) {
-        Some(_) => call.reply().integer(0),
-        None => call.not_an_integer(),
-    }
+    call.number(2)?;
+    call.integer(0)
 }

@@ -3,11 +3,12 @@
 //! that such clients can ask it where to go. One that holds registers refuses.
 
 use alloc::collections::BTreeSet;
+use alloc::format;
 use alloc::vec::Vec;
 
 use super::super::machine::Gossip;
 use super::super::resp::{ARGUMENT_COST, is, number};
-use super::Request;
+use super::request::{NOT_AN_INTEGER, Outcome, Request, SYNTAX_ERROR, refuse, shown};
 
 /// Bytes of prefixes that a client may have followed. (Ours: Redis has no limit.)
 const PREFIX_BYTES_MAX: usize = 64 << 10;
@@ -77,11 +78,9 @@ struct TrackingOptions {
 }
 
 impl TrackingOptions {
-    /// `None`: it was refused.
-    fn read(machine: &Gossip, call: &mut Request<'_>) -> Option<Self> {
-        let words = call.words;
+    fn read(machine: &Gossip, call: &Request<'_>) -> Outcome<Self> {
         let mut wish = Self::default();
-        let mut options = words[3..].iter();
+        let mut options = call.words[3..].iter();
         while let Some(option) = options.next() {
             if is(option, "bcast") {
                 wish.broadcast = true;
@@ -99,25 +98,18 @@ impl TrackingOptions {
                 && let Some(to) = options.next()
             {
                 if wish.redirect.is_some() {
-                    call.error("A client can only redirect to a single other client");
-                    return None;
+                    return refuse("A client can only redirect to a single other client");
                 }
-                let Some(to) = number(to) else {
-                    call.not_an_integer();
-                    return None;
-                };
-                let to = u64::try_from(to).unwrap_or_default();
+                let to = u64::try_from(number(to).ok_or(NOT_AN_INTEGER)?).unwrap_or_default();
                 if !machine.clients.all.values().any(|client| client.id == to) {
-                    call.error("The client ID you want redirect to does not exist");
-                    return None;
+                    return refuse("The client ID you want redirect to does not exist");
                 }
                 wish.redirect = Some(to);
             } else {
-                call.syntax_error();
-                return None;
+                return refuse(SYNTAX_ERROR);
             }
         }
-        Some(wish)
+        Ok(wish)
     }
 
     const fn choice(&self) -> Choice {
@@ -129,80 +121,74 @@ impl TrackingOptions {
         }
     }
 
-    /// Why it cannot be, in Redis' order of questions.
-    fn refusal(&self, known: Option<&Tracking>) -> Option<&'static str> {
+    /// Refuses options that do not go together, in Redis' order of questions.
+    fn check(&self, known: Option<&Tracking>) -> Outcome {
         if !self.broadcast && !self.prefixes.is_empty() {
-            return Some("PREFIX option requires BCAST mode to be enabled");
+            return refuse("PREFIX option requires BCAST mode to be enabled");
         }
         let known = known.map(|known| known.choice);
         if known.is_some_and(|known| (known == Choice::Broadcast) != self.broadcast) {
-            return Some(
+            return refuse(
                 "You can't switch BCAST mode on/off before disabling tracking for this client, and then \
                  re-enabling it with a different mode.",
             );
         }
         if self.broadcast && (self.opt_in || self.opt_out) {
-            return Some("OPTIN and OPTOUT are not compatible with BCAST");
+            return refuse("OPTIN and OPTOUT are not compatible with BCAST");
         }
         if self.opt_in && self.opt_out {
-            return Some("You can't specify both OPTIN mode and OPTOUT mode");
+            return refuse("You can't specify both OPTIN mode and OPTOUT mode");
         }
         if self.opt_in && known == Some(Choice::OptOut) || self.opt_out && known == Some(Choice::OptIn) {
-            return Some(
+            return refuse(
                 "You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then \
                  re-enabling it with a different mode.",
             );
         }
-        None
+        Ok(())
     }
 
-    /// A prefix that begins like another. (A client is not to be told of a key twice.)
-    fn collision<'a>(
-        &'a self,
-        known: Option<&'a BTreeSet<Vec<u8>>>,
-    ) -> Option<(&'a [u8], &'a [u8], &'static str)> {
-        let overlap = |a: &[u8], b: &[u8]| a.starts_with(b) || b.starts_with(a);
+    /// Refuses a prefix that begins like another: a client is not to be told of a key twice.
+    fn check_prefixes(&self, known: &BTreeSet<Vec<u8>>) -> Outcome {
+        if weight(self.prefixes.iter().chain(known)) > PREFIX_BYTES_MAX {
+            return refuse("too many prefixes for one client");
+        }
         for (at, prefix) in self.prefixes.iter().enumerate() {
-            if let Some(other) = known.and_then(|known| known.iter().find(|other| overlap(prefix, other))) {
-                return Some((prefix, other, "an existing prefix"));
-            }
-            if let Some(other) = self.prefixes[at + 1..].iter().find(|other| overlap(prefix, other)) {
-                return Some((prefix, other, "another provided prefix"));
+            let existing = known.iter().map(|other| (other, "an existing prefix"));
+            let provided = self.prefixes[at + 1..].iter().map(|other| (other, "another provided prefix"));
+            let mut others = existing.chain(provided);
+            if let Some((other, what)) =
+                others.find(|(it, _)| prefix.starts_with(it) || it.starts_with(prefix))
+            {
+                let (prefix, other) = (shown(prefix), shown(other));
+                return refuse(format_args!(
+                    "Prefix '{prefix}' overlaps with {what} '{other}'. Prefixes for a single client must not \
+                     overlap."
+                ));
             }
         }
-        None
+        Ok(())
     }
 }
 
 /// `CLIENT TRACKING ON|OFF [REDIRECT id] [PREFIX prefix …] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]`
-pub(super) fn tracking(machine: &mut Gossip, call: &mut Request<'_>) {
-    let Some(wish) = TrackingOptions::read(machine, call) else { return };
+pub(super) fn tracking(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    let wish = TrackingOptions::read(machine, call)?;
     let on = is(call.word(2), "on");
     if !on && !is(call.word(2), "off") {
-        return call.syntax_error();
+        return refuse(SYNTAX_ERROR);
     }
     let keeps_data = machine.keeps_data();
-    let Some(client) = machine.clients.all.get_mut(&call.link) else { return };
+    let Some(client) = machine.clients.all.get_mut(&call.link) else { return Ok(()) };
     if !on {
         client.tracking = None;
         return call.ok();
     }
     if keeps_data {
-        return call.error("CLIENT TRACKING is not offered by a standin node that keeps registers");
+        return refuse("CLIENT TRACKING is not offered by a standin node that keeps registers");
     }
-    if let Some(why) = wish.refusal(client.tracking.as_ref()) {
-        return call.error(why);
-    }
-    let known = client.tracking.as_ref().map(|known| &known.prefixes);
-    if weight(wish.prefixes.iter()) + known.map_or(0, |known| weight(known.iter())) > PREFIX_BYTES_MAX {
-        return call.error("too many prefixes for one client");
-    }
-    if let Some((prefix, other, what)) = wish.collision(known) {
-        let (prefix, other) = (super::shown(prefix), super::shown(other));
-        return call.error(format_args!(
-            "Prefix '{prefix}' overlaps with {what} '{other}'. Prefixes for a single client must not overlap."
-        ));
-    }
+    wish.check(client.tracking.as_ref())?;
+    wish.check_prefixes(client.tracking.as_ref().map_or(&BTreeSet::new(), |known| &known.prefixes))?;
     let (choice, no_loop, redirect) = (wish.choice(), wish.no_loop, wish.redirect.unwrap_or_default());
     let mut prefixes = client.tracking.take().map(|known| known.prefixes).unwrap_or_default();
     if wish.broadcast && wish.prefixes.is_empty() {
@@ -210,67 +196,58 @@ pub(super) fn tracking(machine: &mut Gossip, call: &mut Request<'_>) {
     }
     prefixes.extend(wish.prefixes);
     client.tracking = Some(Tracking { choice, no_loop, caching: false, redirect, prefixes });
-    call.ok();
+    call.ok()
 }
 
 /// `CLIENT CACHING YES|NO`: whether the next request's keys are to be followed.
-pub(super) fn caching(machine: &mut Gossip, call: &mut Request<'_>) {
-    let Some(client) = machine.clients.all.get_mut(&call.link) else { return };
+pub(super) fn caching(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    let Some(client) = machine.clients.all.get_mut(&call.link) else { return Ok(()) };
     let Some(tracking) = &mut client.tracking else {
-        return call.error(
+        return refuse(
             "CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode \
              enabled",
         );
     };
-    let (fits, mode) = match call.word(2) {
-        word if is(word, "yes") => {
-            (tracking.choice == Choice::OptIn, "YES is only valid when tracking is enabled in OPTIN")
-        }
-        word if is(word, "no") => {
-            (tracking.choice == Choice::OptOut, "NO is only valid when tracking is enabled in OPTOUT")
-        }
-        _ => return call.syntax_error(),
+    let (word, choice, mode) = match call.word(2) {
+        word if is(word, "yes") => ("YES", Choice::OptIn, "OPTIN"),
+        word if is(word, "no") => ("NO", Choice::OptOut, "OPTOUT"),
+        _ => return refuse(SYNTAX_ERROR),
     };
-    if !fits {
-        return call.error(format_args!("CLIENT CACHING {mode} mode."));
+    if tracking.choice != choice {
+        return refuse(format!(
+            "CLIENT CACHING {word} is only valid when tracking is enabled in {mode} mode."
+        ));
     }
     tracking.caching = true;
-    call.ok();
+    call.ok()
 }
 
 /// The client that is told instead; 0: none, -1: tracking is off.
-pub(super) fn getredir(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn getredir(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let tracking = machine.clients.all.get(&call.link).and_then(|client| client.tracking.as_ref());
-    let redirect = tracking.map_or(-1, |tracking| tracking.redirect as i64);
-    call.reply().integer(redirect);
+    call.integer(tracking.map_or(-1, |tracking| tracking.redirect as i64))
 }
 
-pub(super) fn trackinginfo(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn trackinginfo(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let tracking = machine.clients.all.get(&call.link).and_then(|client| client.tracking.as_ref());
-    let mut flags = Vec::new();
-    match tracking {
-        None => flags.push("off"),
-        Some(tracking) => {
-            flags.push("on");
-            let (mode, said) = match tracking.choice {
-                Choice::Read => (None, ""),
-                Choice::OptIn => (Some("optin"), "caching-yes"),
-                Choice::OptOut => (Some("optout"), "caching-no"),
-                Choice::Broadcast => (Some("bcast"), ""),
-            };
-            flags.extend(mode);
-            flags.extend(tracking.caching.then_some(said));
-            flags.extend(tracking.no_loop.then_some("noloop"));
-        }
+    let mut flags = Vec::from([if tracking.is_some() { "on" } else { "off" }]);
+    if let Some(tracking) = tracking {
+        let (mode, said) = match tracking.choice {
+            Choice::Read => (None, ""),
+            Choice::OptIn => (Some("optin"), "caching-yes"),
+            Choice::OptOut => (Some("optout"), "caching-no"),
+            Choice::Broadcast => (Some("bcast"), ""),
+        };
+        flags.extend(mode);
+        flags.extend(tracking.caching.then_some(said));
+        flags.extend(tracking.no_loop.then_some("noloop"));
     }
     let mut reply = call.reply();
     reply.map(3);
     reply.key("flags").set(flags.len());
     flags.iter().for_each(|flag| reply.bulk(flag));
     reply.key("redirect").integer(tracking.map_or(-1, |tracking| tracking.redirect as i64));
-    reply.bulk("prefixes");
-    let none = BTreeSet::new();
-    let prefixes = tracking.map_or(&none, |tracking| &tracking.prefixes);
-    reply.array(prefixes.len());
-    prefixes.iter().for_each(|prefix| reply.bulk(prefix));
+    let prefixes: Vec<_> = tracking.iter().flat_map(|tracking| &tracking.prefixes).collect();
+    reply.key("prefixes").bulks(&prefixes);
+    Ok(())
 }

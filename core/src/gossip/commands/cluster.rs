@@ -1,25 +1,26 @@
 //! CLUSTER's commands.
 
 use super::super::machine::Gossip;
-use super::super::resp::{is, number};
+use super::super::resp::is;
 use super::super::slots::{SLOTS, key_slot};
 use super::super::table::Ix;
 use super::cluster_read as read;
 use super::cluster_write as write;
 use super::command_spec::CommandSpec;
 use super::command_table::{A, W, admin, row, sub};
+use super::key_commands;
+use super::request::{Outcome, Request, SYNTAX_ERROR, refuse};
 use super::slot_stats::slot_stats;
-use super::{Request, key_commands};
 
 /// Redis 7.0's, all of them, and some of later ones and of Valkey.
 pub(super) static CLUSTER: &[CommandSpec] = &[
-    admin("cluster|addslots", -3, write::addslots),
-    admin("cluster|addslotsrange", -4, write::addslotsrange),
+    admin("cluster|addslots", -3, |machine, call| write::addslots(machine, call, 1)),
+    admin("cluster|addslotsrange", -4, |machine, call| write::addslots(machine, call, 2)),
     admin("cluster|bumpepoch", 2, write::bumpepoch),
     admin("cluster|count-failure-reports", 3, read::count_failure_reports),
     sub("cluster|countkeysinslot", 3, countkeysinslot),
-    admin("cluster|delslots", -3, write::delslots),
-    admin("cluster|delslotsrange", -4, write::delslotsrange),
+    admin("cluster|delslots", -3, |machine, call| write::delslots(machine, call, 1)),
+    admin("cluster|delslotsrange", -4, |machine, call| write::delslots(machine, call, 2)),
     admin("cluster|failover", -2, write::failover),
     row("cluster|flushslot", -3, W.union(A), flushslot),
     admin("cluster|flushslots", 2, write::flushslots),
@@ -48,61 +49,45 @@ pub(super) static CLUSTER: &[CommandSpec] = &[
 ];
 
 /// `CLUSTER MYSHARDID`, of Redis 7.2: a replica's is its master's.
-fn myshardid(machine: &mut Gossip, call: &mut Request<'_>) {
+fn myshardid(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let me = machine.table.me();
     let master = me.master.filter(|_| !me.is_master()).unwrap_or(Ix::ME);
     match &machine.table.get(master).shard_id {
-        Some(id) => call.reply().bulk(id.bytes()),
-        None => call.reply().null(),
+        Some(id) => call.bulk(id.bytes()),
+        None => call.null(),
     }
 }
 
 /// `CLUSTER FLUSHSLOT slot [SYNC|ASYNC]`, of Valkey 9.
-fn flushslot(machine: &mut Gossip, call: &mut Request<'_>) {
-    let slot = number(call.word(2)).and_then(|slot| u16::try_from(slot).ok()).filter(|&slot| slot < SLOTS);
-    let Some(slot) = slot else { return call.error("Invalid or out of range slot") };
+fn flushslot(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    let slot = write::slot_named(call.word(2))?;
     match &call.words[3..] {
         [] => {}
         [how] if is(how, "sync") || is(how, "async") => {}
-        _ => return call.syntax_error(),
+        _ => return refuse(SYNTAX_ERROR),
     }
     if machine.data.has_keys(slot) { key_commands::unoffered(machine, call) } else { call.ok() }
 }
 
-fn keyslot(_: &mut Gossip, call: &mut Request<'_>) {
-    let slot = key_slot(call.word(2));
-    call.reply().integer(slot.into());
+fn keyslot(_: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    call.integer(key_slot(call.word(2)).into())
 }
 
-/// A slot that is a number at all; `None` if there is no such slot.
-fn slot_of(call: &mut Request<'_>, at: usize) -> Result<Option<u16>, ()> {
-    match number(call.word(at)) {
-        Some(slot) => Ok(u16::try_from(slot).ok().filter(|&slot| slot < SLOTS)),
-        None => {
-            call.not_an_integer();
-            Err(())
-        }
-    }
+pub(super) fn slot_of(number: i64) -> Option<u16> {
+    u16::try_from(number).ok().filter(|&slot| slot < SLOTS)
 }
 
-fn countkeysinslot(machine: &mut Gossip, call: &mut Request<'_>) {
-    match slot_of(call, 2) {
-        Ok(Some(slot)) => call.reply().integer(machine.data.has_keys(slot).into()),
-        Ok(None) => call.error("Invalid slot"),
-        Err(()) => {}
-    }
+fn countkeysinslot(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    let slot = slot_of(call.number(2)?).ok_or("Invalid slot")?;
+    call.integer(machine.data.has_keys(slot).into())
 }
 
 /// A register is kept under its slot, not under a key: what is told is some key of that slot.
-fn getkeysinslot(machine: &mut Gossip, call: &mut Request<'_>) {
-    let Ok(slot) = slot_of(call, 2) else { return };
-    let Some(most) = number(call.word(3)) else { return call.not_an_integer() };
-    let (Some(slot), 0..) = (slot, most) else { return call.error("Invalid slot or number of keys") };
-    if most == 0 || !machine.data.has_keys(slot) {
-        return call.reply().array(0);
-    }
-    call.reply().array(1);
-    call.reply().bulk(some_key(slot));
+fn getkeysinslot(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    let (Some(slot), most @ 0..) = (slot_of(call.number(2)?), call.number(3)?) else {
+        return refuse("Invalid slot or number of keys");
+    };
+    if most > 0 && machine.data.has_keys(slot) { call.bulks(&[some_key(slot)]) } else { call.empty_list() }
 }
 
 /// The least number that, as a key, falls into a slot; each slot has one below 150,000.

@@ -12,21 +12,17 @@ use super::super::slots::SLOTS;
 use super::super::table::{Address, Ix, Node};
 use super::super::types::{NodeFlags, NodeId};
 use super::super::wire::Kind;
-use super::Request;
 use super::redirection::{ClientKind, client_ip, ip_of};
+use super::request::{Outcome, Request, refuse};
 
-pub(super) fn myid(machine: &mut Gossip, call: &mut Request<'_>) {
-    call.reply().bulk(machine.id().bytes());
+pub(super) fn myid(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    call.bulk(machine.id().bytes())
 }
 
-pub(super) fn nodes(machine: &mut Gossip, call: &mut Request<'_>) {
-    let mut text = String::new();
+pub(super) fn nodes(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let kind = machine.client_kind(call);
-    for (at, node) in machine.table.iter() {
-        text.push_str(&line(machine, kind, at, node));
-        text.push('\n');
-    }
-    call.reply().verbatim(&text);
+    let lines = machine.table.iter().map(|(at, node)| line(machine, kind, at, node) + "\n");
+    call.verbatim(&lines.collect::<String>())
 }
 
 /// A node's line, as this client is told it.
@@ -43,29 +39,28 @@ pub(super) fn node_named(machine: &Gossip, call: &Request<'_>, at: usize) -> Opt
     machine.table.find(&NodeId::new(call.word(at))?)
 }
 
-pub(super) fn unknown_node(call: &mut Request<'_>, at: usize) {
-    let id = call.text(at);
-    call.error(format_args!("Unknown node {id}"));
+/// The node that the request is about; refused if there is none of that name.
+pub(super) fn known_node(machine: &Gossip, call: &Request<'_>) -> Outcome<Ix> {
+    Ok(node_named(machine, call, 2).ok_or_else(|| format!("Unknown node {}", call.text(2)))?)
 }
 
-pub(super) fn replicas(machine: &mut Gossip, call: &mut Request<'_>) {
-    let Some(master) = node_named(machine, call, 2) else { return unknown_node(call, 2) };
+pub(super) fn replicas(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    let master = known_node(machine, call)?;
     if !machine.table.get(master).is_master() {
-        return call.error("The specified node is not a master");
+        return refuse("The specified node is not a master");
     }
     let kind = machine.client_kind(call);
     let lines: Vec<String> =
         machine.table.replicas_of(master).map(|(at, node)| line(machine, kind, at, node)).collect();
-    call.reply().bulks(&lines);
+    call.bulks(&lines)
 }
 
-pub(super) fn count_failure_reports(machine: &mut Gossip, call: &mut Request<'_>) {
-    let Some(at) = node_named(machine, call, 2) else { return unknown_node(call, 2) };
-    let reports = machine.reports_on(call.now, at);
-    call.reply().integer(reports.into());
+pub(super) fn count_failure_reports(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    let at = known_node(machine, call)?;
+    call.integer(machine.reports_on(call.now, at).into())
 }
 
-pub(super) fn info(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn info(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let table = &machine.table;
     let (mut pfail, mut fail) = (0, 0);
     // Nodes, and those with a vote: Valkey 9.1 tells them.
@@ -115,12 +110,12 @@ pub(super) fn info(machine: &mut Gossip, call: &mut Request<'_>) {
     }
     let overflowed = traffic.overflowed;
     text.push_str(&format!("total_cluster_links_buffer_limit_exceeded:{overflowed}\r\n"));
-    call.reply().verbatim(&text);
+    call.verbatim(&text)
 }
 
 /// A row for each range of slots: first, last, the owner, its replicas that have data and did not
 /// fail.
-pub(super) fn slots(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn slots(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let rows = ranges(machine);
     let kind = machine.client_kind(call);
     let mut reply = call.reply();
@@ -139,6 +134,7 @@ pub(super) fn slots(machine: &mut Gossip, call: &mut Request<'_>) {
             slot_node(machine, &mut reply, machine.table.get(at), kind);
         }
     }
+    Ok(())
 }
 
 /// Ranges of slots with one owner, in order.
@@ -187,7 +183,7 @@ fn offset(machine: &Gossip, at: Ix, node: &Node) -> u64 {
 }
 
 /// A map for each master: its slots, who serves them, and as Valkey has it since 9.1, the shard's id.
-pub(super) fn shards(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn shards(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let kind = machine.client_kind(call);
     let masters: Vec<(Ix, &Node)> =
         machine.table.iter().filter(|(_, node)| !node.flags.contains(NodeFlags::REPLICA)).collect();
@@ -209,6 +205,7 @@ pub(super) fn shards(machine: &mut Gossip, call: &mut Request<'_>) {
             reply.key("id").bulk(id.bytes());
         }
     }
+    Ok(())
 }
 
 fn shard_node(machine: &Gossip, reply: &mut ReplyWriter<'_>, at: Ix, node: &Node, kind: ClientKind) {
@@ -247,7 +244,7 @@ fn shard_node(machine: &Gossip, reply: &mut ReplyWriter<'_>, at: Ix, node: &Node
 
 /// A map for each stream of the bus whose node is known. How much waits in it, only the driver
 /// knows: nothing is told.
-pub(super) fn links(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn links(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let known: Vec<_> = machine
         .links
         .sorted()
@@ -265,4 +262,5 @@ pub(super) fn links(machine: &mut Gossip, call: &mut Request<'_>) {
         reply.key("send-buffer-allocated").integer(0);
         reply.key("send-buffer-used").integer(0);
     }
+    Ok(())
 }

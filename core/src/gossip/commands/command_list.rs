@@ -5,10 +5,10 @@ use alloc::vec::Vec;
 
 use super::super::machine::Gossip;
 use super::super::resp::{ReplyWriter, is};
-use super::Request;
 use super::command_spec::{self, CommandSpec, Flags, KeyPositions};
 use super::command_table::sub;
 use super::glob_pattern::{PATTERN_MAX, glob};
+use super::request::{Outcome, Request, SYNTAX_ERROR, refuse};
 
 pub(super) static COMMAND: &[CommandSpec] = &[
     sub("command|count", 2, count),
@@ -18,81 +18,75 @@ pub(super) static COMMAND: &[CommandSpec] = &[
 ];
 
 /// `COMMAND` without more: all of them.
-pub(super) fn command(_: &mut Gossip, call: &mut Request<'_>) {
-    describe_all(call);
-}
-
-fn describe_all(call: &mut Request<'_>) {
+pub(super) fn command(_: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let mut reply = call.reply();
     reply.array(command_spec::all().count());
     command_spec::all().for_each(|row| describe(&mut reply, row));
+    Ok(())
 }
 
-fn count(_: &mut Gossip, call: &mut Request<'_>) {
-    call.reply().integer(command_spec::all().count() as i64);
+fn count(_: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    call.integer(command_spec::all().count() as i64)
 }
 
-fn named(name: &[u8]) -> Option<&'static CommandSpec> {
-    command_spec::all()
-        .chain(command_spec::all().flat_map(CommandSpec::members))
-        .find(|row| is(name, row.name))
+/// All commands, and then those of families.
+fn with_members() -> impl Iterator<Item = &'static CommandSpec> {
+    command_spec::all().chain(command_spec::all().flat_map(CommandSpec::members))
 }
 
 /// Of more than all the commands there are none are told.
-fn info(_: &mut Gossip, call: &mut Request<'_>) {
+fn info(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     if call.words.len() == 2 {
-        return describe_all(call);
+        return command(machine, call);
     }
-    let asked: Vec<Option<&CommandSpec>> = call.words[2..].iter().map(|name| named(name)).collect();
+    let asked = &call.words[2..];
     if asked.len() > 2 * command_spec::all().count() {
-        return call.error("too many commands");
+        return refuse("too many commands");
     }
     let mut reply = call.reply();
     reply.array(asked.len());
-    for row in asked {
-        match row {
+    for name in asked {
+        match with_members().find(|row| is(name, row.name)) {
             Some(row) => describe(&mut reply, row),
             None => reply.null(),
         }
     }
+    Ok(())
 }
 
 /// `COMMAND LIST [FILTERBY PATTERN pattern]`; with a pattern, those of families too.
-fn list(_: &mut Gossip, call: &mut Request<'_>) {
-    let of_families = command_spec::all().flat_map(CommandSpec::members);
-    let found: Vec<&CommandSpec> = match call.words {
-        [_, _] => command_spec::all().collect(),
+fn list(_: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    let found: Vec<&str> = match call.words {
+        [_, _] => command_spec::all().map(|row| row.name).collect(),
         [_, _, by, what, pattern] if is(by, "filterby") && is(what, "pattern") => {
             if pattern.len() > PATTERN_MAX {
-                return call.error("too long a pattern");
+                return refuse("too long a pattern");
             }
             let pattern = pattern.to_ascii_lowercase();
-            command_spec::all().chain(of_families).filter(|row| glob(&pattern, row.name.as_bytes())).collect()
+            with_members().map(|row| row.name).filter(|name| glob(&pattern, name.as_bytes())).collect()
         }
         [_, _, by, what, _] if is(by, "filterby") && (is(what, "module") || is(what, "aclcat")) => {
-            return call.error("only FILTERBY PATTERN is offered by a standin node");
+            return refuse("only FILTERBY PATTERN is offered by a standin node");
         }
-        _ => return call.syntax_error(),
+        _ => return refuse(SYNTAX_ERROR),
     };
-    let mut reply = call.reply();
-    reply.array(found.len());
-    found.iter().for_each(|row| reply.bulk(row.name));
+    call.bulks(&found)
 }
 
-fn getkeys(_: &mut Gossip, call: &mut Request<'_>) {
+fn getkeys(_: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let words = &call.words[2..];
-    let Ok(row) = command_spec::named(words) else { return call.error("Invalid command specified") };
+    let Ok(row) = command_spec::named(words) else { return refuse("Invalid command specified") };
     if matches!(row.keys, KeyPositions::None | KeyPositions::Channels(..)) {
-        return call.error("The command has no key arguments");
+        return refuse("The command has no key arguments");
     }
     if !row.takes(words.len()) {
-        return call.error("Invalid number of arguments specified for command");
+        return refuse("Invalid number of arguments specified for command");
     }
     let keys = row.keys(words);
     if keys.is_empty() && !row.flags.contains(Flags::NO_MANDATORY_KEYS) {
-        return call.error("Invalid arguments specified for command");
+        return refuse("Invalid arguments specified for command");
     }
-    call.reply().bulks(&keys);
+    call.bulks(&keys)
 }
 
 /// Name, arity, flags, first key, last key, step; then categories, hints and key specifications,
@@ -104,19 +98,15 @@ fn describe(reply: &mut ReplyWriter<'_>, row: &CommandSpec) {
         KeyPositions::None => (0, 0, 0),
         KeyPositions::At(first, last, step) => (first, last, step),
         KeyPositions::Channels(first, last) => (first, last, 1),
-        KeyPositions::Migrate => {
-            flags.push("movablekeys".into());
-            (3, 3, 1)
-        }
+        KeyPositions::Migrate => (3, 3, 1),
         KeyPositions::StoredCounted(_) | KeyPositions::Patterned | KeyPositions::Sort | KeyPositions::Geo => {
-            flags.push("movablekeys".into());
             (1, 1, 1)
         }
-        KeyPositions::Counted(_) | KeyPositions::CountedPairs(_) | KeyPositions::Streams => {
-            flags.push("movablekeys".into());
-            (0, 0, 0)
-        }
+        KeyPositions::Counted(_) | KeyPositions::CountedPairs(_) | KeyPositions::Streams => (0, 0, 0),
     };
+    if !matches!(row.keys, KeyPositions::None | KeyPositions::At(..) | KeyPositions::Channels(..)) {
+        flags.push("movablekeys".into());
+    }
     reply.array(10);
     reply.bulk(row.name);
     reply.integer(row.arity.into());

@@ -9,7 +9,7 @@ use super::super::resp::is;
 use super::canned::{CANNED, Canned};
 use super::command_table::TABLE;
 use super::newer_commands::LATER;
-use super::{Request, shown};
+use super::request::{Outcome, Request, shown};
 
 bitflags::bitflags! {
     /// What a command is like.
@@ -67,6 +67,9 @@ pub(super) enum KeyPositions {
     Migrate,
 }
 
+/// What does a command.
+pub(super) type Handler = fn(&mut Gossip, &mut Request<'_>) -> Outcome;
+
 /// A command, or one of a command's commands: `cluster|meet`.
 #[derive(Debug)]
 pub(super) struct CommandSpec {
@@ -75,7 +78,7 @@ pub(super) struct CommandSpec {
     pub(super) arity: i32,
     pub(super) flags: Flags,
     pub(super) keys: KeyPositions,
-    pub(super) run: fn(&mut Gossip, &mut Request<'_>),
+    pub(super) run: Handler,
     /// What it is the family of.
     pub(super) within: &'static [Self],
     /// Its answer, in place of `run`.

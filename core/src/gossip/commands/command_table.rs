@@ -1,11 +1,10 @@
 //! The commands.
 
-use super::super::machine::Gossip;
-use super::command_spec::{CommandSpec, Flags, KeyPositions};
+use super::command_spec::{CommandSpec, Flags, Handler, KeyPositions};
 use super::pubsub::Topic::{Channel, Pattern, Shard};
 use super::{
-    Request, acl, client_command, client_greeting, cluster, command_list, config_command, empty_keyspace,
-    functions, info, key_commands, login, pubsub, register_commands, replica_commands, transactions,
+    acl, client_command, client_greeting, cluster, command_list, config_command, empty_keyspace, functions,
+    info, key_commands, login, pubsub, register_commands, replica_commands, transactions,
 };
 
 pub(super) const N: Flags = Flags::empty();
@@ -26,30 +25,17 @@ const CHANNELS: KeyPositions = KeyPositions::Channels(1, -1);
 const NO_KEYS: Flags = Flags::NO_MANDATORY_KEYS;
 pub(super) const BUT_LAST: KeyPositions = KeyPositions::At(1, -2, 1);
 
-pub(super) const fn row(
-    name: &'static str,
-    arity: i32,
-    flags: Flags,
-    run: fn(&mut Gossip, &mut Request<'_>),
-) -> CommandSpec {
-    CommandSpec { name, arity, flags, keys: KeyPositions::None, run, within: &[], canned: None }
+pub(super) const fn row(name: &'static str, arity: i32, flags: Flags, run: Handler) -> CommandSpec {
+    keyed(name, arity, flags, KeyPositions::None, run)
 }
 
 /// A command of a family.
-pub(super) const fn sub(
-    name: &'static str,
-    arity: i32,
-    run: fn(&mut Gossip, &mut Request<'_>),
-) -> CommandSpec {
+pub(super) const fn sub(name: &'static str, arity: i32, run: Handler) -> CommandSpec {
     row(name, arity, N, run)
 }
 
 /// The same, for operators.
-pub(super) const fn admin(
-    name: &'static str,
-    arity: i32,
-    run: fn(&mut Gossip, &mut Request<'_>),
-) -> CommandSpec {
+pub(super) const fn admin(name: &'static str, arity: i32, run: Handler) -> CommandSpec {
     row(name, arity, A, run)
 }
 
@@ -58,22 +44,14 @@ pub(super) const fn keyed(
     arity: i32,
     flags: Flags,
     keys: KeyPositions,
-    run: fn(&mut Gossip, &mut Request<'_>),
+    run: Handler,
 ) -> CommandSpec {
     CommandSpec { name, arity, flags, keys, run, within: &[], canned: None }
 }
 
 /// A family; only `command` is also a command by itself.
 pub(super) const fn family(name: &'static str, arity: i32, within: &'static [CommandSpec]) -> CommandSpec {
-    CommandSpec {
-        name,
-        arity,
-        flags: N,
-        keys: KeyPositions::None,
-        run: command_list::command,
-        within,
-        canned: None,
-    }
+    CommandSpec { within, ..sub(name, arity, command_list::command) }
 }
 
 /// One we only know the keys of.

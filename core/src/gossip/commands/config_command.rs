@@ -11,11 +11,12 @@ use super::super::machine::Gossip;
 use super::super::password::Password;
 use super::super::resp::{ReplyWriter, is, number};
 use super::super::wire;
+use super::CLIENTS_MAX;
 use super::command_spec::{CommandSpec, Flags};
 use super::command_table::{A, admin, sub};
 use super::glob_pattern::{PATTERN_MAX, glob};
 use super::login::{Rights, refuse_guest};
-use super::{CLIENTS_MAX, Request};
+use super::request::{Outcome, Request, SYNTAX_ERROR, refuse, shown};
 use crate::machine::{JobId, Outbox};
 use crate::time::{Duration, Instant};
 
@@ -257,13 +258,13 @@ fn find(name: &[u8]) -> Option<&'static Setting> {
 }
 
 /// `CONFIG GET pattern …`
-fn get(machine: &mut Gossip, call: &mut Request<'_>) {
+fn get(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let patterns: Vec<Vec<u8>> = call.words[2..].iter().map(|word| word.to_ascii_lowercase()).collect();
     if patterns.len() > 64 {
-        return call.error("too many patterns");
+        return refuse("too many patterns");
     }
     if patterns.iter().any(|pattern| pattern.len() > PATTERN_MAX) {
-        return call.error("too long a pattern");
+        return refuse("too long a pattern");
     }
     let names = SETTINGS.iter().map(|setting| setting.name).chain(FORMER.map(|(former, _)| former));
     let config = Config {
@@ -281,6 +282,7 @@ fn get(machine: &mut Gossip, call: &mut Request<'_>) {
     for (name, value) in told {
         reply.key(name).bulk(value);
     }
+    Ok(())
 }
 
 /// A name without `*`, `?` or `[` is no pattern.
@@ -290,22 +292,22 @@ fn matches(pattern: &[u8], name: &[u8]) -> bool {
 }
 
 /// `CONFIG SET name value …`: all or none. Gone with the process, unless CONFIG REWRITE follows.
-fn set(machine: &mut Gossip, call: &mut Request<'_>) {
+fn set(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     if call.words.len() % 2 == 1 {
-        return call.syntax_error();
+        return refuse(SYNTAX_ERROR);
     }
     let mut config = machine.config.clone();
     let mut seen: Vec<&str> = Vec::new();
     for pair in call.words[2..].chunks(2) {
-        let name = super::shown(&pair[0]).into_owned();
+        let name = shown(&pair[0]);
         if !machine.keeps_data() && MOOT.split(' ').any(|moot| is(&pair[0], moot)) {
             continue;
         }
         let Some(setting) = find(&pair[0]) else {
-            return call.error(format!("Unknown option or number of arguments for CONFIG SET - '{name}'"));
+            return refuse(format!("Unknown option or number of arguments for CONFIG SET - '{name}'"));
         };
         if machine.rights(call) != Rights::Operator {
-            return refuse_guest(call, "config|set");
+            return refuse_guest("config|set");
         }
         let changed = if seen.contains(&setting.name) {
             Err(String::from("duplicate parameter"))
@@ -313,12 +315,12 @@ fn set(machine: &mut Gossip, call: &mut Request<'_>) {
             apply(&setting.change, &mut config, &pair[1])
         };
         if let Err(why) = changed {
-            return call.error(format!("CONFIG SET failed (possibly related to argument '{name}') - {why}"));
+            return refuse(format!("CONFIG SET failed (possibly related to argument '{name}') - {why}"));
         }
         seen.push(setting.name);
     }
     machine.reconfigure(config);
-    call.ok();
+    call.ok()
 }
 
 fn apply(change: &Change, config: &mut Config, word: &[u8]) -> Result<(), String> {
@@ -333,28 +335,23 @@ fn apply(change: &Change, config: &mut Config, word: &[u8]) -> Result<(), String
             Ok(())
         }
         Change::Number(from, to, put) => {
-            let Some(said) = number(word) else {
-                return Err("argument couldn't be parsed into an integer".into());
-            };
-            match u64::try_from(said) {
-                Ok(said) if (*from..=*to).contains(&said) => {
-                    put(config, said);
-                    Ok(())
-                }
-                _ => Err(format!("argument must be between {from} and {to} inclusive")),
-            }
+            let said = number(word).ok_or("argument couldn't be parsed into an integer")?;
+            let said = u64::try_from(said).ok().filter(|said| (*from..=*to).contains(said));
+            put(config, said.ok_or_else(|| format!("argument must be between {from} and {to} inclusive"))?);
+            Ok(())
         }
         Change::Text(put) => put(config, word).map_err(String::from),
     }
 }
 
 /// What can be changed at run time goes into the file; the client waits until it is there.
-fn rewrite(machine: &mut Gossip, call: &mut Request<'_>) {
+fn rewrite(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     if !machine.config.has_file {
-        return call.error("The server is running without a config file");
+        return refuse("The server is running without a config file");
     }
     let job = machine.keep_settings(call.out, machine.config.changeable());
     machine.clients.wait_for(call.link, job);
+    Ok(())
 }
 
 impl Config {

@@ -4,9 +4,9 @@
 
 use super::super::machine::Gossip;
 use super::super::resp::{is, number};
-use super::Request;
 use super::command_spec::CommandSpec;
 use super::command_table::admin;
+use super::request::{NOT_AN_INTEGER, Outcome, Request, SYNTAX_ERROR, refuse, refuse_with_code};
 
 pub(super) static SLOWLOG: &[CommandSpec] = &[admin("slowlog|get", -2, slowlog_get)];
 
@@ -17,70 +17,51 @@ pub(super) static COMMANDLOG: &[CommandSpec] = &[
     admin("commandlog|reset", 3, commandlog_reset),
 ];
 
-/// A master: at a replica Redis refuses writes that name no key.
-pub(super) fn is_writable(machine: &Gossip, call: &mut Request<'_>) -> bool {
-    let master = machine.table.me().is_master();
-    if !master {
-        call.reply().error_code("READONLY You can't write against a read only replica.");
+/// At a replica Redis refuses writes that name no key.
+pub(super) fn check_writable(machine: &Gossip) -> Outcome {
+    if !machine.table.me().is_master() {
+        return refuse_with_code("READONLY You can't write against a read only replica.");
     }
-    master
+    Ok(())
 }
 
-/// As Redis refuses more words than a command of a family takes.
-pub(super) fn wrong_subcommand(call: &mut Request<'_>) {
-    let (what, family) = (call.text(1), call.text(0).to_ascii_uppercase());
-    call.error(format_args!(
-        "unknown subcommand or wrong number of arguments for '{what}'. Try {family} HELP."
-    ));
-}
-
-/// Whether there is nothing to tell, as an empty Redis would; else it is refused.
-fn is_empty(machine: &Gossip, call: &mut Request<'_>) -> bool {
-    let empty = !machine.data.holds_any();
-    if !empty {
+/// Refuses unless there is nothing to tell, as at an empty Redis.
+fn check_empty(machine: &Gossip, call: &Request<'_>) -> Outcome {
+    if machine.data.holds_any() {
         let name = call.text(0).to_ascii_lowercase();
-        call.error(format_args!("'{name}' is not offered by a standin node that keeps registers"));
+        return refuse(format_args!("'{name}' is not offered by a standin node that keeps registers"));
     }
-    empty
+    Ok(())
 }
 
 /// `KEYS pattern`
-pub(super) fn keys(machine: &mut Gossip, call: &mut Request<'_>) {
-    if is_empty(machine, call) {
-        call.reply().array(0);
-    }
+pub(super) fn keys(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    check_empty(machine, call)?;
+    call.empty_list()
 }
 
-pub(super) fn randomkey(machine: &mut Gossip, call: &mut Request<'_>) {
-    if is_empty(machine, call) {
-        call.reply().null();
-    }
+pub(super) fn randomkey(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    check_empty(machine, call)?;
+    call.null()
 }
 
 /// `SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]`: a list of none, and the cursor 0, which
 /// ends the walk.
-pub(super) fn scan(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn scan(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     if !is_cursor(call.word(1)) {
-        return call.error("invalid cursor");
+        return refuse("invalid cursor");
     }
-    for at in (2..call.words.len()).step_by(2) {
-        let (option, value) = (call.word(at), call.words.get(at + 1));
-        match value {
-            Some(value) if is(option, "count") => match number(value) {
-                None => return call.not_an_integer(),
-                Some(..=0) => return call.syntax_error(),
-                Some(_) => {}
-            },
-            Some(_) if is(option, "match") || is(option, "type") => {}
-            _ => return call.syntax_error(),
+    for pair in call.words[2..].chunks(2) {
+        match pair {
+            [option, count] if is(option, "count") && number(count).ok_or(NOT_AN_INTEGER)? > 0 => {}
+            [option, _] if is(option, "match") || is(option, "type") => {}
+            _ => return refuse(SYNTAX_ERROR),
         }
     }
-    if is_empty(machine, call) {
-        let mut reply = call.reply();
-        reply.array(2);
-        reply.bulk("0");
-        reply.array(0);
-    }
+    check_empty(machine, call)?;
+    call.reply().array(2);
+    call.reply().bulk("0");
+    call.empty_list()
 }
 
 /// As C's `strtoul`, but no blank before it.
@@ -91,61 +72,52 @@ fn is_cursor(word: &[u8]) -> bool {
 }
 
 /// `FLUSHALL [SYNC|ASYNC]`, and FLUSHDB: nothing is there.
-pub(super) fn flush(machine: &mut Gossip, call: &mut Request<'_>) {
-    if !is_writable(machine, call) {
-        return;
-    }
+pub(super) fn flush(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    check_writable(machine)?;
     match call.words {
         [_] => {}
         [_, how] if is(how, "sync") || is(how, "async") => {}
-        _ => return call.syntax_error(),
+        _ => return refuse(SYNTAX_ERROR),
     }
-    if is_empty(machine, call) {
-        call.ok();
-    }
+    check_empty(machine, call)?;
+    call.ok()
 }
 
 /// `SLOWLOG GET [count]`
-fn slowlog_get(_: &mut Gossip, call: &mut Request<'_>) {
+fn slowlog_get(_: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     match call.words {
         [_, _] => {}
-        [_, _, count] => {
-            if number(count).is_none_or(|count| count < -1) {
-                return call.error("count should be greater than or equal to -1");
-            }
-        }
-        _ => return wrong_subcommand(call),
+        [_, _, count] => check_count(count)?,
+        _ => return call.misused(),
     }
-    call.reply().array(0);
+    call.empty_list()
 }
 
-/// Whether a word names a kind of entry; it is told if not.
-fn is_entry(call: &mut Request<'_>, at: usize) -> bool {
-    let known = ["slow", "large-request", "large-reply"].iter().any(|kind| is(call.word(at), kind));
-    if !known {
-        call.error("type should be one of the following: slow, large-request, large-reply");
+/// How many entries of a log are wanted; -1: all.
+fn check_count(word: &[u8]) -> Outcome {
+    if number(word) >= Some(-1) { Ok(()) } else { refuse("count should be greater than or equal to -1") }
+}
+
+fn check_entry_type(word: &[u8]) -> Outcome {
+    if !["slow", "large-request", "large-reply"].iter().any(|kind| is(word, kind)) {
+        return refuse("type should be one of the following: slow, large-request, large-reply");
     }
-    known
+    Ok(())
 }
 
 /// `COMMANDLOG GET count type`
-fn commandlog_get(_: &mut Gossip, call: &mut Request<'_>) {
-    if number(call.word(2)).is_none_or(|count| count < -1) {
-        return call.error("count should be greater than or equal to -1");
-    }
-    if is_entry(call, 3) {
-        call.reply().array(0);
-    }
+fn commandlog_get(_: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    check_count(call.word(2))?;
+    check_entry_type(call.word(3))?;
+    call.empty_list()
 }
 
-fn commandlog_len(_: &mut Gossip, call: &mut Request<'_>) {
-    if is_entry(call, 2) {
-        call.reply().integer(0);
-    }
+fn commandlog_len(_: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    check_entry_type(call.word(2))?;
+    call.integer(0)
 }
 
-fn commandlog_reset(_: &mut Gossip, call: &mut Request<'_>) {
-    if is_entry(call, 2) {
-        call.ok();
-    }
+fn commandlog_reset(_: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    check_entry_type(call.word(2))?;
+    call.ok()
 }

@@ -11,8 +11,9 @@ use sha1_smol::Sha1;
 use super::super::machine::Gossip;
 use super::super::resp::is;
 use super::command_spec::CommandSpec;
-use super::command_table::{MAY, W, sub};
-use super::{Request, empty_keyspace};
+use super::command_table::{MAY, W, row, sub};
+use super::empty_keyspace;
+use super::request::{Outcome, Request, refuse};
 
 /// Names that are kept of each kind, and their length.
 const NAMES_MAX: usize = 1_024;
@@ -30,108 +31,92 @@ fn keep(names: &mut BTreeSet<Vec<u8>>, name: &[u8]) {
 }
 
 pub(super) static FUNCTION: &[CommandSpec] = &[
-    CommandSpec { flags: W, ..sub("function|delete", 3, delete) },
-    sub("function|dump", 2, dump),
-    CommandSpec { flags: W, ..sub("function|flush", -2, function_flush) },
+    row("function|delete", 3, W, delete),
+    // An error: redis-cli, which asks when it adds a node, then copies none.
+    sub("function|dump", 2, unoffered),
+    row("function|flush", -2, W, function_flush),
     sub("function|list", -2, list),
-    CommandSpec { flags: W, ..sub("function|load", -3, function_load) },
-    CommandSpec { flags: W, ..sub("function|restore", -3, restore) },
+    row("function|load", -3, W, function_load),
+    row("function|restore", -3, W, restore),
     sub("function|stats", 2, stats),
 ];
 
 pub(super) static SCRIPT: &[CommandSpec] = &[
     sub("script|debug", 3, debug),
     sub("script|exists", -3, exists),
-    CommandSpec { flags: MAY, ..sub("script|flush", -2, script_flush) },
+    row("script|flush", -2, MAY, script_flush),
     sub("script|load", 3, script_load),
 ];
 
 /// What is never kept is not taken.
-fn unoffered(machine: &mut Gossip, call: &mut Request<'_>) {
+fn unoffered(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let role = machine.config.role.word();
     let what = call.text(0).to_ascii_uppercase();
     let how = call.text(1).to_ascii_uppercase();
-    call.error(format_args!("{what} {how} is not offered: this node is a standin {role} and keeps none"));
-}
-
-/// An error: redis-cli, which asks when it adds a node, then copies none.
-fn dump(machine: &mut Gossip, call: &mut Request<'_>) {
-    unoffered(machine, call);
+    refuse(format_args!("{what} {how} is not offered: this node is a standin {role} and keeps none"))
 }
 
 /// `FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE]`
-fn list(_: &mut Gossip, call: &mut Request<'_>) {
+fn list(_: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let (mut at, mut name, mut code) = (2, false, false);
     while at < call.words.len() {
         if is(call.word(at), "withcode") && !code {
             code = true;
         } else if is(call.word(at), "libraryname") && !name {
             if at + 1 == call.words.len() {
-                return call.error("library name argument was not given");
+                return refuse("library name argument was not given");
             }
             name = true;
             at += 1;
         } else {
-            let word = call.text(at);
-            return call.error(format_args!("Unknown argument {word}"));
+            return refuse(format_args!("Unknown argument {}", call.text(at)));
         }
         at += 1;
     }
-    call.reply().array(0);
+    call.empty_list()
 }
 
 /// A client that deletes it on all masters loaded it here too, and must not stop at this one.
-fn delete(machine: &mut Gossip, call: &mut Request<'_>) {
-    if !empty_keyspace::is_writable(machine, call) {
-        return;
-    }
-    if machine.clients.libraries.remove(call.word(2)) { call.ok() } else { call.error("Library not found") }
+fn delete(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    empty_keyspace::check_writable(machine)?;
+    if machine.clients.libraries.remove(call.word(2)) { call.ok() } else { refuse("Library not found") }
 }
 
 /// Forgets names, if it is told how by `SYNC`, `ASYNC`, or nothing.
-fn flush(names: &mut BTreeSet<Vec<u8>>, call: &mut Request<'_>, wrong: &str) {
+fn flush(names: &mut BTreeSet<Vec<u8>>, call: &mut Request<'_>, wrong: &str) -> Outcome {
     match call.words.get(2) {
-        Some(how) if !is(how, "sync") && !is(how, "async") => call.error(wrong),
+        Some(how) if !is(how, "sync") && !is(how, "async") => refuse(wrong),
         _ => {
             names.clear();
-            call.ok();
+            call.ok()
         }
     }
 }
 
-fn function_flush(machine: &mut Gossip, call: &mut Request<'_>) {
-    if !empty_keyspace::is_writable(machine, call) {
-        return;
-    }
+fn function_flush(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    empty_keyspace::check_writable(machine)?;
     if call.words.len() > 3 {
-        return empty_keyspace::wrong_subcommand(call);
+        return call.misused();
     }
-    flush(&mut machine.clients.libraries, call, "FUNCTION FLUSH only supports SYNC|ASYNC option");
+    flush(&mut machine.clients.libraries, call, "FUNCTION FLUSH only supports SYNC|ASYNC option")
 }
 
-fn script_flush(machine: &mut Gossip, call: &mut Request<'_>) {
+fn script_flush(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let wrong = "SCRIPT FLUSH only support SYNC|ASYNC option";
-    if call.words.len() > 3 { call.error(wrong) } else { flush(&mut machine.clients.scripts, call, wrong) }
+    if call.words.len() > 3 { refuse(wrong) } else { flush(&mut machine.clients.scripts, call, wrong) }
 }
 
 /// `FUNCTION LOAD [REPLACE] code`, whose first line names the library: `#!lua name=mylib`.
-fn function_load(machine: &mut Gossip, call: &mut Request<'_>) {
-    if !empty_keyspace::is_writable(machine, call) {
-        return;
-    }
+fn function_load(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    empty_keyspace::check_writable(machine)?;
     // The last word is the code, whatever it is.
     let options = 2..call.words.len() - 1;
     if let Some(at) = options.clone().find(|&at| !is(call.word(at), "replace")) {
-        let word = call.text(at);
-        return call.error(format_args!("Unknown option given: {word}"));
+        return refuse(format_args!("Unknown option given: {}", call.text(at)));
     }
-    match library(call.word(options.end)) {
-        Ok(name) => {
-            keep(&mut machine.clients.libraries, name.as_bytes());
-            call.reply().bulk(name);
-        }
-        Err(why) => call.error(why),
-    }
+    let name = library(call.word(options.end))?;
+    keep(&mut machine.clients.libraries, name.as_bytes());
+    call.bulk(name)
 }
 
 /// The name of a library by its first line.
@@ -163,26 +148,24 @@ fn library(code: &[u8]) -> Result<String, String> {
 
 /// The name it would have: EVALSHA goes to the node with the keys, and there to a script that was loaded
 /// there.
-fn script_load(machine: &mut Gossip, call: &mut Request<'_>) {
+fn script_load(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let name = Sha1::from(call.word(2)).digest().to_string();
     keep(&mut machine.clients.scripts, name.as_bytes());
-    call.reply().bulk(name);
+    call.bulk(name)
 }
 
 /// What is restored must be what a Redis dumped. It is taken and forgotten: redis-cli copies the
 /// cluster's functions to the node it adds.
-fn restore(machine: &mut Gossip, call: &mut Request<'_>) {
-    if !empty_keyspace::is_writable(machine, call) {
-        return;
-    }
+fn restore(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    empty_keyspace::check_writable(machine)?;
     if call.words.len() > 4 {
-        return empty_keyspace::wrong_subcommand(call);
+        return call.misused();
     }
     let policy = call.words.get(3);
     if policy.is_some_and(|word| !["flush", "append", "replace"].iter().any(|known| is(word, known))) {
-        return call.error("Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
+        return refuse("Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
     }
-    if is_dump(call.word(2)) { call.ok() } else { call.error("DUMP payload version or checksum are wrong") }
+    if is_dump(call.word(2)) { call.ok() } else { refuse("DUMP payload version or checksum are wrong") }
 }
 
 /// Behind what is dumped stand the RDB version (2 bytes) and a checksum of all before it (8 bytes),
@@ -201,32 +184,32 @@ fn crc64(bytes: &[u8]) -> u64 {
     })
 }
 
-fn stats(_: &mut Gossip, call: &mut Request<'_>) {
+fn stats(_: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let mut reply = call.reply();
     reply.map(2);
     reply.key("running_script").null();
     reply.key("engines").map(1);
     reply.key("LUA").map(2);
-    for counted in ["libraries_count", "functions_count"] {
-        reply.bulk(counted);
-        reply.integer(0);
-    }
+    reply.key("libraries_count").integer(0);
+    reply.key("functions_count").integer(0);
+    Ok(())
 }
 
 /// Of a script that was loaded here: it is where keys are too, if it was loaded on all masters.
-fn exists(machine: &mut Gossip, call: &mut Request<'_>) {
+fn exists(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let known = |name: &Vec<u8>| machine.clients.scripts.contains(&name.to_ascii_lowercase());
     let known: Vec<bool> = call.words[2..].iter().map(known).collect();
     let mut reply = call.reply();
     reply.array(known.len());
     known.into_iter().for_each(|known| reply.integer(known.into()));
+    Ok(())
 }
 
-fn debug(machine: &mut Gossip, call: &mut Request<'_>) {
+fn debug(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     match call.word(2) {
         word if is(word, "no") => call.ok(),
         word if is(word, "yes") || is(word, "sync") => unoffered(machine, call),
-        _ => call.error("Use SCRIPT DEBUG YES/SYNC/NO"),
+        _ => refuse("Use SCRIPT DEBUG YES/SYNC/NO"),
     }
 }
 

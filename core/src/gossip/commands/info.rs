@@ -8,10 +8,11 @@ use core::fmt::Write as _;
 use super::super::config::Server;
 use super::super::machine::Gossip;
 use super::super::resp::is;
+use super::CLIENTS_MAX;
 use super::pubsub::Topic;
 use super::redirection::ip;
+use super::request::{Outcome, Request};
 use super::statistics::Calls;
-use super::{CLIENTS_MAX, Request};
 
 /// A part of INFO: its name, what it says, and the fields that never change here: 0, unless a value follows.
 type Section = (&'static str, fn(&Gossip, &Request<'_>, &mut String), &'static str);
@@ -56,7 +57,7 @@ const NO_BACKLOG: &str = "\
     repl_backlog_histlen";
 
 /// `INFO [section …]`.
-pub(super) fn info(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn info(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let asked = &call.words[1..];
     let says = |name| asked.iter().any(|word| is(word, name));
     let (usual, all) = (asked.is_empty() || says("default"), says("all") || says("everything"));
@@ -73,7 +74,7 @@ pub(super) fn info(machine: &mut Gossip, call: &mut Request<'_>) {
             }
         }
     }
-    call.reply().verbatim(&text);
+    call.verbatim(&text)
 }
 
 /// A line of INFO. A string takes what is written to it.
@@ -132,7 +133,7 @@ fn errors(machine: &Gossip, _: &Request<'_>, text: &mut String) {
 }
 
 /// `MEMORY STATS`: all that the process holds is overhead.
-pub(super) fn memory_stats(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn memory_stats(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let (now, peak) = machine.spent.map_or((0, 0), |spent| (spent.memory, spent.memory_most));
     let measured = [
         ("peak.allocated", peak),
@@ -147,6 +148,7 @@ pub(super) fn memory_stats(machine: &mut Gossip, call: &mut Request<'_>) {
     for (name, value) in measured.into_iter().chain(none.map(|name| (name, 0))) {
         reply.key(name).integer(value as i64);
     }
+    Ok(())
 }
 
 fn clients(machine: &Gossip, _: &Request<'_>, text: &mut String) {
@@ -261,26 +263,24 @@ fn keyspace(machine: &Gossip, _: &Request<'_>, text: &mut String) {
     }
 }
 
-pub(super) fn dbsize(machine: &mut Gossip, call: &mut Request<'_>) {
-    call.reply().integer(machine.data.count() as i64);
+pub(super) fn dbsize(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    call.integer(machine.data.count() as i64)
 }
 
 /// Seconds since 1970, and microseconds.
-pub(super) fn time(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn time(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let millis = machine.wall.millis(call.now);
     let micros = millis % 1_000 * 1_000 + call.now.0 % 1_000;
-    call.reply().array(2);
-    call.reply().bulk(format!("{}", millis / 1_000));
-    call.reply().bulk(format!("{micros}"));
+    call.bulks(&[format!("{}", millis / 1_000), format!("{micros}")])
 }
 
 /// When we started, or a client last asked for a save.
-pub(super) fn lastsave(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn lastsave(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let seconds = machine.wall.millis(machine.clients.saved) / 1_000;
-    call.reply().integer(seconds as i64);
+    call.integer(seconds as i64)
 }
 
-pub(super) fn role(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn role(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let me = machine.table.me();
     let offset = i64::try_from(machine.replication_offset()).unwrap_or(i64::MAX);
     if let Some(master) = me.master.filter(|_| !me.is_master()) {
@@ -291,7 +291,7 @@ pub(super) fn role(machine: &mut Gossip, call: &mut Request<'_>) {
         reply.bulk(ip(master));
         reply.integer(master.address.port.into());
         reply.bulk(machine.replication.link_word());
-        return reply.integer(offset);
+        return call.integer(offset);
     }
     let replicas: Vec<_> = machine.streams(call.now);
     let mut reply = call.reply();
@@ -300,9 +300,7 @@ pub(super) fn role(machine: &mut Gossip, call: &mut Request<'_>) {
     reply.integer(offset);
     reply.array(replicas.len());
     for replica in &replicas {
-        reply.array(3);
-        reply.bulk(&replica.ip);
-        reply.bulk(format!("{}", replica.port));
-        reply.bulk(format!("{}", replica.offset));
+        reply.bulks(&[&replica.ip, &format!("{}", replica.port), &format!("{}", replica.offset)]);
     }
+    Ok(())
 }

@@ -3,9 +3,9 @@
 
 use super::super::machine::Gossip;
 use super::super::resp::{is, number};
-use super::Request;
 use super::command_spec::{self, CommandSpec, KeyPositions};
 use super::command_table::{R, SECOND, W, far, sub};
+use super::request::{NOT_AN_INTEGER, Outcome, Request, SYNTAX_ERROR, refuse, refuse_with_code};
 
 pub(super) static OBJECT: &[CommandSpec] = &[
     far("object|encoding", 3, R, SECOND),
@@ -35,109 +35,88 @@ pub(super) static XINFO: &[CommandSpec] = &[
 const SCRIPTED: [&str; 6] = ["eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"];
 
 /// A command whose keys are known, so that clients are sent to where it is done.
-pub(super) fn unoffered(machine: &mut Gossip, call: &mut Request<'_>) {
-    let Ok(row) = command_spec::find(call.words) else { return };
-    if SCRIPTED.contains(&row.name)
-        && row.keys.of(call.words).is_empty()
-        && let Some(moved_to_master) = machine.moved_to_master(call)
-    {
-        return call.reply().error_code(&moved_to_master);
+pub(super) fn unoffered(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    let Ok(row) = command_spec::find(call.words) else { return Ok(()) };
+    if row.keys(call.words).is_empty() {
+        if SCRIPTED.contains(&row.name)
+            && let Some(moved_to_master) = machine.moved_to_master(call)
+        {
+            return refuse_with_code(moved_to_master);
+        }
+        // What Redis says to a request that names no key, or not as many as it says.
+        if let KeyPositions::Counted(at) | KeyPositions::CountedPairs(at) | KeyPositions::StoredCounted(at) =
+            row.keys
+        {
+            check_key_count(call, row.name, at)?;
+        } else if row.keys == KeyPositions::Streams {
+            return badly_streamed(call);
+        }
     }
-    if row.keys.of(call.words).is_empty() && without_keys(call, row) {
-        return;
-    }
-    refuse(machine, call, row.name);
+    not_offered(machine, row.name)
 }
 
 /// A command without keys that every node with data knows: another one does it.
-pub(super) fn anywhere(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn anywhere(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     match machine.moved_to_master(call) {
-        Some(moved_to_master) => call.reply().error_code(&moved_to_master),
+        Some(moved_to_master) => refuse_with_code(moved_to_master),
         None => unoffered(machine, call),
     }
 }
 
 /// Says that something is not done here, and why.
-pub(super) fn refuse(machine: &Gossip, call: &mut Request<'_>, name: &str) {
+pub(super) fn not_offered(machine: &Gossip, name: &str) -> Outcome {
     if machine.keeps_data() {
-        call.error(format_args!("'{name}' is not offered by a standin node: it keeps one number a slot"));
+        refuse(format_args!("'{name}' is not offered by a standin node: it keeps one number a slot"))
     } else {
         let role = machine.config.role.word();
-        call.error(format_args!("'{name}' is not offered: this node is a standin {role} and stores no keys"));
-    }
-}
-
-/// The words of Redis for a request that names no key, or not as many as it says. Whether there
-/// are any.
-fn without_keys(call: &mut Request<'_>, row: &CommandSpec) -> bool {
-    match row.keys {
-        KeyPositions::Counted(at) | KeyPositions::CountedPairs(at) | KeyPositions::StoredCounted(at) => {
-            badly_counted(call, row.name, at)
-        }
-        KeyPositions::Streams => {
-            badly_streamed(call);
-            true
-        }
-        KeyPositions::None
-        | KeyPositions::At(..)
-        | KeyPositions::Channels(..)
-        | KeyPositions::Patterned
-        | KeyPositions::Sort
-        | KeyPositions::Geo
-        | KeyPositions::Migrate => false,
+        refuse(format_args!("'{name}' is not offered: this node is a standin {role} and stores no keys"))
     }
 }
 
 /// At `at` stands how many keys there are.
-fn badly_counted(call: &mut Request<'_>, name: &str, at: usize) -> bool {
+fn check_key_count(call: &Request<'_>, name: &str, at: usize) -> Outcome {
     let count = number(call.word(at));
     let enough = count.is_some_and(|count| count <= (call.words.len() - at - 1) as i64);
     match name {
-        "fcall" | "fcall_ro" => call.error("Function not found"),
-        "evalsha" | "evalsha_ro" if call.word(1).len() != 40 => no_script(call),
+        "fcall" | "fcall_ro" => refuse("Function not found"),
+        "evalsha" | "evalsha_ro" if call.word(1).len() != 40 => refuse_with_code(NO_SCRIPT),
         "eval" | "eval_ro" | "evalsha" | "evalsha_ro" => match count {
-            None => call.not_an_integer(),
-            Some(_) if !enough => call.error(TOO_MANY),
-            Some(..0) => call.error("Number of keys can't be negative"),
-            Some(_) if name.starts_with("evalsha") => no_script(call),
-            Some(_) => return false,
+            None => refuse(NOT_AN_INTEGER),
+            Some(_) if !enough => refuse(TOO_MANY),
+            Some(..0) => refuse("Number of keys can't be negative"),
+            Some(_) if name.starts_with("evalsha") => refuse_with_code(NO_SCRIPT),
+            Some(_) => Ok(()),
         },
         "lmpop" | "zmpop" | "blmpop" | "bzmpop" | "sintercard" => match count {
-            None | Some(..=0) => call.error("numkeys should be greater than 0"),
-            Some(_) if name == "sintercard" => call.error(TOO_MANY),
-            Some(_) => call.syntax_error(),
+            None | Some(..=0) => refuse("numkeys should be greater than 0"),
+            Some(_) if name == "sintercard" => refuse(TOO_MANY),
+            Some(_) => refuse(SYNTAX_ERROR),
         },
         _ => match count {
-            None => call.not_an_integer(),
-            Some(..=0) => {
-                call.error(format_args!("at least 1 input key is needed for '{name}' command"));
-            }
-            Some(_) => call.syntax_error(),
+            None => refuse(NOT_AN_INTEGER),
+            Some(..=0) => refuse(format_args!("at least 1 input key is needed for '{name}' command")),
+            Some(_) => refuse(SYNTAX_ERROR),
         },
     }
-    true
 }
 
 const TOO_MANY: &str = "Number of keys can't be greater than number of args";
-
-fn no_script(call: &mut Request<'_>) {
-    call.reply().error_code("NOSCRIPT No matching script. Please use EVAL.");
-}
+const NO_SCRIPT: &str = "NOSCRIPT No matching script. Please use EVAL.";
 
 /// XREAD's and XREADGROUP's options up to `STREAMS`, behind which not every stream has its id.
-fn badly_streamed(call: &mut Request<'_>) {
+fn badly_streamed(call: &Request<'_>) -> Outcome {
     let mut at = 1;
     while at + 1 < call.words.len() {
         let (word, value) = (call.word(at), number(call.word(at + 1)));
         if is(word, "streams") {
-            return call.error(
+            return refuse(
                 "Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.",
             );
         }
         at += match word {
-            _ if is(word, "count") && value.is_none() => return call.not_an_integer(),
+            _ if is(word, "count") && value.is_none() => return refuse(NOT_AN_INTEGER),
             _ if is(word, "block") && value.is_none() => {
-                return call.error("timeout is not an integer or out of range");
+                return refuse("timeout is not an integer or out of range");
             }
             _ if is(word, "count") || is(word, "block") => 2,
             _ if is(word, "group") => 3,
@@ -145,5 +124,5 @@ fn badly_streamed(call: &mut Request<'_>) {
             _ => break,
         };
     }
-    call.syntax_error();
+    refuse(SYNTAX_ERROR)
 }

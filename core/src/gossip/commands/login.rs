@@ -3,12 +3,14 @@
 //! The file's password makes an operator, under any user name. Other names and passwords are tried at nodes
 //! with data: a client that one of them accepts is a guest, and cannot change the cluster or this node.
 
+use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::super::machine::Gossip;
 use super::command_spec::{CommandSpec, Flags};
-use super::{Request, key_commands, shown};
+use super::key_commands;
+use super::request::{Outcome, Request, SYNTAX_ERROR, refuse, refuse_with_code, shown};
 
 /// Bytes of a name and a password that are passed on.
 const CREDENTIALS_MAX: usize = 16 << 10;
@@ -53,15 +55,14 @@ impl Login {
 }
 
 /// `AUTH [user] password`
-pub(super) fn auth(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn auth(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     // A node of Redis 8 that was told to import slots from here: its operator reads the answer.
     if call.words.len() == 3 && call.word(1) == b"internal connection" {
-        return key_commands::refuse(machine, call, "slot migration");
+        return key_commands::not_offered(machine, "slot migration");
     }
-    let Some((user, password)) = credentials("auth", call.words) else { return call.syntax_error() };
-    if log_in(machine, call, user, password) {
-        call.ok();
-    }
+    let Some((user, password)) = credentials("auth", call.words) else { return refuse(SYNTAX_ERROR) };
+    log_in(machine, call, user, password)?;
+    call.ok()
 }
 
 /// The user and the password that a request logs in with, the first if there are several.
@@ -77,14 +78,14 @@ fn credentials<'a>(command: &str, words: &'a [Vec<u8>]) -> Option<(&'a [u8], &'a
     }
 }
 
-/// Whether the client is accepted. If not, it is told so and keeps the rights that it had.
-pub(super) fn log_in(machine: &mut Gossip, call: &mut Request<'_>, user: &[u8], password: &[u8]) -> bool {
+/// A client that is refused keeps the rights that it had.
+pub(super) fn log_in(machine: &mut Gossip, call: &Request<'_>, user: &[u8], password: &[u8]) -> Outcome {
     let (is_open, by_file) = (machine.config.password.is_none(), machine.file_admits(call, user, password));
-    let Some(login) = machine.clients.all.get_mut(&call.link).map(|it| &mut it.login) else { return false };
+    let Some(login) = machine.clients.all.get_mut(&call.link).map(|it| &mut it.login) else { return Ok(()) };
     let verdict = login.verdict.take();
     if verdict != Some(Verdict::Accepted) && !by_file {
         let names_no_user = call.words.len() == 2;
-        call.reply().error_code(if verdict == Some(Verdict::NoAnswer) {
+        return refuse_with_code(if verdict == Some(Verdict::NoAnswer) {
             "TRYAGAIN This standin node reaches no master that could check the login."
         } else if is_open && names_no_user {
             "ERR AUTH <password> called without any password configured for the default user. Are you sure \
@@ -92,12 +93,11 @@ pub(super) fn log_in(machine: &mut Gossip, call: &mut Request<'_>, user: &[u8], 
         } else {
             "WRONGPASS invalid username-password pair or user is disabled."
         });
-        return false;
     }
     login.rights = if by_file || is_open { Rights::Operator } else { Rights::Guest };
     // It stands between blanks in CLIENT LIST.
     login.user = Some(shown(user).replace(|letter: char| letter <= ' ', "_"));
-    true
+    Ok(())
 }
 
 /// Whether a command changes the cluster, this node or other clients.
@@ -111,9 +111,8 @@ fn needs_operator(row: &CommandSpec) -> bool {
 }
 
 /// Tells a guest what it lacks.
-pub(super) fn refuse_guest(call: &mut Request<'_>, command: &str) {
-    call.reply()
-        .error_code(format_args!("NOPERM '{command}' needs the `requirepass` of this standin node's file"));
+pub(super) fn refuse_guest(command: &str) -> Outcome {
+    refuse_with_code(format!("NOPERM '{command}' needs the `requirepass` of this standin node's file"))
 }
 
 impl Gossip {
@@ -126,17 +125,16 @@ impl Gossip {
         self.clients.all.get(&call.link).map_or(Rights::None, |client| client.login.rights)
     }
 
-    /// Whether a client may ask for this. It is told if not.
-    pub(super) fn check_rights(&self, call: &mut Request<'_>, row: &CommandSpec) -> bool {
+    /// Refuses a command that this client may not ask for.
+    pub(super) fn check_rights(&self, call: &Request<'_>, row: &CommandSpec) -> Outcome {
         match self.rights(call) {
             Rights::None if !matches!(row.name, "auth" | "hello" | "quit" | "reset") => {
                 let because = if row.is_exec() { "EXECABORT Transaction discarded because of: " } else { "" };
-                call.reply().error_code(format_args!("{because}NOAUTH Authentication required."));
+                refuse_with_code(format!("{because}NOAUTH Authentication required."))
             }
-            Rights::Guest if needs_operator(row) => refuse_guest(call, row.name),
-            Rights::None | Rights::Guest | Rights::Operator => return true,
+            Rights::Guest if needs_operator(row) => refuse_guest(row.name),
+            Rights::None | Rights::Guest | Rights::Operator => Ok(()),
         }
-        false
     }
 
     /// Whether a request has to wait until other nodes have judged its login.

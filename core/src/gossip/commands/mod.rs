@@ -39,6 +39,7 @@ mod statistics;
 mod transactions;
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
 use alloc::vec::Vec;
 
 use self::client_command::ReplyMode;
@@ -49,7 +50,7 @@ use self::login::{Login, Rights};
 pub(super) use self::peer_questions::PeerQuestions;
 use self::pubsub::Subscriptions;
 use self::replica_commands::Replica;
-use self::request::{Request, shown};
+use self::request::{Outcome, Refusal, Request, refuse, refuse_with_code, shown};
 use self::statistics::{Activity, Statistics};
 use self::transactions::Transaction;
 use super::machine::Gossip;
@@ -385,28 +386,27 @@ impl Gossip {
         let mut bytes = Vec::new();
         let mut call = Request { now, out, link, words: &words, bytes: &mut bytes, resp };
         match self.admit(&mut call, queues) {
-            Admission::Refused => {
+            Err(Refusal(text)) => {
+                call.reply().error_code(text);
                 self.clients.statistics.count_refusal(&words, &bytes);
                 self.spoil(link);
             }
-            Admission::Postponed { writes } => return Some(Postponed { words, writes }),
-            Admission::Queue => {
+            Ok(Admission::Postponed { writes }) => return Some(Postponed { words, writes }),
+            Ok(Admission::Queue) => {
                 call.reply().simple("QUEUED");
                 self.queue(link, words);
             }
-            Admission::Run(row) => self.run(&mut call, row),
+            Ok(Admission::Run(row)) => self.run(&mut call, row),
         }
         self.clients.requests += 1;
         if let Some(client) = self.clients.all.get_mut(&link) {
             // A verdict is good for the request that waited for it, even if that had no use for it.
             client.login.verdict = None;
-        }
-        // ASKING is good for one request, or for the transaction that follows; so is CLIENT CACHING.
-        if let Some(client) = self.clients.all.get_mut(&link)
-            && client.transaction.is_none()
-        {
-            client.asking &= asks;
-            client.tracking.iter_mut().filter(|_| !about_itself).for_each(Tracking::passed);
+            // ASKING is good for one request, or for the transaction that follows; so is CLIENT CACHING.
+            if client.transaction.is_none() {
+                client.asking &= asks;
+                client.tracking.iter_mut().filter(|_| !about_itself).for_each(Tracking::passed);
+            }
         }
         if self.wants_answer(link) {
             self.answer(link, bytes);
@@ -418,59 +418,45 @@ impl Gossip {
     }
 
     /// What becomes of a request, in Redis' order of questions.
-    fn admit(&mut self, call: &mut Request<'_>, queues: bool) -> Admission {
+    fn admit(&mut self, call: &mut Request<'_>, queues: bool) -> Outcome<Admission> {
         let row = match command_spec::find(call.words) {
             Ok(row) => row,
-            Err(command_spec::NoCommand::WordCount("exec")) => {
+            Err(why @ command_spec::NoCommand::WordCount("exec")) => {
                 self.discard(call.link);
-                call.reply().error_code(
-                    "EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command",
-                );
-                return Admission::Refused;
+                return refuse_with_code(format!("EXECABORT Transaction discarded because of: {why}"));
             }
-            Err(why) => {
-                match self.sent_on(call, &why) {
-                    Some(moved_to_master) => call.reply().error_code(moved_to_master),
-                    None => call.reply().error(why),
-                }
-                return Admission::Refused;
-            }
+            Err(why) => return self.sent_on(call, &why).map_or_else(|| refuse(why), refuse_with_code),
         };
-        if !self.check_rights(call, row) {
-            return Admission::Refused;
-        }
+        self.check_rights(call, row)?;
         if queues && row.flags.contains(Flags::NO_MULTI) {
-            call.reply().error("Command not allowed inside a transaction");
-            return Admission::Refused;
+            return refuse("Command not allowed inside a transaction");
         }
-        let moved_to_master =
-            if row.is_exec() { self.redirect_queued(call) } else { self.redirect(call, row) };
-        if let Some(error) = moved_to_master {
-            call.reply().error_code(error);
+        let elsewhere = if row.is_exec() { self.redirect_queued(call) } else { self.redirect(call, row) };
+        if let Some(error) = elsewhere {
             if row.is_exec() {
                 self.discard(call.link);
             }
-            return Admission::Refused;
+            return refuse_with_code(error);
         }
         if self.only_listens(call.link) && !row.flags.contains(Flags::WHILE_LISTENING) {
             let name = row.name;
-            call.reply().error(format_args!(
+            return refuse(format_args!(
                 "Can't execute '{name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are \
                  allowed in this context"
             ));
-            return Admission::Refused;
         }
         let writes = if row.is_exec() { self.queued_writes(call.link) } else { row.flags.writes() };
         if self.is_held(call.now, call.link, writes) || !queues && self.awaits_verdict(call, row) {
-            return Admission::Postponed { writes };
+            return Ok(Admission::Postponed { writes });
         }
         if queues && !row.flags.contains(Flags::ENDS_MULTI) {
-            if !self.may_queue(call) {
-                return Admission::Refused;
-            }
-            return Admission::Queue;
+            return if self.may_queue(call) {
+                Ok(Admission::Queue)
+            } else {
+                refuse("too much for one transaction")
+            };
         }
-        Admission::Run(row)
+        Ok(Admission::Run(row))
     }
 
     fn run(&mut self, call: &mut Request<'_>, row: &'static CommandSpec) {
@@ -478,18 +464,19 @@ impl Gossip {
             client.activity.count(call.now, row.name);
         }
         let before = call.bytes.len();
-        match row.canned {
+        let outcome = match row.canned {
             Some(answer) => answer.give(self, call),
             None => (row.run)(self, call),
+        };
+        if let Err(Refusal(text)) = outcome {
+            call.reply().error_code(text);
         }
         self.clients.statistics.count_call(row.name, call.bytes.get(before..).unwrap_or_default());
     }
 }
 
-/// What becomes of a request.
+/// What becomes of a request that is not refused.
 enum Admission {
-    /// It was answered with an error.
-    Refused,
     /// It waits.
     Postponed {
         writes: bool,

@@ -9,10 +9,11 @@ use super::super::resp::{ARGUMENT_COST, ReplyWriter, Resp};
 use super::super::slots::key_slot;
 use super::super::table::Ix;
 use super::super::wire::{self, Kind};
+use super::Clients;
 use super::command_spec::{CommandSpec, Flags};
 use super::command_table::row;
 use super::glob_pattern::glob;
-use super::{Clients, Request, empty_keyspace};
+use super::request::{Outcome, Request, refuse};
 use crate::machine::LinkId;
 
 /// Channels one client may subscribe to, and the bytes of their names.
@@ -175,7 +176,7 @@ impl Gossip {
     }
 }
 
-pub(super) fn publish(machine: &mut Gossip, call: &mut Request<'_>, topic: Topic) {
+pub(super) fn publish(machine: &mut Gossip, call: &mut Request<'_>, topic: Topic) -> Outcome {
     let (sharded, channel, message) = (topic == Shard, call.word(1), call.word(2));
     let here = machine.publish(sharded, channel, message);
     let kind = if sharded { Kind::PublishShard } else { Kind::Publish };
@@ -183,19 +184,19 @@ pub(super) fn publish(machine: &mut Gossip, call: &mut Request<'_>, topic: Topic
     wire::push_publish(&mut bytes, channel, message);
     let told = if sharded { machine.tell_shard(kind, &bytes) } else { machine.broadcast(kind, &bytes) };
     machine.clients.spent += told * bytes.len();
-    call.reply().integer(here as i64);
+    call.integer(here as i64)
 }
 
-pub(super) fn subscribe(machine: &mut Gossip, call: &mut Request<'_>, topic: Topic) {
+pub(super) fn subscribe(machine: &mut Gossip, call: &mut Request<'_>, topic: Topic) -> Outcome {
     let names = &call.words[1..];
     let more: usize = names.iter().map(Vec::len).sum();
-    let Some(client) = machine.clients.all.get_mut(&call.link) else { return };
+    let Some(client) = machine.clients.all.get_mut(&call.link) else { return Ok(()) };
     let (own, all) = (&mut client.subscriptions, &mut machine.clients.subscribers[topic as usize]);
     if own.len() + names.len() > CHANNELS_MAX || own.bytes + more > CHANNEL_BYTES_MAX {
-        return call.error("too many channels for one client");
+        return refuse("too many channels for one client");
     }
     if topic == Pattern && all.iter().map(|(name, _)| name.len()).sum::<usize>() + more > PATTERN_BYTES_MAX {
-        return call.error("too many patterns of all clients");
+        return refuse("too many patterns of all clients");
     }
     let word = ["subscribe", "ssubscribe", "psubscribe"][topic as usize];
     for name in names {
@@ -208,11 +209,12 @@ pub(super) fn subscribe(machine: &mut Gossip, call: &mut Request<'_>, topic: Top
         }
         own.confirm(call.reply(), topic, word, Some(name));
     }
+    Ok(())
 }
 
 /// Of the names given, or of all.
-pub(super) fn unsubscribe(machine: &mut Gossip, call: &mut Request<'_>, topic: Topic) {
-    let Some(client) = machine.clients.all.get(&call.link) else { return };
+pub(super) fn unsubscribe(machine: &mut Gossip, call: &mut Request<'_>, topic: Topic) -> Outcome {
+    let Some(client) = machine.clients.all.get(&call.link) else { return Ok(()) };
     let names: Vec<Vec<u8>> = match &call.words[1..] {
         [] => client.subscriptions.of(topic).iter().cloned().collect(),
         names => names.to_vec(),
@@ -223,25 +225,26 @@ pub(super) fn unsubscribe(machine: &mut Gossip, call: &mut Request<'_>, topic: T
     for name in names {
         machine.clients.unsubscribe(call.link, topic, Some(&name), call.bytes);
     }
+    Ok(())
 }
 
-fn channels(machine: &Gossip, call: &mut Request<'_>, topic: Topic) {
+fn channels(machine: &Gossip, call: &mut Request<'_>, topic: Topic) -> Outcome {
     let mut names = machine.clients.subscribed(topic);
     match call.words {
         [_, _] => {}
         [_, _, pattern] => {
             let letters: usize = names.iter().map(|name| name.len()).sum();
             if pattern.len().saturating_mul(letters) > COMPARED_MAX {
-                return call.error("too long a pattern for so many channels");
+                return refuse("too long a pattern for so many channels");
             }
             names.retain(|name| glob(pattern, name));
         }
-        _ => return empty_keyspace::wrong_subcommand(call),
+        _ => return call.misused(),
     }
-    call.reply().bulks(&names);
+    call.bulks(&names)
 }
 
-fn numsub(machine: &Gossip, call: &mut Request<'_>, topic: Topic) {
+fn numsub(machine: &Gossip, call: &mut Request<'_>, topic: Topic) -> Outcome {
     let names = &call.words[2..];
     let mut reply = call.reply();
     reply.array(2 * names.len());
@@ -249,8 +252,9 @@ fn numsub(machine: &Gossip, call: &mut Request<'_>, topic: Topic) {
         reply.bulk(name);
         reply.integer(machine.clients.listeners(topic, name).len() as i64);
     }
+    Ok(())
 }
 
-fn numpat(machine: &mut Gossip, call: &mut Request<'_>) {
-    call.reply().integer(machine.clients.subscribed(Pattern).len() as i64);
+fn numpat(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    call.integer(machine.clients.subscribed(Pattern).len() as i64)
 }

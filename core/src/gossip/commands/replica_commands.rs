@@ -1,11 +1,12 @@
 //! Replicas at our door: REPLCONF, PSYNC, WAIT; and what Redis refuses in a cluster.
 
+use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use super::super::machine::Gossip;
 use super::super::resp::{is, number};
-use super::Request;
+use super::request::{NOT_AN_INTEGER, Outcome, Request, SYNTAX_ERROR, refuse, refuse_with_code, shown};
 use crate::time::{Duration, Instant};
 
 /// What a client said of itself as a replica.
@@ -44,117 +45,103 @@ impl Gossip {
 }
 
 /// `REPLCONF option value …`; ACK is not answered.
-pub(super) fn replconf(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn replconf(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     if call.words.len().is_multiple_of(2) {
-        return call.syntax_error();
+        return refuse(SYNTAX_ERROR);
     }
     let now = call.now;
-    let Some(client) = machine.clients.all.get_mut(&call.link) else { return };
+    let Some(client) = machine.clients.all.get_mut(&call.link) else { return Ok(()) };
     let replica = &mut client.replica;
     for pair in call.words[1..].chunks(2) {
         let (option, value) = (&pair[0], number(&pair[1]));
         if is(option, "listening-port") {
-            let Some(Ok(port)) = value.map(u16::try_from) else { return call.not_an_integer() };
+            let Some(Ok(port)) = value.map(u16::try_from) else { return refuse(NOT_AN_INTEGER) };
             replica.port = port;
         } else if is(option, "ack") {
             if let (Some(Ok(offset)), Some(acked)) = (value.map(u64::try_from), &mut replica.acked) {
                 *acked = (offset.max(acked.0), now);
             }
-            return;
+            return Ok(());
         } else if is(option, "getack") {
             // A master says it to its replicas, on the other stream.
-            return;
+            return Ok(());
         } else if !["ip-address", "capa", "rdb-only", "rdb-filter-only"].iter().any(|it| is(option, it)) {
-            let option = super::shown(option).into_owned();
-            return call.error(format_args!("Unrecognized REPLCONF option: {option}"));
+            return refuse(format_args!("Unrecognized REPLCONF option: {}", shown(option)));
         }
     }
-    call.ok();
+    call.ok()
 }
 
 /// PSYNC and SYNC: the replica gets everything, whatever it has.
 ///
 /// A replica that gets no data is told `NOMASTERLINK`. At that a Redis replica comes back a second later;
 /// at any other error it says SYNC, and refused again it comes back at once, for ever.
-pub(super) fn psync(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn psync(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     if !machine.keeps_data() {
         let role = machine.config.role.word();
-        let why = format_args!("NOMASTERLINK this node is a standin {role}: it has no data to replicate");
-        return call.reply().error_code(why);
+        let why = format!("NOMASTERLINK this node is a standin {role}: it has no data to replicate");
+        return refuse_with_code(why);
     }
     if is(call.word(0), "sync") {
-        return call.reply().error_code("NOMASTERLINK SYNC is not offered, only PSYNC");
+        return refuse_with_code("NOMASTERLINK SYNC is not offered, only PSYNC");
     }
-    if number(call.word(2)).is_none() {
-        return call.not_an_integer();
-    }
+    call.number(2)?;
     if !machine.table.me().is_master() {
-        return call.reply().error_code("NOMASTERLINK Can't SYNC while not connected with my master");
+        return refuse_with_code("NOMASTERLINK Can't SYNC while not connected with my master");
     }
-    let Some(client) = machine.clients.all.get_mut(&call.link) else { return };
+    let Some(client) = machine.clients.all.get_mut(&call.link) else { return Ok(()) };
     if client.replica.acked.is_some() {
-        return; // As Redis: who takes the stream already is not heard.
+        return Ok(()); // As Redis: who takes the stream already is not heard.
     }
     client.replica.acked = Some((0, call.now));
     machine.clients.spent += machine.give_snapshot(call.link);
+    Ok(())
 }
 
 /// `WAIT replicas timeout`. Answered at once, with how many replicas have everything by now:
 /// no client has to wait.
-pub(super) fn wait(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn wait(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     if !machine.table.me().is_master() {
-        return call.error(
+        return refuse(
             "WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica \
              is configured to be writable (which is not the default) writes to replicas are just local and \
              are not propagated.",
         );
     }
-    if number(call.word(1)).is_none() {
-        return call.not_an_integer();
-    }
-    match number(call.word(2)) {
-        None => return call.error("timeout is not an integer or out of range"),
-        Some(..0) => return call.error("timeout is negative"),
-        Some(_) => {}
-    }
+    call.number(1)?;
+    call.timeout(2)?;
     let offset = machine.replication_offset();
     let count = machine.streams(call.now).iter().filter(|stream| stream.offset >= offset).count();
-    call.reply().integer(count as i64);
+    call.integer(count as i64)
 }
 
 /// `WAITAOF local replicas timeout`: no file is written here, nor by who replicates a node without keys.
-pub(super) fn waitaof(machine: &mut Gossip, call: &mut Request<'_>) {
-    match number(call.word(1)) {
-        None => return call.not_an_integer(),
-        Some(0 | 1) => {}
-        Some(_) => return call.error("value is out of range, value must between 0 and 1"),
+pub(super) fn waitaof(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    if !matches!(call.number(1)?, 0 | 1) {
+        return refuse("value is out of range, value must between 0 and 1");
     }
     if number(call.word(2)).is_none_or(|replicas| replicas < 0) {
-        return call.error("value is out of range, must be positive");
+        return refuse("value is out of range, must be positive");
     }
-    match number(call.word(3)) {
-        None => return call.error("timeout is not an integer or out of range"),
-        Some(..0) => return call.error("timeout is negative"),
-        Some(_) => {}
-    }
+    call.timeout(3)?;
     if !machine.table.me().is_master() {
-        return call.error(
+        return refuse(
             "WAITAOF cannot be used with replica instances. Please also note that writes to replicas are just \
              local and are not propagated.",
         );
     }
     if call.word(1) == b"1" {
-        return call.error("WAITAOF cannot be used when numlocal is set but appendonly is disabled.");
+        return refuse("WAITAOF cannot be used when numlocal is set but appendonly is disabled.");
     }
     call.reply().array(2);
     call.reply().integer(0);
-    call.reply().integer(0);
+    call.integer(0)
 }
 
-pub(super) fn replicaof(_: &mut Gossip, call: &mut Request<'_>) {
-    call.error("REPLICAOF not allowed in cluster mode.");
+pub(super) fn replicaof(_: &mut Gossip, _: &mut Request<'_>) -> Outcome {
+    refuse("REPLICAOF not allowed in cluster mode.")
 }
 
-pub(super) fn failover(_: &mut Gossip, call: &mut Request<'_>) {
-    call.error("FAILOVER not allowed in cluster mode. Use CLUSTER FAILOVER command instead.");
+pub(super) fn failover(_: &mut Gossip, _: &mut Request<'_>) -> Outcome {
+    refuse("FAILOVER not allowed in cluster mode. Use CLUSTER FAILOVER command instead.")
 }

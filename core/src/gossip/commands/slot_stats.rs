@@ -5,38 +5,34 @@ use alloc::vec::Vec;
 use super::super::machine::Gossip;
 use super::super::resp::{is, number};
 use super::super::slots::SLOTS;
-use super::Request;
-use super::cluster_write::{NO_SLOT, misused, slot_named};
+use super::cluster_write::slot_named;
+use super::request::{Outcome, Request, SYNTAX_ERROR, refuse};
 
 /// `SLOTSRANGE first last`, or `ORDERBY key-count [LIMIT count] [ASC|DESC]`
-pub(super) fn slot_stats(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn slot_stats(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let mine = machine.table.me().slots();
     let of = |slot: u16| (slot, i64::from(machine.data.has_keys(slot)));
     let rows: Vec<(u16, i64)> = match call.words {
         [_, _, how, first, last] if is(how, "slotsrange") => {
-            let (Some(first), Some(last)) = (slot_named(first), slot_named(last)) else {
-                return call.error(NO_SLOT);
-            };
+            let (first, last) = (slot_named(first)?, slot_named(last)?);
             if first > last {
-                return call
-                    .error(format_args!("Start slot number {first} is greater than end slot number {last}"));
+                return refuse(format_args!(
+                    "Start slot number {first} is greater than end slot number {last}"
+                ));
             }
             (first..=last).filter(|&slot| mine.contains(slot)).map(of).collect()
         }
         [_, _, how, metric, options @ ..] if is(how, "orderby") => {
             if !is(metric, "key-count") {
-                return call.error("Unrecognized sort metric for ORDERBY.");
+                return refuse("Unrecognized sort metric for ORDERBY.");
             }
-            let (limit, ascending) = match order(options) {
-                Ok(order) => order,
-                Err(why) => return call.error(why),
-            };
-            let mut rows: Vec<_> = (0..SLOTS).filter(|&slot| mine.contains(slot)).map(of).collect();
+            let (limit, ascending) = order(options)?;
+            let mut rows: Vec<_> = mine.iter().map(of).collect();
             rows.sort_by_key(|&(slot, keys)| (if ascending { keys } else { -keys }, slot));
             rows.truncate(limit);
             rows
         }
-        _ => return misused(call),
+        _ => return call.misused(),
     };
     let mut reply = call.reply();
     reply.array(rows.len());
@@ -46,6 +42,7 @@ pub(super) fn slot_stats(machine: &mut Gossip, call: &mut Request<'_>) {
         reply.map(1);
         reply.key("key-count").integer(keys);
     }
+    Ok(())
 }
 
 /// How many rows are wanted, and whether the smallest come first.
@@ -55,7 +52,7 @@ fn order(options: &[Vec<u8>]) -> Result<(usize, bool), &'static str> {
     let mut options = options.iter();
     while let Some(option) = options.next() {
         if is(option, "limit") {
-            let Some(count) = options.next() else { return Err("syntax error") };
+            let Some(count) = options.next() else { return Err(SYNTAX_ERROR) };
             let count = number(count).and_then(|count| usize::try_from(count).ok());
             let Some(count @ 1..=16_384) = count else {
                 return Err("Limit has to lie in between 1 and 16384 (maximum number of slots).");
@@ -68,7 +65,7 @@ fn order(options: &[Vec<u8>]) -> Result<(usize, bool), &'static str> {
                 return Err(TWICE);
             }
         } else {
-            return Err("syntax error");
+            return Err(SYNTAX_ERROR);
         }
     }
     Ok((limit.unwrap_or(SLOTS.into()), ascending.unwrap_or(false)))

@@ -5,8 +5,10 @@ use alloc::vec::Vec;
 use super::super::machine::Gossip;
 use super::super::resp::Resp;
 use super::super::slots::key_slot;
-use super::command_spec::{self, CommandSpec};
-use super::{Request, cost};
+use super::client_greeting::set;
+use super::command_spec;
+use super::cost;
+use super::request::{Outcome, Request, refuse, refuse_with_code};
 use crate::machine::LinkId;
 
 /// Requests that may be queued.
@@ -49,15 +51,10 @@ impl Gossip {
     }
 
     /// Whether there is room; ours, Redis queues until its memory ends.
-    pub(super) fn may_queue(&mut self, call: &mut Request<'_>) -> bool {
-        let bytes = cost(call.words);
-        let server = self.transaction(call.link).is_some_and(|transaction| {
-            transaction.requests.len() < QUEUED_MAX && transaction.bytes + bytes <= QUEUED_BYTES_MAX
-        });
-        if !server {
-            call.reply().error("too much for one transaction");
-        }
-        server
+    pub(super) fn may_queue(&mut self, call: &Request<'_>) -> bool {
+        self.transaction(call.link).is_some_and(|queued| {
+            queued.requests.len() < QUEUED_MAX && queued.bytes + cost(call.words) <= QUEUED_BYTES_MAX
+        })
     }
 
     pub(super) fn queue(&mut self, link: LinkId, words: Vec<Vec<u8>>) {
@@ -87,59 +84,52 @@ impl Gossip {
     }
 }
 
-pub(super) fn multi(machine: &mut Gossip, call: &mut Request<'_>) {
-    let Some(client) = machine.clients.all.get_mut(&call.link) else { return };
+pub(super) fn multi(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    let Some(client) = machine.clients.all.get_mut(&call.link) else { return Ok(()) };
     if client.transaction.is_some() {
-        return call.reply().error("MULTI calls can not be nested");
+        return refuse("MULTI calls can not be nested");
     }
     client.transaction = Some(Transaction::default());
-    call.ok();
+    call.ok()
 }
 
-pub(super) fn discard(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn discard(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     if machine.transaction(call.link).is_none() {
-        return call.reply().error("DISCARD without MULTI");
+        return refuse("DISCARD without MULTI");
     }
     machine.discard(call.link);
-    call.ok();
+    call.ok()
 }
 
-pub(super) fn exec(machine: &mut Gossip, call: &mut Request<'_>) {
-    let Some(client) = machine.clients.all.get_mut(&call.link) else { return };
+pub(super) fn exec(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    let Some(client) = machine.clients.all.get_mut(&call.link) else { return Ok(()) };
     let Some(transaction) = client.transaction.take() else {
-        return call.reply().error("EXEC without MULTI");
+        return refuse("EXEC without MULTI");
     };
     let watched = core::mem::take(&mut client.watched);
     if transaction.spoilt {
-        return call.reply().error_code("EXECABORT Transaction discarded because of previous errors.");
+        return refuse_with_code("EXECABORT Transaction discarded because of previous errors.");
     }
     if watched.iter().any(|&(slot, writes)| machine.writes(slot) != writes) {
-        return match call.resp {
-            Resp::Two => call.bytes.extend_from_slice(b"*-1\r\n"),
-            Resp::Three => call.reply().null(),
-        };
+        call.bytes.extend_from_slice(if call.resp == Resp::Two { b"*-1\r\n" } else { b"_\r\n" });
+        return Ok(());
     }
     call.reply().array(transaction.requests.len());
     for words in &transaction.requests {
-        let mut bytes = Vec::new();
-        let row: Option<&'static CommandSpec> = command_spec::find(words).ok();
         let resp = machine.clients.all.get(&call.link).map_or(Resp::Two, |client| client.resp);
-        let mut inner =
-            Request { now: call.now, out: &mut *call.out, link: call.link, words, bytes: &mut bytes, resp };
-        match row {
-            Some(row) if call.bytes.len() + machine.clients.spent < ANSWER_MAX => {
-                machine.run(&mut inner, row);
-            }
+        let mut inner = Request { out: call.out, bytes: call.bytes, words, resp, ..*call };
+        match command_spec::find(words) {
+            Ok(row) if inner.bytes.len() + machine.clients.spent < ANSWER_MAX => machine.run(&mut inner, row),
             _ => inner.reply().error("the answers to this transaction are too long"),
         }
-        call.bytes.extend_from_slice(&bytes);
     }
+    Ok(())
 }
 
 /// The registers of these keys must not change until EXEC.
-pub(super) fn watch(machine: &mut Gossip, call: &mut Request<'_>) {
+pub(super) fn watch(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     if machine.transaction(call.link).is_some() {
-        return call.error("WATCH inside MULTI is not allowed");
+        return refuse("WATCH inside MULTI is not allowed");
     }
     // All in one slot, or the request would not have come here.
     let slot = key_slot(call.word(1));
@@ -149,12 +139,9 @@ pub(super) fn watch(machine: &mut Gossip, call: &mut Request<'_>) {
     {
         client.watched.push((slot, writes));
     }
-    call.ok();
+    call.ok()
 }
 
-pub(super) fn unwatch(machine: &mut Gossip, call: &mut Request<'_>) {
-    if let Some(client) = machine.clients.all.get_mut(&call.link) {
-        client.watched.clear();
-    }
-    call.ok();
+pub(super) fn unwatch(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    set(machine, call, |client| client.watched.clear())
 }
