@@ -32,7 +32,6 @@ pub(super) struct StateWriter {
     pub(super) due: bool,
     /// So many savings must end well before anything is sent: the one under way, the next.
     wanted: AwaitedSave,
-    held: Vec<(LinkId, Vec<u8>)>,
     failed: bool,
     pub(super) stopping: bool,
     /// Variables of the file we do not know.
@@ -81,8 +80,6 @@ impl Gossip {
                     false => Effect::Send { link, bytes },
                 });
             }
-        } else {
-            self.state_writer.held.append(&mut self.staged);
         }
     }
 
@@ -129,8 +126,6 @@ impl Gossip {
         }
         if self.state_writer.wanted == AwaitedSave::This {
             self.state_writer.wanted = AwaitedSave::None;
-            let held = core::mem::take(&mut self.state_writer.held);
-            self.staged.splice(0..0, held);
         }
         if self.state_writer.stopping && !self.state_writer.dirty {
             self.exit(out, 0);
@@ -155,13 +150,12 @@ impl Gossip {
 
     /// Whether bytes for this connection have not left yet.
     pub(in super::super) fn has_unsent(&self, link: LinkId) -> bool {
-        self.state_writer.held.iter().chain(&self.staged).any(|&(to, _)| to == link)
+        self.staged.iter().any(|&(to, _)| to == link)
     }
 
     /// A stream is no more: nothing waits to be sent on it.
     pub(in super::super) fn drop_unsent(&mut self, link: LinkId) {
         self.staged.retain(|&(to, _)| to != link);
-        self.state_writer.held.retain(|&(to, _)| to != link);
     }
 
     /// Writes the state file at once (`CLUSTER SAVECONFIG`); it is durable once the answer leaves.
