@@ -41,10 +41,6 @@ impl Ix {
     pub const fn number(self) -> usize {
         self.0 as usize
     }
-
-    const fn at(self) -> usize {
-        self.0 as usize
-    }
 }
 
 /// Nodes that are kept at most; gossip about more is not believed. Redis has no limit and
@@ -141,15 +137,15 @@ impl Table {
     #[must_use]
     #[inline]
     pub fn get(&self, at: Ix) -> &Node {
-        assert!(self.glances[at.at()].marks.contains(Marks::HERE), "a place outlived its node");
-        &self.nodes[at.at()]
+        assert!(self.glances[at.number()].marks.contains(Marks::HERE), "a place outlived its node");
+        &self.nodes[at.number()]
     }
 
     #[inline]
     pub(super) fn get_mut(&mut self, at: Ix) -> NodeMut<'_> {
-        let glance = &mut self.glances[at.at()];
+        let glance = &mut self.glances[at.number()];
         assert!(glance.marks.contains(Marks::HERE), "a place outlived its node");
-        NodeMut::new(at, &mut self.nodes[at.at()], glance, &mut self.unwell)
+        NodeMut::new(at, &mut self.nodes[at.number()], glance, &mut self.unwell)
     }
 
     /// A node, at a glance.
@@ -158,7 +154,7 @@ impl Table {
     /// If it has left.
     #[inline]
     pub(super) fn glance(&self, at: Ix) -> PacketFields {
-        let glance = self.glances[at.at()];
+        let glance = self.glances[at.number()];
         assert!(glance.marks.contains(Marks::HERE), "a place outlived its node");
         glance
     }
@@ -176,7 +172,7 @@ impl Table {
     /// A node answered us or a node we trust.
     #[inline]
     pub(super) fn answered(&mut self, at: Ix, when: Instant) {
-        self.glances[at.at()].pong_received = when.into();
+        self.glances[at.number()].pong_received = when.into();
         while self.news.len() > self.places.len() / NEWS {
             self.news.pop_front();
         }
@@ -185,7 +181,7 @@ impl Table {
 
     /// A node is taken to have answered, without news of it.
     pub(super) fn presume(&mut self, at: Ix, when: Option<Instant>) {
-        self.glances[at.at()].pong_received = when.into();
+        self.glances[at.number()].pong_received = when.into();
     }
 
     /// The nodes that answered, the latest first. Nodes may be there more than once.
@@ -258,7 +254,7 @@ impl Table {
             *at = number.and_then(|number| self.who(number));
         }
         for at in found.iter_mut().take(count) {
-            *at = at.filter(|at| self.glances[at.at()].marks.contains(Marks::HERE));
+            *at = at.filter(|at| self.glances[at.number()].marks.contains(Marks::HERE));
         }
         found
     }
@@ -294,7 +290,7 @@ impl Table {
     pub(super) fn draw_each(&self, rng: &mut Rng, drawn: &mut [(Ix, PacketFields)]) {
         drawn.iter_mut().for_each(|(at, _)| *at = self.draw(rng));
         for (at, glance) in drawn {
-            *glance = self.glances[at.at()];
+            *glance = self.glances[at.number()];
         }
     }
 
@@ -314,7 +310,7 @@ impl Table {
     fn settle(&mut self, node: Node) -> Ix {
         let at = match self.free.pop() {
             Some(at) => {
-                self.nodes[at.at()] = node;
+                self.nodes[at.number()] = node;
                 at
             }
             None => {
@@ -323,9 +319,9 @@ impl Table {
                 Ix((self.nodes.len() - 1) as u16)
             }
         };
-        self.glances[at.at()].follow(&self.nodes[at.at()]);
+        self.glances[at.number()].follow(&self.nodes[at.number()]);
         self.unwell.grow(self.nodes.len());
-        self.unwell.set(at.at(), at != Ix::ME);
+        self.unwell.set(at.number(), at != Ix::ME);
         self.places.push(at);
         self.enlist(at);
         at
@@ -333,13 +329,13 @@ impl Table {
 
     /// Has a node found by its name.
     fn enlist(&mut self, at: Ix) {
-        let node = &self.nodes[at.at()];
+        let node = &self.nodes[at.number()];
         let Some(number) = self.names.enter(&node.id, &node.address) else { return self.enlist_anew() };
         if self.named.len() <= number.at() {
             self.named.resize(number.at() + 1, Ix::NOBODY);
         }
         self.named[number.at()] = at.0;
-        let glance = &mut self.glances[at.at()];
+        let glance = &mut self.glances[at.number()];
         glance.name = number;
         glance.marks.set(Marks::MOVED, !self.names.read().is_at(number, &node.address));
     }
@@ -357,17 +353,15 @@ impl Table {
     /// Takes a node out: its slots fall free, its reports and who replicated it are forgotten.
     pub(super) fn remove(&mut self, at: Ix) -> Node {
         assert!(at != Ix::ME, "a node cannot leave its own table");
-        for slot in self.get(at).slots.clone().iter() {
-            self.unbind(slot);
-        }
-        let left = &mut self.nodes[at.at()];
+        self.unbind_all(at);
+        let left = &mut self.nodes[at.number()];
         let nobody = Node::new(left.id, NodeFlags::empty(), Address::default(), left.since);
         let node = core::mem::replace(left, nobody);
-        let glance = core::mem::replace(&mut self.glances[at.at()], PacketFields::NOBODY);
+        let glance = core::mem::replace(&mut self.glances[at.number()], PacketFields::NOBODY);
         self.named[glance.name.at()] = Ix::NOBODY;
         self.places.retain(|&place| place != at);
         self.news.retain(|&place| place != at);
-        self.unwell.remove(at.at());
+        self.unwell.remove(at.number());
         self.free.push(at);
         for place in 0..self.places.len() {
             let mut other = self.get_mut(self.places[place]);
@@ -383,7 +377,7 @@ impl Table {
     pub(super) fn rename(&mut self, at: Ix, id: NodeId) {
         let former = self.glance(at).name;
         self.named[former.at()] = Ix::NOBODY;
-        self.nodes[at.at()].id = id;
+        self.nodes[at.number()].id = id;
         self.enlist(at);
     }
 
@@ -406,18 +400,23 @@ impl Table {
         self.unbind(slot);
         self.owners[usize::from(slot)] = to.0;
         // Slots are no part of the packet fields, so these need not follow the node.
-        self.nodes[to.at()].slots.insert(slot);
+        self.nodes[to.number()].slots.insert(slot);
         self.assigned += 1;
     }
 
     /// Takes a slot from its owner.
     pub(super) fn unbind(&mut self, slot: u16) {
         if let Some(owner) = self.owner(slot) {
-            self.nodes[owner.at()].slots.remove(slot);
+            self.nodes[owner.number()].slots.remove(slot);
             self.owners[usize::from(slot)] = Ix::NOBODY;
             self.assigned -= 1;
         }
         self.unclaimed.remove(slot);
+    }
+
+    /// Takes all its slots from a node.
+    pub(super) fn unbind_all(&mut self, of: Ix) {
+        self.get(of).slots.clone().iter().for_each(|slot| self.unbind(slot));
     }
 
     /// Masters with a slot, failed ones included: what a majority is reckoned from.
@@ -459,13 +458,13 @@ impl Table {
             glance.follow(node);
             let seen = self.glance(at);
             assert_eq!((seen.flags, seen.marks), (glance.flags, glance.marks), "{}", node.id);
-            assert_eq!(self.unwell.contains(at.at()), at != Ix::ME && !seen.is_well(), "{}", node.id);
+            assert_eq!(self.unwell.contains(at.number()), at != Ix::ME && !seen.is_well(), "{}", node.id);
             let told = self.names.read().is_at(seen.name, &node.address);
             assert!(told || seen.marks.contains(Marks::MOVED), "{} is told of where it was", node.id);
         }
         assert_eq!(held, self.assigned, "slots are counted wrongly");
         assert!(
-            self.news.iter().all(|at| self.glances[at.at()].marks.contains(Marks::HERE)),
+            self.news.iter().all(|at| self.glances[at.number()].marks.contains(Marks::HERE)),
             "news of nobody"
         );
         let named = self.named.iter().filter(|&&at| at != Ix::NOBODY);

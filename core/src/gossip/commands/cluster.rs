@@ -3,7 +3,6 @@
 use super::super::machine::Gossip;
 use super::super::resp::is;
 use super::super::slots::{SLOTS, key_slot};
-use super::super::table::Ix;
 use super::cluster_read as read;
 use super::cluster_write as write;
 use super::command_spec::CommandSpec;
@@ -50,9 +49,7 @@ pub(super) static CLUSTER: &[CommandSpec] = &[
 
 /// `CLUSTER MYSHARDID`, of Redis 7.2: a replica's is its master's.
 fn myshardid(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
-    let me = machine.table.me();
-    let master = me.master.filter(|_| !me.is_master()).unwrap_or(Ix::ME);
-    match &machine.table.get(master).shard_id {
+    match &machine.table.get(machine.speaks_for()).shard_id {
         Some(id) => call.bulk(id.bytes()),
         None => call.null(),
     }

@@ -77,9 +77,7 @@ pub(super) fn info(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
         nodes[0] += 1;
         nodes[1] += u32::from(node.is_owner());
     }
-    let me = table.me();
-    let master = me.master.filter(|_| !me.is_master());
-    let my_epoch = table.get(master.unwrap_or(Ix::ME)).epoch;
+    let my_epoch = table.get(machine.speaks_for()).epoch;
     let mut text = format!(
         "cluster_state:{}\r\ncluster_slots_assigned:{}\r\ncluster_slots_ok:{}\r\ncluster_slots_pfail:{pfail}\r\n\
          cluster_slots_fail:{fail}\r\ncluster_known_nodes:{}\r\ncluster_size:{}\r\n\

@@ -283,7 +283,7 @@ pub(super) fn lastsave(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome 
 pub(super) fn role(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let me = machine.table.me();
     let offset = i64::try_from(machine.replication_offset()).unwrap_or(i64::MAX);
-    if let Some(master) = me.master.filter(|_| !me.is_master()) {
+    if let Some(master) = me.replicates() {
         let master = machine.table.get(master);
         let mut reply = call.reply();
         reply.array(5);

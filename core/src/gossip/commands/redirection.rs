@@ -248,7 +248,7 @@ impl Gossip {
         let owner = match self.table.owner(slot) {
             None => Owner::Nobody,
             Some(Ix::ME) => Owner::Me,
-            Some(at) if !me.is_master() && me.master == Some(at) => Owner::MyMaster,
+            Some(at) if me.replicates() == Some(at) => Owner::MyMaster,
             Some(_) => Owner::Other,
         };
         Slot {

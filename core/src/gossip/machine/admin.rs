@@ -114,11 +114,9 @@ impl Gossip {
 
     /// `CLUSTER FLUSHSLOTS`; the caller has made sure that no key is held.
     pub(in super::super) fn flush_slots(&mut self, out: Out<'_>) {
-        let mine = self.table.me().slots().clone();
-        for slot in mine.iter() {
-            self.table.unbind(slot);
-        }
-        self.edited(out, 0, mine.len() as usize);
+        let freed = self.table.me().slots().len();
+        self.table.unbind_all(Ix::ME);
+        self.edited(out, 0, freed as usize);
     }
 
     fn edited(&mut self, out: Out<'_>, assigned: usize, freed: usize) {
@@ -230,7 +228,7 @@ impl Gossip {
         if at == Ix::ME {
             return Err(Denied::ForgetMyself);
         }
-        if !self.table.me().is_master() && self.table.me().master == Some(at) {
+        if self.table.me().replicates() == Some(at) {
             return Err(Denied::ForgetMaster);
         }
         self.forget_by_command(now, out, at);

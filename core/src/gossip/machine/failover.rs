@@ -55,8 +55,7 @@ impl Gossip {
 
     /// Our master, if it has slots and failed, or must not have failed.
     fn failed_master(&self, manual: bool) -> Option<Ix> {
-        let me = self.table.me();
-        let master = me.master.filter(|_| !me.is_master())?;
+        let master = self.table.me().replicates()?;
         let node = self.table.get(master);
         let failed = node.flags.contains(NodeFlags::FAIL);
         ((failed || manual) && !node.slots().is_empty()).then_some(master)

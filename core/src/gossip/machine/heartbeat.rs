@@ -142,7 +142,7 @@ impl Gossip {
             self.table.draw_each(&mut self.rng.gossip, some);
             draws -= some.len();
             for &(at, glance) in some.iter() {
-                let (flags, linked) = (glance.flags(), glance.marks().contains(Marks::LINKED));
+                let (flags, linked) = (glance.flags, glance.marks.contains(Marks::LINKED));
                 if at == Ix::ME || flags.contains(NodeFlags::PFAIL) {
                     continue;
                 }

@@ -59,8 +59,7 @@ impl Gossip {
     /// The master that this node replicates.
     #[must_use]
     pub fn master(&self) -> Option<NodeId> {
-        let me = self.table.me();
-        me.master.filter(|_| !me.is_master()).map(|at| self.table.get(at).id)
+        self.table.me().replicates().map(|at| self.table.get(at).id)
     }
 
     /// How many owners of slots said within two node timeouts that they cannot reach a node.

@@ -56,8 +56,8 @@ impl Gossip {
                 break;
             }
             let glance = self.table.glance(at);
-            let linked = glance.marks().contains(Marks::LINKED);
-            if !named.put(at.number()) && linked && !glance.flags().intersects(silent) {
+            let linked = glance.marks.contains(Marks::LINKED);
+            if !named.put(at.number()) && linked && !glance.flags.intersects(silent) {
                 chosen.push(at);
             }
         }

@@ -39,8 +39,7 @@ impl Gossip {
     /// A node was told to forget another, and tells all others: since Redis 7.2 one command is enough.
     pub(super) fn receive_forget(&mut self, now: Instant, out: Out<'_>, by: Ix, id: &NodeId, seconds: u64) {
         let Some(at) = self.table.find(id) else { return };
-        let me = self.table.me();
-        let master = !me.is_master() && me.master == Some(at);
+        let master = self.table.me().replicates() == Some(at);
         // A node that we have met since is here by a later command.
         let left = Duration::from_secs(seconds.min(BLACKLISTED_MAX));
         let met = self.table.get(at).met.get().is_some_and(|met| met + BLACKLISTED > now + left);

@@ -189,7 +189,7 @@ impl Gossip {
             let named = slots.iter().map(|(&slot, &other)| (slot, self.table.get(other).id));
             if at == Ix::ME { named.collect() } else { Vec::new() }
         };
-        let master = node.master.filter(|_| !node.is_master());
+        let master = node.replicates();
         Line {
             id: node.id,
             ip: node.address.ip,

@@ -38,16 +38,16 @@ impl Gossip {
     #[inline]
     fn merge_healthy_entry(&mut self, now: Instant, at: Ix, entry: &Entry<'_>) -> bool {
         let glance = self.table.glance(at);
-        let well = !glance.flags().failing() && !glance.marks().contains(Marks::REPORTED);
+        let well = !glance.flags.failing() && !glance.marks.contains(Marks::REPORTED);
         if at == Ix::ME || !well || entry.flags().failing() {
             return false;
         }
         let heard = self.wall.instant(entry.pong_received());
-        let known = glance.pong_received().get();
+        let known = glance.pong_received.get();
         if let Some(heard) = heard
             && known.is_none_or(|known| heard > known)
             && heard <= now + AHEAD
-            && !glance.marks().contains(Marks::PINGED)
+            && !glance.marks.contains(Marks::PINGED)
         {
             self.table.answered(at, heard);
         }

@@ -19,7 +19,7 @@ impl Gossip {
         }
         let mut working: SortedMap<Ix, u32> = SortedMap::new();
         for (at, node) in self.table.iter() {
-            if let Some(master) = node.master.filter(|_| !node.is_master())
+            if let Some(master) = node.replicates()
                 && (at == Ix::ME || !node.flags.contains(NodeFlags::FAIL))
             {
                 *working.entry(master).or_default() += 1;

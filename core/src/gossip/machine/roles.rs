@@ -21,9 +21,7 @@ impl Gossip {
             return out.notice(Notice::PacketRefused { of: Some(id), why: PacketProblem::OwnMaster });
         }
         if self.table.get(at).is_master() {
-            for slot in self.table.get(at).slots().clone().iter() {
-                self.table.unbind(slot);
-            }
+            self.table.unbind_all(at);
             let mut node = self.table.get_mut(at);
             node.flags.remove(NodeFlags::MASTER | NodeFlags::MIGRATE_TO);
             node.flags.insert(NodeFlags::REPLICA);
@@ -106,14 +104,11 @@ impl Gossip {
     /// Becomes a replica of a master.
     pub(super) fn become_replica_of(&mut self, out: Out<'_>, master: Ix, cause: FollowCause) {
         let mut me = self.table.me_mut();
-        let former = me.master.take();
+        let former = me.master.replace(master);
         me.flags.remove(NodeFlags::MASTER | NodeFlags::MIGRATE_TO);
         me.flags.insert(NodeFlags::REPLICA);
-        me.master = Some(master);
         drop(me);
-        for slot in self.table.me().slots().clone().iter() {
-            self.table.unbind(slot);
-        }
+        self.table.unbind_all(Ix::ME);
         self.migrating.clear();
         self.importing.clear();
         self.count_replicas(former);

@@ -11,8 +11,8 @@ use crate::machine::LinkId;
 
 impl Gossip {
     /// The node whose slots and epoch we tell: our master if we have one, else ourselves.
-    pub(super) fn speaks_for(&self) -> Ix {
-        self.table.me().master.filter(|_| !self.table.me().is_master()).unwrap_or(Ix::ME)
+    pub(in super::super) fn speaks_for(&self) -> Ix {
+        self.table.me().replicates().unwrap_or(Ix::ME)
     }
 
     /// The header of a message, with room for so many bytes behind it.

@@ -94,11 +94,8 @@ impl Gossip {
             let to = self.table.get(to).id;
             out.notice(Notice::VoteLost { to });
         }
-        let master = self.table.me().master;
-        let grand = master.and_then(|master| self.table.get(master).master).filter(|&of| of != Ix::ME);
-        if let Some(grand) = grand
-            && !self.table.me().is_master()
-        {
+        let grand = self.table.me().replicates().and_then(|master| self.table.get(master).master);
+        if let Some(grand) = grand.filter(|&of| of != Ix::ME) {
             self.become_replica_of(out, grand, FollowCause::Chain);
         } else if !dirty.is_empty() {
             out.notice(Notice::SlotsDirty { count: dirty.len() as u32 });

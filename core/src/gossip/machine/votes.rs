@@ -16,7 +16,7 @@ impl Gossip {
             return;
         }
         let node = self.table.get(by);
-        let master = node.master.filter(|_| !node.is_master());
+        let master = node.replicates();
         let plants = self.config.plants;
         // A node that owns a slot that is asked for by a later epoch than the claim's.
         let newer = packet.slots.iter().find_map(|slot| {

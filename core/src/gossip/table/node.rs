@@ -200,6 +200,11 @@ impl Node {
         self.flags.contains(NodeFlags::MASTER)
     }
 
+    /// The master that it replicates; none while it is a master itself.
+    pub(in super::super) fn replicates(&self) -> Option<Ix> {
+        self.master.filter(|_| !self.is_master())
+    }
+
     /// Whether it is a master with a slot: who counts for majorities.
     #[must_use]
     pub fn is_owner(&self) -> bool {

@@ -36,12 +36,12 @@ bitflags::bitflags! {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(in super::super) struct PacketFields {
     /// When it last answered us or a node we trust. Stored here only.
-    pub(super) pong_received: When,
+    pub(in super::super) pong_received: When,
     /// Its name.
     pub(super) name: NameNumber,
     /// As in the node.
-    pub(super) flags: NodeFlags,
-    pub(super) marks: Marks,
+    pub(in super::super) flags: NodeFlags,
+    pub(in super::super) marks: Marks,
 }
 
 const _: () = assert!(size_of::<PacketFields>() == 16);
@@ -70,21 +70,6 @@ impl PacketFields {
     pub(in super::super) const fn is_well(&self) -> bool {
         self.marks.intersection(Marks::LINKED.union(Marks::PINGED)).bits() == Marks::LINKED.bits()
             && !self.flags.intersects(NodeFlags::HANDSHAKE.union(NodeFlags::NOADDR))
-    }
-
-    #[inline]
-    pub(in super::super) const fn pong_received(&self) -> When {
-        self.pong_received
-    }
-
-    #[inline]
-    pub(in super::super) const fn flags(&self) -> NodeFlags {
-        self.flags
-    }
-
-    #[inline]
-    pub(in super::super) const fn marks(&self) -> Marks {
-        self.marks
     }
 }
 
@@ -133,6 +118,6 @@ impl Drop for NodeMut<'_> {
         if self.node.address != self.address {
             self.glance.marks.insert(Marks::MOVED);
         }
-        self.unwell.set(self.at.at(), self.at != Ix::ME && !self.glance.is_well());
+        self.unwell.set(self.at.number(), self.at != Ix::ME && !self.glance.is_well());
     }
 }
