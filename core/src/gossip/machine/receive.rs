@@ -38,13 +38,7 @@ impl Gossip {
         if let Some(kind) = Packet::kind_of(frame) {
             self.traffic.count_received(kind);
         }
-        let packet = match Packet::read(frame) {
-            Ok(packet) => packet,
-            Err(refused) => {
-                self.refused(out, link, &refused);
-                return None;
-            }
-        };
+        let packet = Packet::read(frame).inspect_err(|why| self.refused(out, link, why)).ok()?;
         let known = self.links.get(link)?;
         let way = PacketSource { link, inbound: known.inbound, bound: known.node };
         let sender = match way.bound.filter(|&at| !self.table.get(at).in_handshake()) {
@@ -76,24 +70,27 @@ impl Gossip {
                 }
             }
         }
-        match packet.body {
-            Body::Gossip { .. } => self.receive_heartbeat(now, out, way, sender, &packet),
-            Body::Unknown(number) => match sender.filter(|&at| at != Ix::ME) {
-                Some(at) => self.is_newer(out, at, UnknownFeature::Packet(number)),
-                None => {
-                    out.notice(Notice::PacketRefused { of: packet.sender, why: PacketProblem::Type(number) });
-                }
-            },
-            Body::Fail(_)
-            | Body::Publish { .. }
-            | Body::AuthRequest
-            | Body::AuthAck
-            | Body::Update { .. }
-            | Body::MfStart
-            | Body::Module { .. } => {
-                let at = sender.filter(|&at| at != Ix::ME)?;
-                return self.receive_one_way(now, out, way, at, &packet);
+        match (packet.body, sender.filter(|&at| at != Ix::ME)) {
+            (Body::Gossip { .. }, _) => self.receive_heartbeat(now, out, way, sender, &packet),
+            (Body::Unknown(number), Some(by)) => self.is_newer(out, by, UnknownFeature::Packet(number)),
+            (Body::Unknown(number), None) => {
+                out.notice(Notice::PacketRefused { of: packet.sender, why: PacketProblem::Type(number) });
             }
+            // All else counts only if another known node says it.
+            (_, None) => {}
+            (Body::Fail(id), Some(by)) => self.receive_fail(now, out, self.table.find(&id?)?, by),
+            (Body::Publish { channel, message }, _) => {
+                let sharded = packet.kind == Ok(Kind::PublishShard);
+                return Some(Publication { sharded, channel, message });
+            }
+            (Body::AuthRequest, Some(by)) => self.receive_vote_request(now, out, by, &packet),
+            (Body::AuthAck, Some(by)) => self.receive_vote(out, by, packet.current_epoch),
+            (Body::Update { config_epoch, id, slots }, _) => {
+                self.receive_update(out, self.table.find(&id?)?, config_epoch, slots);
+            }
+            (Body::MfStart, Some(by)) => self.receive_mfstart(now, out, link, by),
+            // Modules live in real nodes only.
+            (Body::Module { .. }, _) => {}
         }
         None
     }
@@ -211,39 +208,5 @@ impl Gossip {
         if shard_id.is_some() && node.shard_id.as_deref() != shard_id.as_ref() {
             node.shard_id = shard_id.map(Into::into);
         }
-    }
-
-    /// Everything that is not answered.
-    fn receive_one_way<'f>(
-        &mut self,
-        now: Instant,
-        out: Out<'_>,
-        way: PacketSource,
-        sender: Ix,
-        packet: &Packet<'f>,
-    ) -> Option<Publication<'f>> {
-        match packet.body {
-            Body::Fail(Some(id)) => {
-                if let Some(about) = self.table.find(&id) {
-                    self.receive_fail(now, out, about, sender);
-                }
-            }
-            Body::Publish { channel, message } => {
-                let sharded = packet.kind == Ok(Kind::PublishShard);
-                return Some(Publication { sharded, channel, message });
-            }
-            Body::AuthRequest => self.receive_vote_request(now, out, sender, packet),
-            Body::AuthAck => self.receive_vote(out, sender, packet.current_epoch),
-            Body::Update { config_epoch, id: Some(id), slots } => {
-                if let Some(about) = self.table.find(&id) {
-                    self.receive_update(out, about, config_epoch, slots);
-                }
-            }
-            Body::MfStart => self.receive_mfstart(now, out, way.link, sender),
-            // Modules live in real nodes only.
-            Body::Module { .. } | Body::Fail(None) | Body::Update { id: None, .. } => {}
-            Body::Gossip { .. } | Body::Unknown(_) => {}
-        }
-        None
     }
 }
