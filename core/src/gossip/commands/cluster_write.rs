@@ -8,7 +8,7 @@ use super::super::config::{BUS_ABOVE, Role};
 use super::super::machine::{Denied, Gossip, SetSlot};
 use super::super::notice::{EpochCause, FailoverMode, Notice};
 use super::super::resp::{is, number};
-use super::super::table::Ix;
+use super::super::table::{Address, Ix};
 use super::super::types::Epoch;
 use super::cluster::slot_of;
 use super::cluster_read::{known_node, node_named};
@@ -27,7 +27,7 @@ pub(super) fn meet(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let port_of = |number| u16::try_from(number).ok().filter(|&port| port != 0);
     match (ip.parse::<IpAddr>(), port_of(port), port_of(bus_port)) {
         (Ok(ip), Some(port), Some(bus_port)) => {
-            machine.meet(call.now, call.out, ip, port, bus_port);
+            machine.meet(call.now, call.out, Address { ip: Some(ip), port, bus_port, plain_port: 0 });
             call.ok()
         }
         _ => refuse(format_args!("Invalid node address specified: {ip}:{port}")),

@@ -3,12 +3,11 @@
 //! Redis answers before what it changed would survive a power loss; here the answer waits.
 
 use alloc::vec::Vec;
-use core::net::{IpAddr, SocketAddr};
 
 use super::super::config::Role;
 use super::super::notice::{EpochCause, FollowCause, Notice};
 use super::super::slots::SlotSet;
-use super::super::table::{Address, Ix, Node};
+use super::super::table::{Ix, Node};
 use super::super::types::{Epoch, NodeFlags, NodeId};
 use super::denied::Denied;
 use super::failover_attempt::Election;
@@ -25,23 +24,6 @@ pub(in super::super) enum SetSlot {
 }
 
 impl Gossip {
-    /// `CLUSTER MEET`. Nothing happens if the two are shaking hands already.
-    pub(in super::super) fn meet(
-        &mut self,
-        now: Instant,
-        out: Out<'_>,
-        ip: IpAddr,
-        port: u16,
-        bus_port: u16,
-    ) {
-        let address = Address { ip: Some(ip), port, bus_port, plain_port: 0 };
-        let under_way = self.table.iter().any(|(_, node)| node.in_handshake() && node.address == address);
-        if !under_way {
-            let flags = NodeFlags::HANDSHAKE | NodeFlags::MEET;
-            self.start_handshake(now, out, address, flags, SocketAddr::new(ip, bus_port));
-        }
-    }
-
     /// Whether this node may own slots, beyond what others would say.
     pub(in super::super) fn may_own(&self) -> Result<(), Denied> {
         match self.config.role {

@@ -16,28 +16,26 @@ const STRANGERS_MAX: usize = 1_024;
 impl Gossip {
     /// MEET from an unknown node: it is known by its address until it answers.
     pub(super) fn receive_meet(&mut self, now: Instant, out: Out<'_>, link: LinkId, packet: &Packet<'_>) {
-        let address = self.said_address(link, packet);
-        let Some(ip) = address.ip else { return };
-        let strangers = self.table.iter().filter(|(_, node)| node.in_handshake());
-        if strangers.clone().any(|(_, node)| node.address == address) || strangers.count() >= STRANGERS_MAX {
-            return;
+        if self.table.iter().filter(|(_, node)| node.in_handshake()).count() < STRANGERS_MAX {
+            self.start_handshake(now, out, self.said_address(link, packet), NodeFlags::HANDSHAKE);
         }
-        self.start_handshake(now, out, address, NodeFlags::HANDSHAKE, SocketAddr::new(ip, address.bus_port));
     }
 
-    /// A node known by its address only; the next tick dials it.
-    pub(super) fn start_handshake(
-        &mut self,
-        now: Instant,
-        out: Out<'_>,
-        address: Address,
-        flags: NodeFlags,
-        at: SocketAddr,
-    ) {
+    /// `CLUSTER MEET`.
+    pub(in super::super) fn meet(&mut self, now: Instant, out: Out<'_>, address: Address) {
+        self.start_handshake(now, out, address, NodeFlags::HANDSHAKE | NodeFlags::MEET);
+    }
+
+    /// Adds a node known by its address only, unless we are shaking hands with it already. The next tick
+    /// dials it.
+    fn start_handshake(&mut self, now: Instant, out: Out<'_>, address: Address, flags: NodeFlags) {
+        let under_way = self.table.iter().any(|(_, node)| node.in_handshake() && node.address == address);
+        let Some(ip) = address.ip.filter(|_| !under_way) else { return };
         let id = NodeId::random(&mut self.rng.ids);
         if self.add_node(out, Node::new(id, flags, address, now)).is_some() {
             self.grew();
-            out.notice(Notice::Handshake { address: at, ours: flags.contains(NodeFlags::MEET) });
+            let address = SocketAddr::new(ip, address.bus_port);
+            out.notice(Notice::Handshake { address, ours: flags.contains(NodeFlags::MEET) });
         }
     }
 
@@ -82,10 +80,7 @@ impl Gossip {
         out.notice(Notice::WrongNode { expected, answered });
         let mut node = self.table.get_mut(at);
         node.flags.insert(NodeFlags::NOADDR);
-        node.address.ip = None;
-        node.address.port = 0;
-        node.address.bus_port = 0;
-        node.address.plain_port = 0;
+        node.address = Address::default();
         drop(node);
         self.drop_outbound(now, out, at);
         self.todo |= Todo::STATE | Todo::SAVE;
