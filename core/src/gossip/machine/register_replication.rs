@@ -62,6 +62,25 @@ enum SyncStage {
     Stream,
 }
 
+impl SyncStage {
+    /// The stage that a line of the master leads to, and what we ask then; `None` if the line is wrong here.
+    fn after(self, line: &[u8], own_port: u16) -> Option<(Self, Vec<u8>)> {
+        Some(match self {
+            Self::Ping if line.starts_with(b"+") => {
+                (Self::Port, command(&[b"REPLCONF", b"listening-port", format!("{own_port}").as_bytes()]))
+            }
+            Self::Port => (Self::Capabilities, command(&[b"REPLCONF", b"capa", b"eof", b"capa", b"psync2"])),
+            Self::Capabilities => (Self::Sync, command(&[b"PSYNC", b"?", b"-1"])),
+            Self::Sync => {
+                let offset = line.strip_prefix(b"+FULLRESYNC ")?.split(|&byte| byte == b' ').nth(1)?;
+                (Self::Length(number(offset)?), Vec::new())
+            }
+            Self::Length(offset) => (Self::Snapshot(offset, number(line.strip_prefix(b"$")?)?), Vec::new()),
+            Self::Dialling | Self::Ping | Self::Snapshot(..) | Self::Stream => return None,
+        })
+    }
+}
+
 impl Replication {
     pub(super) fn is_link(&self, link: LinkId) -> bool {
         self.upstream.as_ref().is_some_and(|upstream| upstream.link == link)
@@ -248,37 +267,15 @@ impl Gossip {
         let Some(upstream) = &mut self.replication.upstream else { return Ok(false) };
         match upstream.stage {
             SyncStage::Dialling => Err(()),
-            stage @ (SyncStage::Ping | SyncStage::Port | SyncStage::Capabilities) => {
+            SyncStage::Ping
+            | SyncStage::Port
+            | SyncStage::Capabilities
+            | SyncStage::Sync
+            | SyncStage::Length(_) => {
                 let Some(line) = upstream.replies.next_line().map_err(drop)? else { return Ok(false) };
-                let port = format!("{}", self.config.port);
-                if stage == SyncStage::Ping && line.first() != Some(&b'+') {
-                    return Err(());
-                }
-                let (next, words): (SyncStage, &[&[u8]]) = if stage == SyncStage::Ping {
-                    (SyncStage::Port, &[b"REPLCONF", b"listening-port", port.as_bytes()])
-                } else if stage == SyncStage::Port {
-                    (SyncStage::Capabilities, &[b"REPLCONF", b"capa", b"eof", b"capa", b"psync2"])
-                } else {
-                    (SyncStage::Sync, &[b"PSYNC", b"?", b"-1"])
-                };
+                let (next, request) = upstream.stage.after(&line, self.config.port).ok_or(())?;
                 upstream.stage = next;
-                self.send_bytes(link, command(words));
-                Ok(true)
-            }
-            SyncStage::Sync => {
-                let Some(line) = upstream.replies.next_line().map_err(drop)? else { return Ok(false) };
-                let mut words = line.split(|&byte| byte == b' ');
-                if words.next() != Some(b"+FULLRESYNC") {
-                    return Err(());
-                }
-                let offset = words.nth(1).and_then(number).ok_or(())?;
-                upstream.stage = SyncStage::Length(offset);
-                Ok(true)
-            }
-            SyncStage::Length(offset) => {
-                let Some(line) = upstream.replies.next_line().map_err(drop)? else { return Ok(false) };
-                let length = line.strip_prefix(b"$").and_then(number).ok_or(())?;
-                upstream.stage = SyncStage::Snapshot(offset, length);
+                self.send_bytes(link, request);
                 Ok(true)
             }
             SyncStage::Snapshot(offset, length) => {
