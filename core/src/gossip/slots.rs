@@ -243,7 +243,8 @@ impl<'a> Bitmap<'a> {
 
     /// The slots whose bits are set, in order. Empty stretches cost a step per 64 slots.
     pub fn iter(&self) -> impl Iterator<Item = u16> + use<'a> {
-        (0..SLOTS).step_by(64).zip(words(self.0)).flat_map(|(at, word)| Bits { at, left: word })
+        let words = (0..SLOTS).step_by(64).zip(words(self.0));
+        words.flat_map(|(at, word)| ones(word).map(move |bit| at + u16::from(bit)))
     }
 
     /// Whether no bit is set.
@@ -265,24 +266,14 @@ impl fmt::Debug for Bitmap<'_> {
     }
 }
 
-/// The bits of a word that are set, as slots.
-struct Bits {
-    at: u16,
-    left: u64,
-}
-
-impl Iterator for Bits {
-    type Item = u16;
-
-    #[inline]
-    fn next(&mut self) -> Option<u16> {
-        let bit = self.left.trailing_zeros();
-        if bit == 64 {
-            return None;
-        }
-        self.left &= self.left - 1;
-        Some(self.at + bit as u16)
-    }
+/// The places of the bits that are set in a word, the lowest first.
+#[inline]
+pub(super) fn ones(mut word: u64) -> impl Iterator<Item = u8> {
+    core::iter::from_fn(move || {
+        let bit = (word != 0).then(|| word.trailing_zeros() as u8)?;
+        word &= word - 1;
+        Some(bit)
+    })
 }
 
 /// The bitmap 64 slots at a time, the lowest in the lowest bit.

@@ -90,17 +90,15 @@ impl Gossip {
         let mut node = self.table.get_mut(at);
         if node.is_failing() && !said.intersects(NodeFlags::NOADDR | NodeFlags::PFAIL | NodeFlags::FAIL) {
             let address = Self::address_of(entry);
-            if address.ip.is_some() && Self::differs(&node.address, &address) {
+            // The second port only matters to clients.
+            if address.ip.is_some()
+                && node.address != (Address { plain_port: node.address.plain_port, ..address })
+            {
                 node.flags.remove(NodeFlags::NOADDR);
                 drop(node);
                 self.change_address(now, out, at, address);
             }
         }
-    }
-
-    /// Ports and IP, as far as a gossip entry is compared; the plaintext port is not.
-    fn differs(known: &Address, said: &Address) -> bool {
-        known.ip != said.ip || known.port != said.port || known.bus_port != said.bus_port
     }
 
     fn address_of(entry: &Entry<'_>) -> Address {

@@ -109,17 +109,22 @@ impl Gossip {
         matches!(self.config.role, Role::Replica { .. } | Role::Register)
     }
 
+    /// For each slot that a packet claims by an epoch older than its owner's, that owner.
+    pub(super) fn later_owners(&self, packet: &Packet<'_>) -> impl Iterator<Item = Ix> {
+        packet.slots.iter().filter_map(|slot| {
+            let owner = self.table.owner(slot)?;
+            let is_later = self.table.get(owner).epoch > packet.config_epoch;
+            (is_later && !self.table.unclaimed.contains(slot)).then_some(owner)
+        })
+    }
+
     /// The first slot a sender claims by an epoch older than its owner's: it is told the owner.
     fn correct_stale_claim(&mut self, out: Out<'_>, at: Ix, packet: &Packet<'_>) {
         if self.config.plants.has(Plant::UpdateNotSent) {
             return;
         }
-        let stale = packet.slots.iter().find_map(|slot| {
-            let owner = self.table.owner(slot).filter(|&owner| owner != at)?;
-            let claims = !self.table.unclaimed.contains(slot);
-            (claims && self.table.get(owner).epoch > packet.config_epoch).then_some(owner)
-        });
-        if let Some(owner) = stale {
+        let later = self.later_owners(packet).find(|&owner| owner != at);
+        if let Some(owner) = later {
             let by = self.table.get(at).id;
             if self.table.get(at).has_link() {
                 out.notice(Notice::StaleClaim { by, owner: self.table.get(owner).id });
@@ -156,18 +161,12 @@ impl Gossip {
 
     /// Raises the cluster's epoch, as far as we know it; none if there is no later one.
     pub(super) fn next_epoch(&mut self, out: Out<'_>) -> Option<Epoch> {
-        match self.current_epoch.next() {
-            Some(next) => {
-                self.current_epoch = next;
-                Some(next)
-            }
-            None => {
-                if !core::mem::replace(&mut self.health.exhausted, true) {
-                    out.notice(Notice::EpochsExhausted);
-                }
-                None
-            }
+        let next = self.current_epoch.next();
+        if next.is_none() && !core::mem::replace(&mut self.health.exhausted, true) {
+            out.notice(Notice::EpochsExhausted);
         }
+        self.current_epoch = next?;
+        next
     }
 
     pub(super) fn take_epoch(&mut self, out: Out<'_>, epoch: Epoch, cause: EpochCause) {

@@ -165,15 +165,10 @@ impl Gossip {
             for slot in line.slots.iter() {
                 self.table.bind(slot, at);
             }
-            for (slot, id) in &line.migrating {
-                if let Some(to) = self.table.find(id) {
-                    self.migrating.insert(*slot, to);
-                }
-            }
-            for (slot, id) in &line.importing {
-                if let Some(from) = self.table.find(id) {
-                    self.importing.insert(*slot, from);
-                }
+            for (said, kept) in
+                [(&line.migrating, &mut self.migrating), (&line.importing, &mut self.importing)]
+            {
+                kept.extend(said.iter().filter_map(|(slot, id)| Some((*slot, self.table.find(id)?))));
             }
         }
         let latest = self.table.iter().map(|(_, node)| node.epoch).max().unwrap_or_default();
@@ -184,10 +179,7 @@ impl Gossip {
 
     fn adopt_myself(&mut self, mut saved: Node) {
         let configured = self.table.me();
-        saved.address.port = configured.address.port;
-        saved.address.bus_port = configured.address.bus_port;
-        saved.address.plain_port = configured.address.plain_port;
-        saved.address.ip = configured.address.ip.or(saved.address.ip);
+        saved.address = Address { ip: configured.address.ip.or(saved.address.ip), ..configured.address };
         saved.flags.remove(NodeFlags::PFAIL | NodeFlags::FAIL | NodeFlags::NOADDR);
         saved.failed = None;
         saved.ping_sent = When::NEVER;

@@ -2,6 +2,7 @@
 //! the log for each kind.
 
 use super::super::notice::{Notice, UnknownFeature};
+use super::super::slots::ones;
 use super::super::table::Ix;
 use super::super::types::NodeFlags;
 use super::super::wire::{EXTENSIONS_KNOWN, Extensions, MFLAGS_KNOWN, Packet};
@@ -32,23 +33,14 @@ impl Gossip {
             self.is_newer(out, at, UnknownFeature::Extension(extension.kind));
         }
         let node_flags = packet.flags.difference(NodeFlags::KNOWN).bits();
-        for bit in bits(node_flags.into()) {
+        for bit in ones(node_flags.into()) {
             self.is_newer(out, at, UnknownFeature::NodeFlag(bit));
         }
         let [first, second, third] = packet.mflags;
-        for bit in bits(u32::from_le_bytes([first & !MFLAGS_KNOWN, second, third, 0])) {
+        for bit in ones(u32::from_le_bytes([first & !MFLAGS_KNOWN, second, third, 0]).into()) {
             self.is_newer(out, at, UnknownFeature::PacketFlag(bit));
         }
     }
-}
-
-/// The places of the bits that are set.
-fn bits(mut set: u32) -> impl Iterator<Item = u8> {
-    core::iter::from_fn(move || {
-        let bit = (set != 0).then(|| set.trailing_zeros() as u8)?;
-        set &= set - 1;
-        Some(bit)
-    })
 }
 
 #[cfg(test)]

@@ -18,11 +18,7 @@ impl Gossip {
         let node = self.table.get(by);
         let master = node.replicates();
         let plants = self.config.plants;
-        // A node that owns a slot that is asked for by a later epoch than the claim's.
-        let newer = packet.slots.iter().find_map(|slot| {
-            let owner = self.table.owner(slot).filter(|_| !self.table.unclaimed.contains(slot))?;
-            (self.table.get(owner).epoch > packet.config_epoch).then_some(owner)
-        });
+        let newer = self.later_owners(packet).next();
         let ballot = Ballot {
             asked_in: packet.current_epoch,
             current: self.current_epoch,

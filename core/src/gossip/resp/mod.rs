@@ -161,16 +161,8 @@ impl Held {
             (self.mark, self.searched) = (mark, 0);
         }
         let found = self.left()[self.searched..].iter().position(|&byte| byte == mark);
-        match found {
-            Some(more) => {
-                self.searched += more;
-                Some(self.searched)
-            }
-            None => {
-                self.searched = self.left().len();
-                None
-            }
-        }
+        self.searched = found.map_or(self.left().len(), |more| self.searched + more);
+        found.map(|_| self.searched)
     }
 
     /// Bytes before the first `\r` that has another byte behind it, of whatever kind.
