@@ -91,27 +91,16 @@ mod tests {
     #[test]
     fn each_vote_rule_refuses_by_itself() {
         assert_eq!(vote(&YES), Ok(()));
-        type Row = (&'static str, fn(&mut Ballot), Result<(), NoVote>);
-        let rows: [Row; 7] = [
-            ("an old epoch", |it| it.asked_in = Epoch(6), Err(NoVote::OldEpoch)),
-            ("voted in it", |it| it.last_vote = Epoch(7), Err(NoVote::Voted)),
+        for (name, ballot, expected) in [
+            ("an old epoch", Ballot { asked_in: Epoch(6), ..YES }, Err(NoVote::OldEpoch)),
+            ("voted in it", Ballot { last_vote: Epoch(7), ..YES }, Err(NoVote::Voted)),
             // Rule 3 compares for equality: a later vote does not count.
-            ("voted later", |it| it.last_vote = Epoch(9), Ok(())),
-            ("a stranger", |it| it.is_replica = false, Err(NoVote::NoReplica)),
-            ("its master is well", |it| it.master_failed = false, Err(NoVote::MasterWell)),
-            (
-                "by hand",
-                |it| {
-                    it.master_failed = false;
-                    it.forced = true;
-                },
-                Ok(()),
-            ),
-            ("stale slots", |it| it.slots_fresh = false, Err(NoVote::StaleSlots)),
-        ];
-        for (name, change, expected) in rows {
-            let mut ballot = YES;
-            change(&mut ballot);
+            ("voted later", Ballot { last_vote: Epoch(9), ..YES }, Ok(())),
+            ("a stranger", Ballot { is_replica: false, ..YES }, Err(NoVote::NoReplica)),
+            ("its master is well", Ballot { master_failed: false, ..YES }, Err(NoVote::MasterWell)),
+            ("by hand", Ballot { master_failed: false, forced: true, ..YES }, Ok(())),
+            ("stale slots", Ballot { slots_fresh: false, ..YES }, Err(NoVote::StaleSlots)),
+        ] {
             assert_eq!(vote(&ballot), expected, "{name}");
         }
     }

@@ -307,6 +307,10 @@ mod tests {
         state_ok: true,
         reads_when_down: false,
     };
+    const DOWN: Asked = Asked { state_ok: false, ..SERVED };
+    const DOWN_BUT_READS: Asked = Asked { reads_when_down: true, ..DOWN };
+    const ASKING: Asked = Asked { asking: true, ..SERVED };
+    const READONLY: Asked = Asked { readonly: true, ..SERVED };
     const MINE: Slot = Slot { owner: Owner::Me, migrating: false, importing: false };
     const THEIRS: Slot = Slot { owner: Owner::Other, ..MINE };
     const MASTERS: Slot = Slot { owner: Owner::MyMaster, ..MINE };
@@ -321,92 +325,37 @@ mod tests {
         let same: &[&[u8]] = &[b"a", b"{a}b"];
         let twice: &[&[u8]] = &[b"a", b"a"];
         let cross: &[&[u8]] = &[b"a", b"b"];
+        let write = |asked| Asked { write: true, ..asked };
         type Answered<'a> = (&'a str, &'a [&'a [u8]], Slot, bool, Asked, Route);
         let rows: &[Answered<'_>] = &[
-            ("no key", &[], NOBODYS, false, Asked { state_ok: false, ..SERVED }, Route::Here),
+            ("no key", &[], NOBODYS, false, DOWN, Route::Here),
             ("mine", one, MINE, false, SERVED, Route::Here),
             ("theirs", one, THEIRS, false, SERVED, Route::Moved(A)),
             ("a tag", same, MINE, false, SERVED, Route::Here),
             ("two slots", cross, MINE, false, SERVED, Route::CrossSlot),
             ("two slots, even of another", cross, THEIRS, false, SERVED, Route::CrossSlot),
             ("nobody's, met first", cross, NOBODYS, false, SERVED, Route::Unbound),
-            (
-                "nobody's, though down",
-                one,
-                NOBODYS,
-                false,
-                Asked { state_ok: false, ..SERVED },
-                Route::Unbound,
-            ),
-            (
-                "two slots, though down",
-                cross,
-                MINE,
-                true,
-                Asked { state_ok: false, ..SERVED },
-                Route::CrossSlot,
-            ),
-            ("down", one, MINE, true, Asked { state_ok: false, ..SERVED }, Route::Down),
-            (
-                "reads when down",
-                one,
-                MINE,
-                true,
-                Asked { state_ok: false, reads_when_down: true, ..SERVED },
-                Route::Here,
-            ),
-            (
-                "no writes when down",
-                one,
-                MINE,
-                true,
-                Asked { state_ok: false, reads_when_down: true, write: true, ..SERVED },
-                Route::DownForWrites,
-            ),
-            (
-                "channels when down",
-                one,
-                MINE,
-                false,
-                Asked { state_ok: false, channels: true, ..SERVED },
-                Route::Here,
-            ),
+            ("nobody's, though down", one, NOBODYS, false, DOWN, Route::Unbound),
+            ("two slots, though down", cross, MINE, true, DOWN, Route::CrossSlot),
+            ("down", one, MINE, true, DOWN, Route::Down),
+            ("reads when down", one, MINE, true, DOWN_BUT_READS, Route::Here),
+            ("no writes when down", one, MINE, true, write(DOWN_BUT_READS), Route::DownForWrites),
+            ("channels when down", one, MINE, false, Asked { channels: true, ..DOWN }, Route::Here),
             ("leaving, still here", one, LEAVING, true, SERVED, Route::Here),
             ("leaving, gone", one, LEAVING, false, SERVED, Route::Ask(A)),
             ("leaving, a channel", one, LEAVING, false, Asked { channels: true, ..SERVED }, Route::Here),
             ("leaving, MIGRATE", one, LEAVING, false, Asked { migrate: true, ..SERVED }, Route::Here),
             ("coming", one, COMING, true, SERVED, Route::Moved(A)),
-            ("coming, asked for", one, COMING, false, Asked { asking: true, ..SERVED }, Route::Here),
-            (
-                "coming, several, none here",
-                same,
-                COMING,
-                false,
-                Asked { asking: true, ..SERVED },
-                Route::TryAgain,
-            ),
-            ("coming, one named twice", twice, COMING, false, Asked { asking: true, ..SERVED }, Route::Here),
-            ("coming, several, here", same, COMING, true, Asked { asking: true, ..SERVED }, Route::Here),
-            (
-                "ASKING for what is theirs",
-                one,
-                THEIRS,
-                true,
-                Asked { asking: true, ..SERVED },
-                Route::Moved(A),
-            ),
+            ("coming, asked for", one, COMING, false, ASKING, Route::Here),
+            ("coming, several, none here", same, COMING, false, ASKING, Route::TryAgain),
+            ("coming, one named twice", twice, COMING, false, ASKING, Route::Here),
+            ("coming, several, here", same, COMING, true, ASKING, Route::Here),
+            ("ASKING for what is theirs", one, THEIRS, true, ASKING, Route::Moved(A)),
             ("my master's", one, MASTERS, true, SERVED, Route::Moved(A)),
-            ("my master's, READONLY", one, MASTERS, true, Asked { readonly: true, ..SERVED }, Route::Here),
-            (
-                "my master's, a write",
-                one,
-                MASTERS,
-                true,
-                Asked { readonly: true, write: true, ..SERVED },
-                Route::Moved(A),
-            ),
+            ("my master's, READONLY", one, MASTERS, true, READONLY, Route::Here),
+            ("my master's, a write", one, MASTERS, true, write(READONLY), Route::Moved(A)),
             ("my master's, a channel", one, MASTERS, true, Asked { channels: true, ..SERVED }, Route::Here),
-            ("another's, READONLY", one, THEIRS, true, Asked { readonly: true, ..SERVED }, Route::Moved(A)),
+            ("another's, READONLY", one, THEIRS, true, READONLY, Route::Moved(A)),
         ];
         for &(name, keys, slot, present, asked, expected) in rows {
             assert_eq!(route(keys, |_| slot, |_| present, &asked), expected, "{name}");
