@@ -273,6 +273,7 @@ fn hex(digit: u8) -> u8 {
 
 #[cfg(test)]
 mod tests {
+    use super::super::command;
     use super::*;
     use crate::bytes::check::few;
     use alloc::format;
@@ -381,12 +382,7 @@ mod tests {
         ) {
             let mut stream = Vec::new();
             for request in &words {
-                stream.extend_from_slice(format!("*{}\r\n", request.len()).as_bytes());
-                for word in request {
-                    stream.extend_from_slice(format!("${}\r\n", word.len()).as_bytes());
-                    stream.extend_from_slice(word);
-                    stream.extend_from_slice(b"\r\n");
-                }
+                stream.extend(command(&request.iter().map(Vec::as_slice).collect::<Vec<_>>()));
             }
             let mut requests = Requests::new();
             let mut asked = Vec::new();

@@ -18,8 +18,7 @@ fn server() -> TestServer {
 
 #[test]
 fn clients_without_the_password_are_refused() {
-    let mut server = server();
-    let link = server.client();
+    let (mut server, link) = server().and_client();
     let rows = [
         ("PING", NOAUTH),
         ("FOO x", "-ERR unknown command 'FOO', with args beginning with: 'x' "),
@@ -54,8 +53,7 @@ fn clients_without_the_password_are_refused() {
 
 #[test]
 fn authenticated_clients_are_served_until_reset() {
-    let mut server = server();
-    let link = server.client();
+    let (mut server, link) = server().and_client();
     let hello = server.ask(link, "HELLO 3 AUTH default pw SETNAME me");
     assert!(hello.starts_with("%7¶$6¶server¶$5¶redis¶"), "{hello}");
     let rows = [
@@ -119,8 +117,7 @@ fn unauthenticated_requests_are_small() {
 
 #[test]
 fn without_a_password_none_is_wrong_for_the_default_user() {
-    let mut server = TestServer::with(Config::new(HOME, 7000));
-    let link = server.client();
+    let (mut server, link) = TestServer::with(Config::new(HOME, 7000)).and_client();
     let rows = [
         (
             "AUTH pw",

@@ -5,7 +5,7 @@ use alloc::string::String;
 
 use super::super::super::config::Role;
 use super::TestServer;
-use crate::machine::{How, Input, LinkInput, Why};
+use crate::machine::How;
 use crate::time::Duration;
 
 #[test]
@@ -53,7 +53,7 @@ fn patterns_are_told_what_is_published_on_channels_like_them() {
             ("PING", "+PONG"),
         ],
     );
-    server.input(Input::Link(two, LinkInput::Closed(Why::Eof)));
+    server.hang_up(two);
     server.expect(three, &[("PUBLISH news hi", ":0"), ("PUBSUB NUMPAT", ":0")]);
 }
 
@@ -112,8 +112,7 @@ fn clients_are_listed() {
 
 #[test]
 fn client_reply_off_silences_answers() {
-    let mut server = TestServer::new(Role::Witness);
-    let link = server.client();
+    let (mut server, link) = TestServer::new(Role::Witness).and_client();
     server.expect(
         link,
         &[
@@ -224,10 +223,8 @@ fn client_tracking_is_accepted_without_keys() {
     let mut server = TestServer::new(Role::Witness);
     let (link, other) = (server.client(), server.client());
     let info = |flags: &[&str], redirect: i64, prefixes: &[&str]| {
-        let list = |words: &[&str]| {
-            let words: String = words.iter().map(|word| format!("¶${}¶{word}", word.len())).collect();
-            words
-        };
+        let list =
+            |words: &[&str]| -> String { words.iter().map(|it| format!("¶${}¶{it}", it.len())).collect() };
         let (flag_count, flags) = (flags.len(), list(flags));
         let (count, prefixes) = (prefixes.len(), list(prefixes));
         format!("*6¶$5¶flags¶*{flag_count}{flags}¶$8¶redirect¶:{redirect}¶$8¶prefixes¶*{count}{prefixes}")

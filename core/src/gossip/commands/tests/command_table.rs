@@ -63,8 +63,7 @@ fn told(rows: &[Value], all: &mut BTreeMap<String, String>) {
 
 #[test]
 fn command_table_matches_redis_server() {
-    let mut server = TestServer::new(Role::Witness);
-    let link = server.client();
+    let (mut server, link) = TestServer::new(Role::Witness).and_client();
     server.send(link, b"COMMAND\r\n");
     let mut replies = Replies::new();
     replies.feed(server.told(link).as_bytes());

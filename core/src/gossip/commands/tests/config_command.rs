@@ -8,13 +8,11 @@ use super::super::super::config::{Config, Role};
 use super::super::super::types::NodeFlags;
 use super::{HOME, TestServer};
 use crate::host::Done;
-use crate::machine::{Input, LinkId, LinkInput, Why};
+use crate::machine::{Input, LinkId};
 use crate::time::Duration;
 
 fn with_file() -> (TestServer, LinkId) {
-    let mut server = TestServer::with(Config { has_file: true, ..Config::new(HOME, 7000) });
-    let link = server.client();
-    (server, link)
+    TestServer::with(Config { has_file: true, ..Config::new(HOME, 7000) }).and_client()
 }
 
 fn kept(server: &mut TestServer, kept: Result<(), &str>) {
@@ -57,7 +55,7 @@ fn hello(id: u64) -> String {
 fn client_that_leaves_during_config_rewrite_gets_no_answer() {
     let (mut server, link) = with_file();
     server.expect(link, &[("CONFIG REWRITE", "")]);
-    server.input(Input::Link(link, LinkInput::Closed(Why::Eof)));
+    server.hang_up(link);
     let other = server.client();
     kept(&mut server, Ok(()));
     assert_eq!(server.told(other), "");
@@ -70,24 +68,19 @@ fn client_that_leaves_during_config_rewrite_gets_no_answer() {
         ],
     );
     assert!(server.keeping.is_empty());
-    let mut server = TestServer::new(Role::Witness);
-    let link = server.client();
+    let (mut server, link) = TestServer::new(Role::Witness).and_client();
     server.expect(link, &[("CONFIG REWRITE", "-ERR The server is running without a config file")]);
 }
 
 #[test]
 fn config_set_changes_all_options_or_none() {
-    let mut server = TestServer::new(Role::Witness);
-    let link = server.client();
-    let told = |server: &mut TestServer, link, name: &str| -> String {
-        server.ask(link, &format!("CONFIG GET {name}"))
-    };
+    let (mut server, link) = TestServer::new(Role::Witness).and_client();
     server.expect(link, &[("CONFIG SET cluster-node-timeout 5000 cluster-slave-no-failover yes", "+OK")]);
     assert_eq!(server.node.config().node_timeout, Duration::from_secs(5));
     assert!(server.node.table().me().flags.contains(NodeFlags::NOFAILOVER));
     let wrong = "-ERR CONFIG SET failed (possibly related to argument 'port') - can't set immutable config";
     server.expect(link, &[("CONFIG SET cluster-node-timeout 7000 port 1", wrong)]);
-    assert_eq!(told(&mut server, link, "*node-timeout"), "*2¶$20¶cluster-node-timeout¶$4¶5000");
+    server.expect(link, &[("CONFIG GET *node-timeout", "*2¶$20¶cluster-node-timeout¶$4¶5000")]);
     server.expect(link, &[("CONFIG SET cluster-node-timeout 9223372036854775807", "+OK")]);
     server.wait(Duration::from_secs(20));
     server.expect(link, &[("CONFIG SET cluster-node-timeout 0", "+OK")]);
@@ -96,8 +89,7 @@ fn config_set_changes_all_options_or_none() {
 
 #[test]
 fn config_set_announce_ip_takes_effect_at_once() {
-    let mut server = TestServer::new(Role::Witness);
-    let link = server.client();
+    let (mut server, link) = TestServer::new(Role::Witness).and_client();
     let mine = |server: &mut TestServer| {
         let told = server.ask(link, "CLUSTER NODES");
         told.split(' ').nth(1).unwrap_or_default().to_owned()

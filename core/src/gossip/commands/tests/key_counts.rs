@@ -252,8 +252,7 @@ fn keyless_node_answers_like_an_empty_redis() {
 
 #[test]
 fn key_commands_are_redirected_to_the_owner() {
-    let mut server = TestServer::new(Role::Witness);
-    let link = server.client();
+    let (mut server, link) = TestServer::new(Role::Witness).and_client();
     server.other(0, 16_383);
     server.wait(Duration::from_secs(6));
     let moved = "-MOVED 15495 127.0.0.1:7001";
@@ -316,8 +315,7 @@ fn registers_are_neither_listed_nor_flushed() {
 
 #[test]
 fn a_replica_takes_no_write_that_names_no_key() {
-    let mut server = TestServer::new(Role::Register);
-    let link = server.client();
+    let (mut server, link) = TestServer::new(Role::Register).and_client();
     server.other(0, 16_383);
     server.expect(link, &[(&format!("CLUSTER REPLICATE {OTHER}"), "+OK")]);
     let refused = "-READONLY You can't write against a read only replica.";
@@ -395,8 +393,7 @@ fn newer_commands_without_keys_are_answered() {
     );
     let shard = server.ask(link, "CLUSTER MYSHARDID");
     assert!(shard.starts_with("$40¶") && shard != server.ask(link, "CLUSTER MYID"), "{shard}");
-    let info = server.ask(link, "CLUSTER INFO");
-    assert!(info.contains("¶cluster_nodes_fail:0¶cluster_voting_nodes_pfail:0¶"), "{info}");
+    server.expect_parts(link, "CLUSTER INFO", &["¶cluster_nodes_fail:0¶cluster_voting_nodes_pfail:0¶"]);
 }
 
 #[test]

@@ -8,6 +8,7 @@ use proptest::prelude::*;
 
 use super::super::super::bus_links::BUS;
 use super::super::super::config::Role;
+use super::super::super::resp::command;
 use super::super::command_table::TABLE;
 use super::super::pubsub::CHANNELS_MAX;
 use super::super::transactions::QUEUED_MAX;
@@ -70,15 +71,14 @@ fn buffers_of_all_clients_have_a_common_limit() {
     server.expect(link, &[("PING", "+PONG")]);
     let others: Vec<LinkId> = server.node.clients.all.keys().copied().collect();
     for link in others {
-        server.input(Input::Link(link, crate::machine::LinkInput::Closed(crate::machine::Why::Eof)));
+        server.hang_up(link);
     }
     assert_eq!(server.node.clients.kept, 0);
 }
 
 #[test]
 fn buffer_limits_count_real_memory() {
-    let mut server = TestServer::new(Role::Witness);
-    let link = server.client();
+    let (mut server, link) = TestServer::new(Role::Witness).and_client();
     server.send(link, format!("*150000\r\n{}", "$0\r\n\r\n".repeat(20_000)).as_bytes());
     assert!(server.node.clients.kept >= 20_000 * ARGUMENT_COST, "{}", server.node.clients.kept);
     // And in a transaction.
@@ -105,7 +105,7 @@ fn bus_buffers_of_unknown_nodes_are_limited() {
     server.send(short, &begun[..1_000]);
     assert_eq!(server.ended.len(), 5);
     // A client that goes makes room.
-    server.input(Input::Link(links[0], crate::machine::LinkInput::Closed(crate::machine::Why::Eof)));
+    server.hang_up(links[0]);
     let next = server.dial(BUS);
     server.send(next, &begun[..10_000]);
     assert_eq!(server.ended.len(), 5);
@@ -113,8 +113,7 @@ fn bus_buffers_of_unknown_nodes_are_limited() {
 
 #[test]
 fn large_answers_are_spread_over_inputs() {
-    let mut server = TestServer::new(Role::Witness);
-    let link = server.client();
+    let (mut server, link) = TestServer::new(Role::Witness).and_client();
     server.send(link, &b"COMMAND\r\n".repeat(2_000));
     let first = server.told(link).len();
     assert!(first > SPENT_MAX && first < 2 * SPENT_MAX, "{first}");
@@ -137,8 +136,7 @@ fn number_of_clients_is_limited() {
 
 #[test]
 fn transactions_and_subscriptions_are_limited() {
-    let mut server = TestServer::new(Role::Witness);
-    let link = server.client();
+    let (mut server, link) = TestServer::new(Role::Witness).and_client();
     server.expect(link, &[("MULTI", "+OK")]);
     (0..QUEUED_MAX).for_each(|_| assert_eq!(server.ask(link, "PING"), "+QUEUED"));
     let spoilt = "-EXECABORT Transaction discarded because of previous errors.";
@@ -156,8 +154,7 @@ fn transactions_and_subscriptions_are_limited() {
 
 #[test]
 fn protocol_errors_close_the_client_after_the_answer() {
-    let mut server = TestServer::new(Role::Witness);
-    let link = server.client();
+    let (mut server, link) = TestServer::new(Role::Witness).and_client();
     assert_eq!(
         server.ask(link, "PING\r\n*1\r\n:3\r\nPING"),
         "+PONG¶-ERR Protocol error: expected '$', got ':'"
@@ -181,12 +178,8 @@ fn requests() -> impl Strategy<Value = Vec<u8>> {
     proptest::collection::vec(request, 0..40).prop_map(|all| {
         let mut bytes = Vec::new();
         for (name, words) in all {
-            let words = name.split('|').chain(words.iter().map(|word| &**word));
-            let words: Vec<&str> = words.collect();
-            bytes.extend_from_slice(format!("*{}\r\n", words.len()).as_bytes());
-            words.iter().for_each(|word| {
-                bytes.extend_from_slice(format!("${}\r\n{word}\r\n", word.len()).as_bytes());
-            });
+            let words = name.split('|').chain(words.iter().map(String::as_str)).map(str::as_bytes);
+            bytes.extend(command(&words.collect::<Vec<_>>()));
         }
         bytes
     })

@@ -24,7 +24,7 @@ use super::super::types::{Epoch, NodeFlags, NodeId};
 use super::super::wire::{self, Header, Kind};
 use super::*;
 use crate::host::{Done, FileError, Job};
-use crate::machine::{Effect, How, Input, JobId, LinkInput, Machine, PortId};
+use crate::machine::{Effect, How, Input, JobId, LinkInput, Machine, PortId, Why};
 use crate::time::Duration;
 
 pub(super) const HOME: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
@@ -145,10 +145,29 @@ impl TestServer {
         }
     }
 
+    /// The answer to a line has each of these parts.
+    #[track_caller]
+    pub(super) fn expect_parts(&mut self, link: LinkId, line: &str, parts: &[&str]) {
+        let answer = self.ask(link, line);
+        for part in parts {
+            assert!(answer.contains(part), "{line}: {part} is not in {answer}");
+        }
+    }
+
+    /// The other end closes a connection.
+    pub(super) fn hang_up(&mut self, link: LinkId) {
+        self.input(Input::Link(link, LinkInput::Closed(Why::Eof)));
+    }
+
+    /// The node, and its first client.
+    pub(super) fn and_client(mut self) -> (Self, LinkId) {
+        let link = self.client();
+        (self, link)
+    }
+
     /// A master that owns all slots and is ready to serve.
     pub(super) fn alone(role: Role) -> (Self, LinkId) {
-        let mut server = Self::new(role);
-        let link = server.client();
+        let (mut server, link) = Self::new(role).and_client();
         server.expect(link, &[("CLUSTER ADDSLOTSRANGE 0 16383", "+OK")]);
         server.wait(Duration::from_secs(6));
         assert!(server.node.state().is_ok(), "{:?}", server.node.state());

@@ -11,13 +11,12 @@ use super::super::super::wire::{self, ClientAddress, Kind};
 use super::super::*;
 use super::{HOME, OTHER, TestServer, packet};
 use crate::host::{Fact, Spent};
-use crate::machine::{How, Input, LinkInput, Why};
+use crate::machine::{How, Input, LinkInput};
 use crate::time::Duration;
 
 #[test]
 fn new_node_answers_like_redis() {
-    let mut server = TestServer::new(Role::Register);
-    let link = server.client();
+    let (mut server, link) = TestServer::new(Role::Register).and_client();
     let id = server.node.id();
     let line = format!("{id} :7000@17000 myself,master - 0 0 0 connected 1-3\n");
     let rows: &[(&str, &str)] = &[
@@ -45,10 +44,10 @@ fn new_node_answers_like_redis() {
         ("CLIENT GETNAME", "$-1"),
     ];
     server.expect(link, rows);
-    let info = server.ask(link, "CLIENT INFO");
-    assert!(
-        info.contains("id=1 addr=127.0.0.1:50000 laddr=127.0.0.1:7000 fd=3 name= age=0 idle=0 flags=N db=0"),
-        "{info}"
+    server.expect_parts(
+        link,
+        "CLIENT INFO",
+        &["id=1 addr=127.0.0.1:50000 laddr=127.0.0.1:7000 fd=3 name= age=0 idle=0 flags=N db=0"],
     );
 }
 
@@ -97,8 +96,7 @@ fn an_endpoint_is_what_the_operator_prefers() {
 
 #[test]
 fn info_reports_memory_and_cpu_like_redis() {
-    let mut server = TestServer::new(Role::Witness);
-    let link = server.client();
+    let (mut server, link) = TestServer::new(Role::Witness).and_client();
     let spent = Spent {
         memory: 7_340_032,
         memory_most: 1_500,
@@ -151,7 +149,7 @@ fn replica_gets_a_snapshot_and_then_every_write() {
     ] {
         assert!(info.contains(line), "{info}");
     }
-    server.input(Input::Link(replica, LinkInput::Closed(Why::Eof)));
+    server.hang_up(replica);
     server.expect(link, &[("SET a 1", "+OK"), ("WAIT 1 0", ":0")]);
     assert_eq!(server.told(replica), "");
 }
@@ -200,7 +198,7 @@ fn publish_reaches_local_subscribers_and_the_bus() {
     let bus = server.dial(BUS);
     server.send(bus, &packet(Kind::Publish, NodeFlags::MASTER, |out| wire::push_publish(out, b"x", b"yo")));
     assert!(server.told(one).ends_with("$2\r\nyo\r\n"));
-    server.input(Input::Link(one, LinkInput::Closed(Why::Eof)));
+    server.hang_up(one);
     server.expect(
         three,
         &[("PUBSUB NUMSUB x y", "*4¶$1¶x¶:1¶$1¶y¶:0"), ("PUBSUB SHARDNUMSUB x", "*2¶$1¶x¶:1")],
@@ -226,8 +224,7 @@ fn a_published_message_goes_to_every_node() {
 
 #[test]
 fn command_lists_all_commands_with_key_positions() {
-    let mut server = TestServer::new(Role::Observer);
-    let link = server.client();
+    let (mut server, link) = TestServer::new(Role::Observer).and_client();
     server.send(link, b"COMMAND\r\n");
     let mut replies = Replies::new();
     replies.feed(server.told(link).as_bytes());
@@ -250,8 +247,7 @@ fn command_lists_all_commands_with_key_positions() {
 
 #[test]
 fn quit_is_answered_before_the_connection_closes() {
-    let mut server = TestServer::new(Role::Witness);
-    let link = server.client();
+    let (mut server, link) = TestServer::new(Role::Witness).and_client();
     assert_eq!(server.ask(link, "QUIT\r\nPING"), "+OK");
     assert_eq!(server.ended, [(link, How::Orderly)]);
     assert_eq!(server.ask(link, "PING"), "");
@@ -265,13 +261,11 @@ fn a_node_has_its_hostname_from_its_first_start_on() {
         ..Config::new(HOME, 7000)
     });
     let link = server.client();
-    let nodes = server.ask(link, "CLUSTER NODES");
-    assert!(nodes.contains(" :7000@17000,w.example.org myself,master"), "{nodes}");
+    server.expect_parts(link, "CLUSTER NODES", &[" :7000@17000,w.example.org myself,master"]);
     server.expect(link, &[("CLUSTER ADDSLOTS 1", "+OK")]);
     let slots = server.ask(link, "CLUSTER SLOTS");
     assert!(slots.starts_with("*1¶*3¶:1¶:1¶*4¶$13¶w.example.org¶:7000¶"), "{slots}");
-    let shards = server.ask(link, "CLUSTER SHARDS");
-    assert!(shards.contains("$8¶endpoint¶$13¶w.example.org¶"), "{shards}");
+    server.expect_parts(link, "CLUSTER SHARDS", &["$8¶endpoint¶$13¶w.example.org¶"]);
 }
 
 #[test]
@@ -282,8 +276,7 @@ fn tls_and_plain_clients_are_told_their_own_ports() {
             TestServer::with(Config { tls: Some(tls), bus_port: 17443, ..Config::new(HOME, port) });
         for (on, told) in [(CLIENTS, plain), (TLS_CLIENTS, 7443)] {
             let link = server.dial(on);
-            let nodes = server.ask(link, "CLUSTER NODES");
-            assert!(nodes.contains(&format!(" :{told}@17443 myself,master")), "{nodes}");
+            server.expect_parts(link, "CLUSTER NODES", &[&format!(" :{told}@17443 myself,master")]);
             let shards = server.ask(link, "CLUSTER SHARDS");
             assert_eq!(shards.contains("¶$4¶port¶:7000¶"), port != 0, "{shards}");
             assert!(shards.contains("¶$8¶tls-port¶:7443¶"), "{shards}");
@@ -294,10 +287,8 @@ fn tls_and_plain_clients_are_told_their_own_ports() {
     let mut server = TestServer::with(Config { tls: Some(tls), ..Config::new(HOME, 7000) });
     for (on, told) in [(CLIENTS, 7000), (TLS_CLIENTS, 7443)] {
         let link = server.dial(on);
-        let nodes = server.ask(link, "CLUSTER NODES");
-        assert!(nodes.contains(&format!(" :{told}@17000 myself,master")), "{nodes}");
-        let shards = server.ask(link, "CLUSTER SHARDS");
-        assert!(shards.contains("¶$4¶port¶:7000¶$8¶tls-port¶:7443¶"), "{shards}");
+        server.expect_parts(link, "CLUSTER NODES", &[&format!(" :{told}@17000 myself,master")]);
+        server.expect_parts(link, "CLUSTER SHARDS", &["¶$4¶port¶:7000¶$8¶tls-port¶:7443¶"]);
     }
 }
 
@@ -314,8 +305,7 @@ fn redirections_use_client_addresses_that_valkey_announces() {
     let nodes = server.ask(link, "CLUSTER NODES");
     assert!(nodes.contains(" 192.0.2.1:7102@17001 master"), "{nodes}");
     assert!(server.ask(link, "CLUSTER SLOTS").contains("$9¶192.0.2.1¶:7102¶"));
-    let shards = server.ask(link, "CLUSTER SHARDS");
-    assert!(shards.contains("¶$4¶port¶:7102¶$2¶ip¶$9¶192.0.2.1¶"), "{shards}");
+    server.expect_parts(link, "CLUSTER SHARDS", &["¶$4¶port¶:7102¶$2¶ip¶$9¶192.0.2.1¶"]);
     // Of the port for TLS it tells nothing: there the address of the bus has none either.
     let link = server.dial(TLS_CLIENTS);
     server.expect(link, &[("GET a", "-MOVED 15495 192.0.2.1:7001")]);
@@ -344,8 +334,7 @@ fn clients_are_told_the_version_that_is_announced() {
         ),
     ] {
         let server = Server::read(announced).unwrap();
-        let mut server = TestServer::with(Config { server, ..Config::new(HOME, 7000) });
-        let link = server.client();
+        let (mut server, link) = TestServer::with(Config { server, ..Config::new(HOME, 7000) }).and_client();
         assert!(server.ask(link, "HELLO").contains(hello), "{announced}");
         assert!(server.ask(link, "INFO server").contains(info), "{announced}");
     }
