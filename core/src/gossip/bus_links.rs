@@ -24,16 +24,16 @@ pub const TLS_CLIENTS: PortId = PortId(3);
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct BusLink {
-    /// Whose it is, once known. An outbound one always has it.
+    /// The node at the other end, once known. An outbound stream always has one.
     pub(super) node: Option<Ix>,
-    /// They dialled.
+    /// The other node dialled.
     pub(super) inbound: bool,
     /// Bytes can be sent.
     pub(super) open: bool,
     pub(super) since: Instant,
     /// When anything last came.
     pub(super) heard: Instant,
-    /// Their end.
+    /// The other node's end.
     pub(super) remote: Option<IpAddr>,
     /// Our end.
     pub(super) local: Option<IpAddr>,

@@ -84,7 +84,7 @@ pub struct Server {
 }
 
 impl Default for Server {
-    /// The one whose behaviour this node's is.
+    /// The version whose behaviour this node follows.
     fn default() -> Self {
         Self { is_valkey: false, version: "7.0.15".into() }
     }

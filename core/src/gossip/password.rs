@@ -27,7 +27,7 @@ impl Password {
         black_box(differing) == 0 && self.0.len() == said.len()
     }
 
-    /// For those who may see it: CONFIG GET tells it to clients that have said it.
+    /// The password itself: CONFIG GET tells it to clients that have logged in with it.
     #[must_use]
     pub fn reveal(&self) -> &[u8] {
         &self.0

@@ -1,4 +1,4 @@
-//! The decisions that need no state: who may have a vote, whether the cluster is served.
+//! The decisions that need no state: which replica may have a vote, whether the cluster is served.
 
 use super::notice::{ClusterState, NoVote};
 use super::types::Epoch;
@@ -58,7 +58,7 @@ pub struct Coverage {
     pub covered: bool,
     /// Masters with slots.
     pub size: u32,
-    /// Those of them that neither failed nor are suspected, and have an address.
+    /// Masters with slots that neither failed nor are suspected, and have an address.
     pub reachable: u32,
 }
 

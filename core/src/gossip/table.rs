@@ -350,7 +350,7 @@ impl Table {
         }
     }
 
-    /// Takes a node out: its slots fall free, its reports and who replicated it are forgotten.
+    /// Takes a node out: its slots fall free, its reports are forgotten, and its replicas have no master.
     pub(super) fn remove(&mut self, at: Ix) -> Node {
         assert!(at != Ix::ME, "a node cannot leave its own table");
         self.unbind_all(at);

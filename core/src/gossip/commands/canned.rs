@@ -43,7 +43,7 @@ pub(super) static CANNED: &[CommandSpec] = &[
     says("acl|help", 2, N, Help),
     says("acl|load", 2, A, NO_ACL_FILE),
     says("acl|save", 2, A, NO_ACL_FILE),
-    // The nodes with data decide who may log in.
+    // The nodes with data decide which users may log in.
     says("acl|setuser", -3, A, OK),
     says("bgrewriteaof", 1, A, Status("Background append only file rewriting started")),
     says("bgsave", -1, A, Saved("Background saving started")),

@@ -1,4 +1,4 @@
-//! CLIENT: who else is here, and how each wants to be spoken to.
+//! CLIENT: which other clients are here, and how each wants to be spoken to.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -75,7 +75,7 @@ pub(super) fn end_text(end: &Endpoint) -> String {
     }
 }
 
-/// What kind of client one is. (Our own master is no client.)
+/// The type of a client. (Our own master is no client.)
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Normal,

@@ -15,10 +15,10 @@ struct Wanted<'a> {
     id: Option<u64>,
     kind: Option<Kind>,
     user: Option<&'a [u8]>,
-    /// Their end, and ours.
+    /// The client's end of its stream, and ours.
     remote: Option<&'a [u8]>,
     local: Option<&'a [u8]>,
-    /// The one who asks too.
+    /// The client that asks may be ended too.
     me: bool,
 }
 
@@ -64,7 +64,7 @@ pub(super) fn kill(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     call.integer(killed as i64)
 }
 
-/// How many were ended; the one who asks is, once it has its answer.
+/// Returns how many clients were ended; the client that asks is ended once it has its answer.
 fn end(machine: &mut Gossip, call: &Request<'_>, wanted: &Wanted<'_>) -> usize {
     let all = machine.clients.all.iter();
     let meant = all.filter(|&(&link, client)| wanted.is(client) && (wanted.me || link != call.link));

@@ -17,7 +17,7 @@ const PREFIX_BYTES_MAX: usize = 64 << 10;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 enum Choice {
-    /// Those it read;
+    /// Keys that it read;
     Read,
     /// those it read and said so before (`CACHING YES`),
     OptIn,

@@ -180,7 +180,7 @@ fn offset(machine: &Gossip, at: Ix, node: &Node) -> u64 {
     if at == Ix::ME { machine.replication_offset() } else { node.offset }
 }
 
-/// A map for each master: its slots, who serves them, and as Valkey has it since 9.1, the shard's id.
+/// A map for each master: its slots, its nodes, and as Valkey has it since 9.1, the shard's id.
 pub(super) fn shards(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let kind = machine.client_kind(call);
     let masters: Vec<(Ix, &Node)> =

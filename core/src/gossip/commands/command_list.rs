@@ -34,7 +34,7 @@ fn with_members() -> impl Iterator<Item = &'static CommandSpec> {
     command_spec::all().chain(command_spec::all().flat_map(CommandSpec::members))
 }
 
-/// Of more than all the commands there are none are told.
+/// `COMMAND INFO [name …]`; far more names than there are commands are refused.
 fn info(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     if call.words.len() == 2 {
         return command(machine, call);

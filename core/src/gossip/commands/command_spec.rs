@@ -1,4 +1,4 @@
-//! What a command is: its name, how many words it takes, where its keys stand, who does it.
+//! What a command is: its name, how many words it takes, where its keys stand, its handler.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -26,11 +26,11 @@ bitflags::bitflags! {
         const NO_MULTI = 64;
         /// Within a transaction it is done at once.
         const ENDS_MULTI = 128;
-        /// A subscriber may say it.
+        /// A subscriber may send the command.
         const WHILE_LISTENING = 256;
         /// As if ASKING had been said before.
         const ASKING = 512;
-        /// It may do without keys.
+        /// The command may do without keys.
         const NO_MANDATORY_KEYS = 1_024;
     }
 }
@@ -67,7 +67,7 @@ pub(super) enum KeyPositions {
     Migrate,
 }
 
-/// What does a command.
+/// The function that carries a command out.
 pub(super) type Handler = fn(&mut Gossip, &mut Request<'_>) -> Outcome;
 
 /// A command, or one of a command's commands: `cluster|meet`.
@@ -79,7 +79,7 @@ pub(super) struct CommandSpec {
     pub(super) flags: Flags,
     pub(super) keys: KeyPositions,
     pub(super) run: Handler,
-    /// What it is the family of.
+    /// The commands of this family.
     pub(super) within: &'static [Self],
     /// Its answer, in place of `run`.
     pub(super) canned: Option<Canned>,
@@ -191,7 +191,7 @@ fn with_stored(words: &[Vec<u8>], stored: Option<usize>) -> Vec<&[u8]> {
 fn sort_stored(words: &[Vec<u8>]) -> Option<usize> {
     let (mut at, mut stored) = (2, None);
     while let Some(word) = words.get(at) {
-        // What an option's value is, is no option; STORE's own may be, in Redis' eyes.
+        // An option's value is no option; STORE's own may be, in Redis' eyes.
         at += match word {
             _ if is(word, "limit") => 2,
             _ if is(word, "get") || is(word, "by") => 1,
@@ -225,7 +225,7 @@ fn migrate_keys(words: &[Vec<u8>]) -> Span {
             let named = words.get(3).is_some_and(|key| !key.is_empty());
             return if named { (1, 0, 1) } else { (at as i32 + 1, -1, 1) };
         }
-        // What a password is, is no option.
+        // A password is no option.
         at += if is(word, "auth2") { 3 } else { 1 + usize::from(is(word, "auth")) };
     }
     (3, 3, 1)

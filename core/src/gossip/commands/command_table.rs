@@ -54,12 +54,12 @@ pub(super) const fn family(name: &'static str, arity: i32, within: &'static [Com
     CommandSpec { within, ..sub(name, arity, command_list::command) }
 }
 
-/// One we only know the keys of.
+/// A command that is done where its keys are; only their positions are known here.
 pub(super) const fn far(name: &'static str, arity: i32, flags: Flags, keys: KeyPositions) -> CommandSpec {
     keyed(name, arity, flags, keys, key_commands::unoffered)
 }
 
-/// One without keys that every node with data does.
+/// A command without keys that every node with data does.
 pub(super) const fn any(name: &'static str, arity: i32, flags: Flags) -> CommandSpec {
     row(name, arity, flags, key_commands::anywhere)
 }

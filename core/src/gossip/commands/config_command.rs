@@ -209,7 +209,7 @@ const FORMER: [(&str, &str); 4] = [
 
 /// What Redis 7.0 lets an operator change about keys: how they are stored, copied, watched and tidied.
 /// Without keys it is as good as done, and a tool that sets it on all nodes goes on to the next.
-/// Not what guards a node, nor who may connect to it.
+/// Not the options that guard a node, or say which clients may connect to it.
 const MOOT: &str = "\
     active-defrag-cycle-max active-defrag-cycle-min active-defrag-ignore-bytes active-defrag-max-scan-fields \
     active-defrag-threshold-lower active-defrag-threshold-upper active-expire-effort activedefrag \
@@ -344,7 +344,7 @@ fn apply(change: &Change, config: &mut Config, word: &[u8]) -> Result<(), String
     }
 }
 
-/// What can be changed at run time goes into the file; the client waits until it is there.
+/// Options that can be changed at run time go into the file; the client waits until they are there.
 fn rewrite(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     if !machine.config.has_file {
         return refuse("The server is running without a config file");

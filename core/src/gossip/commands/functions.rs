@@ -48,7 +48,7 @@ pub(super) static SCRIPT: &[CommandSpec] = &[
     sub("script|load", 3, script_load),
 ];
 
-/// What is never kept is not taken.
+/// Refuses a command that needs the code of scripts or functions, which is not kept.
 fn unoffered(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let role = machine.config.role.word();
     let what = call.text(0).to_ascii_uppercase();
@@ -154,7 +154,7 @@ fn script_load(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     call.bulk(name)
 }
 
-/// What is restored must be what a Redis dumped. It is taken and forgotten: redis-cli copies the
+/// The payload must be a dump of a Redis. It is taken and forgotten: redis-cli copies the
 /// cluster's functions to the node it adds.
 fn restore(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     empty_keyspace::check_writable(machine)?;
@@ -195,7 +195,7 @@ fn stats(_: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     Ok(())
 }
 
-/// Of a script that was loaded here: it is where keys are too, if it was loaded on all masters.
+/// A script that was loaded here exists where keys are too, if it was loaded on all masters.
 fn exists(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let known = |name: &Vec<u8>| machine.clients.scripts.contains(&name.to_ascii_lowercase());
     let known: Vec<bool> = call.words[2..].iter().map(known).collect();

@@ -89,7 +89,7 @@ fn server(machine: &Gossip, call: &Request<'_>, text: &mut String) {
     let uptime = call.now.0 / 1_000_000;
     let Server { is_valkey, version } = machine.server();
     if *is_valkey {
-        // What it says to those that look for a Redis.
+        // The version that Valkey tells clients that look for a Redis.
         line!(text, "redis_version:7.2.4");
         line!(text, "server_name:valkey");
         line!(text, "valkey_version:{version}");

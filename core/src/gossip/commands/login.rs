@@ -95,7 +95,7 @@ pub(super) fn log_in(machine: &mut Gossip, call: &Request<'_>, user: &[u8], pass
         });
     }
     login.rights = if by_file || is_open { Rights::Operator } else { Rights::Guest };
-    // It stands between blanks in CLIENT LIST.
+    // The user's name stands between blanks in CLIENT LIST.
     login.user = Some(shown(user).replace(|letter: char| letter <= ' ', "_"));
     Ok(())
 }
@@ -141,7 +141,7 @@ impl Gossip {
     pub(super) fn awaits_verdict(&mut self, call: &mut Request<'_>, row: &CommandSpec) -> bool {
         let Some(login) = credentials(row.name, call.words) else { return false };
         let Some(client) = self.clients.all.get(&call.link) else { return false };
-        // What came by TLS is not passed on without.
+        // A password that came by TLS is not passed on without TLS.
         if login.0.len() + login.1.len() > CREDENTIALS_MAX || !client.plain && !self.config.is_tls_cluster() {
             return false;
         }

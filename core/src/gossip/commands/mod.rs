@@ -61,7 +61,7 @@ use crate::time::Instant;
 
 /// Clients at a time; Redis' default (`maxclients`).
 pub(super) const CLIENTS_MAX: usize = 10_000;
-/// Bytes said on behalf of clients in one input; who wants more waits for the next one.
+/// Bytes said on behalf of clients in one input; a client that wants more waits for the next input.
 const SPENT_MAX: usize = 8 << 20;
 /// Bytes a waiting client may have unread.
 const UNREAD_MAX: usize = 32 << 20;
@@ -88,11 +88,11 @@ pub(super) struct Client {
     library: [Vec<u8>; 2],
     #[cfg_attr(feature = "serde", serde(skip))]
     activity: Activity,
-    /// It speaks no TLS.
+    /// The client speaks no TLS.
     plain: bool,
     /// The number of the database it selected.
     database: i32,
-    /// Their end and ours.
+    /// The client's end of its stream, and ours.
     remote: Endpoint,
     local: Endpoint,
     /// `READONLY`: a replica's data are good enough.
@@ -111,7 +111,7 @@ pub(super) struct Client {
     answers: ReplyMode,
     /// Whether it caches what it reads.
     tracking: Option<Tracking>,
-    /// It replicates us, or is about to.
+    /// The client replicates us, or is about to.
     replica: Replica,
     /// Bytes kept for it when last looked at.
     kept: usize,
@@ -149,9 +149,9 @@ pub(super) struct Clients {
     shard_slots: Option<super::slots::SlotSet>,
     /// Clients with requests left that could not be served yet.
     waiting: BTreeSet<LinkId>,
-    /// Whose requests an operator has wait.
+    /// CLIENT PAUSE: which requests wait, and until when.
     pause: Option<Pause>,
-    /// Whose stream ends behind the answer that is being made: it said QUIT, or killed itself.
+    /// The client whose stream ends behind the answer that is being made: it said QUIT, or killed itself.
     leaving: Option<LinkId>,
     /// Names of scripts and of libraries that were loaded here.
     scripts: BTreeSet<Vec<u8>>,
@@ -172,7 +172,7 @@ pub(super) struct Clients {
 }
 
 impl Clients {
-    /// Whether there is room for it.
+    /// A client connects. Returns whether there is room for it.
     pub(super) fn accepted(
         &mut self,
         now: Instant,
@@ -214,7 +214,7 @@ impl Clients {
         true
     }
 
-    /// Whether it was a client's.
+    /// A stream has ended. Returns whether it was a client's.
     pub(super) fn closed(&mut self, link: LinkId) -> bool {
         self.unsubscribe_all(link);
         let Some(client) = self.all.remove(&link) else { return false };
@@ -261,7 +261,7 @@ impl Gossip {
         self.serve_requests(now, out, link);
     }
 
-    /// Serves those who had to wait, if they need to no longer.
+    /// Serves the clients that had to wait, if they need to no longer.
     pub(super) fn resume_clients(&mut self, now: Instant, out: &mut Outbox<Self>) {
         if self.clients.waiting.is_empty() {
             return;
@@ -323,7 +323,7 @@ impl Gossip {
         clients.kept = clients.kept - client.kept + kept;
         client.kept = kept;
         if waits && !self.questions.queued.contains(&link) {
-            // What is unread may be nothing: looked at again, that is found out.
+            // The client may have no request left: the next look finds that out.
             clients.waiting.insert(link);
         }
         if kept > UNREAD_MAX || clients.kept > KEPT_MAX && kept > KEPT_EACH {
@@ -477,11 +477,11 @@ impl Gossip {
 
 /// What becomes of a request that is not refused.
 enum Admission {
-    /// It waits.
+    /// The request waits.
     Postponed {
         writes: bool,
     },
-    /// It waits for `EXEC`.
+    /// The request waits for `EXEC`.
     Queue,
     Run(&'static CommandSpec),
 }

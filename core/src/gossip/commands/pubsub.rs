@@ -65,7 +65,7 @@ impl Subscriptions {
         self.len() == 0
     }
 
-    /// What they take in memory, roughly. Each name is kept twice, here and among all subscribers.
+    /// Their bytes in memory, roughly. Each name is kept twice, here and among all subscribers.
     pub(super) fn weight(&self) -> usize {
         2 * (self.bytes + self.len() * ARGUMENT_COST)
     }
@@ -212,7 +212,7 @@ pub(super) fn subscribe(machine: &mut Gossip, call: &mut Request<'_>, topic: Top
     Ok(())
 }
 
-/// Of the names given, or of all.
+/// Ends the subscriptions that the request names, or all of this kind.
 pub(super) fn unsubscribe(machine: &mut Gossip, call: &mut Request<'_>, topic: Topic) -> Outcome {
     let Some(client) = machine.clients.all.get(&call.link) else { return Ok(()) };
     let names: Vec<Vec<u8>> = match &call.words[1..] {

@@ -15,12 +15,12 @@ use super::super::table::{Ix, Node};
 use super::command_spec::{CommandSpec, Flags, KeyPositions, NoCommand, find};
 use super::{Client, Request};
 
-/// Whose a slot is, as the node that is asked sees it.
+/// The owner of a slot, as the node that is asked sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Owner {
     Nobody,
     Me,
-    /// The one we replicate.
+    /// The master that we replicate.
     MyMaster,
     Other,
 }
@@ -29,9 +29,9 @@ enum Owner {
 #[derive(Clone, Copy, Debug)]
 struct Slot {
     owner: Owner,
-    /// It is on its way to another.
+    /// The slot is on its way to another node.
     migrating: bool,
-    /// It is on its way here.
+    /// The slot is on its way here.
     importing: bool,
 }
 
@@ -44,7 +44,7 @@ struct Asked {
     /// The client said READONLY, and we could answer.
     readonly: bool,
     asking: bool,
-    /// It is MIGRATE, which works on what is there.
+    /// The command is MIGRATE, which works on the keys that are here.
     migrate: bool,
     /// The cluster is served.
     state_ok: bool,

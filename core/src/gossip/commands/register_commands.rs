@@ -88,7 +88,7 @@ pub(super) fn kind(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     call.simple(if held { "string" } else { "none" })
 }
 
-/// What is not here cannot be moved, which is no error: a slot that moves is asked for its keys.
+/// A key that is not here cannot be moved, which is no error: a slot that moves is asked for its keys.
 /// A register is not moved: its slot has to be emptied by DEL before.
 pub(super) fn migrate(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let mut options = &call.words[6..];

@@ -91,7 +91,7 @@ pub(super) fn psync(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     }
     let Some(client) = machine.clients.all.get_mut(&call.link) else { return Ok(()) };
     if client.replica.acked.is_some() {
-        return Ok(()); // As Redis: who takes the stream already is not heard.
+        return Ok(()); // As Redis: a replica that takes the stream already is not heard.
     }
     client.replica.acked = Some((0, call.now));
     machine.clients.spent += machine.give_snapshot(call.link);
@@ -115,7 +115,7 @@ pub(super) fn wait(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     call.integer(count as i64)
 }
 
-/// `WAITAOF local replicas timeout`: no file is written here, nor by who replicates a node without keys.
+/// `WAITAOF local replicas timeout`: no file is written here, nor by a replica of a node without keys.
 pub(super) fn waitaof(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     if !matches!(call.number(1)?, 0 | 1) {
         return refuse("value is out of range, value must between 0 and 1");

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use super::{command_spec, shown};
 use crate::time::Instant;
 
-/// Of one client.
+/// The counters of one client.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Activity {
     pub(super) since: Instant,
@@ -25,7 +25,7 @@ impl Activity {
     }
 }
 
-/// Of one command.
+/// The counters of one command.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Calls {
     pub(super) run: u64,
@@ -33,7 +33,7 @@ pub(super) struct Calls {
     pub(super) failed: u64,
 }
 
-/// Of all clients.
+/// The counters of all clients together.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Statistics {
     pub(super) commands: BTreeMap<&'static str, Calls>,

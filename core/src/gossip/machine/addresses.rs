@@ -17,7 +17,7 @@ pub(super) struct AddressReport {
     place: SocketAddr,
     since: Instant,
     last: Instant,
-    /// It is in the log.
+    /// The address is in the log.
     said: bool,
 }
 

@@ -246,7 +246,7 @@ impl Gossip {
             Node::new(former.id, NodeFlags::MYSELF | NodeFlags::MASTER, former.address, former.since);
         me.epoch = former.epoch;
         me.aux = former.aux;
-        // What it shared with its master, or its replicas, is theirs.
+        // The former shard id stays with our former master or replicas.
         me.shard_id = Some(NodeId::random(&mut self.rng.shards).into());
         if hard {
             me.id = NodeId::random(&mut self.rng.ids);

@@ -187,7 +187,7 @@ impl Gossip {
             return;
         }
         self.manual = ManualFailover::at_master(now, by);
-        // It is told with every tick that we wait.
+        // The replica is told with every tick that our writes wait.
         let replica = self.table.get(by).id;
         out.notice(Notice::ManualPaused { replica });
         let ping = self.gossip_message(now, Kind::Ping, Some(by));

@@ -1,4 +1,4 @@
-//! An attempt of this replica to be elected: when it asks for votes, and who gave one.
+//! An attempt of this replica to be elected: when it asks for votes, and which masters gave one.
 
 use alloc::vec::Vec;
 
@@ -22,10 +22,10 @@ pub(super) struct Election {
     /// When votes are, or were, to be asked for. Kept after a success, as Redis keeps it.
     at: Option<Instant>,
     rank: u32,
-    /// What votes were asked for in; none if they were not yet.
+    /// The epoch that votes were asked for in; none if they were not yet.
     epoch: Option<Epoch>,
     voters: Vec<Ix>,
-    /// What kept us from standing, once said.
+    /// Why this replica does not stand, once that is in the log.
     barred: Option<NoElectionCause>,
     expired: bool,
 }
@@ -35,11 +35,11 @@ pub(super) struct Election {
 pub(super) enum Stage {
     /// Votes are not to be asked for yet.
     Planned,
-    /// They are now.
+    /// Votes are to be asked for now.
     Due,
-    /// They were asked for, and so many came.
+    /// Votes were asked for, and so many came.
     Asked { votes: u32 },
-    /// It took too long.
+    /// The attempt took too long.
     Late,
 }
 

@@ -18,7 +18,7 @@ pub(super) struct ManualFailover {
     may_start: bool,
     /// At the replica: how far the master's data go.
     target: Option<u64>,
-    /// At the master: who takes over.
+    /// At the master: the replica that takes over.
     replica: Option<Ix>,
     /// At the master: until when writes wait.
     paused_until: Option<Instant>,

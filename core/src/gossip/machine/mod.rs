@@ -98,7 +98,7 @@ pub struct Gossip {
     /// What this input leaves to be done before it ends.
     todo: Todo,
     state_writer: StateWriter,
-    /// What is sent once this input is over, or once the state is saved.
+    /// Bytes that are sent once this input is over, or once the state is saved.
     staged: Vec<(LinkId, Vec<u8>)>,
     health: ClusterHealth,
     election: Election,
@@ -170,7 +170,7 @@ bitflags::bitflags! {
 enum Wake {
     /// The tick, ten a second.
     Cron,
-    /// What is not urgent is saved.
+    /// Changes that are not urgent are saved.
     Save,
 }
 

@@ -28,7 +28,7 @@ pub(super) struct StateWriter {
     next: u64,
     /// There is more to save.
     dirty: bool,
-    /// It has waited long enough.
+    /// The next saving has waited long enough.
     pub(super) due: bool,
     /// So many savings must end well before anything is sent: the one under way, the next.
     wanted: AwaitedSave,
@@ -44,9 +44,9 @@ pub(super) struct StateWriter {
 enum AwaitedSave {
     #[default]
     None,
-    /// The one under way.
+    /// The saving under way.
     This,
-    /// The one after it.
+    /// The saving after that.
     Next,
 }
 
@@ -170,7 +170,7 @@ impl Gossip {
         job
     }
 
-    /// What is saved.
+    /// The contents of the state file.
     pub(super) fn to_save(&self) -> NodesConf {
         let known = self.table.iter().filter(|(_, node)| !node.in_handshake());
         let aux = |node| aux_fields::print(node, self.config.is_tls_cluster());

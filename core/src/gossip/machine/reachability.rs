@@ -17,7 +17,7 @@ const OVERDUE: Duration = Duration::from_secs(1);
 /// How often the log says that nodes are not reached.
 const TOLD_AGAIN: Duration = Duration::from_secs(600);
 
-/// What was found out.
+/// The faults that were found, and which of them are in the log.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Reachability {

@@ -18,7 +18,7 @@ struct PacketSource {
     bound: Option<Ix>,
 }
 
-/// What another node has us tell its subscribers among our clients.
+/// A message that another node has us pass on to the subscribers among our clients.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Publication<'f> {
     pub(super) sharded: bool,
@@ -61,7 +61,7 @@ impl Gossip {
             if way.inbound && way.bound.is_none() {
                 self.bind_inbound(now, out, link, at);
             }
-            // Redis takes whatever comes on a node's stream for its own, the epochs too of who lives at
+            // Redis takes whatever comes on a node's stream for its own, even the epochs of another node at
             // its address now: a node that missed a slot move would never learn of it.
             if packet.sender.is_none_or(|id| id == self.table.get(at).id) {
                 self.table.get_mut(at).data_received = now.into();
@@ -107,7 +107,7 @@ impl Gossip {
         out.notice(Notice::PacketRefused { of, why });
     }
 
-    /// Whether a stream of ours still waits for the name of who answers on it.
+    /// Whether a stream of ours still waits for the name of the node that answers on it.
     fn is_greeting(&self, way: PacketSource) -> bool {
         !way.inbound && way.bound.is_some_and(|at| self.table.get(at).in_handshake())
     }

@@ -70,7 +70,7 @@ impl Gossip {
         }
         let heard = self.wall.instant(entry.pong_received());
         if self.table.get(at).is_reported() {
-            // Those that are too old count no more.
+            // Reports that are too old count no more.
             self.count_reports(now, at);
         }
         let known = self.table.pong_received(at).get();
@@ -81,7 +81,7 @@ impl Gossip {
             && heard <= now + AHEAD
             && !node.is_reported()
             && node.ping_sent.is_never()
-            // Its own answer alone ends a FAIL, and comes only if it is pinged. Redis tells of a failed
+            // Only a node's own answer ends its FAIL, and comes only if it is pinged. Redis tells of a failed
             // node often enough for that.
             && !(node.is_failing() && self.is_sparing())
         {

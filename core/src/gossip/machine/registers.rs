@@ -19,7 +19,7 @@ pub struct Register {
     pub writes: u64,
 }
 
-/// What is kept, and how far its history goes.
+/// All registers, and how far their history goes.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(in super::super) struct Registers {
@@ -28,7 +28,7 @@ pub(in super::super) struct Registers {
     /// Changes since the last save.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) changes: u64,
-    /// Whose history this is.
+    /// The id of this history: a node that becomes a master begins a new one.
     history: u64,
     rng: Rng,
 }
@@ -64,7 +64,7 @@ impl Registers {
         self.offset
     }
 
-    /// Whose history this is, as Redis' replication id.
+    /// The id of this history, as Redis' replication id.
     pub(in super::super) const fn history(&self) -> u64 {
         self.history
     }

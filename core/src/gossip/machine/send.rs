@@ -113,7 +113,7 @@ impl Gossip {
         self.broadcast(Kind::Fail, &bytes);
     }
 
-    /// Tells a node who owns what it claims.
+    /// Tells a node which other one owns the slots that it claims.
     pub(super) fn send_update(&mut self, to: Ix, about: Ix) {
         let mut bytes = self.begin(Kind::Update, 0, wire::HEADER);
         let owner = self.table.get(about);

@@ -32,7 +32,7 @@ pub(super) enum Boot {
 const READ: JobId = JobId(0);
 
 impl Role {
-    /// What a state file's node is that this role cannot go on from. A replica without data may
+    /// The role in a state file, if this role cannot go on from it. A replica without data may
     /// have won an election: it is a master with slots then, that votes and reports.
     fn misfits(self, state: &NodesConf) -> Option<PreviousRole> {
         let me = state.myself()?;
@@ -199,7 +199,7 @@ impl Gossip {
         self.apply_node_settings();
         let address = announced(&self.config);
         let mut me = self.table.me_mut();
-        // What was learnt holds; what is no longer announced has to be learnt.
+        // An address that was learnt holds; one that is no longer announced has to be learnt.
         let ip = if before.announce_ip == address.ip { me.address.ip } else { address.ip };
         me.address = Address { ip, ..address };
         drop(me);

@@ -47,11 +47,11 @@ pub enum Notice {
     WrongNode { expected: NodeId, answered: NodeId },
     /// A node has not answered for the node timeout.
     Pfail { id: NodeId, silent: Duration },
-    /// It answers again.
+    /// A suspected node answers again.
     PfailCleared { id: NodeId },
     /// A node failed: so many masters of those needed say so, or one of us was told.
     Fail { id: NodeId, reports: u32, quorum: u32, told_by: Option<NodeId> },
-    /// It is well again.
+    /// A failed node is well again.
     FailCleared { id: NodeId },
     /// A node is a master now, or replicates another.
     RoleChanged { id: NodeId, master: Option<NodeId> },
@@ -189,7 +189,7 @@ pub enum ForgetCause {
     Command,
     /// `CLUSTER RESET`.
     Reset,
-    /// It was known already under its own name.
+    /// The node was known already under its own name.
     Twin,
     /// `CLUSTER FORGET` at another node, which tells all others.
     Told,
@@ -217,9 +217,9 @@ pub enum EpochCause {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum NoElectionCause {
-    /// Its data are too old.
+    /// This replica's data are too old.
     DataTooOld,
-    /// It was told not to (`cluster-replica-no-failover`), or has no data and was not told to.
+    /// This replica was told not to (`cluster-replica-no-failover`), or has no data and was not told to.
     NotWanted,
 }
 
@@ -227,18 +227,18 @@ pub enum NoElectionCause {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub enum NoVote {
-    /// It was asked for in an epoch that is over.
+    /// The vote was asked for in an epoch that is over.
     OldEpoch,
     /// We gave our vote in this epoch.
     Voted,
-    /// The one who asked is no replica of a master we know.
+    /// The candidate is no replica of a master we know.
     NoReplica,
-    /// Its master has not failed.
+    /// The candidate's master has not failed.
     MasterWell,
     /// Another replica of its master got our vote less than two node timeouts ago: a rule of Redis up to 8
     /// that this node does not have.
     TooSoon,
-    /// It claims a slot that another owns by a later epoch.
+    /// The candidate claims a slot that another node owns by a later epoch.
     StaleSlots,
 }
 
@@ -248,11 +248,11 @@ pub enum NoVote {
 pub enum FollowCause {
     /// Told so.
     Command,
-    /// It took our last slots, or our master's.
+    /// The new master took our last slots, or our master's.
     SlotsTaken,
     /// Our master replicates it.
     Chain,
-    /// It had no replica left.
+    /// The new master had no replica left.
     Orphan,
     /// Our last slot was given to it by command.
     Given,
@@ -274,13 +274,13 @@ pub enum FailoverMode {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum ClusterState {
-    /// It is.
+    /// The cluster is served.
     Ok,
     /// Slots have no owner, or one that failed.
     Uncovered,
     /// Too few owners of slots can be reached.
     Minority,
-    /// It could be, and a delay is kept.
+    /// The cluster could be served, and a delay is kept.
     Waiting,
 }
 
@@ -298,15 +298,15 @@ impl ClusterState {
 pub enum PacketProblem {
     /// Another protocol version, or a length below a header's beginning.
     Version,
-    /// Its length is not what its type and counts make.
+    /// The packet's length is not what its type and counts make.
     Length,
-    /// Its extensions do not fit.
+    /// The packet's extensions do not fit.
     Extension,
     /// An unknown type.
     Type(u16),
-    /// It claims to come from us.
+    /// The packet claims to come from us.
     FromMyself,
-    /// It names itself as its own master.
+    /// The sender names itself as its own master.
     OwnMaster,
 }
 

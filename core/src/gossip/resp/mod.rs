@@ -39,7 +39,7 @@ pub enum RespError {
     BulkLength,
     /// An argument begins with this, not with `$`.
     NoBulk {
-        /// What stands there.
+        /// The byte that stands there.
         got: u8,
     },
     /// A line of words is longer than [`LINE_BYTES_MAX`].
@@ -54,7 +54,7 @@ pub enum RespError {
     TooLarge,
     /// A reply begins with this, which begins none.
     NoReply {
-        /// What stands there.
+        /// The byte that stands there.
         got: u8,
     },
     /// A number in a reply is none.
@@ -121,7 +121,7 @@ struct Held {
     at: usize,
     /// Bytes behind those that are not what is looked for.
     searched: usize,
-    /// What is looked for.
+    /// The byte that is looked for.
     mark: u8,
 }
 

@@ -7,8 +7,9 @@ use super::{Held, RespError, number};
 /// Arguments of a request. Redis takes as many as fit 31 bits from clients it knows.
 pub const ARGUMENTS_MAX: usize = 1024 * 1024;
 
-/// Bytes of a request that are taken, as they come: 32 MiB. Who writes as much to a key is told where
-/// that is. (Our limit: Redis takes 512 MiB of one argument, but it has keys to put them under.)
+/// Bytes of a request that are taken, as they come: 32 MiB. A client that writes as much to a key is
+/// told where that is.
+/// (Our limit: Redis takes 512 MiB of one argument, but it has keys to put them under.)
 pub const REQUEST_BYTES_MAX: usize = 32 << 20;
 
 /// Bytes in which a line has to end: a request as words, or a count before arguments.
@@ -68,7 +69,7 @@ impl Requests {
         }
     }
 
-    /// Whether who asks has still to say who it is: it may ask little until then.
+    /// Whether the client has still to log in: it may ask little until then.
     pub const fn strange(&mut self, strange: bool) {
         self.strange = strange;
     }

@@ -1,4 +1,4 @@
-//! Names, found by their bytes, and who has them, written as gossip tells it.
+//! Node names, found by their bytes, each with its node's address, written as gossip tells it.
 //!
 //! A packet of a large cluster tells of a hundred nodes, and each of them is found by a name of 40
 //! bytes. In a [`Names`] every name has a number, and a [`Table`](super::Table) keeps what it
@@ -16,7 +16,7 @@ use crate::gossip::hash_index::HashIndex;
 use crate::gossip::types::{NodeFlags, NodeId};
 use crate::gossip::wire::{EntryTemplate, NewEntry};
 
-/// Names there are in one at most; who needs room for another begins anew with those it knows.
+/// Names in a dictionary at most; a table that needs room for another begins a new one with its own.
 const NAMES_MAX: usize = 1 << 15;
 
 /// A name's place in the dictionary.
@@ -25,7 +25,7 @@ const NAMES_MAX: usize = 1 << 15;
 pub(super) struct NameNumber(u16);
 
 impl NameNumber {
-    /// Nobody's.
+    /// The number of no name.
     pub(super) const NONE: Self = Self(u16::MAX);
 
     #[inline]
@@ -38,12 +38,12 @@ impl NameNumber {
 #[derive(Clone, Debug)]
 pub struct Names(Rc<RefCell<Dictionary>>);
 
-/// What is in it.
+/// The contents of [`Names`].
 pub(super) struct Dictionary {
     /// Part of each name's hash, so that an attacker cannot make names collide.
     key: u64,
     numbers: HashIndex,
-    /// By number. Who has the name lived there when it was entered.
+    /// By number. The node with the name lived there when it was entered.
     cards: Vec<(EntryTemplate, Address)>,
 }
 
@@ -95,13 +95,13 @@ impl Dictionary {
         self.numbers.find(hash(self.key, id), is).map(NameNumber)
     }
 
-    /// What gossip says of who has a name, but for what changes, as long as it lives where it did.
+    /// The gossip entry of the node with this name, but for what changes, as long as it lives where it did.
     #[inline]
     pub(super) fn card(&self, number: NameNumber) -> &EntryTemplate {
         &self.cards[number.at()].0
     }
 
-    /// Whether who has a name lives where its card says.
+    /// Whether the node with this name lives where its card says.
     pub(super) fn is_at(&self, number: NameNumber, address: &Address) -> bool {
         self.cards[number.at()].1 == *address
     }

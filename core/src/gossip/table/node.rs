@@ -205,7 +205,7 @@ impl Node {
         self.master.filter(|_| !self.is_master())
     }
 
-    /// Whether it is a master with a slot: who counts for majorities.
+    /// Whether the node is a master with a slot: those count for majorities.
     #[must_use]
     pub fn is_owner(&self) -> bool {
         self.is_master() && !self.slots.is_empty()

@@ -17,7 +17,7 @@ bitflags::bitflags! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     pub(in super::super) struct Marks: u8 {
-        /// It is in the table; the place of a removed node is empty.
+        /// The node is in the table; the place of a removed node is empty.
         const HERE = 1;
         /// We have a link to it, or are dialling.
         const LINKED = 2;
@@ -25,7 +25,7 @@ bitflags::bitflags! {
         const PINGED = 4;
         /// Some master cannot reach it.
         const REPORTED = 8;
-        /// It lives elsewhere than the dictionary of names says.
+        /// The node lives elsewhere than the dictionary of names says.
         const MOVED = 16;
     }
 }
@@ -47,7 +47,7 @@ pub(in super::super) struct PacketFields {
 const _: () = assert!(size_of::<PacketFields>() == 16);
 
 impl PacketFields {
-    /// Those of an empty place.
+    /// The fields of an empty place.
     pub(in super::super) const NOBODY: Self = Self {
         pong_received: When::NEVER,
         name: NameNumber::NONE,

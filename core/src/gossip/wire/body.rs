@@ -23,14 +23,14 @@ pub enum Body<'a> {
     Publish {
         /// Where.
         channel: &'a [u8],
-        /// What.
+        /// The message.
         message: &'a [u8],
     },
     /// Nothing: the header asks.
     AuthRequest,
     /// Nothing: the header is the vote.
     AuthAck,
-    /// Whose the slots are.
+    /// Which node owns these slots.
     Update {
         /// The owner's epoch.
         config_epoch: Epoch,
@@ -47,7 +47,7 @@ pub enum Body<'a> {
         module_id: [u8; 8],
         /// The module's own number for it.
         kind: u8,
-        /// What.
+        /// The module's message.
         payload: &'a [u8],
     },
     /// A kind Redis 7.0 does not know; nothing of it was looked at.
@@ -219,7 +219,7 @@ pub struct Extension<'a> {
 /// The number of the extension that tells a hostname.
 pub(super) const HOSTNAME: u16 = 0;
 
-/// The number of the extension that tells whom to forget, since Redis 7.2.
+/// The number of the extension that tells which node to forget, since Redis 7.2.
 pub(super) const FORGOTTEN: u16 = 2;
 
 /// The number of the extension that tells a shard id, since Redis 7.2.

@@ -18,7 +18,7 @@ pub enum Kind {
     AuthRequest,
     /// A vote.
     AuthAck,
-    /// Tells a node that claims slots who owns them by a newer epoch.
+    /// Tells a node that claims slots which other one owns them by a newer epoch.
     Update,
     /// A replica asks its master to hold its clients for a manual failover.
     MfStart,

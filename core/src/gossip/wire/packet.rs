@@ -12,7 +12,7 @@ use crate::gossip::types::{Epoch, NodeFlags, NodeId};
 /// One packet; what is long in it lies in the frame it was read from.
 #[derive(Clone, Copy, Debug)]
 pub struct Packet<'a> {
-    /// What it is, or the number of something Redis 7.0 does not know: then the header counts
+    /// The packet's type, or the number of one that Redis 7.0 does not know: then the header counts
     /// all the same.
     pub kind: Result<Kind, u16>,
     /// Where the sender serves clients, by TLS if the cluster uses it.
@@ -69,7 +69,7 @@ pub enum PacketError {
     },
     /// More gossip is told of than there are bytes.
     GossipBeyondEnd {
-        /// What it would have been.
+        /// The packet's type.
         kind: Kind,
         /// Entries told of.
         count: u16,
@@ -78,7 +78,7 @@ pub enum PacketError {
     },
     /// An extension's length is no multiple of 8, less than its head, or more than what is left.
     BadExtension {
-        /// What it would have been.
+        /// The packet's type.
         kind: Kind,
         /// The extension's length, its head included; 0 if not even that is there.
         length: u32,
@@ -87,7 +87,7 @@ pub enum PacketError {
     },
     /// The length follows from the contents, and is another one.
     Length {
-        /// What it would have been.
+        /// The packet's type.
         kind: Kind,
         /// Bytes that follow from the contents, as far as those are there.
         computed: u64,

@@ -33,7 +33,7 @@ pub struct Header {
     pub replica_of: Option<NodeId>,
     /// Our address, if it is to be another one than the socket's.
     pub announced_ip: Option<IpAddr>,
-    /// What we are.
+    /// This node's flags.
     pub flags: NodeFlags,
     /// Whether the cluster is well.
     pub state_ok: bool,
@@ -44,7 +44,7 @@ pub struct Header {
 /// What a gossip entry says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NewEntry {
-    /// Of whom.
+    /// The node that the entry tells of.
     pub id: NodeId,
     /// When we sent the ping we await the answer of: seconds since 1970, 0 if none.
     pub ping_sent: u32,
@@ -58,7 +58,7 @@ pub struct NewEntry {
     pub bus_port: u16,
     /// Its other port for clients, without TLS if `port` is for TLS, else with it; 0 if there is none.
     pub plain_port: u16,
-    /// What we think of it.
+    /// The node's flags, as we see them.
     pub flags: NodeFlags,
 }
 
@@ -73,12 +73,12 @@ pub struct EntryChanges {
     pub ping_sent: u32,
     /// When we last got a pong.
     pub pong_received: u32,
-    /// What we think of it.
+    /// The node's flags, as we see them.
     pub flags: NodeFlags,
 }
 
 impl EntryTemplate {
-    /// Says of whom the entry is, and where that node lives.
+    /// Writes the node's name, and where it lives.
     #[must_use]
     pub fn new(entry: &NewEntry) -> Self {
         let mut bytes = [0; ENTRY];
@@ -255,7 +255,7 @@ fn push_extension(out: &mut Vec<u8>, kind: u16, parts: &[&[u8]]) {
     to.zeros(padded - length);
 }
 
-/// Appends who has failed.
+/// Appends the name of the node that has failed.
 pub fn push_fail(out: &mut Vec<u8>, id: NodeId) {
     out.extend_from_slice(id.bytes());
 }
