@@ -33,8 +33,7 @@ impl Culprits {
         how_many: u32,
         grace: Duration,
     ) -> Option<u32> {
-        let inactive = state.me.and_then(|me| state.node(me)).is_none_or(|own| own.flags.is_inactive());
-        if inactive || state.node(pnn).is_none() {
+        if !state.me.is_some_and(|me| state.is_active(me)) || state.node(pnn).is_none() {
             return None;
         }
         let held = self.credits.entry(pnn).or_insert(Credits { count: 0, last: now });

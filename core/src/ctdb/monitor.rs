@@ -83,7 +83,7 @@ impl Monitor {
 
 /// Whether a monitor event that is due may run: not in a recovery, not while we take no part.
 pub(super) fn may_run(state: &State) -> bool {
-    let active = state.me.and_then(|me| state.node(me)).is_some_and(|node| !node.flags.is_inactive());
+    let active = state.me.is_some_and(|me| state.is_active(me));
     active && state.recovery_mode == RecoveryMode::Normal && state.runstate == RunState::Running
 }
 

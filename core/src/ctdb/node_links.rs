@@ -135,7 +135,7 @@ impl Links {
     /// Dials a node now, unless a link is open or under way.
     pub(super) fn dial(&mut self, cx: &mut Cx<'_>, state: &State, pnn: Pnn) {
         let wanted = state.is_peer(pnn) || (state.is_me(pnn) && cx.config.plants.has(Plant::KeepaliveToSelf));
-        let Some(to) = state.node(pnn).and_then(|node| node.address).filter(|_| wanted) else { return };
+        let Some(to) = state.address(pnn).filter(|_| wanted) else { return };
         let peer = &mut self.peers[pnn.0 as usize];
         if peer.outgoing != Outgoing::Idle {
             return;
@@ -143,7 +143,7 @@ impl Links {
         let link = LinkId(self.dialled * 2);
         self.dialled += 1;
         peer.outgoing = Outgoing::Dialling(link);
-        let from = state.node(state.own()).and_then(|node| node.address);
+        let from = state.address(state.own());
         self.calls[pnn.0 as usize].since.get_or_insert(cx.now);
         cx.timers.cancel(Wake::Redial(pnn));
         cx.timers.set(Wake::DialLimit(pnn), cx.now + DIAL_LIMIT);

@@ -94,7 +94,7 @@ pub(super) fn port_answer(
     answer: Result<(), Why>,
 ) -> Step {
     let Boot::Trying(pnn) = *boot else { return Step::Wait };
-    let Some(address) = state.node(pnn).and_then(|node| node.address) else { return Step::Wait };
+    let Some(address) = state.address(pnn) else { return Step::Wait };
     match answer {
         // With `net.ipv4.ip_nonlocal_bind` every address can be listened on, other hosts' too.
         Ok(()) if cx.config.listen.is_none() && !kernel.is_local(address) => {
@@ -120,8 +120,7 @@ fn attempt_from(boot: &mut Boot, cx: &mut Cx<'_>, state: &State, first: Pnn) -> 
 }
 
 fn attempt(boot: &mut Boot, cx: &mut Cx<'_>, state: &State, pnn: Pnn) -> Step {
-    let address =
-        state.node(pnn).and_then(|node| node.address).expect("only lines with an address are tried");
+    let address = state.address(pnn).expect("only lines with an address are tried");
     *boot = Boot::Trying(pnn);
     let on = Endpoint::Tcp(SocketAddr::new(address, cx.config.port));
     cx.push(Effect::Listen { port: BUS, on });

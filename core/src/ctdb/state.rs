@@ -114,6 +114,11 @@ impl State {
         self.nodes.get_mut(pnn.0 as usize)
     }
 
+    /// A node's address; none if its line is deleted, or not there.
+    pub(super) fn address(&self, pnn: Pnn) -> Option<IpAddr> {
+        self.node(pnn)?.address
+    }
+
     /// Every number of the nodes file, deleted ones too.
     pub(super) fn all(&self) -> impl Iterator<Item = Pnn> + use<> {
         (0..self.nodes.len() as u32).map(Pnn)
@@ -121,7 +126,7 @@ impl State {
 
     /// Whether a number is a node we should have links with.
     pub(super) fn is_peer(&self, pnn: Pnn) -> bool {
-        !self.is_me(pnn) && self.node(pnn).is_some_and(|node| node.address.is_some())
+        !self.is_me(pnn) && self.address(pnn).is_some()
     }
 
     /// Whether a node counts as connected; this one always does.
@@ -129,25 +134,44 @@ impl State {
         self.node(pnn).is_some_and(Node::is_connected)
     }
 
-    /// Every node that is neither deleted nor disconnected, ourselves included.
-    pub(super) fn connected(&self) -> impl Iterator<Item = Pnn> + '_ {
-        let gone = NodeFlags::DELETED | NodeFlags::DISCONNECTED;
-        self.all().filter(move |&pnn| self.node(pnn).is_some_and(|node| !node.flags.intersects(gone)))
+    /// Whether a node has no inactive flag, as we see it.
+    pub(super) fn is_active(&self, pnn: Pnn) -> bool {
+        self.node(pnn).is_some_and(|node| !node.flags.is_inactive())
     }
 
-    /// Every node without an inactive flag, as we see it.
+    /// Whether a node is unhealthy or disabled.
+    pub(super) fn is_unfit(&self, pnn: Pnn) -> bool {
+        self.node(pnn).is_some_and(|node| node.flags.is_disabled())
+    }
+
+    /// Whether a broadcast is for a node.
+    pub(super) fn is_meant(&self, pnn: Pnn, broadcast: Pnn) -> bool {
+        self.node(pnn).is_some_and(|node| match broadcast {
+            Pnn::BROADCAST_ACTIVE => !node.flags.is_inactive(),
+            Pnn::BROADCAST_CONNECTED => !node.flags.intersects(NodeFlags::DELETED | NodeFlags::DISCONNECTED),
+            _ => !node.flags.contains(NodeFlags::DELETED),
+        })
+    }
+
+    /// Every node that is neither deleted nor disconnected, ourselves included.
+    pub(super) fn connected(&self) -> impl Iterator<Item = Pnn> + '_ {
+        self.all().filter(|&pnn| self.is_meant(pnn, Pnn::BROADCAST_CONNECTED))
+    }
+
+    /// The connected nodes but this one.
+    pub(super) fn others(&self) -> Vec<Pnn> {
+        self.connected().filter(|&pnn| !self.is_me(pnn)).collect()
+    }
+
+    /// Every active node.
     pub(super) fn active(&self) -> impl Iterator<Item = Pnn> + '_ {
-        self.all().filter(|&pnn| self.node(pnn).is_some_and(|node| !node.flags.is_inactive()))
+        self.all().filter(|&pnn| self.is_active(pnn))
     }
 
     /// Whether another node takes part and may lead, in our eyes.
     pub(super) fn could_lead(&self, pnn: Pnn) -> bool {
-        let could = |node: &Node| {
-            node.is_connected()
-                && !node.flags.is_inactive()
-                && node.capabilities.contains(Capabilities::LEADER)
-        };
-        !self.is_me(pnn) && self.node(pnn).is_some_and(could)
+        let may = |node: &Node| node.is_connected() && node.capabilities.contains(Capabilities::LEADER);
+        !self.is_me(pnn) && self.is_active(pnn) && self.node(pnn).is_some_and(may)
     }
 
     /// The node of an address.
@@ -170,20 +194,14 @@ impl State {
     /// Fills the node map from a nodes file, from nothing.
     pub(super) fn adopt(&mut self, file: Nodes) {
         self.nodes = file.iter().map(|(_, address)| Node::new(address)).collect();
-        let live = |pnn: &Pnn| self.node(*pnn).is_some_and(|node| node.address.is_some());
-        self.vnn_map = self.all().filter(live).collect();
+        self.vnn_map = self.all().filter(|&pnn| self.address(pnn).is_some()).collect();
         self.file = Some(file);
     }
 
     /// Whether a node map says what we say of every node.
     pub(super) fn agrees_with(&self, map: &NodeMap) -> bool {
-        map.nodes.len() == self.nodes.len()
-            && self
-                .nodes
-                .iter()
-                .zip(self.all())
-                .zip(&map.nodes)
-                .all(|((node, pnn), entry)| entry.pnn == pnn && entry.flags == node.flags)
+        let ours = self.all().zip(self.nodes.iter().map(|node| node.flags));
+        map.nodes.iter().map(|entry| (entry.pnn, entry.flags)).eq(ours)
     }
 
     /// A number's node is another one from now on.

@@ -4,7 +4,6 @@ use super::super::control_answers::Answer;
 use super::super::pending_requests::Asker;
 use super::super::types::{Pnn, RequestId, SrvId, TunnelId};
 use super::super::wire::{Body, Header, MessageData, Pdu, PidSrvId, RequestData, Tunnel};
-use super::messages::is_meant;
 use super::{Daemon, Out};
 use crate::machine::{Effect, How, LinkId};
 
@@ -61,7 +60,7 @@ impl Daemon {
             return self.tunnel_to(out, me, to, tunnel);
         }
         for pnn in self.state.all() {
-            if self.state.node(pnn).is_some_and(|node| is_meant(node.flags, to)) {
+            if self.state.is_meant(pnn, to) {
                 self.tunnel_to(out, me, pnn, tunnel);
             }
         }

@@ -7,7 +7,6 @@ use super::super::notice::Notice;
 use super::super::pending_requests::Asker;
 use super::super::types::{Pnn, RequestId};
 use super::super::wire::{self, Body, ControlRequest, Pdu};
-use super::messages::is_meant;
 use super::{Daemon, Out};
 use crate::bytes::DecodeError;
 use crate::machine::{Effect, How, LinkId};
@@ -76,8 +75,7 @@ impl Daemon {
             return;
         }
         for pnn in self.state.all() {
-            let Some(node) = self.state.node(pnn) else { continue };
-            if !is_meant(node.flags, to) || self.over {
+            if !self.state.is_meant(pnn, to) || self.over {
                 continue;
             }
             if self.state.is_me(pnn) {

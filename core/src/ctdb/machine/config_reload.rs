@@ -94,7 +94,7 @@ impl Daemon {
         reloader: Reloader,
         read: Result<Vec<u8>, FileError>,
     ) {
-        let others: Vec<_> = self.state.connected().filter(|&pnn| !self.state.is_me(pnn)).collect();
+        let others = self.state.others();
         // What was read before is out of date, however late the others answer about it.
         self.proposal = None;
         match read {

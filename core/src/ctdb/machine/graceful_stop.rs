@@ -4,7 +4,6 @@
 
 use super::super::context::Wake;
 use super::super::notice::Notice;
-use super::super::types::Pnn;
 use super::between_daemons::{Access, via};
 use super::shutdown::Leaving;
 use super::{Ctdb, Out};
@@ -14,13 +13,11 @@ impl Ctdb {
     /// Takes the next step, if what it waits for has come.
     pub(super) fn leave_on(&mut self, now: Instant, out: Out<'_>) {
         let Some(step) = self.daemon.leaving else { return };
-        let well = |pnn: Pnn| self.daemon.state.node(pnn).is_some_and(|node| !node.flags.is_disabled());
+        let state = &self.daemon.state;
         let busy = self.recovery.is_moving_addresses() || self.recovery.is_recovering();
         let next = match step {
             _ if !self.daemon.has_company() => return self.daemon.end(out, 0),
-            Leaving::Serving
-                if self.daemon.state.active().any(|pnn| !self.daemon.state.is_me(pnn) && well(pnn)) =>
-            {
+            Leaving::Serving if state.active().any(|pnn| !state.is_me(pnn) && !state.is_unfit(pnn)) => {
                 self.daemon.ask_for_takeover(out);
                 Leaving::Moving
             }

@@ -92,7 +92,7 @@ impl Ctdb {
     /// A number's address; none if the number is deleted or not in use.
     #[must_use]
     pub fn address(&self, pnn: Pnn) -> Option<IpAddr> {
-        self.daemon.state.node(pnn).and_then(|node| node.address)
+        self.daemon.state.address(pnn)
     }
 
     /// A node's flags as we know them.

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use super::super::self_messages::SelfMessage;
-use super::super::types::{NodeFlags, Pnn, RequestId, SrvId};
+use super::super::types::{Pnn, RequestId, SrvId};
 use super::super::wire::{self, MessageData, SrvIdMessage};
 use super::{Daemon, Out};
 use crate::machine::LinkId;
@@ -27,7 +27,7 @@ impl Daemon {
             return self.tell_one(out, to, data);
         }
         for pnn in self.state.all() {
-            if self.state.node(pnn).is_some_and(|node| is_meant(node.flags, to)) {
+            if self.state.is_meant(pnn, to) {
                 self.tell_one(out, pnn, data);
             }
         }
@@ -64,14 +64,5 @@ impl Daemon {
             wire::encode_message(&header, data, &mut bytes);
             self.send_client(out, link, bytes);
         }
-    }
-}
-
-/// Whether a broadcast is for a node with these flags.
-pub(super) const fn is_meant(flags: NodeFlags, to: Pnn) -> bool {
-    match to {
-        Pnn::BROADCAST_ACTIVE => !flags.is_inactive(),
-        Pnn::BROADCAST_CONNECTED => !flags.intersects(NodeFlags::DELETED.union(NodeFlags::DISCONNECTED)),
-        _ => !flags.contains(NodeFlags::DELETED),
     }
 }

@@ -35,7 +35,7 @@ impl Daemon {
                 let tunables = &self.config.tunables;
                 let patience = tunables.keepalive_interval().times(tunables.keepalive_limit().into());
                 if let Some((since, why)) = self.links.take_unreachable(pnn, now)
-                    && let Some(address) = self.state.node(pnn).and_then(|node| node.address)
+                    && let Some(address) = self.state.address(pnn)
                 {
                     let at = SocketAddr::new(address, self.config.port);
                     out.notice(Notice::NodeUnreachable { pnn, at, since, why });
@@ -144,7 +144,7 @@ impl Daemon {
 
     #[cold]
     pub(super) fn nodes_differ(&mut self, now: Instant, out: Out<'_>, pnn: Pnn, claims: Option<Pnn>) {
-        if let Some(at) = self.state.node(pnn).and_then(|node| node.address)
+        if let Some(at) = self.state.address(pnn)
             && self.told.is_news(now, Trouble::OtherNodes(pnn))
         {
             out.notice(Notice::NodesDiffer { pnn, at, claims });

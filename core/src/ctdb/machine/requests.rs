@@ -64,7 +64,7 @@ impl Daemon {
 
     /// A control without an answer, to every other connected node.
     pub(super) fn pass_on(&mut self, now: Instant, out: Out<'_>, data: &RequestData) {
-        let others: Vec<_> = self.state.connected().filter(|&pnn| !self.state.is_me(pnn)).collect();
+        let others = self.state.others();
         let patience = self.config.tunables.control_timeout();
         for pnn in others {
             self.ask_flagged(now, out, pnn, data, ControlFlags::NOREPLY, Ticket::UNREAD, patience);

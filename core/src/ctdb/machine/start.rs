@@ -13,10 +13,9 @@ use super::super::jobs::Purpose;
 use super::super::keepalive::Keepalive;
 use super::super::node_links::BUS;
 use super::super::notice::{Notice, StartRefusal};
-use super::super::pending_requests::Ticket;
 use super::super::public_addresses::Addresses;
 use super::super::startup;
-use super::super::types::{ControlFlags, Generation, NodeFlags, RecoveryMode, RunState};
+use super::super::types::{Generation, NodeFlags, RecoveryMode, RunState};
 use super::super::wire::RequestData;
 use super::event_start::After;
 use super::{Daemon, EXIT_CONFIG, Out};
@@ -141,9 +140,7 @@ impl Daemon {
             let mut cx = cx!(self, now, out);
             let step = startup::port_answer(&mut self.boot, &mut cx, &self.state, &self.kernel, answer);
             self.boot_step(now, out, step);
-        } else if let (Err(why), Some(address)) =
-            (answer, self.state.node(self.state.own()).and_then(|own| own.address))
-        {
+        } else if let (Err(why), Some(address)) = (answer, self.state.address(self.state.own())) {
             out.notice(Notice::StartRefused(StartRefusal::CannotListen { address, why }));
             self.exit(out, EXIT_CONFIG);
         }
@@ -196,13 +193,7 @@ impl Daemon {
         }
         self.reach(out, RunState::Running);
         self.notify("startup", now, out);
-        let me = self.state.own();
-        let others: Vec<_> = self.state.connected().filter(|&pnn| pnn != me).collect();
-        for pnn in others {
-            let patience = self.config.tunables.control_timeout();
-            let flags = ControlFlags::NOREPLY;
-            self.ask_flagged(now, out, pnn, &RequestData::Startup, flags, Ticket::UNREAD, patience);
-        }
+        self.pass_on(now, out, &RequestData::Startup);
         self.monitor.restart();
         let wait = if self.rules.are_leases() { Duration::ZERO } else { self.monitor.wait() };
         self.timers.set(Wake::Monitor, now + wait);

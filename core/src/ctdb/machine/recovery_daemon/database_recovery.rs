@@ -405,8 +405,7 @@ impl RecoveryDaemon {
         let credits = &recovery.restoring.credits;
         let worst = credits.iter().rev().max_by_key(|(_, count)| **count).map(|(&pnn, &count)| (pnn, count));
         let worst = worst.filter(|&(_, count)| count >= ATTEMPTS).map(|(pnn, _)| pnn);
-        let active =
-            worst.filter(|&pnn| via.daemon.state.node(pnn).is_some_and(|node| !node.flags.is_inactive()));
+        let active = worst.filter(|&pnn| via.daemon.state.is_active(pnn));
         if let Some(pnn) = active.filter(|_| via.daemon.config.tunables.enable_bans()) {
             let seconds = via.daemon.config.tunables.recovery_ban_period().as_secs() as u32;
             let patience = via.daemon.config.tunables.control_timeout();

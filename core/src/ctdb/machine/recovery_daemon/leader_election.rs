@@ -235,13 +235,13 @@ impl RecoveryDaemon {
     }
 
     fn candidate(&self, via: &Access<'_>) -> Candidate {
+        let state = &via.daemon.state;
         Candidate {
-            pnn: via.daemon.state.own(),
-            flags: via.daemon.state.own_flags(),
+            pnn: state.own(),
+            flags: state.own_flags(),
             capable: via.daemon.config.capabilities.contains(Capabilities::LEADER),
             priority: via.daemon.could_lead_since,
-            connected: via.daemon.state.all().filter(|&pnn| via.daemon.state.is_connected(pnn)).count()
-                as u32,
+            connected: state.all().filter(|&pnn| state.is_connected(pnn)).count() as u32,
         }
     }
 
@@ -377,9 +377,9 @@ impl RecoveryDaemon {
         if !via.daemon.state.is_leader() {
             return;
         }
-        let ill = |pnn: &Pnn| via.daemon.state.node(*pnn).is_some_and(|node| node.flags.is_disabled());
+        let state = &via.daemon.state;
         let successor =
-            via.daemon.state.active().filter(|&pnn| via.daemon.state.could_lead(pnn)).min_by_key(ill);
+            state.active().filter(|&pnn| state.could_lead(pnn)).min_by_key(|&pnn| state.is_unfit(pnn));
         let named = successor.filter(|_| via.daemon.config.cluster_lock.is_none());
         self.release_lock(via);
         self.follow(via, named);

@@ -116,9 +116,8 @@ impl RecoveryDaemon {
                 self.enter(RecoveryStep::Flags, recovery);
             }
             RecoveryStep::Flags => {
-                let me = via.daemon.state.own();
-                recovery.participants.push(me);
-                let others: Vec<_> = via.daemon.state.connected().filter(|&pnn| pnn != me).collect();
+                recovery.participants.push(via.daemon.state.own());
+                let others = via.daemon.state.others();
                 recovery.gather = self.ask_each(via, &others, &RequestData::GetNodemap, patience);
                 self.enter(RecoveryStep::NodeMaps, recovery);
             }
@@ -190,9 +189,8 @@ impl RecoveryDaemon {
 
     /// The leader's view of every connected node's flags, to every connected node.
     fn flags_to_all(&mut self, via: &mut Access<'_>) -> Gather {
-        let me = via.daemon.state.own();
         let nodes: Vec<_> = via.daemon.state.connected().collect();
-        let others: Vec<_> = nodes.iter().copied().filter(|&pnn| pnn != me).collect();
+        let others = via.daemon.state.others();
         let patience = via.daemon.config.tunables.control_timeout();
         let ticket = via.daemon.gathering(Task::Round);
         for &pnn in &nodes {

@@ -185,7 +185,7 @@ impl RecoveryDaemon {
 
     fn push_flags(&mut self, via: &mut Access<'_>, pnn: Pnn, flags: NodeFlags) {
         let change = RequestData::ModifyFlags(NodeFlagChange { pnn, new: flags, old: flags });
-        let to: Vec<_> = via.daemon.state.connected().filter(|&to| !via.daemon.state.is_me(to)).collect();
+        let to = via.daemon.state.others();
         let patience = via.daemon.config.tunables.control_timeout();
         for to in to {
             via.daemon.ask(via.now, via.out, to, &change, Ticket::UNREAD, patience);

@@ -12,7 +12,6 @@ use super::super::super::pending_requests::{Gather, Task, Ticket};
 use super::super::super::recovery_triggers::Seen;
 use super::super::super::types::Pnn;
 use super::super::super::wire::{BanState, NodeMap, RequestData, SrvIdMessage};
-use super::super::messages::is_meant;
 use super::recovery::Recovery;
 use super::takeover_run::Takeover;
 use super::{Access, RecoveryDaemon};
@@ -96,11 +95,6 @@ impl Stage {
     }
 }
 
-/// Whether a node is unhealthy or disabled.
-pub(super) fn is_unfit(via: &Access<'_>, pnn: Pnn) -> bool {
-    via.daemon.state.node(pnn).is_some_and(|node| node.flags.is_disabled())
-}
-
 impl RecoveryDaemon {
     /// The next round need not wait, if that fix is on.
     pub(super) fn prompt(&mut self, via: &mut Access<'_>) {
@@ -125,8 +119,8 @@ impl RecoveryDaemon {
         let interval = via.daemon.config.tunables.recover_interval().max(Duration::from_secs(1));
         let calm =
             !self.rounds.run_failed && (self.rounds.in_vain || via.now.since(self.rounds.worked) >= interval);
-        let has_news =
-            || via.daemon.state.is_leader() && self.rounds.fit.iter().any(|pnn| is_unfit(via, *pnn));
+        let state = &via.daemon.state;
+        let has_news = || state.is_leader() && self.rounds.fit.iter().any(|pnn| state.is_unfit(*pnn));
         if soon && !self.rounds.unfinished && (calm || has_news()) { PROMPT_GAP } else { interval }
     }
 
@@ -167,8 +161,7 @@ impl RecoveryDaemon {
         let patience = via.daemon.config.tunables.control_timeout();
         let mut asked = 0;
         for pnn in via.daemon.state.all() {
-            let meant = via.daemon.state.node(pnn).is_some_and(|node| is_meant(node.flags, to));
-            if meant && !via.daemon.state.is_me(pnn) {
+            if via.daemon.state.is_meant(pnn, to) && !via.daemon.state.is_me(pnn) {
                 via.daemon.ask(via.now, via.out, pnn, data, ticket, patience);
                 asked += 1;
             }

@@ -23,7 +23,7 @@ use super::super::super::version_rules::START_IPREALLOCATE_SINCE;
 use super::super::super::wire::{
     self, Disable, MessageData, PublicIp, PublicIpList, ReplyData, RequestData, SrvIdMessage, WireAddr,
 };
-use super::rounds::{Stage, is_unfit};
+use super::rounds::Stage;
 use super::{Access, RecoveryDaemon};
 use crate::time::{Duration, Instant};
 
@@ -85,7 +85,7 @@ impl RecoveryDaemon {
         via.out.notice(Notice::TakeoverStarted);
         let pause = via.daemon.config.tunables.recover_interval().max(Duration::from_secs(1)).times(2);
         self.rounds.in_vain = via.now.since(self.rounds.worked) >= pause && !via.daemon.rules.are_leases();
-        self.rounds.fit = via.daemon.state.active().filter(|pnn| !is_unfit(via, *pnn)).collect();
+        self.rounds.fit = via.daemon.state.active().filter(|pnn| !via.daemon.state.is_unfit(*pnn)).collect();
         self.rounds.worked = via.now;
         self.others_off(via, OTHERS_OFF_SECONDS);
         let count = via.daemon.state.nodes.len();
@@ -121,9 +121,7 @@ impl RecoveryDaemon {
     fn others_off(&mut self, via: &mut Access<'_>, seconds: u32) {
         let answer_to = SrvIdMessage { pnn: Pnn::UNKNOWN, srvid: SrvId(0) };
         let disable = MessageData::DisableTakeoverRuns(Disable { answer_to, seconds });
-        let me = via.daemon.state.own();
-        let others: Vec<_> = via.daemon.state.connected().filter(|&pnn| pnn != me).collect();
-        for pnn in others {
+        for pnn in via.daemon.state.others() {
             via.daemon.tell(via.out, pnn, &disable);
         }
     }

@@ -78,7 +78,7 @@ impl LeasePaths {
 impl Daemon {
     /// Where another node receives datagrams.
     pub(in super::super) fn lease_peer(&self, pnn: Pnn) -> Option<SocketAddr> {
-        let address = self.state.node(pnn).filter(|_| !self.state.is_me(pnn))?.address?;
+        let address = self.state.address(pnn).filter(|_| !self.state.is_me(pnn))?;
         Some(SocketAddr::new(address, self.config.port))
     }
 }

@@ -137,7 +137,7 @@ impl Ctdb {
         if self.quorum.is_none() && !self.is_of_two() {
             return None;
         }
-        let own = self.daemon.state.node(self.daemon.state.own())?.address?;
+        let own = self.daemon.state.address(self.daemon.state.own())?;
         Some(SocketAddr::new(own, self.daemon.config.port))
     }
 
@@ -363,7 +363,7 @@ impl Ctdb {
         let quorum = self.quorum.get_or_insert_with(|| {
             let me = self.daemon.state.own();
             let life = self.daemon.state.time_of_day.saturating_add_unsigned(now.0).unsigned_abs();
-            let own = self.daemon.state.node(me).and_then(|own| own.address);
+            let own = self.daemon.state.address(me);
             let (cluster, kept) = (&self.daemon.config.cluster, self.daemon.kept_list.take());
             let file = cluster.as_ref().map(|cluster| &cluster.nodes);
             let membership = own.zip(file).map(|(own, file)| Membership::new(own, file, kept));
@@ -565,7 +565,7 @@ impl Ctdb {
 fn name_of(state: &State, voters: &[Member]) -> u64 {
     let add = |sum: u64, word: u64| sum.wrapping_mul(1_000_003).wrapping_add(word);
     voters.iter().fold(voters.len() as u64, |sum, voter| {
-        let address = state.node(Pnn(voter.0)).and_then(|node| node.address);
+        let address = state.address(Pnn(voter.0));
         add(add(sum, voter.0.into()), address.map_or(0, address_word))
     })
 }

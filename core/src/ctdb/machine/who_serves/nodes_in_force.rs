@@ -192,7 +192,7 @@ impl Ctdb {
         };
         let daemon = &mut self.daemon;
         let list = membership.list();
-        let own = daemon.state.node(daemon.state.own()).and_then(|own| own.address);
+        let own = daemon.state.address(daemon.state.own());
         let Some((address, me)) = own.and_then(|own| Some((own, Pnn(list.find(own)?.0)))) else { return };
         let nodes = if membership.is_out() {
             // It has no others.

@@ -96,8 +96,8 @@ impl Ctdb {
             let silence = quorum.silence(now, *pnn).or(connected_for);
             connected_for.min(silence).is_some_and(|silence| silence >= patience)
         };
-        let connected = self.daemon.state.connected().filter(|pnn| !self.daemon.state.is_me(*pnn));
-        let lost: alloc::vec::Vec<Pnn> = connected.filter(silent).collect();
+        let mut lost = self.daemon.state.others();
+        lost.retain(silent);
         for pnn in lost {
             self.daemon.node_dead(now, out, pnn, Cause::Silence);
         }
