@@ -5,7 +5,7 @@
 
 use alloc::collections::VecDeque;
 
-use super::pending_requests::{Task, Ticket};
+use super::pending_requests::Ticket;
 use super::types::{ControlFlags, Pnn};
 use super::wire::{MessageData, ReplyData, RequestData};
 
@@ -43,8 +43,3 @@ impl Heard {
 
 /// The letters not read yet.
 pub(super) type SelfMessages = VecDeque<SelfMessage>;
-
-impl Ticket {
-    /// A question whose answer is not read.
-    pub(super) const UNREAD: Self = Self { task: Task::Unread, serial: 0, part: 0 };
-}

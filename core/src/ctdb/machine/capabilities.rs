@@ -74,11 +74,7 @@ impl Daemon {
         }
         let unknown = |pnn: &Pnn| !self.state.is_me(*pnn) && !self.roles.answered.contains(pnn);
         let unknown: Vec<_> = self.state.connected().filter(unknown).collect();
-        let patience = self.config.tunables.control_timeout();
-        for pnn in unknown {
-            let ticket = self.gathering(Task::Databases);
-            self.ask(now, out, pnn, &RequestData::GetDbMap, ticket, patience);
-        }
+        self.ask(now, out, &unknown, &RequestData::GetDbMap, Task::Databases);
     }
 
     /// We lead, and these keep databases: one of them has to. If none of them may, we stay and recover
@@ -119,12 +115,11 @@ impl Daemon {
         if !self.roles.left {
             return;
         }
-        let ticket = self.gathering(Task::Keepers);
-        let patience = self.config.tunables.control_timeout();
+        let how = self.asking(Task::Keepers);
         let all: SortedSet<Pnn> = self.roles.keepers.iter().chain(&self.roles.others).copied().collect();
         for pnn in all {
-            self.ask(now, out, pnn, &RequestData::GetNodemap, ticket, patience);
-            self.ask(now, out, pnn, &RequestData::GetCapabilities, ticket, patience);
+            self.ask_one(now, out, pnn, &RequestData::GetNodemap, how);
+            self.ask_one(now, out, pnn, &RequestData::GetCapabilities, how);
         }
     }
 

@@ -103,13 +103,8 @@ impl Daemon {
                     && !others.is_empty()
                     && nodes_reload::has_news(&self.state, &text) =>
             {
-                let ticket = self.gathering(Task::NodesFiles);
-                let answers = Gather::new(ticket.serial, others.len() as u32);
+                let answers = self.ask(now, out, &others, &RequestData::GetNodesFile, Task::NodesFiles);
                 self.proposal = Some(Proposal { text, answers });
-                let patience = self.config.tunables.control_timeout();
-                for pnn in others {
-                    self.ask(now, out, pnn, &RequestData::GetNodesFile, ticket, patience);
-                }
             }
             read => self.nodes_reloaded(now, out, reloader, &read),
         }

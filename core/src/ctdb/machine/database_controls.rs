@@ -4,12 +4,13 @@ use alloc::vec::Vec;
 
 use super::super::config::Databases;
 use super::super::control_answers::Answer;
-use super::super::pending_requests::{Asker, Ticket};
+use super::super::pending_requests::{Asker, Task};
 use super::super::simulated_databases::Told;
 use super::super::types::{ControlFlags, DbFlags, DbId, Generation, Pnn, RecoveryMode};
 use super::super::wire::{
     LtdbHeader, MessageData, Record, RecordCount, ReplyData, RequestData, Text, Traverse,
 };
+use super::requests::Asking;
 use super::{Ctdb, Daemon, Out};
 use crate::time::Instant;
 
@@ -72,9 +73,8 @@ impl Daemon {
     /// every active node: an empty one, which has no answer.
     fn end_of_records(&mut self, now: Instant, out: Out<'_>, asked: &Traverse) {
         let end = Record { reqid: asked.reqid, key: Vec::new(), data: Vec::new() };
-        let patience = self.config.tunables.control_timeout();
-        let (data, flags) = (RequestData::TraverseData(end), ControlFlags::NOREPLY);
-        self.ask_flagged(now, out, asked.pnn, &data, flags, Ticket::UNREAD, patience);
+        let how = Asking { flags: ControlFlags::NOREPLY, ..self.asking(Task::Unread) };
+        self.ask_one(now, out, asked.pnn, &RequestData::TraverseData(end), how);
     }
 
     /// The answer to a control about databases; `None` if it is about something else.

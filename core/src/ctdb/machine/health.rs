@@ -8,7 +8,7 @@ use super::super::files::script_options::partially_online;
 use super::super::jobs::Purpose;
 use super::super::monitor::{self, Health, SHORTEST};
 use super::super::notice::{By, FlagsCause, Notice};
-use super::super::pending_requests::{Task, Ticket};
+use super::super::pending_requests::Task;
 use super::super::plant::Plant;
 use super::super::self_messages::Heard;
 use super::super::types::{NodeFlags, RunState};
@@ -144,9 +144,7 @@ impl Daemon {
     /// Our flags changed: every node that the leader sees is to know.
     fn tell_health(&mut self, now: Instant, out: Out<'_>) {
         let Some(leader) = self.state.leader else { return };
-        let ticket = self.gathering(Task::Health);
-        let patience = self.config.tunables.control_timeout();
-        self.ask(now, out, leader, &RequestData::GetNodemap, ticket, patience);
+        self.ask(now, out, &[leader], &RequestData::GetNodemap, Task::Health);
     }
 
     /// The leader has said which nodes it sees.
@@ -154,11 +152,8 @@ impl Daemon {
         let ReplyData::NodeMap(map) = &heard.data else { return };
         let (me, flags) = (self.state.own(), self.state.own_flags());
         let change = RequestData::ModifyFlags(NodeFlagChange { pnn: me, new: flags, old: flags });
-        let patience = self.config.tunables.control_timeout();
         let seen = map.nodes.iter().filter(|entry| !entry.flags.intersects(NodeFlags::DISCONNECTED));
         let seen: Vec<_> = seen.map(|entry| entry.pnn).filter(|&pnn| self.state.is_peer(pnn)).collect();
-        for pnn in seen {
-            self.ask(now, out, pnn, &change, Ticket::UNREAD, patience);
-        }
+        self.ask(now, out, &seen, &change, Task::Unread);
     }
 }

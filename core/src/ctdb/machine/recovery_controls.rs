@@ -91,10 +91,9 @@ impl Daemon {
         self.state.recovery_started = Some(now);
         match asker {
             Some(Asker::Node(pnn, _)) if self.state.is_connected(pnn) && !self.state.is_me(pnn) => {
-                let ticket = self.gathering(Task::LockName);
-                self.lock_names.push((ticket.serial, asker));
-                let patience = self.config.tunables.control_timeout();
-                self.ask(now, out, pnn, &RequestData::GetReclockFile, ticket, patience);
+                let how = self.asking(Task::LockName);
+                self.lock_names.push((how.ticket.serial, asker));
+                self.ask_one(now, out, pnn, &RequestData::GetReclockFile, how);
             }
             _ => self.run_event(now, out, Event::StartRecovery, After::StartRecovery(asker)),
         }

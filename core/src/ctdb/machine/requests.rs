@@ -5,44 +5,47 @@ use alloc::vec::Vec;
 use super::super::context::{Cx, cx};
 use super::super::control_answers::Answer;
 use super::super::notice::{Notice, Oddity, Unanswered};
-use super::super::pending_requests::{Asker, Pending, Task, Ticket};
+use super::super::pending_requests::{Asker, Gather, Pending, Task, Ticket};
 use super::super::self_messages::{Heard, SelfMessage};
 use super::super::types::{ClientId, ControlFlags, Pnn, RequestId, SrvId};
 use super::super::wire::{self, Asked, Body, ControlReply, Pdu, RequestData};
 use super::{Daemon, Out};
 use crate::time::{Duration, Instant};
 
+/// How nodes are asked.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Asking {
+    /// Comes back with each answer, or with the news that there is none.
+    pub(super) ticket: Ticket,
+    pub(super) flags: ControlFlags,
+    pub(super) patience: Duration,
+}
+
 impl Daemon {
-    /// A number for a new gathering.
-    pub(super) fn gathering(&mut self, task: Task) -> Ticket {
+    /// Begins a gathering: no flags, and as much patience as `ControlTimeout` says.
+    pub(super) fn asking(&mut self, task: Task) -> Asking {
         self.serial = self.serial.wrapping_add(1);
-        Ticket { task, serial: self.serial, part: 0 }
+        let ticket = Ticket { task, serial: self.serial, part: 0 };
+        Asking { ticket, flags: ControlFlags::empty(), patience: self.config.tunables.control_timeout() }
     }
 
-    /// Asks a node, ourselves included; the answer, or that there is none, comes with the ticket.
+    /// Asks several nodes the same, in a gathering of its own.
     pub(super) fn ask(
         &mut self,
         now: Instant,
         out: Out<'_>,
-        to: Pnn,
+        to: &[Pnn],
         data: &RequestData,
-        ticket: Ticket,
-        patience: Duration,
-    ) {
-        self.ask_flagged(now, out, to, data, ControlFlags::empty(), ticket, patience);
+        task: Task,
+    ) -> Gather {
+        let how = self.asking(task);
+        to.iter().for_each(|&pnn| self.ask_one(now, out, pnn, data, how));
+        Gather::new(how.ticket.serial, to.len() as u32)
     }
 
-    #[expect(clippy::too_many_arguments, reason = "a question is what it is")]
-    pub(super) fn ask_flagged(
-        &mut self,
-        now: Instant,
-        out: Out<'_>,
-        to: Pnn,
-        data: &RequestData,
-        flags: ControlFlags,
-        ticket: Ticket,
-        patience: Duration,
-    ) {
+    /// Asks a node, which may be this one.
+    pub(super) fn ask_one(&mut self, now: Instant, out: Out<'_>, to: Pnn, data: &RequestData, how: Asking) {
+        let Asking { ticket, flags, patience } = how;
         if self.state.is_me(to) {
             return self.self_messages.push_back(SelfMessage::Control(ticket, flags, data.clone()));
         }
@@ -64,10 +67,9 @@ impl Daemon {
 
     /// A control without an answer, to every other connected node.
     pub(super) fn pass_on(&mut self, now: Instant, out: Out<'_>, data: &RequestData) {
-        let others = self.state.others();
-        let patience = self.config.tunables.control_timeout();
-        for pnn in others {
-            self.ask_flagged(now, out, pnn, data, ControlFlags::NOREPLY, Ticket::UNREAD, patience);
+        let how = Asking { flags: ControlFlags::NOREPLY, ..self.asking(Task::Unread) };
+        for pnn in self.state.others() {
+            self.ask_one(now, out, pnn, data, how);
         }
     }
 

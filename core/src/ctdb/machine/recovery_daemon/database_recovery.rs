@@ -14,13 +14,11 @@ use alloc::vec::Vec;
 
 use super::super::super::config::Databases;
 use super::super::super::notice::{DatabaseStep, Notice, RecoveryStep};
-use super::super::super::pending_requests::{Gather, Task, Ticket};
 use super::super::super::plant::Plant;
 use super::super::super::record_merge::{Kind, Lot, Merge, RECORD_BYTES_MAX, Unfit};
 use super::super::super::types::{ControlFlags, DbId, Pnn, SrvId};
 use super::super::super::wire::{
-    BanState, DbMap, DbStream, DbTransaction, MessageData, RecordBuffer, ReplyData, RequestData, Text,
-    WideDbId,
+    DbMap, DbStream, DbTransaction, MessageData, RecordBuffer, ReplyData, RequestData, Text, WideDbId,
 };
 use super::recovery::Recovery;
 use super::rounds::Stage;
@@ -229,17 +227,9 @@ impl RecoveryDaemon {
         nodes: &[Pnn],
         request: &RequestData,
     ) -> Progress {
-        let flags = if step == DatabaseStep::Attach {
-            ControlFlags::ATTACH_FOR_RECOVERY
-        } else {
-            ControlFlags::empty()
-        };
-        let patience = via.daemon.config.tunables.recover_timeout();
-        let ticket = via.daemon.gathering(Task::Round);
-        for &pnn in nodes {
-            via.daemon.ask_flagged(via.now, via.out, pnn, request, flags, ticket, patience);
-        }
-        recovery.gather = Gather::new(ticket.serial, nodes.len() as u32);
+        let mut how = via.asking_for(via.daemon.config.tunables.recover_timeout());
+        how.flags.set(ControlFlags::ATTACH_FOR_RECOVERY, step == DatabaseStep::Attach);
+        recovery.gather = via.ask_each(nodes, request, how);
         recovery.restoring.step = step;
         Progress::UnderWay
     }
@@ -407,10 +397,7 @@ impl RecoveryDaemon {
         let worst = worst.filter(|&(_, count)| count >= ATTEMPTS).map(|(pnn, _)| pnn);
         let active = worst.filter(|&pnn| via.daemon.state.is_active(pnn));
         if let Some(pnn) = active.filter(|_| via.daemon.config.tunables.enable_bans()) {
-            let seconds = via.daemon.config.tunables.recovery_ban_period().as_secs() as u32;
-            let patience = via.daemon.config.tunables.control_timeout();
-            let ban = RequestData::SetBanState(BanState { pnn, seconds });
-            via.daemon.ask(via.now, via.out, pnn, &ban, Ticket::UNREAD, patience);
+            via.ask_for_ban(pnn);
         }
         Progress::Failed(worst)
     }

@@ -173,19 +173,8 @@ impl RecoveryDaemon {
             // No node takes part, not even this one: there is none to ask.
             return self.elect(via);
         }
-        let ticket = via.daemon.gathering(Task::Election);
-        self.election.forced = Some(Gather::new(ticket.serial, to.len() as u32));
-        let patience = via.daemon.config.tunables.control_timeout();
-        for pnn in to {
-            via.daemon.ask(
-                via.now,
-                via.out,
-                pnn,
-                &RequestData::SetRecMode(RecoveryMode::Active),
-                ticket,
-                patience,
-            );
-        }
+        let active = RequestData::SetRecMode(RecoveryMode::Active);
+        self.election.forced = Some(via.daemon.ask(via.now, via.out, &to, &active, Task::Election));
     }
 
     /// A node has answered whether it is in recovery mode.

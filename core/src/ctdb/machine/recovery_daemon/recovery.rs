@@ -44,23 +44,25 @@ impl RecoveryDaemon {
     pub(super) fn begin_recovery(&mut self, via: &mut Access<'_>) {
         let me = via.daemon.state.own();
         let others: Vec<_> = via.daemon.state.active().filter(|&pnn| pnn != me).collect();
-        let patience = via.daemon.config.tunables.control_timeout();
-        let gather = self.ask_each(via, &others, &RequestData::GetCapabilities, patience);
-        self.enter(
-            RecoveryStep::Roles,
-            Recovery {
-                gather,
-                step: RecoveryStep::Roles,
-                participants: Vec::new(),
-                keepers: Vec::new(),
-                generation: Generation::INVALID,
-                restoring: Restoring::default(),
-            },
-        );
+        self.rounds.stage = Stage::Recovery(Box::new(Recovery {
+            gather: via.daemon.ask(via.now, via.out, &others, &RequestData::GetCapabilities, Task::Round),
+            step: RecoveryStep::Roles,
+            participants: Vec::new(),
+            keepers: Vec::new(),
+            generation: Generation::INVALID,
+            restoring: Restoring::default(),
+        }));
     }
 
     fn enter(&mut self, step: RecoveryStep, recovery: Recovery) {
         self.rounds.stage = Stage::Recovery(Box::new(Recovery { step, ..recovery }));
+    }
+
+    /// Begins a step in which every participant is asked the same.
+    fn ask_all(&mut self, via: &mut Access<'_>, recovery: Recovery, step: RecoveryStep, data: &RequestData) {
+        let how = via.asking_for(via.daemon.config.tunables.recover_timeout());
+        let gather = via.ask_each(&recovery.participants, data, how);
+        self.enter(step, Recovery { gather, ..recovery });
     }
 
     /// An answer within a recovery; the gathering has counted it.
@@ -108,8 +110,6 @@ impl RecoveryDaemon {
             self.recovery_failed(via, recovery.step, Some(pnn));
             return false;
         }
-        let patience = via.daemon.config.tunables.recover_timeout();
-        let all = recovery.participants.clone();
         match recovery.step {
             RecoveryStep::Begin | RecoveryStep::Roles => {
                 recovery.gather = self.flags_to_all(via);
@@ -117,19 +117,16 @@ impl RecoveryDaemon {
             }
             RecoveryStep::Flags => {
                 recovery.participants.push(via.daemon.state.own());
-                let others = via.daemon.state.others();
-                recovery.gather = self.ask_each(via, &others, &RequestData::GetNodemap, patience);
+                let how = via.asking_for(via.daemon.config.tunables.recover_timeout());
+                recovery.gather = via.ask_each(&via.daemon.state.others(), &RequestData::GetNodemap, how);
                 self.enter(RecoveryStep::NodeMaps, recovery);
             }
             RecoveryStep::NodeMaps => {
                 recovery.participants.sort_unstable();
-                recovery.gather =
-                    self.ask_each(via, &recovery.participants, &RequestData::GetCapabilities, patience);
-                self.enter(RecoveryStep::Capabilities, recovery);
+                self.ask_all(via, recovery, RecoveryStep::Capabilities, &RequestData::GetCapabilities);
             }
             RecoveryStep::Capabilities => {
-                recovery.gather = self.ask_each(via, &all, &RequestData::GetDbMap, patience);
-                self.enter(RecoveryStep::Databases, recovery);
+                self.ask_all(via, recovery, RecoveryStep::Databases, &RequestData::GetDbMap);
             }
             RecoveryStep::Databases => {
                 if recovery.keepers.is_empty() {
@@ -143,26 +140,22 @@ impl RecoveryDaemon {
                     return false;
                 }
                 let active = RequestData::SetRecMode(RecoveryMode::Active);
-                recovery.gather = self.ask_each(via, &all, &active, patience);
-                self.enter(RecoveryStep::Active, recovery);
+                self.ask_all(via, recovery, RecoveryStep::Active, &active);
             }
             RecoveryStep::Active => {
-                recovery.gather = self.ask_each(via, &all, &RequestData::StartRecovery, patience);
-                self.enter(RecoveryStep::Start, recovery);
+                self.ask_all(via, recovery, RecoveryStep::Start, &RequestData::StartRecovery);
             }
             RecoveryStep::Start => {
                 recovery.generation = self.new_generation(via);
                 let map = self.new_vnn_map(via, &recovery);
-                recovery.gather = self.ask_each(via, &all, &RequestData::SetVnnMap(map), patience);
-                self.enter(RecoveryStep::VnnMap, recovery);
+                self.ask_all(via, recovery, RecoveryStep::VnnMap, &RequestData::SetVnnMap(map));
             }
             RecoveryStep::VnnMap | RecoveryStep::Data => {
                 let progress = self.next_database(via, &mut recovery);
                 self.databases_go_on(via, recovery, progress);
             }
             RecoveryStep::Normal => {
-                recovery.gather = self.ask_each(via, &all, &RequestData::EndRecovery, patience);
-                self.enter(RecoveryStep::End, recovery);
+                self.ask_all(via, recovery, RecoveryStep::End, &RequestData::EndRecovery);
             }
             RecoveryStep::End => {
                 let Recovery { generation, participants, .. } = recovery;
@@ -174,14 +167,12 @@ impl RecoveryDaemon {
     }
 
     /// Databases are being recovered, or that is over.
-    fn databases_go_on(&mut self, via: &mut Access<'_>, mut recovery: Recovery, progress: Progress) {
+    fn databases_go_on(&mut self, via: &mut Access<'_>, recovery: Recovery, progress: Progress) {
         match progress {
             Progress::UnderWay => self.enter(RecoveryStep::Data, recovery),
             Progress::Recovered => {
-                let patience = via.daemon.config.tunables.recover_timeout();
                 let normal = RequestData::SetRecMode(RecoveryMode::Normal);
-                recovery.gather = self.ask_each(via, &recovery.participants, &normal, patience);
-                self.enter(RecoveryStep::Normal, recovery);
+                self.ask_all(via, recovery, RecoveryStep::Normal, &normal);
             }
             Progress::Failed(pnn) => self.recovery_failed(via, RecoveryStep::Data, pnn),
         }
@@ -191,16 +182,13 @@ impl RecoveryDaemon {
     fn flags_to_all(&mut self, via: &mut Access<'_>) -> Gather {
         let nodes: Vec<_> = via.daemon.state.connected().collect();
         let others = via.daemon.state.others();
-        let patience = via.daemon.config.tunables.control_timeout();
-        let ticket = via.daemon.gathering(Task::Round);
+        let how = via.daemon.asking(Task::Round);
         for &pnn in &nodes {
             let flags = via.daemon.state.node(pnn).map_or_else(Default::default, |node| node.flags);
             let change = RequestData::ModifyFlags(NodeFlagChange { pnn, new: flags, old: flags });
-            for &to in &others {
-                via.daemon.ask(via.now, via.out, to, &change, ticket, patience);
-            }
+            via.ask_each(&others, &change, how);
         }
-        Gather::new(ticket.serial, (nodes.len() * others.len()) as u32)
+        Gather::new(how.ticket.serial, (nodes.len() * others.len()) as u32)
     }
 
     /// Random, but neither invalid nor the present one.

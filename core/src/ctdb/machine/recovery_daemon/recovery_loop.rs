@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 
 use super::super::super::context::Wake;
 use super::super::super::notice::{BanCause, Credit, FlagsCause, Notice, RecoveryStep, Trigger};
-use super::super::super::pending_requests::{Gather, Ticket};
+use super::super::super::pending_requests::{Gather, Task, Ticket};
 use super::super::super::recovery_triggers::{self, Active, Due, Seen};
 use super::super::super::self_messages::Heard;
 use super::super::super::types::{Capabilities, NodeFlags, Pnn, RecoveryMode};
@@ -47,7 +47,7 @@ impl RecoveryDaemon {
             node.capabilities = own;
         }
         via.daemon.look_for_databases(via.now, via.out);
-        let gather = self.ask_others(via, Pnn::BROADCAST_ACTIVE, &RequestData::GetCapabilities);
+        let gather = via.ask_others(Pnn::BROADCAST_ACTIVE, &RequestData::GetCapabilities);
         self.rounds.stage = Stage::Capabilities(gather);
         self.next_stage_if_complete(via);
     }
@@ -133,7 +133,7 @@ impl RecoveryDaemon {
         if !via.daemon.state.is_leader() {
             return self.end_round(via);
         }
-        let gather = self.ask_others(via, Pnn::BROADCAST_CONNECTED, &RequestData::GetNodemap);
+        let gather = via.ask_others(Pnn::BROADCAST_CONNECTED, &RequestData::GetNodemap);
         self.rounds.stage = Stage::NodeMaps(gather, Vec::new());
     }
 
@@ -153,7 +153,7 @@ impl RecoveryDaemon {
         let numbers = |map: &NodeMap| map.nodes.iter().map(|entry| entry.pnn).collect();
         let others = differing.iter().filter(|(_, map)| numbers_differ(map));
         self.rounds.other_lines = others.map(|(pnn, map)| (*pnn, numbers(map))).collect();
-        let gather = self.ask_others(via, Pnn::BROADCAST_ACTIVE, &RequestData::GetRecMode);
+        let gather = via.ask_others(Pnn::BROADCAST_ACTIVE, &RequestData::GetRecMode);
         let own = (via.daemon.state.recovery_mode == RecoveryMode::Active).then_some(me);
         self.rounds.stage = Stage::Modes(gather, own);
     }
@@ -178,17 +178,9 @@ impl RecoveryDaemon {
             });
             if push && node.is_connected() {
                 via.daemon.adopt_flags(via.now, via.out, (pnn, flags), FlagsCause::Itself);
-                self.push_flags(via, pnn, flags);
+                let change = RequestData::ModifyFlags(NodeFlagChange { pnn, new: flags, old: flags });
+                via.daemon.ask(via.now, via.out, &via.daemon.state.others(), &change, Task::Unread);
             }
-        }
-    }
-
-    fn push_flags(&mut self, via: &mut Access<'_>, pnn: Pnn, flags: NodeFlags) {
-        let change = RequestData::ModifyFlags(NodeFlagChange { pnn, new: flags, old: flags });
-        let to = via.daemon.state.others();
-        let patience = via.daemon.config.tunables.control_timeout();
-        for to in to {
-            via.daemon.ask(via.now, via.out, to, &change, Ticket::UNREAD, patience);
         }
     }
 
@@ -229,7 +221,7 @@ impl RecoveryDaemon {
         if seen.recoveries_off || known {
             return self.judged(via, &seen);
         }
-        let gather = self.ask_others(via, Pnn::BROADCAST_ACTIVE, &RequestData::GetVnnMap);
+        let gather = via.ask_others(Pnn::BROADCAST_ACTIVE, &RequestData::GetVnnMap);
         self.rounds.stage = Stage::Maps(gather, Box::new(seen));
     }
 

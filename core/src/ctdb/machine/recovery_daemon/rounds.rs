@@ -8,10 +8,11 @@ use core::net::IpAddr;
 use super::super::super::ban_credits::Culprits;
 use super::super::super::context::Wake;
 use super::super::super::notice::{BanCause, By, Credit, Notice};
-use super::super::super::pending_requests::{Gather, Task, Ticket};
+use super::super::super::pending_requests::{Gather, Task};
 use super::super::super::recovery_triggers::Seen;
 use super::super::super::types::Pnn;
 use super::super::super::wire::{BanState, NodeMap, RequestData, SrvIdMessage};
+use super::super::requests::Asking;
 use super::recovery::Recovery;
 use super::takeover_run::Takeover;
 use super::{Access, RecoveryDaemon};
@@ -95,6 +96,39 @@ impl Stage {
     }
 }
 
+impl Access<'_> {
+    /// Begins a gathering of the recovery loop.
+    pub(super) fn asking_for(&mut self, patience: Duration) -> Asking {
+        Asking { patience, ..self.daemon.asking(Task::Round) }
+    }
+
+    /// Asks several nodes the same.
+    pub(super) fn ask_each(&mut self, nodes: &[Pnn], data: &RequestData, how: Asking) -> Gather {
+        nodes.iter().for_each(|&pnn| self.daemon.ask_one(self.now, self.out, pnn, data, how));
+        Gather::new(how.ticket.serial, nodes.len() as u32)
+    }
+
+    /// Asks every other node that `to`, a broadcast, is for. Every node does so every second.
+    pub(super) fn ask_others(&mut self, to: Pnn, data: &RequestData) -> Gather {
+        let how = self.daemon.asking(Task::Round);
+        let mut asked = 0;
+        for pnn in self.daemon.state.all() {
+            if self.daemon.state.is_meant(pnn, to) && !self.daemon.state.is_me(pnn) {
+                self.daemon.ask_one(self.now, self.out, pnn, data, how);
+                asked += 1;
+            }
+        }
+        Gather::new(how.ticket.serial, asked)
+    }
+
+    /// Tells a node to ban itself.
+    pub(super) fn ask_for_ban(&mut self, pnn: Pnn) {
+        let seconds = self.daemon.config.tunables.recovery_ban_period().as_secs() as u32;
+        let ban = RequestData::SetBanState(BanState { pnn, seconds });
+        self.daemon.ask(self.now, self.out, &[pnn], &ban, Task::Unread);
+    }
+}
+
 impl RecoveryDaemon {
     /// The next round need not wait, if that fix is on.
     pub(super) fn prompt(&mut self, via: &mut Access<'_>) {
@@ -140,35 +174,6 @@ impl RecoveryDaemon {
         via.daemon.timers.set(Wake::Round, next);
     }
 
-    /// Asks several nodes the same.
-    pub(super) fn ask_each(
-        &mut self,
-        via: &mut Access<'_>,
-        nodes: &[Pnn],
-        data: &RequestData,
-        patience: Duration,
-    ) -> Gather {
-        let ticket = via.daemon.gathering(Task::Round);
-        for &pnn in nodes {
-            via.daemon.ask(via.now, via.out, pnn, data, ticket, patience);
-        }
-        Gather::new(ticket.serial, nodes.len() as u32)
-    }
-
-    /// Asks every other node that `to`, a broadcast, is for. Every node does so every second.
-    pub(super) fn ask_others(&mut self, via: &mut Access<'_>, to: Pnn, data: &RequestData) -> Gather {
-        let ticket = via.daemon.gathering(Task::Round);
-        let patience = via.daemon.config.tunables.control_timeout();
-        let mut asked = 0;
-        for pnn in via.daemon.state.all() {
-            if via.daemon.state.is_meant(pnn, to) && !via.daemon.state.is_me(pnn) {
-                via.daemon.ask(via.now, via.out, pnn, data, ticket, patience);
-                asked += 1;
-            }
-        }
-        Gather::new(ticket.serial, asked)
-    }
-
     /// Counts something against a node.
     pub(super) fn credit(&mut self, via: &mut Access<'_>, pnn: Pnn, how_many: u32, credit: Credit) {
         let grace = via.daemon.config.tunables.recovery_grace_period();
@@ -180,15 +185,12 @@ impl RecoveryDaemon {
     /// A node that has two credits for each node is told to ban itself.
     pub(super) fn ban_misbehaving(&mut self, via: &mut Access<'_>) {
         let count = via.daemon.state.nodes.len() as u32;
-        let seconds = via.daemon.config.tunables.recovery_ban_period().as_secs() as u32;
-        let patience = via.daemon.config.tunables.control_timeout();
         while let Some(pnn) = self.rounds.culprits.misbehaving(count) {
             self.rounds.culprits.forget(pnn);
-            let ban = RequestData::SetBanState(BanState { pnn, seconds });
             if via.daemon.state.is_me(pnn) {
-                via.daemon.ban(via.now, via.out, seconds, BanCause::Told(By::Node(pnn)), None);
+                via.daemon.ban_self(via.now, via.out, BanCause::Told(By::Node(pnn)));
             } else {
-                via.daemon.ask(via.now, via.out, pnn, &ban, Ticket::UNREAD, patience);
+                via.ask_for_ban(pnn);
             }
         }
     }

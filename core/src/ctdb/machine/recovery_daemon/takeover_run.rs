@@ -8,7 +8,7 @@ use crate::sorted::SortedSet;
 use alloc::boxed::Box;
 use alloc::vec;
 use alloc::vec::Vec;
-use core::net::{IpAddr, SocketAddr};
+use core::net::IpAddr;
 
 use super::super::super::ban_credits::Blame;
 use super::super::super::context::Wake;
@@ -23,6 +23,7 @@ use super::super::super::version_rules::START_IPREALLOCATE_SINCE;
 use super::super::super::wire::{
     self, Disable, MessageData, PublicIp, PublicIpList, ReplyData, RequestData, SrvIdMessage, WireAddr,
 };
+use super::super::requests::Asking;
 use super::rounds::Stage;
 use super::{Access, RecoveryDaemon};
 use crate::time::{Duration, Instant};
@@ -89,7 +90,7 @@ impl RecoveryDaemon {
         self.rounds.worked = via.now;
         self.others_off(via, OTHERS_OFF_SECONDS);
         let count = via.daemon.state.nodes.len();
-        let mut run = Takeover {
+        let run = Takeover {
             gather: Gather::default(),
             step: TakeoverStep::Known,
             then,
@@ -108,9 +109,14 @@ impl RecoveryDaemon {
             return None;
         }
         let nodes: Vec<_> = via.daemon.state.connected().collect();
-        run.gather = self.ask_each(via, &nodes, &RequestData::GetPublicIps, self.takeover_patience(via));
-        self.rounds.stage = Stage::Takeover(Box::new(run));
+        let how = via.asking_for(self.takeover_patience(via));
+        self.wait_in(run, TakeoverStep::Known, via.ask_each(&nodes, &RequestData::GetPublicIps, how));
         None
+    }
+
+    /// A step has begun: the run goes on once its answers are in.
+    fn wait_in(&mut self, run: Takeover, step: TakeoverStep, gather: Gather) {
+        self.rounds.stage = Stage::Takeover(Box::new(Takeover { gather, step, ..run }));
     }
 
     fn takeover_patience(&self, via: &Access<'_>) -> Duration {
@@ -193,22 +199,15 @@ impl RecoveryDaemon {
         if let (Some(0), Some(&(address, Some(holder)))) = (*left, run.plan.get(part)) {
             *left = None;
             run.gather.widen();
-            let patience = run.until.since(via.now);
-            self.have_taken(via, address, holder, ticket, patience);
+            let how = Asking { ticket, flags: ControlFlags::empty(), patience: run.until.since(via.now) };
+            self.have_taken(via, address, holder, how);
         }
     }
 
     /// TAKEOVER_IP to the holder that is to be.
-    fn have_taken(
-        &mut self,
-        via: &mut Access<'_>,
-        address: IpAddr,
-        holder: Pnn,
-        ticket: Ticket,
-        patience: Duration,
-    ) {
-        let ip = PublicIp { pnn: holder, address: bare(address) };
-        via.daemon.ask(via.now, via.out, holder, &RequestData::TakeoverIp(ip), ticket, patience);
+    fn have_taken(&mut self, via: &mut Access<'_>, address: IpAddr, holder: Pnn, how: Asking) {
+        let ip = PublicIp { pnn: holder, address: WireAddr::public(address) };
+        via.daemon.ask_one(via.now, via.out, holder, &RequestData::TakeoverIp(ip), how);
         self.have_announced(via, address, Some(holder));
     }
 
@@ -221,30 +220,16 @@ impl RecoveryDaemon {
         match run.step {
             TakeoverStep::Begin => {}
             TakeoverStep::Known => {
-                let asked: Vec<_> = via
-                    .daemon
-                    .state
-                    .active()
-                    .filter(|pnn| run.known.get(pnn.0 as usize).is_some_and(|known| !known.ips.is_empty()))
-                    .collect();
-                let ticket = via.daemon.gathering(Task::Round);
-                let patience = self.takeover_patience(via);
-                for &pnn in &asked {
-                    let flags = ControlFlags::AVAILABLE_ONLY;
-                    via.daemon.ask_flagged(
-                        via.now,
-                        via.out,
-                        pnn,
-                        &RequestData::GetPublicIps,
-                        flags,
-                        ticket,
-                        patience,
-                    );
+                let knows_any =
+                    |pnn: &Pnn| run.known.get(pnn.0 as usize).is_some_and(|known| !known.ips.is_empty());
+                let asked: Vec<_> = via.daemon.state.active().filter(knows_any).collect();
+                let mut how = via.asking_for(self.takeover_patience(via));
+                how.flags = ControlFlags::AVAILABLE_ONLY;
+                let mut gather = via.ask_each(&asked, &RequestData::GetPublicIps, how);
+                if self.read_home_nodes(via, how.ticket) {
+                    gather.widen();
                 }
-                let reads = self.read_home_nodes(via, ticket);
-                run.gather = Gather::new(ticket.serial, asked.len() as u32 + u32::from(reads));
-                run.step = TakeoverStep::Available;
-                self.rounds.stage = Stage::Takeover(Box::new(run));
+                self.wait_in(run, TakeoverStep::Available, gather);
             }
             // Another leader has begun a recovery, in which nodes offer nothing: all addresses would be released.
             TakeoverStep::Available
@@ -320,7 +305,7 @@ impl RecoveryDaemon {
 
     /// START_IPREALLOCATE to every connected node that knows it: lock managers begin their grace period
     /// before the first address moves. Older versions refuse it, which would end the run.
-    fn prepare(&mut self, via: &mut Access<'_>, mut run: Takeover) {
+    fn prepare(&mut self, via: &mut Access<'_>, run: Takeover) {
         let ours = via.daemon.config.version;
         let prepares =
             |pnn: &Pnn| via.daemon.keepalive.version(*pnn).unwrap_or(ours) >= START_IPREALLOCATE_SINCE;
@@ -328,66 +313,53 @@ impl RecoveryDaemon {
         if nodes.is_empty() {
             return self.release(via, run);
         }
-        run.gather = self.ask_each(via, &nodes, &RequestData::StartIpReallocate, run.until.since(via.now));
-        run.step = TakeoverStep::Prepare;
-        self.rounds.stage = Stage::Takeover(Box::new(run));
+        let how = via.asking_for(run.until.since(via.now));
+        self.wait_in(run, TakeoverStep::Prepare, via.ask_each(&nodes, &RequestData::StartIpReallocate, how));
     }
 
     /// RELEASE_IP of every address to every connected node that knows it and shall not hold it.
     fn release(&mut self, via: &mut Access<'_>, mut run: Takeover) {
-        let ticket = via.daemon.gathering(Task::Round);
+        let mut how = via.asking_for(run.until.since(via.now));
         let nodes: Vec<_> = via.daemon.state.connected().collect();
-        let mut asked = 0;
-        run.unreleased = vec![Some(0); run.plan.len()];
-        for (part, &(address, holder)) in run.plan.iter().enumerate() {
+        run.unreleased.clear();
+        for (part, &(address, holder)) in (0..).zip(&run.plan) {
             // Before the others release it, too: an election may end the run early.
             self.have_announced(via, address, holder);
+            how.ticket.part = part;
+            let ip = PublicIp { pnn: holder.unwrap_or(Pnn::UNKNOWN), address: WireAddr::public(address) };
+            let mut asked = 0;
             for &pnn in nodes.iter().filter(|&&pnn| Some(pnn) != holder) {
-                if !run.known.get(pnn.0 as usize).is_some_and(|known| knows(known, address)) {
-                    continue;
+                if run.known.get(pnn.0 as usize).is_some_and(|known| knows(known, address)) {
+                    via.daemon.ask_one(via.now, via.out, pnn, &RequestData::ReleaseIp(ip), how);
+                    asked += 1;
                 }
-                let ip = PublicIp { pnn: holder.unwrap_or(Pnn::UNKNOWN), address: bare(address) };
-                let ticket = Ticket { part: part as u32, ..ticket };
-                via.daemon.ask(
-                    via.now,
-                    via.out,
-                    pnn,
-                    &RequestData::ReleaseIp(ip),
-                    ticket,
-                    run.until.since(via.now),
-                );
-                run.unreleased[part] = run.unreleased[part].map(|left| left + 1);
-                asked += 1;
             }
+            run.unreleased.push(Some(asked));
         }
-        run.gather = Gather::new(ticket.serial, asked);
-        run.step = TakeoverStep::Release;
         if via.daemon.config.plants.has(Plant::TakeBeforeReleased) {
             return self.take(via, run);
         }
-        self.rounds.stage = Stage::Takeover(Box::new(run));
+        let gather = Gather::new(how.ticket.serial, run.unreleased.iter().flatten().sum());
+        self.wait_in(run, TakeoverStep::Release, gather);
     }
 
     /// TAKEOVER_IP of every other address to its holder, also where nothing changes.
-    fn take(&mut self, via: &mut Access<'_>, mut run: Takeover) {
-        let ticket = via.daemon.gathering(Task::Round);
-        let mut asked = 0;
+    fn take(&mut self, via: &mut Access<'_>, run: Takeover) {
+        let mut how = via.asking_for(run.until.since(via.now));
+        let mut gather = Gather::new(how.ticket.serial, 0);
         for (part, &(address, holder)) in run.plan.iter().enumerate() {
             let Some(holder) = holder.filter(|_| run.unreleased[part].is_some()) else { continue };
-            let ticket = Ticket { part: part as u32, ..ticket };
-            self.have_taken(via, address, holder, ticket, run.until.since(via.now));
-            asked += 1;
+            how.ticket.part = part as u32;
+            self.have_taken(via, address, holder, how);
+            gather.widen();
         }
-        run.gather = Gather::new(ticket.serial, asked);
-        run.step = TakeoverStep::Take;
-        self.rounds.stage = Stage::Takeover(Box::new(run));
+        self.wait_in(run, TakeoverStep::Take, gather);
     }
 
-    fn tell_reallocated(&mut self, via: &mut Access<'_>, mut run: Takeover) {
+    fn tell_reallocated(&mut self, via: &mut Access<'_>, run: Takeover) {
         let nodes: Vec<_> = via.daemon.state.connected().collect();
-        run.gather = self.ask_each(via, &nodes, &RequestData::IpReallocated, run.until.since(via.now));
-        run.step = TakeoverStep::Reallocated;
-        self.rounds.stage = Stage::Takeover(Box::new(run));
+        let how = via.asking_for(run.until.since(via.now));
+        self.wait_in(run, TakeoverStep::Reallocated, via.ask_each(&nodes, &RequestData::IpReallocated, how));
     }
 
     fn takeover_failed(&mut self, via: &mut Access<'_>, run: Takeover) -> Over {
@@ -442,9 +414,4 @@ impl RecoveryDaemon {
 
 fn knows(list: &PublicIpList, address: IpAddr) -> bool {
     list.ips.iter().any(|ip| ip.address.0.ip() == address)
-}
-
-/// Public addresses have no port.
-fn bare(address: IpAddr) -> WireAddr {
-    SocketAddr::new(address, 0).into()
 }

@@ -5,8 +5,8 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use super::wire::{AddrInfo, RequestData, Text};
-use super::{Access, Duration, Pnn, RecoveryDaemon, Takeover, Ticket, bare};
+use super::wire::{AddrInfo, RequestData, Text, WireAddr};
+use super::{Access, Duration, Pnn, RecoveryDaemon, Takeover, Task};
 
 /// Longer than an election.
 const SETTLING: Duration = Duration::from_secs(4);
@@ -18,16 +18,9 @@ impl RecoveryDaemon {
             && via.daemon.config.fixes.announce_kept
             && self.rounds.served_twice.contains(&address)
         {
-            let asked = AddrInfo { address: bare(address), mask: 0, interfaces: Some(Text::from("")) };
-            let patience = via.daemon.config.tunables.control_timeout();
-            via.daemon.ask(
-                via.now,
-                via.out,
-                holder,
-                &RequestData::SendGratuitousArp(asked),
-                Ticket::UNREAD,
-                patience,
-            );
+            let asked =
+                AddrInfo { address: WireAddr::public(address), mask: 0, interfaces: Some(Text::from("")) };
+            via.daemon.ask(via.now, via.out, &[holder], &RequestData::SendGratuitousArp(asked), Task::Unread);
         }
     }
 
