@@ -36,8 +36,7 @@ impl Daemon {
 
     pub(super) fn process_listens(&self, asked: PidSrvId) -> Answer {
         let mut links = self.clients.of_process(asked.pid.0);
-        let listens = links.any(|link| self.subscribers.has(link, asked.srvid));
-        if listens { Answer::OK } else { Answer::REFUSED }
+        Answer::yes_or_no(links.any(|link| self.subscribers.has(link, asked.srvid)))
     }
 
     pub(super) fn client_gone(&mut self, out: Out<'_>, link: LinkId) -> bool {
@@ -54,36 +53,30 @@ impl Daemon {
 
     /// A client's packet into a tunnel: to the client at its other end, here or at other nodes.
     pub(super) fn client_tunnel(&mut self, out: Out<'_>, to: Pnn, tunnel: Tunnel<'_>) {
-        let Some(me) = self.state.me else { return };
-        let to = if to == Pnn::CURRENT_NODE { me } else { to };
         if !to.is_broadcast() {
-            return self.tunnel_to(out, me, to, tunnel);
+            return self.tunnel_to(out, to, tunnel);
         }
         for pnn in self.state.all() {
             if self.state.is_meant(pnn, to) {
-                self.tunnel_to(out, me, pnn, tunnel);
+                self.tunnel_to(out, pnn, tunnel);
             }
         }
     }
 
-    fn tunnel_to(&mut self, out: Out<'_>, me: Pnn, to: Pnn, tunnel: Tunnel<'_>) {
-        if to == me {
-            return self.tunnel_heard(out, me, tunnel);
+    fn tunnel_to(&mut self, out: Out<'_>, to: Pnn, tunnel: Tunnel<'_>) {
+        if self.state.is_me(to) {
+            return self.tunnel_heard(out, to, tunnel);
         }
-        let Some(link) = self.links.outgoing(to) else { return };
-        let header = self.state.header(to, RequestId(0));
-        let mut bytes = out.buffer();
-        Pdu { header, body: Body::Tunnel(tunnel) }.encode(&mut bytes);
-        self.send_node(out, link, bytes);
+        let body = Body::Tunnel(tunnel);
+        self.send_node(out, to, RequestId(0), |header, bytes| Pdu { header, body }.encode(bytes));
     }
 
     /// A tunnel's packet for a client of ours, which sees what node it is from. It is dropped if
     /// no client has the tunnel here.
     pub(super) fn tunnel_heard(&mut self, out: Out<'_>, from: Pnn, tunnel: Tunnel<'_>) {
         let Some(link) = self.tunnels.end(tunnel.id) else { return };
-        let header = Header { source: from, ..self.state.header(Pnn(0), RequestId(0)) };
-        let mut bytes = out.buffer();
-        Pdu { header, body: Body::Tunnel(tunnel) }.encode(&mut bytes);
-        self.send_client(out, link, bytes);
+        self.send_client(out, link, RequestId(0), |header, bytes| {
+            Pdu { header: Header { source: from, ..header }, body: Body::Tunnel(tunnel) }.encode(bytes);
+        });
     }
 }

@@ -158,7 +158,7 @@ impl Daemon {
             Err(Refused::Unreadable | Refused::Refused) => Answer::REFUSED,
         };
         if let Reloader::Control(asker) = reloader {
-            self.reply_if(out, asker, &answer);
+            self.reply_all(out, asker, &answer);
         }
     }
 
@@ -218,7 +218,7 @@ impl Daemon {
             }
         };
         if let Reloader::Control(asker) = reloader {
-            self.reply_if(out, asker, &answer);
+            self.reply_all(out, asker, &answer);
         }
     }
 

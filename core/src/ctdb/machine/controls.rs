@@ -47,10 +47,7 @@ impl Daemon {
             if let Asker::Node(pnn, _) = asker {
                 out.notice(Notice::PacketRefused { pnn, why: Oddity::Payload { opcode: request.opcode } });
             }
-            if !request.wants_no_reply() {
-                self.reply(out, asker, &Answer::REFUSED);
-            }
-            return;
+            return self.reply_all(out, (!request.wants_no_reply()).then_some(asker), &Answer::REFUSED);
         };
         self.asked(now, out, Question { asker, flags: request.flags, srvid: request.srvid }, data);
     }
@@ -58,7 +55,7 @@ impl Daemon {
     /// A control addressed to us.
     pub(super) fn asked(&mut self, now: Instant, out: Out<'_>, question: Question, data: &RequestData) {
         if let Some(answer) = self.answer(now, out, question, data) {
-            self.reply_if(out, question.wanting(), &answer);
+            self.reply_all(out, question.wanting(), &answer);
         }
     }
 

@@ -262,6 +262,11 @@ impl Daemon {
             || self.addresses.get(address).is_some_and(super::super::public_addresses::Entry::is_changing)
     }
 
+    /// The askers of all takes that wait for an address; they wait no more.
+    pub(super) fn end_takes(&mut self, address: IpAddr) -> Vec<Asker> {
+        self.takes.extract_if(.., |(of, _)| *of == address).map(|(_, asker)| asker).collect()
+    }
+
     /// How long a wait of at most `limit` has lasted.
     pub(super) fn waited(&self, wake: Wake, limit: Duration, now: Instant) -> Duration {
         let left = self.timers.at(wake).map_or(Duration::ZERO, |end| end.since(now));

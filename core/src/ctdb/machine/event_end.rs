@@ -40,10 +40,10 @@ impl Daemon {
                 self.exit(out, EXIT_CONFIG);
             }
             After::Startup => self.startup_ended(now, out, ended),
-            After::StartRecovery(asker) => self.reply_if(out, asker, &answer),
+            After::StartRecovery(asker) => self.reply_all(out, asker, &answer),
             After::Reallocated(asker) => {
                 self.run_seen();
-                self.reply_if(out, asker, &answer);
+                self.reply_all(out, asker, &answer);
             }
             After::Recovered(asker) => {
                 self.state.recoveries = self.state.recoveries.saturating_add(1);
@@ -51,14 +51,14 @@ impl Daemon {
                 if self.state.runstate == RunState::FirstRecovery {
                     self.reach(out, RunState::Startup);
                 }
-                self.reply_if(out, asker, &answer);
+                self.reply_all(out, asker, &answer);
             }
             After::Takeover(asker, address) => {
                 self.takeover_ended(now, out, asker, address, event, status);
             }
             After::Release(asker, address, holder) => {
                 let answer = self.release_ended(out, address, holder);
-                self.reply_if(out, asker, &answer);
+                self.reply_all(out, asker, &answer);
                 self.take_what_went(now, out, address);
             }
             After::Drop(address) => {

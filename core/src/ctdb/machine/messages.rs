@@ -4,21 +4,40 @@ use alloc::vec::Vec;
 
 use super::super::self_messages::SelfMessage;
 use super::super::types::{Pnn, RequestId, SrvId};
-use super::super::wire::{self, MessageData, SrvIdMessage};
+use super::super::wire::{self, Header, MessageData, SrvIdMessage};
 use super::{Daemon, Out};
 use crate::machine::LinkId;
 
 impl Daemon {
-    /// Sends to a node.
-    pub(super) fn send_node(&mut self, out: Out<'_>, link: LinkId, bytes: Vec<u8>) {
+    /// Sends a packet to a node. Without a link to write on it is lost, as in ctdbd.
+    pub(super) fn send_node(
+        &mut self,
+        out: Out<'_>,
+        to: Pnn,
+        reqid: RequestId,
+        write: impl FnOnce(Header, &mut Vec<u8>),
+    ) {
+        let Some(link) = self.links.outgoing(to) else { return };
+        let mut bytes = out.buffer();
+        write(self.state.header(to, reqid), &mut bytes);
         self.counters.sent_to_node();
         out.send(link, bytes);
     }
 
-    /// Sends to a client.
-    pub(super) fn send_client(&mut self, out: Out<'_>, link: LinkId, bytes: Vec<u8>) {
-        self.counters.sent_to_client();
-        out.send(link, bytes);
+    /// Sends a packet to a client, unless that is gone.
+    pub(super) fn send_client(
+        &mut self,
+        out: Out<'_>,
+        link: LinkId,
+        reqid: RequestId,
+        write: impl FnOnce(Header, &mut Vec<u8>),
+    ) {
+        if self.clients.has(link) {
+            let mut bytes = out.buffer();
+            write(self.state.header(Pnn(0), reqid), &mut bytes);
+            self.counters.sent_to_client();
+            out.send(link, bytes);
+        }
     }
 
     /// Sends a message: to a node, ourselves, or many.
@@ -37,10 +56,7 @@ impl Daemon {
         if self.state.is_me(to) {
             return self.self_messages.push_back(SelfMessage::Message(data.clone()));
         }
-        let Some(link) = self.links.outgoing(to) else { return };
-        let mut bytes = out.buffer();
-        wire::encode_message(&self.state.header(to, RequestId(0)), data, &mut bytes);
-        self.send_node(out, link, bytes);
+        self.send_node(out, to, RequestId(0), |header, bytes| wire::encode_message(&header, data, bytes));
     }
 
     /// Answers a message that names a node and a server id to answer to.
@@ -59,10 +75,9 @@ impl Daemon {
     pub(super) fn tell_clients(&mut self, out: Out<'_>, data: &MessageData) {
         let wanting: Vec<_> = self.subscribers.wants(data.srvid()).collect();
         for link in wanting {
-            let mut bytes = out.buffer();
-            let header = self.state.header(Pnn(0), RequestId(0));
-            wire::encode_message(&header, data, &mut bytes);
-            self.send_client(out, link, bytes);
+            self.send_client(out, link, RequestId(0), |header, bytes| {
+                wire::encode_message(&header, data, bytes);
+            });
         }
     }
 }

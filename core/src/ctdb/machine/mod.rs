@@ -186,7 +186,7 @@ impl Ctdb {
                 let file = read.ok().and_then(|text| Nodes::parse(&text).ok());
                 let answer = file
                     .map_or(Answer::REFUSED, |file| control_answers::shown(&file, self.daemon.config.port));
-                self.daemon.reply_if(out, asker, &answer);
+                self.daemon.reply_all(out, asker, &answer);
             }
             (Purpose::Addresses, Done::Read(read)) => {
                 self.daemon.addresses_read(now, out, startup::addresses_of(&read));
@@ -201,11 +201,11 @@ impl Ctdb {
                 let check_output = read.ok().filter(|_| self.daemon.events.failed_check().is_some());
                 let unheard = self.quorum.iter().flat_map(|quorum| quorum.paths.unheard()).collect();
                 let report = self.daemon.node_report(now, check_output, unheard);
-                self.daemon.reply_if(out, asker, &report);
+                self.daemon.reply_all(out, asker, &report);
             }
             (Purpose::HostTells(asker), Done::Read(read)) => {
                 let answer = read.map_or(Answer::REFUSED, |told| Answer::data(ReplyData::Raw(told)));
-                self.daemon.reply_if(out, asker, &answer);
+                self.daemon.reply_all(out, asker, &answer);
             }
             (Purpose::ScriptOptions, Done::Read(read)) => self.daemon.script_options_read(now, out, &read),
             (Purpose::ReloadTunables, Done::Read(read)) => self.daemon.tunables_reloaded(out, read),

@@ -141,7 +141,7 @@ impl Daemon {
         asker: Option<Asker>,
     ) {
         if !self.config.tunables.enable_bans() {
-            return self.reply_if(out, asker, &Answer::OK);
+            return self.reply_all(out, asker, &Answer::OK);
         }
         let was = self.state.own_flags().contains(NodeFlags::BANNED);
         out.notice(Notice::Banned { seconds, cause });
@@ -189,7 +189,7 @@ impl Daemon {
         self.state.generation = Generation::INVALID;
         self.set_recovery_mode(now, out, RecoveryMode::Active, false);
         if self.config.plants.has(Plant::KeptWhenInactive) {
-            return self.reply_if(out, asker, &Answer::OK);
+            return self.reply_all(out, asker, &Answer::OK);
         }
         self.drop_all(now, out, DropCause::Inactive, asker);
         self.prompt();
@@ -199,7 +199,7 @@ impl Daemon {
     pub(super) fn drop_all(&mut self, now: Instant, out: Out<'_>, cause: DropCause, asker: Option<Asker>) {
         // The `shutdown` event does so itself.
         if self.config.failover_disabled || self.state.runstate == RunState::Shutdown {
-            return self.reply_if(out, asker, &Answer::OK);
+            return self.reply_all(out, asker, &Answer::OK);
         }
         if self.rules.are_leases() {
             // This node offers none from now on, and its leader moves them: who asked hears when they are gone.
@@ -224,9 +224,8 @@ impl Daemon {
     /// Requests that had this node give up its addresses by leases are answered once it has none.
     pub(super) fn answer_once_empty(&mut self, out: Out<'_>) {
         if !self.standing.leaves.is_empty() && self.addresses.held() == 0 {
-            for asker in core::mem::take(&mut self.standing.leaves) {
-                self.reply(out, asker, &Answer::OK);
-            }
+            let askers = core::mem::take(&mut self.standing.leaves);
+            self.reply_all(out, askers, &Answer::OK);
         }
     }
 
@@ -245,7 +244,7 @@ impl Daemon {
             let Some(address) = dropping.left.pop_front() else {
                 let askers = core::mem::take(&mut dropping.askers);
                 self.standing.dropping = None;
-                askers.into_iter().for_each(|asker| self.reply(out, asker, &Answer::OK));
+                self.reply_all(out, askers, &Answer::OK);
                 return self.answer_conflicts(out);
             };
             if self.begin_drop(now, out, address) {
@@ -257,9 +256,8 @@ impl Daemon {
     /// The sender of the TAKEOVER_IP that banned us is answered once the addresses are gone.
     pub(super) fn answer_conflicts(&mut self, out: Out<'_>) {
         if !self.standing.is_dropping() {
-            for asker in core::mem::take(&mut self.conflicts) {
-                self.reply(out, asker, &Answer::REFUSED);
-            }
+            let askers = core::mem::take(&mut self.conflicts);
+            self.reply_all(out, askers, &Answer::REFUSED);
         }
     }
 }

@@ -71,7 +71,7 @@ impl Daemon {
             }
             LockNews::Failed => Answer::failed("the cluster lock cannot be tried"),
         };
-        askers.into_iter().for_each(|asker| self.reply(out, asker, &answer));
+        self.reply_all(out, askers, &answer);
     }
 
     /// SETVNNMAP: only in recovery.
@@ -107,7 +107,7 @@ impl Daemon {
         let (_, asker) = self.lock_names.swap_remove(place);
         let theirs = if let ReplyData::Text(name) = &heard.data { name.as_str() } else { None };
         if !heard.is_failure() && theirs != self.config.cluster_lock.as_deref() {
-            self.reply_if(out, asker, &Answer::failed("another cluster lock"));
+            self.reply_all(out, asker, &Answer::failed("another cluster lock"));
             return self.stop(now, out, Stop::OtherLock);
         }
         self.run_event(now, out, Event::StartRecovery, After::StartRecovery(asker));

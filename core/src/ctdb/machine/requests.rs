@@ -57,12 +57,9 @@ impl Daemon {
         } else {
             self.requests.ask(&mut cx!(self, now, out), to, data.opcode(), Asker::Own(ticket), patience)
         };
-        // Without a link to write on it is lost, and found out in time.
-        let Some(link) = self.links.outgoing(to) else { return };
-        let mut bytes = out.buffer();
+        // If it is lost, that is found out in time.
         let asked = Asked { srvid: SrvId(0), client: ClientId(0), flags };
-        wire::encode_request(&self.state.header(to, reqid), asked, data, &mut bytes);
-        self.send_node(out, link, bytes);
+        self.send_node(out, to, reqid, |header, bytes| wire::encode_request(&header, asked, data, bytes));
     }
 
     /// A control without an answer, to every other connected node.
@@ -86,28 +83,24 @@ impl Daemon {
             out.notice(Notice::PacketRefused { pnn, why: Oddity::Unasked });
             return None;
         };
-        let (link, reqid) = match pending.asker {
-            Asker::Client(link, reqid) => (link, reqid),
-            Asker::Own(ticket) => {
-                let heard = match reply.decode_data(pending.opcode) {
-                    Ok(data) => Heard { status: reply.status, data },
-                    Err(_) => {
-                        let why = Oddity::Payload { opcode: pending.opcode };
-                        out.notice(Notice::PacketRefused { pnn, why });
-                        Heard::NOTHING
-                    }
-                };
-                return Some((ticket, heard));
+        match pending.asker {
+            Asker::Client(link, reqid) => {
+                let body = Body::ControlReply(*reply);
+                self.send_client(out, link, reqid, |header, bytes| Pdu { header, body }.encode(bytes));
+                None
             }
-            Asker::Node(..) => return None,
-        };
-        if self.clients.has(link) {
-            let header = self.state.header(Pnn(0), reqid);
-            let mut bytes = out.buffer();
-            Pdu { header, body: Body::ControlReply(*reply) }.encode(&mut bytes);
-            self.send_client(out, link, bytes);
+            Asker::Own(ticket) => {
+                let Ok(data) = reply.decode_data(pending.opcode) else {
+                    out.notice(Notice::PacketRefused {
+                        pnn,
+                        why: Oddity::Payload { opcode: pending.opcode },
+                    });
+                    return Some((ticket, Heard::NOTHING));
+                };
+                Some((ticket, Heard { status: reply.status, data }))
+            }
+            Asker::Node(..) => None,
         }
-        None
     }
 
     pub(super) fn unanswered(&mut self, out: Out<'_>, pending: Pending, why: Unanswered) {
@@ -126,32 +119,28 @@ impl Daemon {
         self.reply(out, asker, &Answer::failed(error));
     }
 
-    /// Answers, if an answer is wanted.
-    pub(super) fn reply_if(&mut self, out: Out<'_>, asker: Option<Asker>, answer: &Answer) {
-        if let Some(asker) = asker {
-            self.reply(out, asker, answer);
-        }
+    /// Answers all that wait for it: there may be none.
+    pub(super) fn reply_all(&mut self, out: Out<'_>, to: impl IntoIterator<Item = Asker>, answer: &Answer) {
+        to.into_iter().for_each(|asker| self.reply(out, asker, answer));
     }
 
     pub(super) fn reply(&mut self, out: Out<'_>, asker: Asker, answer: &Answer) {
-        let header = match asker {
-            Asker::Client(link, reqid) if self.clients.has(link) => self.state.header(Pnn(0), reqid),
-            Asker::Client(..) => return,
-            Asker::Node(pnn, reqid) => self.state.header(pnn, reqid),
-            Asker::Own(ticket) => {
-                let heard = Heard { status: answer.status, data: answer.data.clone() };
-                return self.self_messages.push_back(SelfMessage::Answer(ticket, self.state.own(), heard));
-            }
-        };
-        let mut bytes = out.buffer();
-        wire::encode_reply(&header, answer.status, &answer.data, answer.error, &mut bytes);
+        let Answer { status, ref data, error } = *answer;
+        let write = |header, bytes: &mut Vec<u8>| wire::encode_reply(&header, status, data, error, bytes);
         match asker {
-            Asker::Client(link, _) => self.send_client(out, link, bytes),
-            Asker::Node(pnn, _) => match self.links.outgoing(pnn) {
-                Some(link) => self.send_node(out, link, bytes),
-                None => self.send_later(out, pnn, bytes),
-            },
-            Asker::Own(_) => {}
+            Asker::Client(link, reqid) => self.send_client(out, link, reqid, write),
+            Asker::Node(pnn, reqid) if self.links.outgoing(pnn).is_some() => {
+                self.send_node(out, pnn, reqid, write);
+            }
+            Asker::Node(pnn, reqid) => {
+                let mut bytes = out.buffer();
+                write(self.state.header(pnn, reqid), &mut bytes);
+                self.send_later(out, pnn, bytes);
+            }
+            Asker::Own(ticket) => {
+                let heard = Heard { status, data: data.clone() };
+                self.self_messages.push_back(SelfMessage::Answer(ticket, self.state.own(), heard));
+            }
         }
     }
 

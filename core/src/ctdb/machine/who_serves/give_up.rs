@@ -62,10 +62,8 @@ impl Daemon {
 
     /// Answers all takes that wait for an address.
     pub(super) fn answer_takes(&mut self, out: Out<'_>, address: IpAddr, answer: &Answer) {
-        let waiting: Vec<_> = self.takes.extract_if(.., |(of, _)| *of == address).collect();
-        for (_, asker) in waiting {
-            self.reply(out, asker, answer);
-        }
+        let askers = self.end_takes(address);
+        self.reply_all(out, askers, answer);
     }
 
     /// Remembers which leader placed an address. One that leads no more counts: its orders may have
@@ -174,9 +172,8 @@ impl Daemon {
         let holder = waiting.last().map_or(holder, |(_, _, holder)| *holder);
         // An asker that hears of success gives the address to another node.
         let gone = if self.is_wanted_back(address) { Answer::OVERRIDDEN } else { Answer::OK };
-        for (_, asker, _) in waiting {
-            self.reply_if(out, asker, &if still_there { Answer::REFUSED } else { gone.clone() });
-        }
+        let askers = waiting.into_iter().filter_map(|(_, asker, _)| asker);
+        self.reply_all(out, askers, &if still_there { Answer::REFUSED } else { gone.clone() });
         match self.addresses.release_ended(me, address, holder, still_there) {
             Released::Done { .. } => {
                 out.notice(Notice::Released { address, holder });

@@ -123,12 +123,12 @@ impl Daemon {
         let late: Vec<IpAddr> =
             self.placement.since.extract_if(.., late).map(|(address, _)| address).collect();
         for address in late {
-            let waiting: Vec<_> = self.takes.extract_if(.., |(of, _)| *of == address).collect();
+            let waiting = self.end_takes(address);
             if !waiting.is_empty() {
                 self.placement.want_no_more(address);
                 self.placement.ordered.remove(&address);
             }
-            waiting.into_iter().for_each(|(_, asker)| self.reply(out, asker, &Answer::REFUSED));
+            self.reply_all(out, waiting, &Answer::REFUSED);
         }
     }
 

@@ -122,8 +122,7 @@ impl Daemon {
         if !self.is_wanted_back(address) {
             return self.answer_takes(out, address, &Answer::REFUSED);
         }
-        let waiting: Vec<_> = self.takes.extract_if(.., |(of, _)| *of == address).collect();
-        for (_, asker) in waiting {
+        for asker in self.end_takes(address) {
             if let Some(answer) = self.serve(now, out, Some(asker), (self.state.own(), address)) {
                 self.reply(out, asker, &answer);
             }
@@ -149,7 +148,7 @@ impl Daemon {
         } else {
             self.updated(now, out, address, status);
         }
-        self.reply_if(out, asker, &Answer::status(status));
+        self.reply_all(out, asker, &Answer::status(status));
         self.release_what_came(now, out, address);
     }
 
@@ -187,7 +186,7 @@ impl Daemon {
         let waiting: Vec<_> = self.releases.extract_if(.., |(of, ..)| *of == address).collect();
         for (_, asker, holder) in waiting {
             if let Some(answer) = self.give_up(now, out, asker, address, holder) {
-                self.reply_if(out, asker, &answer);
+                self.reply_all(out, asker, &answer);
             }
         }
         let unfit = self.config.fixes.wait_for_changes
