@@ -2,12 +2,16 @@
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
+use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use super::machine::Ctdb;
 use super::pending_requests::{Asker, Ticket};
-use crate::host::{Job, Placed};
+use crate::host::{FileError, Job, Placed};
 use crate::machine::{Effect, JobId, Outbox};
+
+/// What came of reading a file.
+pub(super) type FileRead = Result<Vec<u8>, FileError>;
 
 /// What a job is for.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -36,7 +36,6 @@ mod recovery_triggers;
 mod reported_troubles;
 mod self_messages;
 mod simulated_databases;
-mod startup;
 mod state;
 mod statistics;
 mod subscribers;

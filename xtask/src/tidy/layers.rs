@@ -82,12 +82,6 @@ const TABLE: &[Row] = &[
     Row { module: "ctdb::jobs", may: &[BELOW, SHARED, &["ctdb::machine"]] },
     // The context names the machine, whose outbox it is.
     Row { module: "ctdb::context", may: &[BELOW, SHARED, &["ctdb::machine"]] },
-    // Dialling again and listening for the first time name the same port; what is served is read
-    // against what the kernel has.
-    Row {
-        module: "ctdb::startup",
-        may: &[BELOW, SHARED, &["ctdb::node_links", "ctdb::public_addresses", "ctdb::kernel_addresses"]],
-    },
     // What the host reports of its kernel, kept; the addresses are checked against it.
     Row { module: "ctdb::kernel_addresses", may: &[BELOW] },
     Row { module: "ctdb::public_addresses", may: &[BELOW, SHARED, &["ctdb::kernel_addresses"]] },

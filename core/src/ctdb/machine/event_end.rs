@@ -3,10 +3,10 @@
 use super::super::control_answers::Answer;
 use super::super::events::{Ended, Event};
 use super::super::jobs::Purpose;
-use super::super::notice::{Notice, StartRefusal};
+use super::super::notice::StartRefusal;
 use super::super::types::RunState;
 use super::event_start::After;
-use super::{Daemon, EXIT_CONFIG, Out};
+use super::{Daemon, Out};
 use crate::time::Instant;
 
 impl Daemon {
@@ -27,7 +27,7 @@ impl Daemon {
                 self.notify("init", now, out);
                 match &self.config.node_list_file {
                     Some(file) => self.jobs.read_file(out, Purpose::KeptList, file),
-                    None if self.config.leases_only() => self.begin_as_node(now, out),
+                    None if self.config.leases_only() => self.begin_as_node(out),
                     None => self.jobs.read_file(out, Purpose::Boot, &self.config.nodes_file),
                 }
             }
@@ -35,10 +35,7 @@ impl Daemon {
                 self.notify("setup", now, out);
                 self.take_part(now, out);
             }
-            After::Init | After::Setup => {
-                out.notice(Notice::StartRefused(StartRefusal::Event { name: event.name() }));
-                self.exit(out, EXIT_CONFIG);
-            }
+            After::Init | After::Setup => self.refuse_start(out, StartRefusal::Event { name: event.name() }),
             After::Startup => self.startup_ended(now, out, ended),
             After::StartRecovery(asker) => self.reply_all(out, asker, &answer),
             After::Reallocated(asker) => {

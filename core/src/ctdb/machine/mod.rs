@@ -42,6 +42,7 @@ use self::between_daemons::{Access, via};
 use self::daemon::Daemon;
 use self::event_start::After;
 use self::recovery_daemon::RecoveryDaemon;
+use self::start::Boot;
 use self::who_serves::majority::Quorum;
 use super::config::{ClusterConfig, Config, Timing};
 use super::context::{Cx, Wake, cx};
@@ -50,7 +51,6 @@ use super::events::Event;
 use super::files::nodes::Nodes;
 use super::jobs::Purpose;
 use super::notice::{DropCause, FlagsCause, Notice, Stop, Unanswered};
-use super::startup::{self, Boot};
 use super::wire::ReplyData;
 use crate::host::{Done, Fact, Job, LockNews};
 use crate::machine::{AddressLease, Datagram, Deadline, Depth, Input, JobId, LinkInput, Machine, Outbox};
@@ -83,8 +83,6 @@ pub enum Order {
     Monitor,
 }
 
-/// The exit status of a wrong configuration (`EX_CONFIG`).
-const EXIT_CONFIG: u8 = 78;
 /// The exit status of a node that another version, or its nodes file, drives out.
 const EXIT_FATAL: u8 = 1;
 
@@ -176,8 +174,8 @@ impl Ctdb {
             _ => drop(self.daemon.jobs.ended(job)),
         }
         match (purpose, done) {
-            (Purpose::Boot, Done::Read(read)) => self.daemon.nodes_read(now, out, &read),
-            (Purpose::KeptList, Done::Read(read)) => self.daemon.kept_list_read(now, out, read),
+            (Purpose::Boot, Done::Read(read)) => self.daemon.nodes_read(out, read),
+            (Purpose::KeptList, Done::Read(read)) => self.daemon.kept_list_read(out, read),
             (Purpose::KeepList(name), Done::Wrote(wrote)) => self.list_kept(now, out, name, wrote),
             (Purpose::Reload(reloader), Done::Read(read)) => {
                 self.daemon.nodes_reread(now, out, reloader, read);
@@ -188,9 +186,7 @@ impl Ctdb {
                     .map_or(Answer::REFUSED, |file| control_answers::shown(&file, self.daemon.config.port));
                 self.daemon.reply_all(out, asker, &answer);
             }
-            (Purpose::Addresses, Done::Read(read)) => {
-                self.daemon.addresses_read(now, out, startup::addresses_of(&read));
-            }
+            (Purpose::Addresses, Done::Read(read)) => self.daemon.addresses_read(now, out, read),
             (Purpose::ReloadAddresses(reloader), Done::Read(read)) => {
                 self.daemon.addresses_reloaded(out, reloader, &read);
             }

@@ -1,7 +1,7 @@
 //! From the first event until the node serves: files, ports, the events `setup` and `startup`.
 
 use alloc::string::String;
-use alloc::vec::Vec;
+use core::net::{IpAddr, SocketAddr};
 
 use super::super::clients::{SOCKET, STATUS_SOCKET};
 use super::super::context::{Cx, Wake, cx};
@@ -9,18 +9,19 @@ use super::super::events::{Ended, Event};
 use super::super::files::node_list;
 use super::super::files::nodes::Nodes;
 use super::super::files::public_addresses::PublicAddresses;
-use super::super::jobs::Purpose;
+use super::super::jobs::{FileRead, Purpose};
 use super::super::keepalive::Keepalive;
 use super::super::node_links::BUS;
 use super::super::notice::{Notice, StartRefusal};
+use super::super::plant;
 use super::super::public_addresses::Addresses;
-use super::super::startup;
-use super::super::types::{Generation, NodeFlags, RecoveryMode, RunState};
+use super::super::types::{Generation, NodeFlags, Pnn, RecoveryMode, RunState};
 use super::super::wire::RequestData;
 use super::event_start::After;
-use super::{Daemon, EXIT_CONFIG, Out};
+use super::{Daemon, Out};
 use crate::host::FileError;
 use crate::machine::{Effect, Endpoint, PortId, Why};
+use crate::text::Problems;
 use crate::time::{Duration, Instant};
 
 /// How often a node looks whether it may start up.
@@ -32,20 +33,46 @@ const STARTUP_AGAIN: Duration = Duration::from_secs(5);
 /// How much longer than `RerecoveryTimeout` a node waits after its recovery.
 const STARTUP_MARGIN: Duration = Duration::from_secs(3);
 
+/// The exit status of a wrong configuration (`EX_CONFIG`).
+const EXIT_CONFIG: u8 = 78;
+
+/// How far the search for our own number has come.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) enum Boot {
+    /// Nothing has happened yet.
+    #[default]
+    Unborn,
+    /// The nodes file is being read.
+    Reading,
+    /// Listening on this node's address was asked for.
+    Trying(Pnn),
+    /// We know who we are.
+    Done,
+}
+
+/// How many problems a file has, and the line of the first.
+fn summed_up(problems: &Problems) -> (u32, u32) {
+    (problems.len() as u32, problems.iter().next().map_or(0, |problem| problem.line as u32))
+}
+
 impl Daemon {
+    pub(super) fn refuse_start(&mut self, out: Out<'_>, refusal: StartRefusal) {
+        out.notice(Notice::StartRefused(refusal));
+        self.exit(out, EXIT_CONFIG);
+    }
+
     /// The nodes file was read: who are we?
-    pub(super) fn nodes_read(&mut self, now: Instant, out: Out<'_>, read: &Result<Vec<u8>, FileError>) {
-        let step = match startup::nodes_of(read) {
-            Ok(nodes) => {
-                startup::nodes_known(&mut self.boot, &mut cx!(self, now, out), &mut self.state, nodes)
-            }
-            Err(refusal) => startup::Step::Refused(refusal),
-        };
-        self.boot_step(now, out, step);
+    pub(super) fn nodes_read(&mut self, out: Out<'_>, read: FileRead) {
+        let Ok(text) = read else { return self.refuse_start(out, StartRefusal::NoNodesFile) };
+        match Nodes::parse(&text).map_err(|problems| summed_up(&problems)) {
+            Ok(nodes) => self.nodes_known(out, nodes),
+            Err((problems, line)) => self.refuse_start(out, StartRefusal::BadNodesFile { problems, line }),
+        }
     }
 
     /// The list was read that this node kept when it last ran.
-    pub(super) fn kept_list_read(&mut self, now: Instant, out: Out<'_>, read: Result<Vec<u8>, FileError>) {
+    pub(super) fn kept_list_read(&mut self, out: Out<'_>, read: FileRead) {
         let line = match read.as_deref().map(|text| node_list::parse(&String::from_utf8_lossy(text))) {
             Ok(Ok(list)) => {
                 self.kept_list = Some(list);
@@ -56,73 +83,110 @@ impl Daemon {
             Err(_) => 1,
         };
         if line > 0 {
-            out.notice(Notice::StartRefused(StartRefusal::BadNodeList { line }));
-            return self.exit(out, EXIT_CONFIG);
+            return self.refuse_start(out, StartRefusal::BadNodeList { line });
         }
-        self.begin_as_node(now, out);
+        self.begin_as_node(out);
     }
 
     /// A node by `standin.toml` finds out who it is. What was in force counts, whatever the file says.
-    pub(super) fn begin_as_node(&mut self, now: Instant, out: Out<'_>) {
+    pub(super) fn begin_as_node(&mut self, out: Out<'_>) {
         let Some(cluster) = &self.config.cluster else { return };
         let file = || Nodes::of(cluster.nodes.iter().copied().map(Some));
-        let nodes = self.kept_list.as_ref().map_or_else(file, node_list::numbered);
-        let step = startup::nodes_known(&mut self.boot, &mut cx!(self, now, out), &mut self.state, nodes);
-        self.boot_step(now, out, step);
+        self.nodes_known(out, self.kept_list.as_ref().map_or_else(file, node_list::numbered));
     }
 
-    fn boot_step(&mut self, now: Instant, out: Out<'_>, step: startup::Step) {
-        match step {
-            startup::Step::Wait => {}
-            startup::Step::Refused(StartRefusal::NoOwnAddress | StartRefusal::NotANode { .. })
-                if self.kept_list.take().is_some() =>
-            {
-                // It has another address since.
-                self.begin_as_node(now, out);
-            }
-            startup::Step::Refused(refusal) => {
-                out.notice(Notice::StartRefused(refusal));
-                self.exit(out, EXIT_CONFIG);
-            }
-            startup::Step::Up(pnn, address) => {
-                self.state.me = Some(pnn);
-                self.links.resize(self.state.nodes.len());
-                self.keepalive.resize(self.state.nodes.len());
-                let mut own = NodeFlags::UNHEALTHY;
-                own.set(NodeFlags::STOPPED, self.config.start_as_stopped);
-                own.set(NodeFlags::PERMANENTLY_DISABLED, self.config.start_as_disabled);
-                if let Some(node) = self.state.node_mut(pnn) {
-                    node.flags = own;
-                }
-                if let Some(time) = self.config.disabled_for {
-                    self.timers.set(Wake::Enable, now + time);
-                }
-                out.notice(Notice::Listening { pnn, address });
-                match &self.config.cluster {
-                    Some(cluster) => self.addresses_read(now, out, Ok(cluster.addresses.clone())),
-                    None => self.jobs.read_file(out, Purpose::Addresses, &self.config.public_addresses_file),
-                }
-            }
+    /// The nodes are known: adopt them, and listen on the configured address or the first one.
+    fn nodes_known(&mut self, out: Out<'_>, nodes: Nodes) {
+        self.state.adopt(plant::read(self.config.plants, nodes));
+        let Some(address) = self.config.listen else { return self.listen_from(out, Pnn(0)) };
+        match self.state.find(address) {
+            Some(pnn) => self.listen_from(out, pnn),
+            None => self.not_listed(out, StartRefusal::NotANode { address }),
         }
     }
 
-    /// The public addresses are known: hear clients, dial the nodes, run `setup`.
-    pub(super) fn addresses_read(
-        &mut self,
-        now: Instant,
-        out: Out<'_>,
-        read: Result<PublicAddresses, StartRefusal>,
-    ) {
-        match read.and_then(|file| startup::placeable(file, &self.kernel)) {
-            Ok(file) => {
-                self.addresses = Addresses::load(&file);
-                self.as_read.addresses = file;
+    /// Tries to listen on the first address from a number on, in file order.
+    fn listen_from(&mut self, out: Out<'_>, first: Pnn) {
+        let mut left = self.state.all().skip(first.0 as usize);
+        let Some((pnn, address)) = left.find_map(|pnn| Some((pnn, self.state.address(pnn)?))) else {
+            return self.not_listed(out, StartRefusal::NoOwnAddress);
+        };
+        self.boot = Boot::Trying(pnn);
+        out.push(Effect::Listen { port: BUS, on: Endpoint::Tcp(SocketAddr::new(address, self.config.port)) });
+    }
+
+    /// This host is none of the nodes. If they are those of a kept list, it has another address since.
+    fn not_listed(&mut self, out: Out<'_>, refusal: StartRefusal) {
+        match self.kept_list.take() {
+            Some(_) => self.begin_as_node(out),
+            None => self.refuse_start(out, refusal),
+        }
+    }
+
+    /// The driver's answer to a wish to listen.
+    pub(super) fn port(&mut self, now: Instant, out: Out<'_>, port: PortId, answer: Result<Endpoint, Why>) {
+        let pnn = match self.boot {
+            _ if port != BUS => self.state.own(),
+            Boot::Trying(pnn) => pnn,
+            Boot::Unborn | Boot::Reading | Boot::Done => return,
+        };
+        let Some(address) = self.state.address(pnn) else { return };
+        let searches = port == BUS && self.config.listen.is_none();
+        match answer {
+            Ok(_) if port != BUS => {}
+            // With `net.ipv4.ip_nonlocal_bind` every address can be listened on, other hosts' too.
+            Ok(_) if searches && !self.kernel.is_local(address) => {
+                out.push(Effect::Unlisten { port: BUS });
+                self.listen_from(out, Pnn(pnn.0 + 1));
             }
-            Err(refusal) => {
-                out.notice(Notice::StartRefused(refusal));
-                return self.exit(out, EXIT_CONFIG);
+            Ok(_) => self.listening(now, out, pnn, address),
+            Err(_) if searches => self.listen_from(out, Pnn(pnn.0 + 1)),
+            Err(why) => self.refuse_start(out, StartRefusal::CannotListen { address, why }),
+        }
+    }
+
+    /// We are this node.
+    fn listening(&mut self, now: Instant, out: Out<'_>, pnn: Pnn, address: IpAddr) {
+        self.boot = Boot::Done;
+        self.state.me = Some(pnn);
+        self.links.resize(self.state.nodes.len());
+        self.keepalive.resize(self.state.nodes.len());
+        if let Some(node) = self.state.node_mut(pnn) {
+            node.flags = NodeFlags::UNHEALTHY;
+            node.flags.set(NodeFlags::STOPPED, self.config.start_as_stopped);
+            node.flags.set(NodeFlags::PERMANENTLY_DISABLED, self.config.start_as_disabled);
+        }
+        if let Some(time) = self.config.disabled_for {
+            self.timers.set(Wake::Enable, now + time);
+        }
+        out.notice(Notice::Listening { pnn, address });
+        match &self.config.cluster {
+            Some(cluster) => self.addresses_known(now, out, cluster.addresses.clone()),
+            None => self.jobs.read_file(out, Purpose::Addresses, &self.config.public_addresses_file),
+        }
+    }
+
+    /// The public addresses file was read; no file means no addresses.
+    pub(super) fn addresses_read(&mut self, now: Instant, out: Out<'_>, read: FileRead) {
+        match read.map(|text| PublicAddresses::parse(&text).map_err(|problems| summed_up(&problems))) {
+            Ok(Ok(file)) => self.addresses_known(now, out, file),
+            Ok(Err((problems, line))) => {
+                self.refuse_start(out, StartRefusal::BadAddressesFile { problems, line });
+            }
+            Err(FileError::Missing) => self.addresses_known(now, out, PublicAddresses::default()),
+            Err(_) => self.refuse_start(out, StartRefusal::NoAddressesFile),
+        }
+    }
+
+    /// The public addresses are known: if this host has their interfaces, hear clients, dial the nodes, run `setup`.
+    fn addresses_known(&mut self, now: Instant, out: Out<'_>, file: PublicAddresses) {
+        for entry in file.entries() {
+            if !entry.interfaces.iter().all(|name| self.kernel.has_interface(name)) {
+                return self.refuse_start(out, StartRefusal::NoInterface { address: entry.address });
             }
         }
+        self.addresses = Addresses::load(&file);
+        self.as_read.addresses = file;
         out.push(Effect::Listen { port: SOCKET, on: Endpoint::Unix(self.config.socket.clone()) });
         if let Some(socket) = &self.config.status_socket {
             out.push(Effect::Listen { port: STATUS_SOCKET, on: Endpoint::Unix(socket.clone()) });
@@ -132,18 +196,6 @@ impl Daemon {
         }
         self.reach(out, RunState::Setup);
         self.run_event(now, out, Event::Setup, After::Setup);
-    }
-
-    pub(super) fn port(&mut self, now: Instant, out: Out<'_>, port: PortId, answer: Result<Endpoint, Why>) {
-        if port == BUS {
-            let answer = answer.map(|_| ());
-            let mut cx = cx!(self, now, out);
-            let step = startup::port_answer(&mut self.boot, &mut cx, &self.state, &self.kernel, answer);
-            self.boot_step(now, out, step);
-        } else if let (Err(why), Some(address)) = (answer, self.state.address(self.state.own())) {
-            out.notice(Notice::StartRefused(StartRefusal::CannotListen { address, why }));
-            self.exit(out, EXIT_CONFIG);
-        }
     }
 
     pub(super) fn reach(&mut self, out: Out<'_>, to: RunState) {
