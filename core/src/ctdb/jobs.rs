@@ -67,6 +67,13 @@ pub(super) enum Reloader {
     Control(Option<Asker>),
 }
 
+impl Reloader {
+    /// The asker, if it waits for an answer.
+    pub(super) const fn asker(self) -> Option<Asker> {
+        if let Self::Control(asker) = self { asker } else { None }
+    }
+}
+
 /// The jobs under way.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

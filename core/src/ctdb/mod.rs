@@ -26,7 +26,6 @@ mod machine;
 mod monitor;
 pub mod moves;
 mod node_links;
-mod nodes_reload;
 pub mod notice;
 mod pending_requests;
 pub mod plant;

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use super::super::context::Wake;
 use super::super::events::{Ended, Event};
 use super::super::files::script_options::partially_online;
-use super::super::jobs::Purpose;
+use super::super::jobs::{FileRead, Purpose};
 use super::super::monitor::{self, Health, SHORTEST};
 use super::super::notice::{By, FlagsCause, Notice};
 use super::super::pending_requests::Task;
@@ -15,7 +15,6 @@ use super::super::types::{NodeFlags, RunState};
 use super::super::wire::{NodeFlagChange, ReplyData, RequestData};
 use super::event_start::After;
 use super::{Daemon, Out};
-use crate::host::FileError;
 use crate::time::{Duration, Instant};
 
 /// When a monitor event that had to make way is tried again, if that fix is on: out of step with
@@ -89,13 +88,8 @@ impl Daemon {
         }
     }
 
-    pub(super) fn script_options_read(
-        &mut self,
-        now: Instant,
-        out: Out<'_>,
-        read: &Result<Vec<u8>, FileError>,
-    ) {
-        let enough = read.as_ref().is_ok_and(|file| partially_online(file));
+    pub(super) fn script_options_read(&mut self, now: Instant, out: Out<'_>, read: FileRead) {
+        let enough = read.is_ok_and(|file| partially_online(&file));
         self.monitored(now, out, if enough { Ended::Ok } else { Ended::Failed });
     }
 

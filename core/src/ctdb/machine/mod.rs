@@ -188,7 +188,7 @@ impl Ctdb {
             }
             (Purpose::Addresses, Done::Read(read)) => self.daemon.addresses_read(now, out, read),
             (Purpose::ReloadAddresses(reloader), Done::Read(read)) => {
-                self.daemon.addresses_reloaded(out, reloader, &read);
+                self.daemon.addresses_reloaded(out, reloader, read);
             }
             (Purpose::HomeNodes(ticket), Done::Read(read)) => {
                 self.recovery.homes_read(via!(self, now, out), ticket, read);
@@ -203,7 +203,7 @@ impl Ctdb {
                 let answer = read.map_or(Answer::REFUSED, |told| Answer::data(ReplyData::Raw(told)));
                 self.daemon.reply_all(out, asker, &answer);
             }
-            (Purpose::ScriptOptions, Done::Read(read)) => self.daemon.script_options_read(now, out, &read),
+            (Purpose::ScriptOptions, Done::Read(read)) => self.daemon.script_options_read(now, out, read),
             (Purpose::ReloadTunables, Done::Read(read)) => self.daemon.tunables_reloaded(out, read),
             (Purpose::ChangeAddress(place, adds), Done::Address(done)) => {
                 self.daemon.address_changed(now, (place, adds), done, out);

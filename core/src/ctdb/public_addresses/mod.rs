@@ -26,7 +26,7 @@ mod tickles;
 mod tracked;
 
 pub(super) use self::by_lease::Arrived;
-pub(super) use self::change::Deleted;
+pub(super) use self::change::{Deleted, Reloaded};
 pub(super) use self::check::{Snapshot, Wrong};
 pub(super) use self::release::{Release, Released};
 pub(super) use self::take::{Refused, Takeover, Took, Updated};

@@ -2,11 +2,10 @@
 //! of the deterministic allocation.
 
 use alloc::boxed::Box;
-use alloc::vec::Vec;
 
 use super::super::super::files::home_nodes::{self, HomeNodes};
 use super::super::super::ipalloc::Algorithm;
-use super::super::super::jobs::Purpose;
+use super::super::super::jobs::{FileRead, Purpose};
 use super::super::super::notice::{BadFile, FileFault, Notice};
 use super::super::super::pending_requests::Ticket;
 use super::{Access, RecoveryDaemon};
@@ -26,7 +25,7 @@ impl RecoveryDaemon {
     }
 
     /// The file was read.
-    pub(super) fn home_nodes_read(&mut self, via: &mut Access<'_>, read: Result<Vec<u8>, FileError>) {
+    pub(super) fn home_nodes_read(&mut self, via: &mut Access<'_>, read: FileRead) {
         // It is read for every run, and what is wrong with it told once.
         let read = Some(read);
         if via.daemon.as_read.home_nodes != read {

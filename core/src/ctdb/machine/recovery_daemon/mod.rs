@@ -16,16 +16,16 @@ mod takeover_run;
 use self::leader_election::Election;
 use self::rounds::{Rounds, Stage};
 use super::super::context::Wake;
+use super::super::jobs::FileRead;
 use super::super::notice::Credit;
 use super::super::pending_requests::{Task, Ticket};
 use super::super::self_messages::Heard;
 use super::super::types::{Pnn, SrvId};
 use super::super::wire::{MessageData, RecordBuffer, ReplyData};
 use super::between_daemons::Access;
-use crate::host::{FileError, LockNews};
+use crate::host::LockNews;
 use crate::machine::JobId;
 use crate::rng::Rng;
-use alloc::vec::Vec;
 
 /// The streams of random numbers that generations are drawn from, and where the numbers of record streams
 /// begin.
@@ -108,12 +108,7 @@ impl RecoveryDaemon {
     }
 
     /// The file that says where addresses are at home was read.
-    pub(super) fn homes_read(
-        &mut self,
-        via: &mut Access<'_>,
-        ticket: Ticket,
-        read: Result<Vec<u8>, FileError>,
-    ) {
+    pub(super) fn homes_read(&mut self, via: &mut Access<'_>, ticket: Ticket, read: FileRead) {
         self.home_nodes_read(via, read);
         let (me, heard) = (via.daemon.state.own(), Heard { status: 0, data: ReplyData::Empty });
         self.round_answer(via, me, ticket, heard);

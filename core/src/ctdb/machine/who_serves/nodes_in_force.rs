@@ -5,11 +5,10 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 
-use super::super::super::context::{Cx, Wake, cx};
 use super::super::super::files::node_list::{numbered, write};
 use super::super::super::files::nodes::Nodes;
 use super::super::super::jobs::Purpose;
-use super::super::super::notice::{Notice, Unanswered};
+use super::super::super::notice::Notice;
 use super::super::super::types::Pnn;
 use super::super::{Ctdb, Daemon, Out};
 use super::lease_paths::LeasePaths;
@@ -32,12 +31,7 @@ impl Daemon {
         // It has come to a cluster: what its numbers meant is over.
         let own = self.state.node(self.state.own()).copied();
         for pnn in self.state.all() {
-            self.links.drop_peer(&mut cx!(self, now, out), pnn);
-            self.timers.cancel(Wake::Redial(pnn));
-            self.keepalive.forget(pnn);
-            for lost in self.requests.take_to(pnn) {
-                self.unanswered(out, lost, Unanswered::Died);
-            }
+            self.hang_up(now, out, pnn);
         }
         self.state.adopt(nodes);
         self.state.me = Some(me);
@@ -48,12 +42,7 @@ impl Daemon {
         self.lease_words = LeaseWords::default();
         self.placement.forget_nodes();
         self.addresses.forget_holders();
-        self.links.resize(self.state.nodes.len());
-        self.keepalive.resize(self.state.nodes.len());
-        for pnn in self.state.all() {
-            self.links.dial(&mut cx!(self, now, out), &self.state, pnn);
-        }
-        self.prompt();
+        self.dial_new(now, out, self.state.all());
     }
 }
 

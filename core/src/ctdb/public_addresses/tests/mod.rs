@@ -17,7 +17,6 @@ use super::super::kernel_addresses::Kernel;
 use super::super::notice::AddRefused;
 use super::super::types::Pnn;
 use super::super::wire::{Connection, WireAddr};
-use super::change::Reloaded;
 use super::take::Refused;
 use super::*;
 use crate::host::{Fact, Job, Placed};
