@@ -105,9 +105,8 @@ mod tests {
 
     /// n0 of three, the last of them deleted.
     fn cluster() -> State {
-        let mut state = State::new();
+        let mut state = State { me: Some(Pnn(0)), ..State::default() };
         state.adopt(Nodes::parse(b"10.0.0.1\n10.0.0.2\n#10.0.0.3\n").expect("three nodes"));
-        state.me = Some(Pnn(0));
         state.node_mut(Pnn(0)).expect("it").flags = NodeFlags::empty();
         state
     }

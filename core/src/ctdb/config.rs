@@ -327,41 +327,29 @@ pub struct Fixes {
 
 impl Fixes {
     /// Every fix.
-    pub const ALL: Self = Self {
-        patient_redial: true,
-        redial_unanswered: true,
-        both_links: true,
-        check_source: true,
-        keep_nodes: true,
-        watch_kernel: true,
-        prompt_rounds: true,
-        announce_kept: true,
-        run_after_change: true,
-        wait_for_changes: true,
-        calm_start: true,
-        offer_when_ready: true,
-        ask_for_databases: true,
-        holder_leads: true,
-        leave_nothing: true,
-    };
+    pub const ALL: Self = Self::each(true);
     /// As ctdbd; but for a bad frame, which costs its sender the link in any case and kills ctdbd.
-    pub const NONE: Self = Self {
-        patient_redial: false,
-        redial_unanswered: false,
-        both_links: false,
-        check_source: false,
-        keep_nodes: false,
-        watch_kernel: false,
-        prompt_rounds: false,
-        announce_kept: false,
-        run_after_change: false,
-        wait_for_changes: false,
-        calm_start: false,
-        offer_when_ready: false,
-        ask_for_databases: false,
-        holder_leads: false,
-        leave_nothing: false,
-    };
+    pub const NONE: Self = Self::each(false);
+
+    const fn each(on: bool) -> Self {
+        Self {
+            patient_redial: on,
+            redial_unanswered: on,
+            both_links: on,
+            check_source: on,
+            keep_nodes: on,
+            watch_kernel: on,
+            prompt_rounds: on,
+            announce_kept: on,
+            run_after_change: on,
+            wait_for_changes: on,
+            calm_start: on,
+            offer_when_ready: on,
+            ask_for_databases: on,
+            holder_leads: on,
+            leave_nothing: on,
+        }
+    }
 }
 
 #[cfg(test)]

@@ -36,15 +36,17 @@ pub(super) struct Monitor {
     timeouts: u32,
 }
 
-impl Monitor {
-    /// As it is when the `startup` event has succeeded.
-    pub(super) const fn new() -> Self {
+/// As it is when the `startup` event has succeeded.
+impl Default for Monitor {
+    fn default() -> Self {
         Self { wait: FIRST, next: FIRST, timeouts: 0 }
     }
+}
 
+impl Monitor {
     /// Begins anew: the `startup` event has succeeded.
-    pub(super) const fn restart(&mut self) {
-        *self = Self::new();
+    pub(super) fn restart(&mut self) {
+        *self = Self::default();
     }
 
     /// How long to wait: from the end of an event, or from where one was due and could not run.
@@ -97,7 +99,7 @@ mod tests {
     /// A node that begins well or not: what each event made of its health, and the waits.
     fn run(mut unhealthy: bool, events: &[Ended]) -> (Vec<Health>, Vec<u64>) {
         let tunables = Tunables::default();
-        let mut monitor = Monitor::new();
+        let mut monitor = Monitor::default();
         let mut waits = [monitor.wait().as_secs()].to_vec();
         let healths = events.iter().map(|&ended| {
             let health = monitor.ended(&tunables, ended, unhealthy);
@@ -160,11 +162,11 @@ mod tests {
 
     #[test]
     fn a_start_begins_the_rhythm_anew() {
-        let mut monitor = Monitor::new();
+        let mut monitor = Monitor::default();
         assert_eq!(monitor.ended(&Tunables::default(), Ended::Ok, true), Health::BecameHealthy);
-        assert_ne!(monitor, Monitor::new());
+        assert_ne!(monitor, Monitor::default());
         monitor.restart();
-        assert_eq!(monitor, Monitor::new());
+        assert_eq!(monitor, Monitor::default());
     }
 
     #[test]
@@ -172,7 +174,7 @@ mod tests {
         for (interval, waits) in [(3, [5, 3, 3]), (0, [5, 1, 1])] {
             let mut tunables = Tunables::default();
             assert!(tunables.set("MonitorInterval", interval).is_ok());
-            let mut monitor = Monitor::new();
+            let mut monitor = Monitor::default();
             let mut wait = |unhealthy| {
                 let _ = monitor.ended(&tunables, Ended::Ok, unhealthy);
                 monitor.wait().as_secs()
@@ -183,10 +185,8 @@ mod tests {
 
     #[test]
     fn nothing_is_monitored_in_a_recovery_or_before_the_start_is_over() {
-        let mut state = State::new();
+        let mut state = State { me: Some(Pnn(0)), runstate: RunState::Running, ..State::default() };
         state.adopt(Nodes::parse(b"10.0.0.1\n").expect("one node"));
-        state.me = Some(Pnn(0));
-        state.runstate = RunState::Running;
         state.recovery_mode = RecoveryMode::Normal;
         for (flags, may) in [
             (NodeFlags::empty(), true),

@@ -126,11 +126,13 @@ const LAST: u32 = 0x7fff_ffff;
 /// Questions under way at a time. (Our limit.)
 const WINDOW_MAX: usize = 1 << 17;
 
-impl Requests {
-    pub(super) const fn new() -> Self {
+impl Default for Requests {
+    fn default() -> Self {
         Self { first: FIRST, window: VecDeque::new(), armed: None }
     }
+}
 
+impl Requests {
     /// How many are under way.
     pub(super) fn count(&self) -> usize {
         self.window.iter().flatten().count()

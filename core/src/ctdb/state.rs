@@ -66,8 +66,8 @@ pub(super) struct State {
     pub(super) born: Instant,
 }
 
-impl State {
-    pub(super) fn new() -> Self {
+impl Default for State {
+    fn default() -> Self {
         Self {
             me: None,
             nodes: Vec::new(),
@@ -86,7 +86,9 @@ impl State {
             born: Instant::START,
         }
     }
+}
 
+impl State {
     /// Our number; only asked once the node listens.
     pub(super) fn own(&self) -> Pnn {
         self.me.expect("nothing is sent before the node knows its number")

@@ -118,6 +118,12 @@ impl Generation {
     pub const INVALID: Self = Self(1);
 }
 
+impl Default for Generation {
+    fn default() -> Self {
+        Self::INVALID
+    }
+}
+
 impl fmt::Display for Generation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:08x}", self.0)

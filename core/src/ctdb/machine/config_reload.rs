@@ -32,7 +32,7 @@ use crate::host::FileError;
 use crate::time::Instant;
 
 /// What files said when they were last read. (Of the nodes file the state keeps it.)
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct AsRead {
     pub(super) addresses: PublicAddresses,
@@ -44,7 +44,7 @@ pub(super) struct AsRead {
 impl AsRead {
     /// At birth the tunables are as their file says.
     pub(super) fn born(tunables: Tunables) -> Self {
-        Self { addresses: PublicAddresses::default(), tunables, home_nodes: None }
+        Self { tunables, ..Self::default() }
     }
 }
 

@@ -44,7 +44,7 @@ use crate::time::{Duration, Instant};
 use crate::timers::Timers;
 
 /// What ctdbd runs in its main process.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Daemon {
     pub(super) config: Config,
@@ -159,63 +159,8 @@ impl Daemon {
         }
         let kernel = if config.test_mode { Kernel::blind() } else { Kernel::default() };
         let as_read = AsRead::born(config.tunables.clone());
-        let (rules, leases_only) = (Rules::new(config.quorum), config.leases_only());
-        Self {
-            config,
-            state: State::new(),
-            boot: Boot::Unborn,
-            links: Links::default(),
-            keepalive: Keepalive::default(),
-            requests: Requests::new(),
-            clients: Clients::default(),
-            subscribers: Subscribers::default(),
-            tunnels: Tunnels::default(),
-            counters: Counters::default(),
-            databases: Databases::default(),
-            roles: Roles::default(),
-            store: Store::default(),
-            kernel,
-            addresses: Addresses::default(),
-            as_read,
-            proposal: None,
-            events: Events::default(),
-            monitor: Monitor::new(),
-            standing: Standing::default(),
-            lock_names: Vec::new(),
-            interfaces_seen: None,
-            conflicts: Vec::new(),
-            monitor_rerun_at: None,
-            link_lost: false,
-            serves_last: false,
-            missed: SortedMap::new(),
-            put_back: SortedMap::new(),
-            told: Told::default(),
-            takes: Vec::new(),
-            releases: Vec::new(),
-            arp_requests: VecDeque::new(),
-            announced: Generation::INVALID,
-            rejoined: None,
-            leaving: None,
-            stopping: None,
-            ended: VecDeque::new(),
-            self_messages: SelfMessages::new(),
-            serial: 0,
-            prompted: false,
-            changed: false,
-            lost: Vec::new(),
-            forgiven: Vec::new(),
-            ending: None,
-            could_lead_since: TimeVal::default(),
-            timers: Timers::new(),
-            jobs: Jobs::default(),
-            rules,
-            elections_rest: leases_only,
-            lease_words: LeaseWords::default(),
-            on_this_host: OnThisHost::default(),
-            placement: Placement::default(),
-            kept_list: None,
-            over: false,
-        }
+        let (rules, elections_rest) = (Rules::new(config.quorum), config.leases_only());
+        Self { config, kernel, as_read, rules, elections_rest, ..Self::default() }
     }
 
     pub(super) fn can_lead(&self) -> bool {

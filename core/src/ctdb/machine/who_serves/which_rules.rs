@@ -48,13 +48,16 @@ pub(in super::super) struct Lease {
     pub(in super::super) serves: BTreeSet<IpAddr>,
 }
 
+impl Default for Rules {
+    fn default() -> Self {
+        Self::TakeoverRuns { leases: None }
+    }
+}
+
 impl Rules {
     /// Those that a node starts with.
-    pub(in super::super) const fn new(leases: Option<Timing>) -> Self {
-        match leases {
-            Some(timing) => Self::by_lease(timing),
-            None => Self::TakeoverRuns { leases: None },
-        }
+    pub(in super::super) fn new(leases: Option<Timing>) -> Self {
+        leases.map_or_else(Self::default, Self::by_lease)
     }
 
     const fn by_lease(timing: Timing) -> Self {
