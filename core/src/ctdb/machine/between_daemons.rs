@@ -4,7 +4,7 @@ use super::daemon::Daemon;
 use super::{Ctdb, Out};
 use crate::time::Instant;
 
-/// What the recovery daemon has of the daemon while it handles something.
+/// What the recovery daemon, or the quorum of the leases, has of the daemon while it handles something.
 pub(super) struct Access<'a> {
     pub(super) daemon: &'a mut Daemon,
     pub(super) now: Instant,

@@ -1,6 +1,7 @@
 //! How what leases say reaches the other nodes: as datagrams, and where those do not pass by CTDB's own connections
 //! too, on which one lost packet holds up all that follow.
 
+use alloc::vec::Vec;
 use core::cell::OnceCell;
 use core::net::SocketAddr;
 
@@ -9,14 +10,19 @@ use super::super::super::notice::Notice;
 use super::super::super::state::State;
 use super::super::super::types::{Pnn, SrvId};
 use super::super::super::wire::MessageData;
-use super::super::{Ctdb, Daemon, Out};
-use crate::leases::Member;
-use crate::leases::message::{Message, Said, VERSION};
+use super::super::Daemon;
+use super::super::between_daemons::Access;
+use super::majority::Quorum;
+use super::placement::member;
+use crate::leases::message::{Message, Report, Said, VERSION};
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 
 /// For so long counts what a node has said of the datagrams that it misses.
 const WORD: Duration = Duration::from_secs(1);
+
+/// Room for a heartbeat with short lists.
+const USUAL_BYTES: usize = 320;
 
 /// Where datagrams do not pass.
 #[derive(Clone, Debug, Default)]
@@ -83,16 +89,33 @@ impl Daemon {
     }
 }
 
-impl Ctdb {
+impl Quorum {
+    /// What this node says, as it travels to nodes that know version 2.
+    pub(super) fn datagram(&self, me: Pnn, message: &Message) -> Vec<u8> {
+        let mut bytes = Vec::with_capacity(USUAL_BYTES);
+        message.encode(member(me), self.voters, &mut bytes);
+        bytes
+    }
+
+    /// The same to those that may not.
+    pub(super) fn old_datagram(&self, me: Pnn, message: &Message) -> Vec<u8> {
+        let mut old = Vec::with_capacity(USUAL_BYTES);
+        if let Message::Heartbeat { number, asks, term, report, shuns } = message
+            && report.lists.is_none()
+        {
+            let report = Report { lists: Some(self.leases.lists()), ..report.clone() };
+            let whole =
+                Message::Heartbeat { number: *number, asks: *asks, term: *term, report, shuns: *shuns };
+            whole.encode_version_1(member(me), self.voters_1, &mut old);
+        } else {
+            message.encode_version_1(member(me), self.voters_1, &mut old);
+        }
+        old
+    }
+
     /// Sends what leases say to each of these nodes.
-    pub(in super::super) fn send_leases(
-        &mut self,
-        now: Instant,
-        out: Out<'_>,
-        message: &Message,
-        to: impl Fn(Pnn) -> bool,
-    ) {
-        let (Some(quorum), daemon) = (&self.quorum, &mut self.daemon) else { return };
+    pub(super) fn send(&self, via: &mut Access<'_>, message: &Message, to: impl Fn(Pnn) -> bool) {
+        let (now, out, daemon) = (via.now, &mut *via.out, &mut *via.daemon);
         let Some(timing) = daemon.rules.timing() else { return };
         // Before a lease ends for want of datagrams.
         let soon = Duration(timing.lease.0 / 2);
@@ -103,19 +126,19 @@ impl Ctdb {
         for pnn in daemon.state.all().filter(|pnn| to(*pnn)) {
             let Some(peer) = daemon.lease_peer(pnn) else { continue };
             let new = || match &short {
-                None => quorum.datagram(me, message),
-                Some((digest, short)) if quorum.leases.knows_lists(now, Member(pnn.0), *digest) => {
-                    quorum.datagram(me, short)
+                None => self.datagram(me, message),
+                Some((digest, short)) if self.leases.knows_lists(now, member(pnn), *digest) => {
+                    self.datagram(me, short)
                 }
-                Some(_) => whole.get_or_init(|| quorum.datagram(me, message)).clone(),
+                Some(_) => whole.get_or_init(|| self.datagram(me, message)).clone(),
             };
             let both = [
                 (!daemon.config.leases_version_1).then(new),
-                (!quorum.paths.knows_version_2(pnn) && message.has_version_1())
-                    .then(|| old.get_or_init(|| quorum.old_datagram(me, message)).clone()),
+                (!self.paths.knows_version_2(pnn) && message.has_version_1())
+                    .then(|| old.get_or_init(|| self.old_datagram(me, message)).clone()),
             ];
-            let misses = quorum.paths.silent.get(&pnn).is_some_and(|(since, _)| now.since(*since) >= soon);
-            let is_missed = quorum.paths.missed.get(&pnn).is_some_and(|at| now.since(*at) < WORD);
+            let misses = self.paths.silent.get(&pnn).is_some_and(|(since, _)| now.since(*since) >= soon);
+            let is_missed = self.paths.missed.get(&pnn).is_some_and(|at| now.since(*at) < WORD);
             for bytes in both.into_iter().flatten() {
                 if misses || is_missed {
                     let data = [&[u8::from(misses)], &*bytes].concat();
@@ -127,22 +150,21 @@ impl Ctdb {
     }
 
     /// Notes who is connected while none of its datagrams comes, and names it after a while.
-    pub(in super::super) fn look_for_silent(&mut self, now: Instant, out: Out<'_>) {
-        let Some(quorum) = &mut self.quorum else { return };
-        let Daemon { state, config, keepalive, lease_words, .. } = &self.daemon;
+    pub(super) fn look_for_silent(&mut self, via: &mut Access<'_>) {
+        let (now, Daemon { state, config, keepalive, lease_words, .. }) = (via.now, &*via.daemon);
         for pnn in state.all().filter(|pnn| !state.is_me(*pnn)) {
             if !state.is_connected(pnn) || !lease_words.knows_leases(pnn) {
-                quorum.paths.silent.remove(&pnn);
+                self.paths.silent.remove(&pnn);
                 continue;
             }
-            let (since, logged) = quorum.paths.silent.entry(pnn).or_insert((now, false));
+            let (since, logged) = self.paths.silent.entry(pnn).or_insert((now, false));
             // What is noted of a node is at most one interval old: it has spoken since.
             let speaks = now.since(*since) > Keepalive::interval(config) && keepalive.has_heard(pnn);
             if speaks
                 && !core::mem::replace(logged, true)
-                && let Some(at) = self.daemon.lease_peer(pnn)
+                && let Some(at) = via.daemon.lease_peer(pnn)
             {
-                out.notice(Notice::HeartbeatsMissing { pnn, at });
+                via.out.notice(Notice::HeartbeatsMissing { pnn, at });
             }
         }
     }

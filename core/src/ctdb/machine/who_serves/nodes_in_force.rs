@@ -10,6 +10,7 @@ use super::super::super::files::nodes::Nodes;
 use super::super::super::jobs::Purpose;
 use super::super::super::notice::Notice;
 use super::super::super::types::Pnn;
+use super::super::between_daemons::{Access, via};
 use super::super::{Ctdb, Daemon, Out};
 use super::lease_paths::LeasePaths;
 use super::majority::Quorum;
@@ -84,12 +85,10 @@ impl Ctdb {
         if is_all {
             membership.handle(now, from, said.message.clone(), leases, &mut effects);
         } else {
-            let asks = if let Message::Heartbeat { report, .. } = &said.message {
+            let asks = matches!(said.message, Message::Heartbeat { .. });
+            if let Message::Heartbeat { report, .. } = &said.message {
                 membership.heard_from(now, from, (report.word >> FILE_SHIFT) as u32);
-                true
-            } else {
-                false
-            };
+            }
             if said.version == VERSION && said.voters != *voters {
                 membership.met_other_list(now, (from, said.voters), asks, leases, &mut effects);
             }
@@ -144,8 +143,9 @@ impl Ctdb {
                 _ => {}
             }
         }
-        self.lease_effects(now, out, effects);
-        self.follow_list(now, out);
+        let Some(quorum) = &mut self.quorum else { return };
+        quorum.carry_out(via!(self, now, out), effects);
+        quorum.follow_list(&mut self.daemon, now, out);
     }
 
     /// Writes a list to the disk, once the last one is there.
@@ -164,22 +164,22 @@ impl Ctdb {
 
     /// Also one that belongs to no list.
     fn tell_node(&mut self, now: Instant, out: Out<'_>, to: IpAddr, message: &Message) {
+        let Some(quorum) = &self.quorum else { return };
         if let Some(pnn) = self.daemon.state.find(to) {
-            return self.send_leases(now, out, message, |other| other == pnn);
+            return quorum.send(via!(self, now, out), message, |other| other == pnn);
         }
-        if let Some(quorum) = &self.quorum {
-            let peer = SocketAddr::new(to, self.daemon.config.port);
-            out.send_datagram(peer, quorum.datagram(self.daemon.state.own(), message));
-        }
+        let peer = SocketAddr::new(to, self.daemon.config.port);
+        out.send_datagram(peer, quorum.datagram(self.daemon.state.own(), message));
     }
+}
 
+impl Quorum {
     /// The rest of the daemon goes by the list that the leases go by.
-    fn follow_list(&mut self, now: Instant, out: Out<'_>) {
-        let Some(quorum) = &mut self.quorum else { return };
-        let Some(membership) = quorum.membership.as_mut().and_then(|it| it.take_news().then_some(it)) else {
+    fn follow_list(&mut self, daemon: &mut Daemon, now: Instant, out: Out<'_>) {
+        let Some(membership) = &mut self.membership else { return };
+        if !membership.take_news() {
             return;
-        };
-        let daemon = &mut self.daemon;
+        }
         let list = membership.list();
         let own = daemon.state.address(daemon.state.own());
         let Some((address, me)) = own.and_then(|own| Some((own, Pnn(list.find(own)?.0)))) else { return };
@@ -191,14 +191,14 @@ impl Ctdb {
         };
         if daemon.state.file.as_ref() != Some(&nodes) {
             if daemon.state.me != Some(me) {
-                quorum.paths = LeasePaths::default();
+                self.paths = LeasePaths::default();
             }
             if membership.is_out() {
                 out.notice(Notice::LeftCluster);
             }
             daemon.take_numbers(now, out, nodes, me);
         }
-        quorum.name(&daemon.state);
-        quorum.distributed = None;
+        self.name(&daemon.state);
+        self.distributed = None;
     }
 }
