@@ -41,7 +41,7 @@ impl Ctdb {
             self.daemon.event_ended(now, out, event, after, ended);
         }
         for pnn in core::mem::take(&mut self.daemon.lost) {
-            self.recovery.lost(pnn);
+            self.recovery.recovery_without(pnn);
         }
         for pnn in core::mem::take(&mut self.daemon.forgiven) {
             self.recovery.forgive(pnn);
@@ -51,7 +51,7 @@ impl Ctdb {
             self.daemon.end_all(now, out, status);
         }
         if core::mem::take(&mut self.daemon.prompted) {
-            self.recovery.prompted(via!(self, now, out));
+            self.recovery.prompt(via!(self, now, out));
         }
     }
 }

@@ -124,11 +124,8 @@ impl Ctdb {
             match wake {
                 Wake::Keepalive => self.daemon.keepalive_tick(now, out),
                 Wake::DialLimit(pnn) => {
-                    let event = self.daemon.links.dial_limit(
-                        &mut cx!(self.daemon, now, out),
-                        &self.daemon.state,
-                        pnn,
-                    );
+                    let mut cx = cx!(self.daemon, now, out);
+                    let event = self.daemon.links.dial_limit(&mut cx, &self.daemon.state, pnn);
                     self.daemon.link_event(now, out, event);
                 }
                 Wake::Redial(pnn) => {
@@ -148,12 +145,12 @@ impl Ctdb {
                 Wake::Tickles => self.daemon.tickles_due(now, out),
                 Wake::DropAll => self.daemon.drop_all(now, out, DropCause::RecoveryTooLong, None),
                 Wake::BanEnd => self.daemon.unban(out, FlagsCause::BanEnd),
-                Wake::Round
-                | Wake::Broadcast
-                | Wake::LeaderTimeout
-                | Wake::Election
-                | Wake::Vote
-                | Wake::LockTry => self.recovery.woken(via!(self, now, out), wake),
+                Wake::Round => self.recovery.round_due(via!(self, now, out)),
+                Wake::Broadcast => self.recovery.broadcast_due(via!(self, now, out)),
+                Wake::LeaderTimeout => self.recovery.leader_missed(via!(self, now, out)),
+                Wake::Election => self.recovery.election_over(via!(self, now, out)),
+                Wake::Vote => self.recovery.vote(via!(self, now, out)),
+                Wake::LockTry => self.recovery.lock_late(via!(self, now, out)),
                 Wake::LockCheck => self.daemon.lock_checked(now, out, LockNews::TimedOut),
                 Wake::Leave => self.leave_due(now, out),
                 Wake::Enable => self.daemon.enable_due(now, out),
@@ -169,7 +166,9 @@ impl Ctdb {
     fn job_done(&mut self, now: Instant, out: Out<'_>, job: JobId, done: Done) {
         let Some(purpose) = self.daemon.jobs.purpose(job).cloned() else { return };
         match (&purpose, &done) {
-            (Purpose::Lock, Done::Lock(news)) => return self.recovery.lock(via!(self, now, out), job, *news),
+            (Purpose::Lock, Done::Lock(news)) => {
+                return self.recovery.lock_news(via!(self, now, out), job, *news);
+            }
             (Purpose::LockCheck, Done::Lock(news)) => return self.daemon.lock_checked(now, out, *news),
             _ => drop(self.daemon.jobs.ended(job)),
         }

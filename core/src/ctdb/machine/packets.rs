@@ -2,7 +2,7 @@
 //! daemon or to the recovery daemon.
 
 use super::super::context::{Cx, Wake, cx};
-use super::super::node_links::{self, BUS, Whose};
+use super::super::node_links::{BUS, Whose};
 use super::super::notice::{Cause, Notice, Oddity};
 use super::super::pending_requests::{Asker, Task, Ticket};
 use super::super::self_messages::{Heard, SelfMessage};
@@ -124,22 +124,17 @@ impl Ctdb {
         let event = match input {
             LinkInput::Bytes(bytes) => return self.bytes(now, out, link, bytes),
             LinkInput::Opened { .. } => self.daemon.links.opened(&mut cx!(self.daemon, now, out), link),
-            LinkInput::Accepted { port: BUS, from, .. } => match from.ip() {
-                Some(from) => self.daemon.links.accepted(
-                    &mut cx!(self.daemon, now, out),
-                    &self.daemon.state,
-                    link,
-                    from,
-                ),
-                None => node_links::Event::Nothing,
-            },
+            LinkInput::Accepted { port: BUS, from, .. } => {
+                let Some(from) = from.ip() else { return };
+                self.daemon.links.accepted(&mut cx!(self.daemon, now, out), &self.daemon.state, link, from)
+            }
             LinkInput::Accepted { port, peer_pid, .. } => {
                 if !self.daemon.clients.accepted(link, port, peer_pid) {
                     out.push(Effect::Close { link, how: How::Orderly });
                 }
-                node_links::Event::Nothing
+                return;
             }
-            LinkInput::Drained => node_links::Event::Nothing,
+            LinkInput::Drained => return,
             LinkInput::Closed(why) => {
                 if self.daemon.client_gone(out, link) {
                     return;
@@ -213,7 +208,7 @@ impl Ctdb {
             MessageData::Records { srvid, records } => {
                 self.daemon.databases.records(*srvid, records.records.len() as u32);
                 self.daemon.store.records(*srvid, records);
-                self.recovery.records(*srvid, records);
+                self.recovery.records_heard(*srvid, records);
             }
             // `ctdb restoredb` sends records to a server id of its own, and counts them.
             MessageData::Raw { srvid, data } if self.daemon.databases.expects(*srvid) => {

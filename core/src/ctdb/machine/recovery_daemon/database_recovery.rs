@@ -185,14 +185,14 @@ pub(super) enum Progress {
 
 impl RecoveryDaemon {
     /// A node is gone, if only for a moment: it is not to blame for what it has lost.
-    pub(super) fn recovery_without(&mut self, pnn: Pnn) {
+    pub(in super::super) fn recovery_without(&mut self, pnn: Pnn) {
         if let Stage::Recovery(recovery) = &mut self.rounds.stage {
             recovery.restoring.away.insert(pnn);
         }
     }
 
     /// Records came from a node, perhaps those we asked for.
-    pub(super) fn records_heard(&mut self, srvid: SrvId, buffer: &RecordBuffer) {
+    pub(in super::super) fn records_heard(&mut self, srvid: SrvId, buffer: &RecordBuffer) {
         if let Stage::Recovery(recovery) = &mut self.rounds.stage
             && recovery.step() == RecoveryStep::Data
             && recovery.restoring.step == DatabaseStep::Pull

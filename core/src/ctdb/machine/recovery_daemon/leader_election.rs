@@ -88,7 +88,7 @@ impl RecoveryDaemon {
         }
     }
 
-    pub(super) fn broadcast_due(&mut self, via: &mut Access<'_>) {
+    pub(in super::super) fn broadcast_due(&mut self, via: &mut Access<'_>) {
         via.daemon.timers.set(Wake::Broadcast, via.now + BROADCAST_EVERY);
         // In ctdbd what has changed since the last round is not known here.
         let stale = !via.daemon.config.fixes.prompt_rounds;
@@ -157,7 +157,7 @@ impl RecoveryDaemon {
         }
     }
 
-    pub(super) fn leader_missed(&mut self, via: &mut Access<'_>) {
+    pub(in super::super) fn leader_missed(&mut self, via: &mut Access<'_>) {
         via.out.notice(Notice::LeaderMissed { last: via.daemon.state.leader });
         via.daemon.look_for_keepers(via.now, via.out);
         self.force_election(via);
@@ -217,7 +217,7 @@ impl RecoveryDaemon {
     }
 
     /// Says that we would lead.
-    pub(super) fn vote(&mut self, via: &mut Access<'_>) {
+    pub(in super::super) fn vote(&mut self, via: &mut Access<'_>) {
         let vote = self.candidate(via).vote(via.daemon.state.time_of_day(via.now));
         self.follow(via, via.daemon.state.me);
         via.daemon.tell(via.out, Pnn::BROADCAST_ALL, &MessageData::Election(vote));
@@ -258,7 +258,7 @@ impl RecoveryDaemon {
         self.follow(via, Some(other.pnn));
     }
 
-    pub(super) fn election_over(&mut self, via: &mut Access<'_>) {
+    pub(in super::super) fn election_over(&mut self, via: &mut Access<'_>) {
         self.election.on = false;
         if via.daemon.state.is_leader()
             && via.daemon.config.cluster_lock.is_some()
@@ -295,7 +295,7 @@ impl RecoveryDaemon {
     }
 
     /// News of the lock we hold or want.
-    pub(super) fn lock_news(&mut self, via: &mut Access<'_>, job: JobId, news: LockNews) {
+    pub(in super::super) fn lock_news(&mut self, via: &mut Access<'_>, job: JobId, news: LockNews) {
         if news != LockNews::Held {
             via.daemon.jobs.ended(job);
         }
@@ -313,7 +313,7 @@ impl RecoveryDaemon {
     }
 
     /// The lock has not been answered for as long as a leader waits.
-    pub(super) fn lock_late(&mut self, via: &mut Access<'_>) {
+    pub(in super::super) fn lock_late(&mut self, via: &mut Access<'_>) {
         if let Lock::Trying(job, attempt) = self.election.lock {
             cx!(via.daemon, via.now, via.out).cancel(job);
             self.lock_answered(via, job, attempt, LockNews::TimedOut);

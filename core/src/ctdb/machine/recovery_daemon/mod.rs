@@ -3,7 +3,7 @@
 //! work is the leader's.
 //!
 //! It has its own state and asks and tells the daemon through [`Access`]. The daemon knows nothing of it:
-//! what concerns both is routed here by the machine, through the doors in this file.
+//! what concerns both is routed here by the machine.
 
 mod database_recovery;
 mod home_nodes;
@@ -15,16 +15,13 @@ mod takeover_run;
 
 use self::leader_election::Election;
 use self::rounds::{Rounds, Stage};
-use super::super::context::Wake;
 use super::super::jobs::FileRead;
 use super::super::notice::Credit;
 use super::super::pending_requests::{Task, Ticket};
 use super::super::self_messages::Heard;
-use super::super::types::{Pnn, SrvId};
-use super::super::wire::{MessageData, RecordBuffer, ReplyData};
+use super::super::types::Pnn;
+use super::super::wire::{MessageData, ReplyData};
 use super::between_daemons::Access;
-use crate::host::LockNews;
-use crate::machine::JobId;
 use crate::rng::Rng;
 
 /// The streams of random numbers that generations are drawn from, and where the numbers of record streams
@@ -51,20 +48,6 @@ impl RecoveryDaemon {
             rounds: Rounds::default(),
             streams: Rng::new(seed, STREAMS).below(0xffff_ffff),
             rng: Rng::new(seed, GENERATIONS),
-        }
-    }
-
-    /// A timer of its own is due.
-    #[expect(clippy::wildcard_enum_match_arm, reason = "the machine sends only these")]
-    pub(super) fn woken(&mut self, via: &mut Access<'_>, wake: Wake) {
-        match wake {
-            Wake::Round => self.round_due(via),
-            Wake::Broadcast => self.broadcast_due(via),
-            Wake::LeaderTimeout => self.leader_missed(via),
-            Wake::Election => self.election_over(via),
-            Wake::Vote => self.vote(via),
-            Wake::LockTry => self.lock_late(via),
-            _ => {}
         }
     }
 
@@ -97,31 +80,11 @@ impl RecoveryDaemon {
         }
     }
 
-    /// Records came from a node, perhaps those it asked for.
-    pub(super) fn records(&mut self, srvid: SrvId, records: &RecordBuffer) {
-        self.records_heard(srvid, records);
-    }
-
-    /// News of the cluster lock that it holds or wants.
-    pub(super) fn lock(&mut self, via: &mut Access<'_>, job: JobId, news: LockNews) {
-        self.lock_news(via, job, news);
-    }
-
     /// The file that says where addresses are at home was read.
     pub(super) fn homes_read(&mut self, via: &mut Access<'_>, ticket: Ticket, read: FileRead) {
         self.home_nodes_read(via, read);
         let (me, heard) = (via.daemon.state.own(), Heard { status: 0, data: ReplyData::Empty });
         self.round_answer(via, me, ticket, heard);
-    }
-
-    /// The next round need not wait.
-    pub(super) fn prompted(&mut self, via: &mut Access<'_>) {
-        self.prompt(via);
-    }
-
-    /// A node is gone, if only for a moment.
-    pub(super) fn lost(&mut self, pnn: Pnn) {
-        self.recovery_without(pnn);
     }
 
     /// A node is no more: what was held against it counts for nothing.

@@ -24,7 +24,7 @@ use super::{Access, RecoveryDaemon};
 const RUNS_MAX: usize = 1024;
 
 impl RecoveryDaemon {
-    pub(super) fn round_due(&mut self, via: &mut Access<'_>) {
+    pub(in super::super) fn round_due(&mut self, via: &mut Access<'_>) {
         self.rounds.started = via.now;
         via.daemon.remember_counts(via.now);
         self.rounds.inactive = via.daemon.state.own_flags().is_inactive();

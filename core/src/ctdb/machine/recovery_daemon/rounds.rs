@@ -131,7 +131,7 @@ impl Access<'_> {
 
 impl RecoveryDaemon {
     /// The next round need not wait, if that fix is on.
-    pub(super) fn prompt(&mut self, via: &mut Access<'_>) {
+    pub(in super::super) fn prompt(&mut self, via: &mut Access<'_>) {
         if !via.daemon.config.fixes.prompt_rounds {
             return;
         }
