@@ -124,17 +124,12 @@ impl Daemon {
             RequestData::SetLmasterRole(role) => self.set_role(Capabilities::LMASTER, role.0),
             RequestData::SetLeaderRole(role) => self.set_role(Capabilities::LEADER, role.0),
             RequestData::ModifyFlags(change) => self.flags_told(now, out, question, change),
-            RequestData::DisableNode => {
+            RequestData::DisableNode | RequestData::EnableNode => {
                 self.timers.cancel(Wake::Enable);
-                self.own_flags_asked(out, question, NodeFlags::PERMANENTLY_DISABLED, NodeFlags::empty())
+                let disables = matches!(data, RequestData::DisableNode);
+                self.own_flag_asked(out, question, NodeFlags::PERMANENTLY_DISABLED, disables)
             }
-            RequestData::EnableNode => {
-                self.timers.cancel(Wake::Enable);
-                self.own_flags_asked(out, question, NodeFlags::empty(), NodeFlags::PERMANENTLY_DISABLED)
-            }
-            RequestData::ContinueNode => {
-                self.own_flags_asked(out, question, NodeFlags::empty(), NodeFlags::STOPPED)
-            }
+            RequestData::ContinueNode => self.own_flag_asked(out, question, NodeFlags::STOPPED, false),
             RequestData::StopNode => return self.stop_asked(now, out, (asker, self.by(question.asker))),
             RequestData::SetBanState(ban) => {
                 return self.ban_asked(now, out, *ban, (asker, self.by(question.asker)));
@@ -185,14 +180,10 @@ impl Daemon {
             }
 
             // Takeover runs and public addresses.
-            RequestData::GetPublicIps => {
-                let offers = question.flags.contains(ControlFlags::AVAILABLE_ONLY);
-                Answer::data(ReplyData::PublicIps(if offers {
-                    self.offered()
-                } else {
-                    self.addresses.known()
-                }))
+            RequestData::GetPublicIps if question.flags.contains(ControlFlags::AVAILABLE_ONLY) => {
+                Answer::data(ReplyData::PublicIps(self.offered()))
             }
+            RequestData::GetPublicIps => Answer::data(ReplyData::PublicIps(self.addresses.known())),
             RequestData::GetPublicIpInfo(address) => match self.addresses.info(address.ip()) {
                 Some(info) => Answer::data(ReplyData::PublicIpInfo(info)),
                 None => Answer::REFUSED,
@@ -318,7 +309,7 @@ impl Daemon {
             RequestData::Raw { opcode: Opcode::DISABLE_NODE_FOR, data } => match Seconds::from_bytes(data) {
                 Ok(Seconds(seconds)) => {
                     self.timers.set(Wake::Enable, now + Duration::from_secs(seconds.into()));
-                    self.own_flags_asked(out, question, NodeFlags::PERMANENTLY_DISABLED, NodeFlags::empty())
+                    self.own_flag_asked(out, question, NodeFlags::PERMANENTLY_DISABLED, true)
                 }
                 Err(_) => Answer::REFUSED,
             },
@@ -347,15 +338,9 @@ impl Daemon {
         Answer::status(i32::from(tunable.obsolete))
     }
 
-    /// DISABLE_NODE and the like: our own flags.
-    fn own_flags_asked(
-        &mut self,
-        out: Out<'_>,
-        question: Question,
-        set: NodeFlags,
-        clear: NodeFlags,
-    ) -> Answer {
-        self.set_own_flags(out, set, clear, FlagsCause::Told(self.by(question.asker)));
+    /// DISABLE_NODE and the like: a flag of our own.
+    fn own_flag_asked(&mut self, out: Out<'_>, question: Question, flag: NodeFlags, on: bool) -> Answer {
+        self.set_own_flag(out, flag, on, FlagsCause::Told(self.by(question.asker)));
         self.prompt();
         Answer::OK
     }
@@ -373,7 +358,7 @@ impl Daemon {
         if !self.state.is_me(change.pnn) && node.is_connected() {
             let own = node.flags & NodeFlags::DISCONNECTED;
             let flags = own | (change.new - NodeFlags::DISCONNECTED);
-            self.adopt_flags(now, out, (change.pnn, flags), FlagsCause::Told(self.by(question.asker)));
+            self.adopt_flags(now, out, change.pnn, flags, FlagsCause::Told(self.by(question.asker)));
         }
         Answer::OK
     }

@@ -33,30 +33,29 @@ impl Daemon {
     /// The monitor event comes earlier: at once for a link that is lost, a little later for one
     /// that is back, so that a loose cable does not move addresses to and fro.
     pub(super) fn hurry_monitor(&mut self, interface: &str, at: Instant) {
-        if !self.addresses.names(interface) {
-            return;
-        }
-        match self.timers.at(Wake::Monitor) {
-            Some(due) => self.timers.set(Wake::Monitor, at.min(due)),
-            // One is under way: it may have looked already.
-            None => self.monitor_rerun_at = Some(at),
+        if self.addresses.names(interface) {
+            self.monitor_by(at);
         }
     }
 
     /// What the monitor event would say has changed: it is asked at once.
     pub(super) fn monitor_now(&mut self, now: Instant) {
+        self.monitor_by(now + Duration::from_micros(1));
+    }
+
+    fn monitor_by(&mut self, at: Instant) {
         match self.timers.at(Wake::Monitor) {
-            Some(due) => self.timers.set(Wake::Monitor, due.min(now + Duration::from_micros(1))),
-            None => self.monitor_rerun_at = Some(now),
+            Some(due) => self.timers.set(Wake::Monitor, at.min(due)),
+            // The event is under way: it may have looked already.
+            None => self.monitor_rerun_at = Some(at),
         }
     }
 
     /// A lost link has waited long enough: what its monitor event had to make way for, such as an
     /// address being put back, is over.
     pub(super) fn look_at_lost_link(&mut self, now: Instant) {
-        let due = self.timers.at(Wake::Monitor).filter(|_| self.link_lost && self.events.is_idle());
-        if let Some(due) = due {
-            self.timers.set(Wake::Monitor, due.min(now + Duration::from_micros(1)));
+        if self.link_lost && self.events.is_idle() && self.timers.at(Wake::Monitor).is_some() {
+            self.monitor_now(now);
         }
     }
 
@@ -75,15 +74,12 @@ impl Daemon {
             return self.monitored(now, out, ended);
         }
         let (up, down) = self.addresses.adopt_links(&self.kernel);
-        if ended != Ended::Ok || down == 0 {
+        if ended != Ended::Ok || down == 0 || (up > 0 && self.config.leases_only()) {
             self.monitored(now, out, ended);
         } else if up == 0 {
             self.monitored(now, out, Ended::Failed);
         } else {
             // Some have: whether that is enough, the operator has said.
-            if self.config.leases_only() {
-                return self.monitored(now, out, ended);
-            }
             self.jobs.read_file(out, Purpose::ScriptOptions, &self.config.script_options_file);
         }
     }
@@ -113,32 +109,30 @@ impl Daemon {
         self.link_lost &= ended == Ended::Cancelled || self.monitor_rerun_at.is_some();
         let rerun = self.monitor_rerun_at.take().unwrap_or(next);
         self.timers.set(Wake::Monitor, next.min(rerun).max(now + Duration::from_micros(1)));
-        let (set, clear, word) = match health {
+        let unhealthy = match health {
             Health::Unchanged => return,
             Health::BecameUnhealthy if self.config.plants.has(Plant::MonitorIgnored) => return,
-            Health::BecameUnhealthy => (NodeFlags::UNHEALTHY, NodeFlags::empty(), "unhealthy"),
-            Health::BecameHealthy => (NodeFlags::empty(), NodeFlags::UNHEALTHY, "healthy"),
+            Health::BecameUnhealthy => true,
+            Health::BecameHealthy => false,
         };
-        self.set_own_flags(out, set, clear, FlagsCause::Monitor);
-        self.notify(word, now, out);
+        self.set_own_flag(out, NodeFlags::UNHEALTHY, unhealthy, FlagsCause::Monitor);
+        self.notify(if unhealthy { "unhealthy" } else { "healthy" }, now, out);
         self.tell_health(now, out);
-        self.ask_for_takeover(out);
-        self.prompt();
     }
 
     /// The time that this node was disabled for is over.
     pub(super) fn enable_due(&mut self, now: Instant, out: Out<'_>) {
-        let cause = FlagsCause::Told(By::Client);
-        self.set_own_flags(out, NodeFlags::empty(), NodeFlags::PERMANENTLY_DISABLED, cause);
+        self.set_own_flag(out, NodeFlags::PERMANENTLY_DISABLED, false, FlagsCause::Told(By::Client));
         self.tell_health(now, out);
-        self.ask_for_takeover(out);
-        self.prompt();
     }
 
-    /// Our flags changed: every node that the leader sees is to know.
+    /// Our flags changed: every node that the leader sees is to know, and addresses may have to move.
     fn tell_health(&mut self, now: Instant, out: Out<'_>) {
-        let Some(leader) = self.state.leader else { return };
-        self.ask(now, out, &[leader], &RequestData::GetNodemap, Task::Health);
+        if let Some(leader) = self.state.leader {
+            self.ask(now, out, &[leader], &RequestData::GetNodemap, Task::Health);
+        }
+        self.ask_for_takeover(out);
+        self.prompt();
     }
 
     /// The leader has said which nodes it sees.

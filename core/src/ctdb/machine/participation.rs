@@ -49,7 +49,7 @@ impl Standing {
 }
 
 impl Daemon {
-    fn set_flags(&mut self, out: Out<'_>, (pnn, to): (Pnn, NodeFlags), cause: FlagsCause) {
+    fn set_flags(&mut self, out: Out<'_>, pnn: Pnn, to: NodeFlags, cause: FlagsCause) {
         let Some(node) = self.state.node_mut(pnn) else { return };
         let from = core::mem::replace(&mut node.flags, to);
         if from != to {
@@ -57,15 +57,21 @@ impl Daemon {
         }
     }
 
-    pub(super) fn set_own_flags(
-        &mut self,
-        out: Out<'_>,
-        set: NodeFlags,
-        clear: NodeFlags,
-        cause: FlagsCause,
-    ) {
-        let own = self.state.own();
-        self.set_flags(out, (own, (self.state.own_flags() | set) - clear), cause);
+    pub(super) fn set_own_flag(&mut self, out: Out<'_>, flag: NodeFlags, on: bool, cause: FlagsCause) {
+        let mut flags = self.state.own_flags();
+        flags.set(flag, on);
+        self.set_flags(out, self.state.own(), flags, cause);
+    }
+
+    /// This node follows that leader, or none; false if it did already.
+    pub(super) fn set_leader(&mut self, now: Instant, out: Out<'_>, to: Option<Pnn>) -> bool {
+        let from = core::mem::replace(&mut self.state.leader, to);
+        if from != to {
+            out.notice(Notice::LeaderChanged { from, to });
+            self.state.former_leader = from.or(self.state.former_leader);
+            self.state.leader_since = now;
+        }
+        from != to
     }
 
     /// Another node's flags are these. A node that becomes well while we start forces a recovery.
@@ -73,13 +79,14 @@ impl Daemon {
         &mut self,
         now: Instant,
         out: Out<'_>,
-        (pnn, flags): (Pnn, NodeFlags),
+        pnn: Pnn,
+        flags: NodeFlags,
         cause: FlagsCause,
     ) {
         if self.state.node(pnn).is_none_or(|node| node.flags == flags) {
             return;
         }
-        self.set_flags(out, (pnn, flags), cause);
+        self.set_flags(out, pnn, flags, cause);
         let recovered = self.config.fixes.calm_start && self.state.generation != Generation::INVALID;
         if flags.is_empty() && self.state.runstate <= RunState::Startup && !recovered {
             self.set_recovery_mode(now, out, RecoveryMode::Active, false);
@@ -132,14 +139,7 @@ impl Daemon {
 
     /// Bans this node, or begins its ban anew. `asker` is answered once the addresses are gone,
     /// unless it was banned before.
-    pub(super) fn ban(
-        &mut self,
-        now: Instant,
-        out: Out<'_>,
-        seconds: u32,
-        cause: BanCause,
-        asker: Option<Asker>,
-    ) {
+    fn ban(&mut self, now: Instant, out: Out<'_>, seconds: u32, cause: BanCause, asker: Option<Asker>) {
         if !self.config.tunables.enable_bans() {
             return self.reply_all(out, asker, &Answer::OK);
         }
@@ -149,7 +149,7 @@ impl Daemon {
         if !self.config.plants.has(Plant::BanUnending) {
             self.timers.set(Wake::BanEnd, now + Duration::from_secs(seconds.into()));
         }
-        self.set_own_flags(out, NodeFlags::BANNED, NodeFlags::empty(), FlagsCause::Ban);
+        self.set_own_flag(out, NodeFlags::BANNED, true, FlagsCause::Ban);
         if !was {
             self.become_inactive(now, out, asker);
         }
@@ -161,7 +161,7 @@ impl Daemon {
         self.standing.ban_seconds = 0;
         if self.state.own_flags().contains(NodeFlags::BANNED) {
             out.notice(Notice::Unbanned);
-            self.set_own_flags(out, NodeFlags::empty(), NodeFlags::BANNED, cause);
+            self.set_own_flag(out, NodeFlags::BANNED, false, cause);
         }
     }
 
@@ -180,7 +180,7 @@ impl Daemon {
         if self.state.own_flags().contains(NodeFlags::STOPPED) {
             return Some(Answer::OK);
         }
-        self.set_own_flags(out, NodeFlags::STOPPED, NodeFlags::empty(), FlagsCause::Told(by));
+        self.set_own_flag(out, NodeFlags::STOPPED, true, FlagsCause::Told(by));
         self.become_inactive(now, out, asker);
         None
     }

@@ -131,13 +131,9 @@ impl RecoveryDaemon {
 
     /// Another node leads, or none; what we did as the leader ends.
     fn follow(&mut self, via: &mut Access<'_>, leader: Option<Pnn>) {
-        let from = core::mem::replace(&mut via.daemon.state.leader, leader);
-        if from == leader {
+        if !via.daemon.set_leader(via.now, via.out, leader) {
             return;
         }
-        via.out.notice(Notice::LeaderChanged { from, to: leader });
-        via.daemon.state.former_leader = from.or(via.daemon.state.former_leader);
-        via.daemon.state.leader_since = via.now;
         via.daemon.changed = true;
         if !via.daemon.state.is_leader() {
             self.give_up_leading(via);

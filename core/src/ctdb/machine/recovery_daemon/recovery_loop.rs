@@ -177,7 +177,7 @@ impl RecoveryDaemon {
                 seen.is_some_and(|seen| !seen.contains(silent) && seen != flags - silent)
             });
             if push && node.is_connected() {
-                via.daemon.adopt_flags(via.now, via.out, (pnn, flags), FlagsCause::Itself);
+                via.daemon.adopt_flags(via.now, via.out, pnn, flags, FlagsCause::Itself);
                 let change = RequestData::ModifyFlags(NodeFlagChange { pnn, new: flags, old: flags });
                 via.daemon.ask(via.now, via.out, &via.daemon.state.others(), &change, Task::Unread);
             }

@@ -4,7 +4,7 @@
 //! version 0.2.0 or older, this one takes part in its elections and recoveries.
 
 use super::super::super::context::Wake;
-use super::super::super::notice::{Cause, FlagsCause, Notice};
+use super::super::super::notice::{Cause, FlagsCause};
 use super::super::super::types::{Generation, NodeFlags, Pnn, RecoveryMode};
 use super::super::between_daemons::{Access, via};
 use super::super::{Ctdb, Daemon, Out};
@@ -51,7 +51,7 @@ impl Daemon {
         self.placement.started |= report.word & STARTED != 0;
         if self.elections_rest && self.state.is_connected(from) {
             let flags = NodeFlags::from_bits_retain(report.word as u32) - NodeFlags::DISCONNECTED;
-            self.adopt_flags(now, out, (from, flags), FlagsCause::Itself);
+            self.adopt_flags(now, out, from, flags, FlagsCause::Itself);
         }
     }
 }
@@ -82,12 +82,7 @@ impl Ctdb {
         if daemon.state.recovery_mode != RecoveryMode::Normal {
             daemon.set_recovery_mode(now, out, RecoveryMode::Normal, false);
         }
-        if daemon.state.leader != leader {
-            let from = core::mem::replace(&mut daemon.state.leader, leader);
-            out.notice(Notice::LeaderChanged { from, to: leader });
-            daemon.state.former_leader = from.or(daemon.state.former_leader);
-            daemon.state.leader_since = now;
-        }
+        daemon.set_leader(now, out, leader);
         // A node that is silent for longer than its lease is lost, whatever its connection says.
         let Some(quorum) = &self.quorum else { return };
         let patience = quorum.patience();
