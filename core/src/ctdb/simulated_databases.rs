@@ -9,8 +9,8 @@ use alloc::vec::Vec;
 use super::control_answers::Answer;
 use super::types::{DbFlags, DbId, Generation, RecoveryMode, SrvId};
 use super::wire::{
-    DbEntry, DbMap, DbStream, DbTransaction, LtdbHeader, Record, RecordBuffer, RecordCount, ReplyData,
-    RequestData, SeqNum, Text,
+    DbEntry, DbMap, DbTransaction, LtdbHeader, Record, RecordBuffer, RecordCount, ReplyData, RequestData,
+    SeqNum, Text,
 };
 
 /// Under this key a persistent or replicated database keeps its sequence number, 8 bytes.
@@ -109,7 +109,10 @@ impl Store {
             RequestData::UpdateRecord(_) if mode == RecoveryMode::Active => Answer::REFUSED,
             RequestData::UpdateRecord(buffer) => self.update(buffer),
             RequestData::DbPull(stream) => match self.kept.get(&stream.id) {
-                Some(kept) => return Some(kept.pulled(stream)),
+                Some(kept) => {
+                    let records = kept.records.values().cloned().collect();
+                    return Some(Told::Send(stream.srvid, RecordBuffer { id: stream.id, records }));
+                }
                 None => Answer::REFUSED,
             },
             RequestData::GetDbName(id) => {
@@ -216,13 +219,6 @@ impl Store {
     }
 }
 
-impl Kept {
-    fn pulled(&self, stream: &DbStream) -> Told {
-        let records = self.records.values().cloned().collect();
-        Told::Send(stream.srvid, RecordBuffer { id: stream.id, records })
-    }
-}
-
 const fn done(what: Option<()>) -> Answer {
     if what.is_some() { Answer::OK } else { Answer::REFUSED }
 }
@@ -231,7 +227,7 @@ const fn done(what: Option<()>) -> Answer {
 mod tests {
     use super::*;
     use crate::ctdb::types::Pnn;
-    use crate::ctdb::wire::WideDbId;
+    use crate::ctdb::wire::{DbStream, WideDbId};
 
     const G: Generation = Generation(7);
 

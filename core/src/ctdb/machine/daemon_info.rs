@@ -30,8 +30,7 @@ impl Daemon {
         Statistics {
             num_clients: self.clients.count() as u32,
             recovering: self.state.recovery_mode as u32,
-            memory_used: u32::try_from(self.memory().iter().map(Room::bytes).sum::<usize>())
-                .unwrap_or(u32::MAX),
+            memory_used: u32::try_from(self.memory_used()).unwrap_or(u32::MAX),
             started: self.state.time_of_day(self.counters.since().unwrap_or(self.state.born)),
             current: self.state.time_of_day(now),
             ..self.counters.counts(self.state.recoveries)
@@ -72,57 +71,42 @@ impl Daemon {
         }
     }
 
-    /// What takes room here.
-    fn memory(&self) -> [Room; 12] {
+    /// What takes room here: how many there are of it, and about how many bytes they take.
+    fn memory(&self) -> [(&str, usize, usize); 12] {
+        let room = |what, count: usize, each| (what, count, count.saturating_mul(each));
         let (srvids, words) = self.subscribers.counts();
         [
-            Room::of("the machine itself", 1, size_of::<Self>()),
-            Room::of("nodes", self.state.nodes.len(), 512),
-            Room::of("location masters", self.state.vnn_map.len(), size_of::<Pnn>()),
-            Room::of("questions under way", self.requests.count(), 64),
-            Room::of("clients", self.clients.count(), 256),
-            Room::of("connections of clients", self.clients.connections(), 96),
-            Room::of("registered server ids", srvids, 64),
-            Room::of("words left for later", words, 128),
-            Room::of("tunnels", self.tunnels.count(), 32),
-            Room::of("public addresses", self.addresses.iter().count(), 512),
-            Room::of("connections to public addresses", self.addresses.tickle_count(), 64),
-            Room::of("releases and takes that wait", self.releases.len() + self.takes.len(), 64),
+            room("the machine itself", 1, size_of::<Self>()),
+            room("nodes", self.state.nodes.len(), 512),
+            room("location masters", self.state.vnn_map.len(), size_of::<Pnn>()),
+            room("questions under way", self.requests.count(), 64),
+            room("clients", self.clients.count(), 256),
+            room("connections of clients", self.clients.connections(), 96),
+            room("registered server ids", srvids, 64),
+            room("words left for later", words, 128),
+            room("tunnels", self.tunnels.count(), 32),
+            room("public addresses", self.addresses.iter().count(), 512),
+            room("connections to public addresses", self.addresses.tickle_count(), 64),
+            room("releases and takes that wait", self.releases.len() + self.takes.len(), 64),
         ]
+    }
+
+    fn memory_used(&self) -> usize {
+        self.memory().iter().map(|(_, _, bytes)| bytes).sum()
     }
 
     /// DUMP_MEMORY: what takes room, a line each, and all together.
     pub(super) fn memory_report(&self) -> String {
-        let rooms = self.memory();
         let mut report = format!("{:>10}  {:>12}  what\n", "count", "bytes, about");
-        for room in &rooms {
-            report.push_str(&format!("{:>10}  {:>12}  {}\n", room.count, room.bytes(), room.what));
+        for (what, count, bytes) in self.memory() {
+            report.push_str(&format!("{count:>10}  {bytes:>12}  {what}\n"));
         }
-        let all: usize = rooms.iter().map(Room::bytes).sum();
-        report.push_str(&format!("{:>10}  {all:>12}  all of it\n", ""));
-        report
+        report + &format!("{:>10}  {:>12}  all of it\n", "", self.memory_used())
     }
 
     /// MEM_DUMP: the report, to the node and server id that asked.
     pub(super) fn memory_wanted(&mut self, out: Out<'_>, asked: SrvIdMessage) {
         let data = self.memory_report().into_bytes();
         self.tell(out, asked.pnn, &MessageData::Raw { srvid: asked.srvid, data });
-    }
-}
-
-/// So many of something, each of about so many bytes.
-struct Room {
-    what: &'static str,
-    count: usize,
-    each: usize,
-}
-
-impl Room {
-    pub(super) const fn of(what: &'static str, count: usize, each: usize) -> Self {
-        Self { what, count, each }
-    }
-
-    pub(super) const fn bytes(&self) -> usize {
-        self.count.saturating_mul(self.each)
     }
 }

@@ -1,7 +1,6 @@
 //! Looking after the addresses of this node: what the kernel reports, and the local check of every round.
 
-use alloc::vec::Vec;
-use core::net::{IpAddr, SocketAddr};
+use core::net::IpAddr;
 
 use super::super::context::Wake;
 use super::super::kernel_addresses::Change;
@@ -9,7 +8,7 @@ use super::super::notice::{AddressFault, Notice};
 use super::super::plant::Plant;
 use super::super::public_addresses::{Entry, Wrong};
 use super::super::types::{RecoveryMode, RunState};
-use super::super::wire::PublicIp;
+use super::super::wire::{PublicIp, WireAddr};
 use super::{Daemon, Out};
 use crate::host::Fact;
 use crate::time::{Duration, Instant};
@@ -44,30 +43,23 @@ impl Daemon {
         if !self.config.fixes.watch_kernel || self.state.runstate != RunState::Running {
             return;
         }
-        let known = |lost: &[IpAddr]| lost.iter().any(|address| self.addresses.get(*address).is_some());
         match change {
-            Change::InterfaceChanged { name, up, lost } => {
-                let hurry = if *up { Duration::from_secs(2) } else { Duration::ZERO };
-                let prompt = known(lost);
-                self.link_lost |= !*up && self.addresses.names(name);
-                self.hurry_monitor(name, now + hurry);
-                if prompt {
-                    self.prompt();
-                }
-            }
-            Change::InterfaceGone { name, lost } => {
-                let prompt = known(lost);
-                self.link_lost |= self.addresses.names(name);
-                self.hurry_monitor(name, now);
-                if prompt {
-                    self.prompt();
-                }
-            }
+            Change::InterfaceChanged { name, up, lost } => self.link_changed(now, name, *up, lost),
+            Change::InterfaceGone { name, lost } => self.link_changed(now, name, false, lost),
             // By leases each address is looked at when it changes.
             Change::Vanished(_) | Change::Appeared(_) if self.rules.are_leases() => {}
             Change::Vanished(address) => self.put_back(now, out, *address),
             Change::Appeared(address) if self.addresses.get(*address).is_some() => self.prompt(),
             Change::Appeared(_) | Change::Nothing => {}
+        }
+    }
+
+    /// An interface has a link or none, and the addresses `lost` are on it no more.
+    fn link_changed(&mut self, now: Instant, name: &str, up: bool, lost: &[IpAddr]) {
+        self.link_lost |= !up && self.addresses.names(name);
+        self.hurry_monitor(name, if up { now + Duration::from_secs(2) } else { now });
+        if lost.iter().any(|address| self.addresses.get(*address).is_some()) {
+            self.prompt();
         }
     }
 
@@ -83,17 +75,13 @@ impl Daemon {
         if again {
             return self.prompt();
         }
-        if !ours
-            || !up
-            || off
-            || self.config.failover_disabled
-            || self.state.recovery_mode != RecoveryMode::Normal
-        {
+        let normal = self.state.recovery_mode == RecoveryMode::Normal;
+        if !ours || !up || off || self.config.failover_disabled || !normal {
             return;
         }
         self.put_back.insert(address, now);
         out.notice(Notice::AddressWrong { address, fault: AddressFault::Missing });
-        let ip = PublicIp { pnn: self.state.own(), address: SocketAddr::new(address, 0).into() };
+        let ip = PublicIp { pnn: self.state.own(), address: WireAddr::public(address) };
         if let Some(answer) = self.takeover_asked(now, out, None, &ip)
             && answer.status != 0
         {
@@ -131,21 +119,16 @@ impl Daemon {
         let blind = self.config.test_mode;
         // What is being put right already is no reason, if that fix is on.
         let patient = self.config.fixes.watch_kernel;
-        let wrong: Vec<_> = wrong
-            .into_iter()
-            .filter(|wrong| match wrong {
-                Wrong::Address(_, AddressFault::Missing | AddressFault::Foreign) if blind => false,
-                Wrong::Address(address, _) => !patient || !self.is_changing(*address),
-                Wrong::Interfaces { .. } => true,
-            })
-            .collect();
+        wrong.retain(|wrong| match wrong {
+            Wrong::Address(_, AddressFault::Missing | AddressFault::Foreign) if blind => false,
+            Wrong::Address(address, _) => !patient || !self.is_changing(*address),
+            Wrong::Interfaces { .. } => true,
+        });
         for wrong in &wrong {
             out.notice(match *wrong {
                 Wrong::Interfaces { up, down } => Notice::InterfacesChanged { up, down },
                 Wrong::Address(address, fault) => Notice::AddressWrong { address, fault },
             });
-        }
-        for wrong in &wrong {
             if let Wrong::Address(address, AddressFault::Abandoned) = wrong
                 && let Some(holder) = self.addresses.get(*address).and_then(Entry::holder)
             {

@@ -59,10 +59,12 @@ impl Daemon {
         self.send_node(out, to, RequestId(0), |header, bytes| wire::encode_message(&header, data, bytes));
     }
 
-    /// Answers a message that names a node and a server id to answer to.
+    /// Answers a message that names a node and a server id to answer to; the server id 0 wants no answer.
     pub(super) fn answer_to(&mut self, out: Out<'_>, to: SrvIdMessage, answer: wire::Answer) {
-        let data = answer.0.to_le_bytes().to_vec();
-        self.tell(out, to.pnn, &MessageData::Raw { srvid: to.srvid, data });
+        if to.srvid != SrvId(0) {
+            let data = answer.0.to_le_bytes().to_vec();
+            self.tell(out, to.pnn, &MessageData::Raw { srvid: to.srvid, data });
+        }
     }
 
     /// Asks for a takeover run: a message to every node, on which the leader acts.

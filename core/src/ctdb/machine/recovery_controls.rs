@@ -9,7 +9,7 @@ use super::super::notice::{Notice, Stop};
 use super::super::pending_requests::{Asker, Task, Ticket};
 use super::super::plant::Plant;
 use super::super::self_messages::Heard;
-use super::super::types::{RecoveryMode, SrvId};
+use super::super::types::RecoveryMode;
 use super::super::wire::{self, Disable, ReplyData, RequestData, VnnMap};
 use super::event_start::After;
 use super::{Daemon, Out};
@@ -124,28 +124,23 @@ impl Daemon {
         told: bool,
     ) {
         let Disable { answer_to, seconds } = disable;
-        let answer = if busy && seconds > 0 {
-            wire::Answer::IN_PROGRESS
-        } else {
-            if seconds == 0 {
-                self.timers.cancel(what);
-            } else {
-                self.timers.set(what, now + Duration::from_secs(seconds.into()));
-            }
-            if what == Wake::TakeoverRunsOn {
-                self.placement.operator_moves = told;
-            }
-            if told {
-                out.notice(if what == Wake::TakeoverRunsOn {
-                    Notice::TakeoverRunsDisabled { seconds }
-                } else {
-                    Notice::RecoveriesDisabled { seconds }
-                });
-            }
-            wire::Answer(self.state.own().0 as i32)
-        };
-        if answer_to.srvid != SrvId(0) {
-            self.answer_to(out, answer_to, answer);
+        if busy && seconds > 0 {
+            return self.answer_to(out, answer_to, wire::Answer::IN_PROGRESS);
         }
+        if seconds == 0 {
+            self.timers.cancel(what);
+        } else {
+            self.timers.set(what, now + Duration::from_secs(seconds.into()));
+        }
+        let notice = if what == Wake::TakeoverRunsOn {
+            self.placement.operator_moves = told;
+            Notice::TakeoverRunsDisabled { seconds }
+        } else {
+            Notice::RecoveriesDisabled { seconds }
+        };
+        if told {
+            out.notice(notice);
+        }
+        self.answer_to(out, answer_to, wire::Answer(self.state.own().0 as i32));
     }
 }

@@ -249,6 +249,7 @@ impl RecoveryDaemon {
         let kind = found.kind;
         let change = DbTransaction { id, generation };
         let freeze = RequestData::DbFreeze(id);
+        let merge = Merge::new(kind, via.daemon.config.plants, via.daemon.config.database_bytes_max);
         let (next, nodes, request) = match data.step {
             DatabaseStep::Name => {
                 let without: Vec<_> = keepers.iter().copied().filter(|pnn| !found.at.contains(pnn)).collect();
@@ -261,16 +262,12 @@ impl RecoveryDaemon {
             DatabaseStep::Attach => (DatabaseStep::Freeze, keepers, freeze),
             DatabaseStep::Freeze => (DatabaseStep::Begin, keepers, RequestData::DbTransactionStart(change)),
             DatabaseStep::Begin if kind == Kind::Volatile => {
-                data.collect(
-                    Merge::new(kind, via.daemon.config.plants, via.daemon.config.database_bytes_max),
-                    keepers,
-                );
+                data.collect(merge, keepers);
                 return self.pull(via, recovery, id);
             }
             DatabaseStep::Begin => (DatabaseStep::SeqNum, keepers, RequestData::GetDbSeqNum(WideDbId(id))),
             DatabaseStep::SeqNum => {
                 let (_, latest) = data.latest.expect("a node that has it has said its number");
-                let merge = Merge::new(kind, via.daemon.config.plants, via.daemon.config.database_bytes_max);
                 let mixed = via.daemon.config.plants.has(Plant::PersistentMixed);
                 data.collect(merge, if mixed { keepers } else { vec![latest] });
                 return self.pull(via, recovery, id);
@@ -351,21 +348,13 @@ impl RecoveryDaemon {
         for &pnn in &failed {
             via.out.notice(Notice::DatabaseFailed { id, step, pnn });
         }
-        let blamed = match step {
-            // (ctdbd forgives who does not say a name, and recovers for ever.)
-            DatabaseStep::Name | DatabaseStep::Attach | DatabaseStep::Freeze | DatabaseStep::Pull => failed,
-            DatabaseStep::SeqNum
-            | DatabaseStep::Begin
-            | DatabaseStep::Wipe
-            | DatabaseStep::Announce
-            | DatabaseStep::Push
-            | DatabaseStep::Confirm
-            | DatabaseStep::Commit
-            | DatabaseStep::Thaw
-            | DatabaseStep::Cancel => Vec::new(),
-        };
+        // (ctdbd forgives a node that does not say a name, and recovers for ever.)
+        let blames = matches!(
+            step,
+            DatabaseStep::Name | DatabaseStep::Attach | DatabaseStep::Freeze | DatabaseStep::Pull
+        );
         let restoring = &mut recovery.restoring;
-        for pnn in blamed.into_iter().filter(|pnn| !restoring.away.contains(pnn)) {
+        for pnn in failed.into_iter().filter(|pnn| blames && !restoring.away.contains(pnn)) {
             *restoring.credits.entry(pnn).or_default() += 1;
         }
         if !recovery.restoring.committed {

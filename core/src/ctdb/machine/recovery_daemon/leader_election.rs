@@ -369,11 +369,8 @@ impl RecoveryDaemon {
         self.release_lock(via);
         self.follow(via, named);
         if successor.is_some() {
-            via.daemon.tell(
-                via.out,
-                Pnn::BROADCAST_CONNECTED,
-                &MessageData::Leader(named.unwrap_or(Pnn::UNKNOWN)),
-            );
+            let leader = MessageData::Leader(named.unwrap_or(Pnn::UNKNOWN));
+            via.daemon.tell(via.out, Pnn::BROADCAST_CONNECTED, &leader);
         }
     }
 }

@@ -13,9 +13,7 @@ use super::super::super::pending_requests::{Gather, Task, Ticket};
 use super::super::super::recovery_triggers::{self, Active, Due, Seen};
 use super::super::super::self_messages::Heard;
 use super::super::super::types::{Capabilities, NodeFlags, Pnn, RecoveryMode};
-use super::super::super::wire::{
-    self, NodeFlagChange, NodeMap, ReplyData, RequestData, SrvIdMessage, VnnMap,
-};
+use super::super::super::wire::{NodeFlagChange, NodeMap, ReplyData, RequestData, SrvIdMessage, VnnMap};
 use super::rounds::Stage;
 use super::takeover_run::{Over, Then};
 use super::{Access, RecoveryDaemon};
@@ -146,10 +144,8 @@ impl RecoveryDaemon {
         }
         self.sync_flags(via, differing);
         let me = via.daemon.state.own();
-        let numbers_differ = |map: &NodeMap| {
-            map.nodes.len() != via.daemon.state.nodes.len()
-                || map.nodes.iter().zip(via.daemon.state.all()).any(|(entry, pnn)| entry.pnn != pnn)
-        };
+        let numbers_differ =
+            |map: &NodeMap| !map.nodes.iter().map(|entry| entry.pnn).eq(via.daemon.state.all());
         let numbers = |map: &NodeMap| map.nodes.iter().map(|entry| entry.pnn).collect();
         let others = differing.iter().filter(|(_, map)| numbers_differ(map));
         self.rounds.other_lines = others.map(|(pnn, map)| (*pnn, numbers(map))).collect();
@@ -185,34 +181,22 @@ impl RecoveryDaemon {
     }
 
     fn modes_known(&mut self, via: &mut Access<'_>, gather: &Gather, in_recovery: Option<Pnn>) {
-        let me = via.daemon.state.own();
+        let (state, other_lines) = (&via.daemon.state, &self.rounds.other_lines);
         let node = |pnn: Pnn| Active {
             pnn,
-            capabilities: via
-                .daemon
-                .state
-                .node(pnn)
-                .map_or_else(Capabilities::empty, |node| node.capabilities),
+            capabilities: state.node(pnn).map_or_else(Capabilities::empty, |node| node.capabilities),
             mode: (in_recovery == Some(pnn)).then_some(RecoveryMode::Active),
-            lines: self
-                .rounds
-                .other_lines
-                .iter()
-                .find(|(from, _)| *from == pnn)
-                .map(|(_, lines)| lines.clone()),
+            lines: other_lines.iter().find(|(from, _)| *from == pnn).map(|(_, lines)| lines.clone()),
             vnn_map: None,
         };
         let seen = Seen {
-            me,
+            me: state.own(),
             unfinished: self.rounds.unfinished,
             without_lock: via.daemon.config.cluster_lock.is_some() && !self.election.holds_lock(),
             recoveries_off: via.daemon.timers.at(Wake::RecoveriesOn).is_some(),
-            lines: via.daemon.state.nodes.len() as u32,
-            vnn_map: VnnMap {
-                generation: via.daemon.state.generation,
-                map: via.daemon.state.vnn_map.clone(),
-            },
-            active: via.daemon.state.active().map(node).collect(),
+            lines: state.nodes.len() as u32,
+            vnn_map: VnnMap { generation: state.generation, map: state.vnn_map.clone() },
+            active: state.active().map(node).collect(),
         };
         let known = recovery_triggers::trigger(&seen).is_some();
         if gather.has_failed() && !known {
@@ -295,8 +279,7 @@ impl RecoveryDaemon {
             None => {}
             Some(Over { then: Then::EndRecovery, .. }) => self.end_recovery(via),
             Some(Over { then: Then::Answer(asked), well }) => {
-                let me = via.daemon.state.own().0 as i32;
-                self.answer_all(via, asked, wire::Answer(if well { me } else { -1 }));
+                self.answer_all(via, asked, well);
                 self.end_round(via);
             }
         }

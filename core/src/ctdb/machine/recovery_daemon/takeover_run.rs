@@ -156,33 +156,20 @@ impl RecoveryDaemon {
         }
         let ReplyData::PublicIps(list) = heard.data else { return };
         let place = from.0 as usize;
-        match run.step {
-            TakeoverStep::Known => {
-                if let Some(known) = run.known.get_mut(place) {
-                    *known = list;
-                }
+        let (Some(known), Some(available)) = (run.known.get_mut(place), run.available.get_mut(place)) else {
+            return;
+        };
+        if run.step == TakeoverStep::Known {
+            *known = list;
+        } else if run.step == TakeoverStep::Available {
+            *available = list.ips.iter().map(|ip| ip.address.0.ip()).collect();
+            // What the node is releasing for another leader it holds no more.
+            if via.daemon.config.fixes.offer_when_ready {
+                let unheld = list.ips.iter().filter(|ip| ip.pnn == Pnn::UNKNOWN);
+                let unheld: SortedSet<IpAddr> = unheld.map(|ip| ip.address.0.ip()).collect();
+                let held = known.ips.iter_mut().filter(|ip| ip.pnn == from);
+                held.filter(|ip| unheld.contains(&ip.address.0.ip())).for_each(|ip| ip.pnn = Pnn::UNKNOWN);
             }
-            TakeoverStep::Available => {
-                if let Some(available) = run.available.get_mut(place) {
-                    *available = list.ips.iter().map(|ip| ip.address.0.ip()).collect();
-                }
-                // What the node is releasing for another leader it holds no more.
-                if let Some(known) =
-                    run.known.get_mut(place).filter(|_| via.daemon.config.fixes.offer_when_ready)
-                {
-                    let unheld = list.ips.iter().filter(|ip| ip.pnn == Pnn::UNKNOWN);
-                    let unheld: SortedSet<IpAddr> = unheld.map(|ip| ip.address.0.ip()).collect();
-                    for ip in known
-                        .ips
-                        .iter_mut()
-                        .filter(|ip| ip.pnn == from && unheld.contains(&ip.address.0.ip()))
-                    {
-                        ip.pnn = Pnn::UNKNOWN;
-                    }
-                }
-            }
-            TakeoverStep::Begin | TakeoverStep::Prepare | TakeoverStep::Release => {}
-            TakeoverStep::Take | TakeoverStep::Reallocated => {}
         }
     }
 
@@ -240,11 +227,8 @@ impl RecoveryDaemon {
             }
             TakeoverStep::Available => {
                 run.until = via.now + self.takeover_patience(via).times(3);
-                let held = run
-                    .known
-                    .iter()
-                    .zip(via.daemon.state.all())
-                    .any(|(known, pnn)| known.ips.iter().any(|ip| ip.pnn == pnn));
+                let holds = |(known, pnn): (&PublicIpList, Pnn)| known.ips.iter().any(|ip| ip.pnn == pnn);
+                let held = run.known.iter().zip(via.daemon.state.all()).any(holds);
                 // Nodes that are back offer nothing before their recovery: they keep what they have until then.
                 let waits = via.daemon.config.fixes.offer_when_ready && via.daemon.has_just_rejoined(via.now);
                 if (!held || waits) && run.available.iter().all(Vec::is_empty) {
@@ -389,7 +373,7 @@ impl RecoveryDaemon {
             via.daemon.ask_for_takeover(via.out);
         }
         if let Then::Answer(asked) = run.then {
-            self.answer_all(via, asked, wire::Answer(-1));
+            self.answer_all(via, asked, false);
         }
         self.end_round(via);
     }
@@ -399,14 +383,10 @@ impl RecoveryDaemon {
         Over { well: true, ..self.takeover_failed(via, run) }
     }
 
-    /// Tells who has asked for a run how it went.
-    pub(super) fn answer_all(
-        &mut self,
-        via: &mut Access<'_>,
-        asked: Vec<SrvIdMessage>,
-        answer: wire::Answer,
-    ) {
-        for asked in asked.into_iter().filter(|asked| asked.srvid != SrvId(0)) {
+    /// Tells the nodes and tools that have asked for a run how it went.
+    pub(super) fn answer_all(&mut self, via: &mut Access<'_>, asked: Vec<SrvIdMessage>, well: bool) {
+        let answer = wire::Answer(if well { via.daemon.state.own().0 as i32 } else { -1 });
+        for asked in asked {
             via.daemon.answer_to(via.out, asked, answer);
         }
     }
