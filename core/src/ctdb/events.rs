@@ -43,7 +43,7 @@ const WAITING_MAX: usize = 4096;
 /// As long as the longest `EventScriptTimeout`.
 const FOR_EVER: Duration = Duration::from_secs(u32::MAX as u64);
 
-/// What a script is told to do.
+/// What a script is told to do, in the order of [`EVENTS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) enum Event {
@@ -75,37 +75,24 @@ pub(super) enum Event {
 
 /// What scripts can get as their first argument.
 pub const EVENTS: &[&str] = &[
-    Event::Init.name(),
-    Event::Setup.name(),
-    Event::Startup.name(),
-    Event::StartRecovery.name(),
-    Event::Recovered.name(),
-    Event::TakeIp.name(),
-    Event::ReleaseIp.name(),
-    Event::UpdateIp.name(),
-    Event::StartIpReallocate.name(),
-    Event::IpReallocated.name(),
-    Event::Monitor.name(),
-    Event::Shutdown.name(),
+    "init",
+    "setup",
+    "startup",
+    "startrecovery",
+    "recovered",
+    "takeip",
+    "releaseip",
+    "updateip",
+    "startipreallocate",
+    "ipreallocated",
+    "monitor",
+    "shutdown",
 ];
 
 impl Event {
     /// Its name: what scripts get as their first argument.
     pub(super) const fn name(self) -> &'static str {
-        match self {
-            Self::Init => "init",
-            Self::Setup => "setup",
-            Self::Startup => "startup",
-            Self::StartRecovery => "startrecovery",
-            Self::Recovered => "recovered",
-            Self::TakeIp => "takeip",
-            Self::ReleaseIp => "releaseip",
-            Self::UpdateIp => "updateip",
-            Self::StartIpReallocate => "startipreallocate",
-            Self::IpReallocated => "ipreallocated",
-            Self::Monitor => "monitor",
-            Self::Shutdown => "shutdown",
-        }
+        EVENTS[self as usize]
     }
 
     /// Whether it may run while the recovery mode is active; a control that needs another one
@@ -189,16 +176,16 @@ impl<T> Wanted<T> {
     }
 
     /// Scripts hear of an address that has come, gone or moved; nothing is left to be done about it.
-    pub(super) fn telling(event: Event, words: &[&str], then: T) -> Self {
-        let arguments = words.iter().map(ToString::to_string).collect();
+    pub(super) fn telling(event: Event, interfaces: &[&str], address: IpAddr, prefix: u8, then: T) -> Self {
+        let mut arguments: Vec<_> = interfaces.iter().map(ToString::to_string).collect();
+        arguments.extend([address.to_string(), prefix.to_string()]);
         Self { event, arguments, placing: VecDeque::new(), then }
     }
 
     /// An address comes to this interface.
     pub(super) fn take(to: Placed, then: T) -> Self {
-        let arguments = arguments(&[&to.interface], to.address, to.prefix);
-        let placing = [Job::AddAddress(to)].into();
-        Self { event: Event::TakeIp, arguments, placing, then }
+        let told = Self::telling(Event::TakeIp, &[&to.interface], to.address, to.prefix, then);
+        Self { placing: [Job::AddAddress(to)].into(), ..told }
     }
 
     /// An address leaves the interface we put it on, if we know of one. `found` is where the
@@ -210,22 +197,22 @@ impl<T> Wanted<T> {
         found: Vec<Placed>,
         then: T,
     ) -> Self {
-        let arguments = arguments(&[from.as_deref().unwrap_or(NO_INTERFACE)], address, prefix);
+        let interface = from.as_deref().unwrap_or(NO_INTERFACE);
+        let told = Self::telling(Event::ReleaseIp, &[interface], address, prefix, then);
         let ours = from.map(|interface| Placed { interface, address, prefix });
-        let placing = leaving(ours, found).map(Job::DropAddress).collect();
-        Self { event: Event::ReleaseIp, arguments, placing, then }
+        Self { placing: leaving(ours, found).map(Job::DropAddress).collect(), ..told }
     }
 
     /// An address moves to this interface from the one we put it on, if we know of one. `found`
     /// is as in [`release`](Self::release).
     pub(super) fn update(to: Placed, from: Option<String>, found: Vec<Placed>, then: T) -> Self {
-        let arguments =
-            arguments(&[from.as_deref().unwrap_or(NO_INTERFACE), &to.interface], to.address, to.prefix);
+        let interfaces = [from.as_deref().unwrap_or(NO_INTERFACE), &to.interface];
+        let told = Self::telling(Event::UpdateIp, &interfaces, to.address, to.prefix, then);
         let ours = from.map(|interface| Placed { interface, ..to.clone() });
         let elsewhere = leaving(ours, found).filter(|placed| placed.interface != to.interface);
         let mut placing: VecDeque<_> = elsewhere.map(Job::DropAddress).collect();
         placing.push_back(Job::AddAddress(to));
-        Self { event: Event::UpdateIp, arguments, placing, then }
+        Self { placing, ..told }
     }
 }
 
@@ -233,12 +220,6 @@ impl<T> Wanted<T> {
 /// has not told of it yet.
 fn leaving(ours: Option<Placed>, found: Vec<Placed>) -> impl Iterator<Item = Placed> {
     ours.filter(|_| found.is_empty()).into_iter().chain(found)
-}
-
-fn arguments(interfaces: &[&str], address: IpAddr, prefix: u8) -> Vec<String> {
-    let mut arguments: Vec<_> = interfaces.iter().map(ToString::to_string).collect();
-    arguments.extend([address.to_string(), prefix.to_string()]);
-    arguments
 }
 
 /// The event under way and those that wait.
@@ -284,12 +265,6 @@ enum Step {
     Place,
 }
 
-/// Where an event stands after an answer.
-enum Next {
-    Goes(JobId, Step),
-    Ends(Ended),
-}
-
 impl<T> Default for Events<T> {
     fn default() -> Self {
         Self { stock: true, running: None, waiting: VecDeque::new(), failed_check: None }
@@ -301,46 +276,41 @@ impl<T> Events<T> {
     /// monitor event under way, which any other event ends, or this very event (a monitor event
     /// never waits).
     pub(super) fn request(&mut self, cx: &mut Cx<'_>, wanted: Wanted<T>) -> Option<(Event, T, Ended)> {
-        let mut ended = None;
-        if let Some(running) = self.running.take() {
-            if running.wanted.event != Event::Monitor || wanted.event == Event::Monitor {
-                self.running = Some(running);
-                if wanted.event == Event::Monitor || self.waiting.len() >= WAITING_MAX {
-                    return Some(wanted.cancelled());
-                }
-                self.waiting.push_back(wanted);
-                return None;
-            }
-            cx.cancel(running.job);
-            ended = Some(running.wanted.cancelled());
+        let is_monitor = wanted.event == Event::Monitor;
+        let ended = self.cancel_running(cx, |running| running.event == Event::Monitor && !is_monitor);
+        if self.running.is_none() {
+            self.running = Some(Running::begin(cx, wanted));
+        } else if is_monitor || self.waiting.len() >= WAITING_MAX {
+            return Some(wanted.cancelled());
+        } else {
+            self.waiting.push_back(wanted);
         }
-        self.running = Some(Running::begin(cx, wanted));
-        ended
+        ended.map(Wanted::cancelled)
+    }
+
+    /// Ends the event under way, if it is such a one.
+    fn cancel_running(&mut self, cx: &mut Cx<'_>, such: impl Fn(&Wanted<T>) -> bool) -> Option<Wanted<T>> {
+        let running = self.running.take_if(|running| such(&running.wanted))?;
+        cx.cancel(running.job);
+        Some(running.wanted)
     }
 
     /// A job of the purpose [`Purpose::Event`] was answered. What is returned has ended, and the
     /// next event has begun.
     pub(super) fn done(&mut self, cx: &mut Cx<'_>, job: JobId, done: Done) -> Option<(Event, T, Ended)> {
         let running = self.running.as_mut().filter(|running| running.job == job)?;
-        let next = running.go_on(cx, done);
+        let ended = running.go_on(cx, done);
         self.stock = running.stock;
-        match next {
-            Next::Goes(job, step) => {
-                (running.job, running.step) = (job, step);
-                None
-            }
-            Next::Ends(ended) => {
-                let Running { wanted: Wanted { event, then, .. }, step, .. } = self.running.take()?;
-                if event == Event::Monitor {
-                    self.failed_check = match step {
-                        Step::Script(script) if ended != Ended::Ok => Some(script),
-                        Step::List | Step::Script(_) | Step::Place => None,
-                    };
-                }
-                self.running = self.waiting.pop_front().map(|wanted| Running::begin(cx, wanted));
-                Some((event, then, ended))
-            }
+        let ended = ended?;
+        let Running { wanted: Wanted { event, then, .. }, step, .. } = self.running.take()?;
+        if event == Event::Monitor {
+            self.failed_check = match step {
+                Step::Script(script) if ended != Ended::Ok => Some(script),
+                Step::List | Step::Script(_) | Step::Place => None,
+            };
         }
+        self.running = self.waiting.pop_front().map(|wanted| Running::begin(cx, wanted));
+        Some((event, then, ended))
     }
 
     /// Ends the first event that puts an address on, or waits to.
@@ -349,10 +319,9 @@ impl<T> Events<T> {
         let takes = |wanted: &Wanted<T>| {
             matches!(wanted.event, Event::TakeIp | Event::UpdateIp) && wanted.arguments.contains(&name)
         };
-        if let Some(running) = self.running.take_if(|running| takes(&running.wanted)) {
-            cx.cancel(running.job);
+        if let Some(take) = self.cancel_running(cx, takes) {
             self.running = self.waiting.pop_front().map(|wanted| Running::begin(cx, wanted));
-            return Some(running.wanted.cancelled());
+            return Some(take.cancelled());
         }
         let at = self.waiting.iter().position(takes)?;
         self.waiting.remove(at).map(Wanted::cancelled)
@@ -382,9 +351,7 @@ impl<T> Events<T> {
     /// addresses have gone.
     pub(super) fn forget_waiting(&mut self, cx: &mut Cx<'_>) {
         self.waiting.retain(|wanted| cx.by_lease && wanted.event == Event::ReleaseIp);
-        if let Some(running) = self.running.take_if(|running| running.wanted.event == Event::Monitor) {
-            cx.cancel(running.job);
-        }
+        self.cancel_running(cx, |running| running.event == Event::Monitor);
     }
 }
 
@@ -393,19 +360,12 @@ impl<T> Running<T> {
         let limit = cx.config.tunables.event_script_timeout();
         let until = (limit > Duration::ZERO).then(|| cx.now + limit);
         let job = cx.start(Purpose::Event, Job::ListScripts { directory: cx.config.events.as_ref().into() });
-        Self {
-            bad: None,
-            stock: false,
-            wanted,
-            until,
-            limit,
-            job,
-            step: Step::List,
-            scripts: VecDeque::new(),
-        }
+        let scripts = VecDeque::new();
+        Self { bad: None, stock: false, wanted, until, limit, job, step: Step::List, scripts }
     }
 
-    fn go_on(&mut self, cx: &mut Cx<'_>, done: Done) -> Next {
+    /// The job under way was answered: how the event has ended, or none if it goes on.
+    fn go_on(&mut self, cx: &mut Cx<'_>, done: Done) -> Option<Ended> {
         let name = self.wanted.event.name();
         match (&self.step, done) {
             (Step::List, Done::Scripts(Ok(found))) => self.plan(found),
@@ -434,7 +394,7 @@ impl<T> Running<T> {
             }
             (Step::Place, Done::Address(Ok(()) | Err(AddressError::Unchanged))) => {}
             (Step::Place, _) => return self.fail(cx, Ended::Failed),
-            (Step::List | Step::Script(_), _) => return Next::Ends(Ended::Failed),
+            (Step::List | Step::Script(_), _) => return Some(Ended::Failed),
         }
         self.next(cx)
     }
@@ -456,39 +416,35 @@ impl<T> Running<T> {
     /// Something went wrong, and with it the event; but leftovers go in any case, and an address is
     /// taken or given up whatever a script says of it: with ctdbd `10.interface` has done that before
     /// any script of an operator's runs.
-    fn fail(&mut self, cx: &mut Cx<'_>, how: Ended) -> Next {
+    fn fail(&mut self, cx: &mut Cx<'_>, how: Ended) -> Option<Ended> {
         let places = match self.wanted.event {
             Event::Setup | Event::Shutdown | Event::TakeIp | Event::ReleaseIp => true,
             Event::Init | Event::Startup | Event::StartRecovery | Event::Recovered => false,
             Event::UpdateIp | Event::StartIpReallocate | Event::IpReallocated | Event::Monitor => false,
         };
         if !places {
-            return Next::Ends(how);
+            return Some(how);
         }
         self.bad.get_or_insert(how);
         self.scripts.clear();
         self.next(cx)
     }
 
-    fn hung(&mut self, cx: &mut Cx<'_>, script: Box<str>) -> Next {
+    fn hung(&mut self, cx: &mut Cx<'_>, script: Box<str>) -> Option<Ended> {
         cx.notice(Notice::ScriptHung { event: self.wanted.event.name(), script, limit: self.limit });
         self.fail(cx, Ended::TimedOut)
     }
 
-    fn next(&mut self, cx: &mut Cx<'_>) -> Next {
+    fn next(&mut self, cx: &mut Cx<'_>) -> Option<Ended> {
         let Some(script) = self.scripts.pop_front() else {
             if self.is_seen_to(cx.config.fixes) {
                 self.wanted.placing.clear();
             }
-            return match self.wanted.placing.pop_front() {
-                Some(placing) => Next::Goes(cx.start(Purpose::Event, placing), Step::Place),
-                None => Next::Ends(self.bad.unwrap_or(Ended::Ok)),
-            };
+            let Some(placing) = self.wanted.placing.pop_front() else { return self.bad.or(Some(Ended::Ok)) };
+            (self.job, self.step) = (cx.start(Purpose::Event, placing), Step::Place);
+            return None;
         };
-        let limit = match self.until {
-            Some(until) => until.since(cx.now),
-            None => FOR_EVER,
-        };
+        let limit = self.until.map_or(FOR_EVER, |until| until.since(cx.now));
         let event = self.wanted.event.name();
         if limit == Duration::ZERO {
             return self.hung(cx, script.into());
@@ -499,7 +455,8 @@ impl<T> Running<T> {
             arguments: self.wanted.arguments.clone(),
             limit,
         };
-        Next::Goes(cx.start(Purpose::Event, run), Step::Script(script))
+        (self.job, self.step) = (cx.start(Purpose::Event, run), Step::Script(script));
+        None
     }
 }
 

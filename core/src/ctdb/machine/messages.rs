@@ -1,10 +1,13 @@
 //! Messages, which have no answer: to nodes, to clients that listen for them, and to ourselves.
 
+use alloc::string::ToString as _;
 use alloc::vec::Vec;
+use core::net::IpAddr;
 
+use super::super::notice::Notice;
 use super::super::self_messages::SelfMessage;
 use super::super::types::{Pnn, RequestId, SrvId};
-use super::super::wire::{self, Header, MessageData, SrvIdMessage};
+use super::super::wire::{self, Header, MessageData, SrvIdMessage, Text};
 use super::{Daemon, Out};
 use crate::machine::LinkId;
 
@@ -71,6 +74,18 @@ impl Daemon {
     pub(super) fn ask_for_takeover(&mut self, out: Out<'_>) {
         let asked = SrvIdMessage { pnn: self.state.own(), srvid: SrvId(0) };
         self.tell(out, Pnn::BROADCAST_CONNECTED, &MessageData::TakeoverRun(asked));
+    }
+
+    /// Tells the log and the clients that an address has come.
+    pub(super) fn say_taken(&mut self, out: Out<'_>, address: IpAddr, interface: &str) {
+        out.notice(Notice::Taken { address, interface: interface.into() });
+        self.tell_clients(out, &MessageData::TakeIp(Text::from(address.to_string().as_str())));
+    }
+
+    /// Tells the log and the clients that an address has gone.
+    pub(super) fn say_released(&mut self, out: Out<'_>, address: IpAddr, holder: Option<Pnn>) {
+        out.notice(Notice::Released { address, holder });
+        self.tell_clients(out, &MessageData::ReleaseIp(Text::from(address.to_string().as_str())));
     }
 
     /// Passes a message on to the clients that listen for it.

@@ -1,7 +1,6 @@
 //! Public addresses leave this node: RELEASE_IP, and giving up all of them, become events, whose ends
 //! become answers.
 
-use alloc::format;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
@@ -13,7 +12,7 @@ use super::super::super::pending_requests::Asker;
 use super::super::super::plant::Plant;
 use super::super::super::public_addresses::{Release, Released};
 use super::super::super::types::Pnn;
-use super::super::super::wire::{MessageData, PublicIp, PublicIpList, Text};
+use super::super::super::wire::{PublicIp, PublicIpList};
 use super::super::event_start::After;
 use super::super::{Daemon, Out};
 use crate::time::Instant;
@@ -96,8 +95,29 @@ impl Daemon {
         let (me, have) =
             (self.state.own(), if self.config.test_mode { assigned() } else { self.have(address) });
         self.cancel_requested_arp(address);
-        let release = self.addresses.release(&mut cx!(self, now, out), me, holder, address, have);
-        self.begin_release(now, out, address, release, After::Release(asker, address, holder), holder)
+        match self.addresses.release(&mut cx!(self, now, out), me, holder, address, have) {
+            Release::NotOurs => Some(Answer::OK),
+            Release::Redundant => {
+                out.notice(Notice::ReleaseRedundant { address, holder });
+                Some(Answer::OK)
+            }
+            Release::Busy if self.config.plants.has(Plant::BusyReleaseForgiven) => Some(Answer::OK),
+            // It is going anyway: the asker is told when it is gone.
+            Release::Busy if self.may_wait() && self.addresses.is_releasing(address) => {
+                self.releases.push((address, asker, holder));
+                None
+            }
+            Release::Busy => {
+                out.notice(Notice::ReleaseFailed { address });
+                Some(Answer::REFUSED)
+            }
+            Release::Run { interface, bits } => {
+                let (found, after) = (self.kernel.places_of(address), After::Release(asker, address, holder));
+                out.notice(Notice::Releasing { address });
+                let runs = self.want(now, out, Wanted::release(address, bits, interface, found, after));
+                if runs { None } else { Some(self.release_ended(out, address, holder)) }
+            }
+        }
     }
 
     /// Whether a release of what is being changed waits for that. ctdbd hears nothing while it gives
@@ -112,51 +132,19 @@ impl Daemon {
         !self.config.failover_disabled && self.kernel.holds(address)
     }
 
-    fn begin_release(
-        &mut self,
-        now: Instant,
-        out: Out<'_>,
-        address: IpAddr,
-        release: Release,
-        after: After,
-        holder: Option<Pnn>,
-    ) -> Option<Answer> {
-        match release {
-            Release::NotOurs => Some(Answer::OK),
-            Release::Redundant => {
-                out.notice(Notice::ReleaseRedundant { address, holder });
-                Some(Answer::OK)
-            }
-            Release::Busy if self.config.plants.has(Plant::BusyReleaseForgiven) => Some(Answer::OK),
-            // It is going anyway: the asker is told when it is gone.
-            Release::Busy if self.may_wait() && self.addresses.is_releasing(address) => {
-                if let After::Release(asker, ..) = after {
-                    self.releases.push((address, asker, holder));
-                }
-                None
-            }
-            Release::Busy => {
-                out.notice(Notice::ReleaseFailed { address });
-                Some(Answer::REFUSED)
-            }
-            Release::Run { interface, bits } => {
-                out.notice(Notice::Releasing { address });
-                let found = self.kernel.places_of(address);
-                let runs = self.want(now, out, Wanted::release(address, bits, interface, found, after));
-                if runs { None } else { Some(self.release_ended(out, address, holder)) }
-            }
-        }
-    }
-
     /// Begins to give an address up with all the others; false if there is nothing to wait for.
     pub(in super::super) fn begin_drop(&mut self, now: Instant, out: Out<'_>, address: IpAddr) -> bool {
         let have = self.kernel.holds(address);
         self.cancel_requested_arp(address);
         let release = self.addresses.drop_one(&mut cx!(self, now, out), address, have);
-        if !matches!(release, Release::Run { .. }) {
-            return false;
+        let Release::Run { interface, bits } = release else { return false };
+        let (found, after) = (self.kernel.places_of(address), After::Drop(address));
+        out.notice(Notice::Releasing { address });
+        let runs = self.want(now, out, Wanted::release(address, bits, interface, found, after));
+        if !runs {
+            self.release_ended(out, address, None);
         }
-        self.begin_release(now, out, address, release, After::Drop(address), None).is_none()
+        runs
     }
 
     /// A release has ended: is the address gone? That is what its asker hears.
@@ -176,9 +164,7 @@ impl Daemon {
         self.reply_all(out, askers, &if still_there { Answer::REFUSED } else { gone.clone() });
         match self.addresses.release_ended(me, address, holder, still_there) {
             Released::Done { .. } => {
-                out.notice(Notice::Released { address, holder });
-                let text = Text::from(format!("{address}").as_str());
-                self.tell_clients(out, &MessageData::ReleaseIp(text));
+                self.say_released(out, address, holder);
                 gone
             }
             Released::Stays => {

@@ -4,8 +4,7 @@
 //! hear of it afterwards, so that none that hangs is in the way. What the host refuses is not offered for a while.
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::format;
-use alloc::string::{String, ToString as _};
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
@@ -16,7 +15,6 @@ use super::super::super::jobs::Purpose;
 use super::super::super::kernel_addresses::Change;
 use super::super::super::notice::{AddressFault, Notice};
 use super::super::super::public_addresses::{Arrived, Entry};
-use super::super::super::wire::{MessageData, Text};
 use super::super::event_start::After;
 use super::super::{Daemon, Out};
 use crate::host::{AddressError, Fact, Job, Placed};
@@ -299,47 +297,32 @@ impl Daemon {
 
     /// The kernel has an address that is to be here.
     fn has_come(&mut self, now: Instant, out: Out<'_>, address: IpAddr, to: &Placed) {
-        let bits = to.prefix.to_string();
-        let me = self.state.own();
-        match self.addresses.arrived(&mut cx!(self, now, out), me, address, &to.interface) {
-            Arrived::Known => {}
+        let (me, after) = (self.state.own(), After::Told(address));
+        let told = match self.addresses.arrived(&mut cx!(self, now, out), me, address, &to.interface) {
+            Arrived::Known => return,
             Arrived::New => {
-                out.notice(Notice::Taken { address, interface: to.interface.as_str().into() });
-                let text = Text::from(format!("{address}").as_str());
-                self.tell_clients(out, &MessageData::TakeIp(text));
+                self.say_taken(out, address, &to.interface);
                 self.answer_takes(out, address, &Answer::OK);
                 self.placement.has_come(address);
-                self.tell_scripts(
-                    now,
-                    out,
-                    Event::TakeIp,
-                    address,
-                    &[&to.interface, &address.to_string(), &bits],
-                );
+                Wanted::telling(Event::TakeIp, &[&to.interface], address, to.prefix, after)
             }
             Arrived::From(from) => {
                 out.notice(Notice::Updated { address, to: to.interface.as_str().into() });
-                let words = [&*from, &to.interface, &address.to_string(), &bits];
-                self.tell_scripts(now, out, Event::UpdateIp, address, &words);
+                Wanted::telling(Event::UpdateIp, &[&from, &to.interface], address, to.prefix, after)
             }
-        }
+        };
+        // A script that is not told has lost nothing: the address is as it is.
+        let _ = self.want(now, out, told);
     }
 
     /// The kernel no longer has an address that was to go.
     fn has_left(&mut self, now: Instant, out: Out<'_>, address: IpAddr) {
-        let bits = self.addresses.get(address).map_or(0, Entry::bits).to_string();
+        let bits = self.addresses.get(address).map_or(0, Entry::bits);
         let Some(from) = self.addresses.left(&mut cx!(self, now, out), address) else { return };
-        out.notice(Notice::Released { address, holder: None });
+        self.say_released(out, address, None);
         self.placement.want_no_more(address);
-        let text = Text::from(format!("{address}").as_str());
-        self.tell_clients(out, &MessageData::ReleaseIp(text));
-        self.tell_scripts(now, out, Event::ReleaseIp, address, &[&from, &address.to_string(), &bits]);
-    }
-
-    fn tell_scripts(&mut self, now: Instant, out: Out<'_>, event: Event, address: IpAddr, words: &[&str]) {
-        let after = After::Told(address);
-        // A script that is not told has lost nothing: the address is as it is.
-        let _ = self.want(now, out, Wanted::telling(event, words, after));
+        let told = Wanted::telling(Event::ReleaseIp, &[&from], address, bits, After::Told(address));
+        let _ = self.want(now, out, told);
     }
 
     /// Scripts have heard of an address that has come. If one failed another node may do better.

@@ -1,6 +1,5 @@
 //! Public addresses come to this node: TAKEOVER_IP becomes an event, whose end becomes an answer.
 
-use alloc::format;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
@@ -12,7 +11,7 @@ use super::super::super::pending_requests::Asker;
 use super::super::super::plant::Plant;
 use super::super::super::public_addresses::{Refused, Takeover, Took, Updated};
 use super::super::super::types::Pnn;
-use super::super::super::wire::{MessageData, PublicIp, Text};
+use super::super::super::wire::PublicIp;
 use super::super::event_start::After;
 use super::super::{Daemon, Out};
 use super::give_up::WAITING_MAX;
@@ -155,11 +154,7 @@ impl Daemon {
     fn taken(&mut self, now: Instant, out: Out<'_>, address: IpAddr, status: i32) {
         self.answer_takes(out, address, &Answer::status(status));
         match self.addresses.take_ended(&mut cx!(self, now, out), address, status == 0) {
-            Took::Taken { interface } => {
-                out.notice(Notice::Taken { address, interface: interface.as_str().into() });
-                let text = Text::from(format!("{address}").as_str());
-                self.tell_clients(out, &MessageData::TakeIp(text));
-            }
+            Took::Taken { interface } => self.say_taken(out, address, &interface),
             Took::Forgotten => {}
             Took::Failed => out.notice(Notice::TakeFailed { address, status }),
         }
