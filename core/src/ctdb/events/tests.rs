@@ -52,6 +52,7 @@ impl Room {
         }
     }
 
+    #[expect(clippy::wildcard_enum_match_arm, reason = "events ask for nothing else")]
     fn with<R>(&mut self, act: impl FnOnce(&mut Events<&'static str>, &mut Cx<'_>) -> R) -> R {
         let mut cx = Cx {
             now: self.now,
@@ -73,22 +74,12 @@ impl Room {
                         }
                         Job::AddAddress(placed) => format!("add {}", shown(&placed)),
                         Job::DropAddress(placed) => format!("drop {}", shown(&placed)),
-                        Job::ReadFile { .. }
-                        | Job::WriteFile { .. }
-                        | Job::KeepSettings { .. }
-                        | Job::Announce { .. }
-                        | Job::Tickle { .. }
-                        | Job::HoldLock { .. } => unreachable!("no step of an event"),
+                        other => unreachable!("{other:?} is no step of an event"),
                     }
                 }
                 Effect::Cancel { job } => format!("cancel {}", job.0),
                 Effect::Notice(notice) => format!("{notice}"),
-                Effect::Listen { .. }
-                | Effect::Unlisten { .. }
-                | Effect::Dial { .. }
-                | Effect::Send { .. }
-                | Effect::Close { .. }
-                | Effect::Exit { .. } => unreachable!("nothing an event asks for"),
+                _ => unreachable!("nothing an event asks for"),
             };
             self.log.push(line);
         }
@@ -101,6 +92,13 @@ impl Room {
 
     fn plain(&mut self, event: Event, then: &'static str) -> Outcome {
         self.request(Wanted::plain(event, then))
+    }
+
+    /// Begins an event with these scripts; what was asked of the host up to the first of them.
+    fn begin(&mut self, wanted: Wanted<&'static str>, scripts: &[&str]) -> Vec<String> {
+        let _ = self.request(wanted);
+        let _ = self.list(scripts);
+        self.log()
     }
 
     fn answer(&mut self, done: Done) -> Outcome {
@@ -188,9 +186,7 @@ fn no_directory_is_no_scripts_and_any_other_error_a_failure() {
 fn an_event_stops_at_its_first_failure() {
     for end in [ScriptEnd::Failed(1), ScriptEnd::NotStarted] {
         let mut room = Room::new();
-        let _ = room.plain(Event::IpReallocated, "");
-        let _ = room.list(&["10.interface.script", "20.multipathd.script"]);
-        room.log.clear();
+        room.begin(Wanted::plain(Event::IpReallocated, ""), &["10.interface.script", "20.multipathd.script"]);
         assert_eq!(room.script(end), Some((Event::IpReallocated, "", Ended::Failed)));
         let notice = Notice::ScriptFailed { event: "ipreallocated", script: "10.interface".into(), end };
         assert_eq!(room.log(), [format!("{notice}")]);
@@ -214,9 +210,7 @@ fn all_scripts_of_an_event_share_one_timeout() {
         format!("{}", Notice::ScriptHung { event: "monitor", script: script.into(), limit })
     };
     assert_eq!(room.log(), [hung("02.c")]);
-    let _ = room.plain(Event::Monitor, "");
-    let _ = room.list(&["00.a.script", "01.b.script"]);
-    room.log.clear();
+    room.begin(Wanted::plain(Event::Monitor, ""), &["00.a.script", "01.b.script"]);
     assert_eq!(room.script(ScriptEnd::TimedOut), Some((Event::Monitor, "", Ended::TimedOut)));
     assert_eq!(room.log(), [hung("00.a")]);
 }
@@ -225,16 +219,11 @@ fn all_scripts_of_an_event_share_one_timeout() {
 fn a_script_that_goes_wrong_keeps_no_address_where_it_is() {
     for (end, ended) in [(ScriptEnd::Failed(1), Ended::Failed), (ScriptEnd::TimedOut, Ended::TimedOut)] {
         let mut room = Room::new();
-        let _ =
-            room.request(Wanted::release(address(), 24, Some("eth1".into()), [on("eth1")].into(), "gone"));
-        let _ = room.list(&["50.samba.script"]);
-        room.log.clear();
+        room.begin(release(Some("eth1"), &["eth1"]), &["50.samba.script"]);
         assert_eq!(room.script(end), None);
         assert_eq!(room.log()[1], "drop 10.0.0.9/24 eth1");
-        assert_eq!(room.placed(Ok(())), Some((Event::ReleaseIp, "gone", ended)));
-        let _ = room.request(Wanted::take(on("eth1"), "here"));
-        let _ = room.list(&["50.samba.script"]);
-        room.log.clear();
+        assert_eq!(room.placed(Ok(())), Some((Event::ReleaseIp, "released", ended)));
+        room.begin(Wanted::take(on("eth1"), "here"), &["50.samba.script"]);
         assert_eq!(room.script(end), None);
         assert_eq!(room.log()[1], "add 10.0.0.9/24 eth1");
         assert_eq!(room.placed(Ok(())), Some((Event::TakeIp, "here", ended)));
@@ -246,9 +235,8 @@ fn what_a_last_event_leaves_that_goes_wrong_we_take_off() {
     let ends = [(ScriptEnd::TimedOut, Ended::TimedOut), (ScriptEnd::Failed(1), Ended::Failed)];
     for (script, end) in ends {
         let mut room = Room::new();
-        let _ = room.request(Wanted::dropping(Event::Shutdown, [on("eth1"), on("eth2")].into(), "over"));
-        let _ = room.list(&["10.interface.script", "50.samba.script"]);
-        room.log.clear();
+        let shutdown = Wanted::dropping(Event::Shutdown, [on("eth1"), on("eth2")].into(), "over");
+        room.begin(shutdown, &["10.interface.script", "50.samba.script"]);
         assert_eq!(room.script(script), None);
         assert_eq!(room.log()[1], "drop 10.0.0.9/24 eth1");
         assert_eq!(room.placed(Err(AddressError::Other)), None);
@@ -259,8 +247,7 @@ fn what_a_last_event_leaves_that_goes_wrong_we_take_off() {
     for (script, fixes) in [(ScriptEnd::Ok, Fixes::ALL), (ScriptEnd::Failed(1), Fixes::NONE)] {
         let mut room = Room::new();
         room.config.fixes = fixes;
-        let _ = room.request(Wanted::dropping(Event::Shutdown, [on("eth1")].into(), "over"));
-        let _ = room.list(&["10.interface.script"]);
+        room.begin(Wanted::dropping(Event::Shutdown, [on("eth1")].into(), "over"), &["10.interface.script"]);
         assert!(room.script(script).is_some());
     }
 }
@@ -269,9 +256,8 @@ fn what_a_last_event_leaves_that_goes_wrong_we_take_off() {
 fn a_timeout_of_zero_is_none() {
     let mut room = Room::new();
     assert!(room.config.tunables.set("EventScriptTimeout", 0).is_ok());
-    let _ = room.plain(Event::Setup, "");
-    let _ = room.list(&["00.a.script"]);
-    assert_eq!(room.log()[1], "events/legacy/00.a.script setup  4294967295s");
+    let asked = room.begin(Wanted::plain(Event::Setup, ""), &["00.a.script"]);
+    assert_eq!(asked[1], "events/legacy/00.a.script setup  4294967295s");
 }
 
 #[test]
@@ -291,10 +277,8 @@ fn events_wait_for_each_other_in_the_order_they_came() {
 #[test]
 fn any_other_event_ends_a_monitor_event() {
     let mut room = Room::new();
-    let _ = room.plain(Event::Monitor, "watch");
-    let _ = room.list(&["00.a.script"]);
+    room.begin(Wanted::plain(Event::Monitor, "watch"), &["00.a.script"]);
     let monitor = room.job;
-    room.log.clear();
     let cancelled = Some((Event::Monitor, "watch", Ended::Cancelled));
     assert_eq!(room.plain(Event::IpReallocated, "next"), cancelled);
     assert_eq!(room.log(), [format!("cancel {}", monitor.0), "list events/legacy".into()]);
@@ -347,14 +331,11 @@ fn a_daemon_that_stops_forgets_what_waits_and_ends_what_runs() {
 #[test]
 fn the_interface_script_sees_to_addresses_if_it_is_enabled() {
     let mut room = Room::new();
-    let _ = room.request(take());
-    let _ = room.list(&["10.interface.script"]);
-    assert_eq!(room.log()[1], "events/legacy/10.interface.script takeip eth0,10.0.0.9,24 30s");
+    let asked = room.begin(take(), &["10.interface.script"]);
+    assert_eq!(asked[1], "events/legacy/10.interface.script takeip eth0,10.0.0.9,24 30s");
     assert_eq!(room.script(ScriptEnd::Ok), Some((Event::TakeIp, "taken", Ended::Ok)));
     // Another script leaves them to us, and comes first.
-    let _ = room.request(take());
-    let _ = room.list(&["-10.interface.script", "50.samba.script"]);
-    room.log.clear();
+    room.begin(take(), &["-10.interface.script", "50.samba.script"]);
     assert_eq!(room.script(ScriptEnd::Ok), None);
     assert_eq!(room.log(), ["add 10.0.0.9/24 eth0"]);
     assert_eq!(room.placed(Ok(())), Some((Event::TakeIp, "taken", Ended::Ok)));
@@ -387,9 +368,8 @@ fn an_address_is_released_where_the_kernel_has_it() {
         (None, &[], "__none__", &[]),
     ] {
         let mut room = Room::new();
-        let _ = room.request(release(from, found));
-        let _ = room.list(&["00.a.script"]);
-        assert_eq!(room.log()[1], format!("events/legacy/00.a.script releaseip {told},10.0.0.9,24 30s"));
+        let asked = room.begin(release(from, found), &["00.a.script"]);
+        assert_eq!(asked[1], format!("events/legacy/00.a.script releaseip {told},10.0.0.9,24 30s"));
         let mut ended = room.script(ScriptEnd::Ok);
         for interface in done {
             assert_eq!((ended, room.log()), (None, [format!("drop 10.0.0.9/24 {interface}")].into()));
@@ -409,10 +389,8 @@ fn an_address_moves_by_leaving_the_old_interface_first() {
         (None, &[], "__none__", None),
     ] {
         let mut room = Room::new();
-        let _ = room.request(update(from, found, "eth1"));
-        let _ = room.list(&["00.a.script"]);
-        let asked = format!("events/legacy/00.a.script updateip {told},eth1,10.0.0.9,24 30s");
-        assert_eq!(room.log()[1], asked);
+        let asked = room.begin(update(from, found, "eth1"), &["00.a.script"]);
+        assert_eq!(asked[1], format!("events/legacy/00.a.script updateip {told},eth1,10.0.0.9,24 30s"));
         assert_eq!(room.script(ScriptEnd::Ok), None);
         if let Some(old) = done {
             assert_eq!(room.log(), [format!("drop 10.0.0.9/24 {old}")]);

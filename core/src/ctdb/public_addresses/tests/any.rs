@@ -18,67 +18,40 @@ const LINES: [&str; 5] = [
     "10.0.0.5/24 lo,eth1,eth0",
 ];
 
-/// Something happens, mostly to an address: its place in `ADDRESSES`.
+/// Something happens, mostly to an address. With `End` the event of that address ends, if one is running.
 #[derive(Clone, Copy, Debug)]
 enum Step {
-    Takeover {
-        to: u32,
-        at: usize,
-        have: bool,
-    },
-    Release {
-        holder: Option<u32>,
-        at: usize,
-        have: bool,
-    },
-    Drop {
-        at: usize,
-        have: bool,
-    },
-    /// The event of an address ends, if one is running.
-    End {
-        at: usize,
-        well: bool,
-    },
-    Add(usize),
-    Delete(usize),
-    Link {
-        name: &'static str,
-        up: bool,
-    },
-    Tickle {
-        at: usize,
-        client: u16,
-        told: bool,
-    },
-    Set {
-        at: usize,
-        clients: u16,
-    },
+    Takeover { to: u32, have: bool },
+    Release { holder: Option<u32>, have: bool },
+    Drop { have: bool },
+    End { well: bool },
+    Add,
+    Delete,
+    Link { name: &'static str, up: bool },
+    Tickle { client: u16, told: bool },
+    Set { clients: u16 },
     Kept,
     Wait,
 }
 
-fn any_step() -> impl Strategy<Value = Step> {
-    let at = 0..ADDRESSES.len();
-    let holder = proptest::option::of(0_u32..3);
-    prop_oneof![
-        4 => (prop_oneof![9 => Just(0), 1 => Just(1)], at.clone(), any::<bool>())
-            .prop_map(|(to, at, have)| Step::Takeover { to, at, have }),
-        4 => (holder, at.clone(), any::<bool>())
-            .prop_map(|(holder, at, have)| Step::Release { holder, at, have }),
-        1 => (at.clone(), any::<bool>()).prop_map(|(at, have)| Step::Drop { at, have }),
-        6 => (at.clone(), any::<bool>()).prop_map(|(at, well)| Step::End { at, well }),
-        1 => at.clone().prop_map(Step::Add),
-        1 => at.clone().prop_map(Step::Delete),
-        2 => (prop_oneof![Just("eth0"), Just("eth1"), Just("lo")], any::<bool>())
-            .prop_map(|(name, up)| Step::Link { name, up }),
-        1 => (at.clone(), 0_u16..4, any::<bool>())
-            .prop_map(|(at, client, told)| Step::Tickle { at, client, told }),
-        1 => (at, 0_u16..4).prop_map(|(at, clients)| Step::Set { at, clients }),
+/// A step, and the place of its address in `ADDRESSES`.
+fn any_step() -> impl Strategy<Value = (Step, usize)> {
+    let (to, holder) = (prop_oneof![9 => Just(0), 1 => Just(1)], proptest::option::of(0_u32..3));
+    let name = prop_oneof![Just("eth0"), Just("eth1"), Just("lo")];
+    let step = prop_oneof![
+        4 => (to, any::<bool>()).prop_map(|(to, have)| Step::Takeover { to, have }),
+        4 => (holder, any::<bool>()).prop_map(|(holder, have)| Step::Release { holder, have }),
+        1 => any::<bool>().prop_map(|have| Step::Drop { have }),
+        6 => any::<bool>().prop_map(|well| Step::End { well }),
+        1 => Just(Step::Add),
+        1 => Just(Step::Delete),
+        2 => (name, any::<bool>()).prop_map(|(name, up)| Step::Link { name, up }),
+        1 => (0_u16..4, any::<bool>()).prop_map(|(client, told)| Step::Tickle { client, told }),
+        1 => (0_u16..4).prop_map(|clients| Step::Set { clients }),
         1 => Just(Step::Kept),
         2 => Just(Step::Wait),
-    ]
+    ];
+    (step, 0..ADDRESSES.len())
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,41 +74,41 @@ struct Run {
 }
 
 impl Run {
-    fn step(&mut self, step: Step) -> Result<(), TestCaseError> {
+    fn step(&mut self, step: Step, at: usize) -> Result<(), TestCaseError> {
         let bench = &mut self.bench;
         match step {
-            Step::Takeover { to, at, have } => {
+            Step::Takeover { to, have } => {
                 let before = bench.table.clone();
                 let told = bench.with(|table, _| table.takeover(ME, Pnn(to), ip(ADDRESSES[at]), have));
                 self.took(at, &before, told)?;
             }
-            Step::Release { holder, at, have } => {
+            Step::Release { holder, have } => {
                 let holder = holder.map(Pnn);
                 let told = bench.release(ADDRESSES[at], holder, have);
                 self.left(at, told, holder)?;
             }
-            Step::Drop { at, have } => {
+            Step::Drop { have } => {
                 let told = bench.with(|table, cx| table.drop_one(cx, ip(ADDRESSES[at]), have));
                 self.left(at, told, None)?;
             }
-            Step::End { at, well } => self.end(at, well)?,
-            Step::Add(at) => {
+            Step::End { well } => self.end(at, well)?,
+            Step::Add => {
                 let new = file(LINES[at]);
                 let there = bench.table.get(ip(ADDRESSES[at])).is_some_and(|entry| !entry.delete_pending);
                 let added = bench.table.add(&new.entries()[0], &bench.kernel);
                 prop_assert_eq!(added, if there { Err(AddRefused::Duplicate) } else { Ok(()) });
             }
-            Step::Delete(at) => {
+            Step::Delete => {
                 let deleted = bench.table.delete(ip(ADDRESSES[at]));
                 prop_assert!(deleted != Deleted::AtOnce || !self.running.contains_key(&at));
             }
             Step::Link { name, up } => {
                 bench.table.set_link(name, up);
             }
-            Step::Tickle { at, client, told } => {
+            Step::Tickle { client, told } => {
                 bench.table.add_tickle(to(at, client), told);
             }
-            Step::Set { at, clients } => {
+            Step::Set { clients } => {
                 let connections = (0..clients).map(|client| to(at, client)).collect();
                 bench.table.set_tickles(&TickleList { address: to(at, 0).server, connections });
             }
@@ -239,8 +212,8 @@ proptest! {
     #[test]
     fn nothing_that_happens_breaks_the_table(steps in proptest::collection::vec(any_step(), 0..120)) {
         let mut run = Run { bench: Bench::new(), running: SortedMap::new() };
-        for step in steps {
-            run.step(step)?;
+        for (step, at) in steps {
+run.step(step, at)?;
         }
     }
 }

@@ -10,9 +10,7 @@ fn ips(list: PublicIpList) -> Vec<(IpAddr, Option<Pnn>)> {
 }
 
 fn links(interfaces: &[Interface]) -> Vec<(&str, u16, u32)> {
-    let told = |link: &Interface| (link.link_state, link.references);
-    let names = interfaces.iter().map(|link| link.name.as_str().unwrap());
-    names.zip(interfaces.iter().map(told)).map(|(name, (up, count))| (name, up, count)).collect()
+    interfaces.iter().map(|link| (link.name.as_str().unwrap(), link.link_state, link.references)).collect()
 }
 
 #[test]

@@ -15,84 +15,39 @@ fn update(from: Option<&str>, to: &str) -> Takeover {
 
 #[test]
 fn every_situation_has_its_answer() {
-    let refused = Takeover::Refused;
+    const NO_LINK: Takeover = Takeover::Refused(Refused::NoInterface);
+    const CHANGING: Takeover = Takeover::Refused(Refused::Changing);
+    const CONFLICT: Takeover = Takeover::Conflict { holder: OTHER };
+    let moves = || update(Some("eth0"), "eth1");
     let rows: &[(&str, &[Step], bool, Takeover, State)] = &[
         // The measured table.
         ("held, in kernel, interface fine", &[Hold(A)], IN_KERNEL, Takeover::Held, ETH0),
         ("held, missing in kernel", &[Hold(A)], MISSING, take("eth0"), ETH0),
-        (
-            "held, its interface down, another up",
-            &[Hold(A), Down("eth0")],
-            IN_KERNEL,
-            update(Some("eth0"), "eth1"),
-            ETH1,
-        ),
-        (
-            "held, another interface has two addresses less",
-            &[Hold(A), Hold(B)],
-            IN_KERNEL,
-            update(Some("eth0"), "eth1"),
-            ETH1,
-        ),
+        ("held, its interface down, another up", &[Hold(A), Down("eth0")], IN_KERNEL, moves(), ETH1),
+        ("held, eth1 has two addresses less", &[Hold(A), Hold(B)], IN_KERNEL, moves(), ETH1),
         ("in kernel, holder unknown", &[], IN_KERNEL, update(None, "eth0"), ETH0),
-        (
-            "in kernel, holder another node",
-            &[Elsewhere],
-            IN_KERNEL,
-            Takeover::Conflict { holder: OTHER },
-            ELSEWHERE,
-        ),
+        ("in kernel, holder another node", &[Elsewhere], IN_KERNEL, CONFLICT, ELSEWHERE),
         ("being released, still in kernel", &[Hold(A), Releasing], IN_KERNEL, Takeover::Held, ETH0),
         // The rest.
         ("unknown, not in kernel", &[], MISSING, take("eth0"), ETH0),
         ("elsewhere, not in kernel", &[Elsewhere], MISSING, take("eth0"), ETH0),
         ("fewest addresses", &[Hold(B)], MISSING, take("eth1"), ETH1),
         ("first interface down", &[Down("eth0")], MISSING, take("eth1"), ETH1),
-        ("all down", &[Down("eth0"), Down("eth1")], MISSING, refused(Refused::NoInterface), NOBODY),
-        (
-            "held, all down",
-            &[Hold(A), Down("eth0"), Down("eth1")],
-            IN_KERNEL,
-            refused(Refused::NoInterface),
-            ETH0,
-        ),
-        (
-            "held, another interface has one address less",
-            &[Hold(A), Hold(B), Hold(D)],
-            IN_KERNEL,
-            Takeover::Held,
-            ETH0,
-        ),
+        ("all down", &[Down("eth0"), Down("eth1")], MISSING, NO_LINK, NOBODY),
+        ("held, all down", &[Hold(A), Down("eth0"), Down("eth1")], IN_KERNEL, NO_LINK, ETH0),
+        ("held, eth1 has one address less", &[Hold(A), Hold(B), Hold(D)], IN_KERNEL, Takeover::Held, ETH0),
         ("held, missing, its interface down", &[Hold(A), Down("eth0")], MISSING, take("eth1"), ETH1),
-        (
-            "held, missing, another interface has two addresses less",
-            &[Hold(A), Hold(B)],
-            MISSING,
-            take("eth1"),
-            ETH1,
-        ),
+        ("held, missing, eth1 has two addresses less", &[Hold(A), Hold(B)], MISSING, take("eth1"), ETH1),
         ("held, missing, to be deleted", &[Hold(A), Deleting], MISSING, take("eth0"), ETH0),
-        (
-            "being released, gone from the kernel",
-            &[Hold(A), Releasing],
-            MISSING,
-            refused(Refused::Changing),
-            ETH0,
-        ),
-        (
-            "being released, gone from the kernel, its interface down",
-            &[Hold(A), Releasing, Down("eth0")],
-            MISSING,
-            refused(Refused::Changing),
-            ETH0,
-        ),
-        ("being taken", &[Taking(MISSING)], MISSING, refused(Refused::Changing), ETH0),
+        ("being released, missing", &[Hold(A), Releasing], MISSING, CHANGING, ETH0),
+        ("being released, missing, eth0 down", &[Hold(A), Releasing, Down("eth0")], MISSING, CHANGING, ETH0),
+        ("being taken", &[Taking(MISSING)], MISSING, CHANGING, ETH0),
         ("being taken, there already", &[Taking(MISSING)], IN_KERNEL, Takeover::Held, ETH0),
         (
-            "being moved, and the new interface down",
+            "being moved, to an interface now down",
             &[Taking(IN_KERNEL), Down("eth0")],
             IN_KERNEL,
-            refused(Refused::Changing),
+            CHANGING,
             ETH0,
         ),
     ];
