@@ -1,4 +1,4 @@
-//! Whose fault it was: credits that add up to a ban, and the one to blame for a takeover run.
+//! Which node is at fault: credits that add up to a ban, and the node to blame for a takeover run.
 
 use crate::sorted::{SortedMap, SortedSet};
 use core::net::IpAddr;

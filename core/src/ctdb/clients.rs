@@ -1,4 +1,4 @@
-//! Local clients: who is connected to our control socket.
+//! Local clients: the programs connected to our control socket.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +25,7 @@ pub(super) struct Clients {
 struct Client {
     id: ClientId,
     stream: FrameBuffer<ClientFraming>,
-    /// It may change nothing.
+    /// The client may change nothing.
     #[cfg_attr(feature = "serde", serde(default))]
     only_asks: bool,
     /// Its process, if the host knows.
@@ -39,7 +39,7 @@ const LAST: u32 = 0x7fff_ffff;
 
 /// Clients at a time. (Our limit: a host has no more programs that need its cluster.)
 const CLIENTS_MAX: usize = 4096;
-/// Those of them that may only ask: they leave room for others.
+/// Clients at a time that may only ask: they leave room for others.
 const ASKING_MAX: usize = 256;
 /// Connections remembered for one client; further ones are not. (Our limit.)
 const CONNECTIONS_MAX: usize = 4096;

@@ -132,7 +132,7 @@ pub struct Config {
     pub lease_plants: crate::leases::Plants,
 }
 
-/// Its usual name.
+/// The usual name of the file with the options of event scripts.
 fn script_options() -> Box<str> {
     "script.options".into()
 }
@@ -185,7 +185,7 @@ impl Default for Config {
 }
 
 /// What `standin.toml` says, as far as a node acts on it. It reads no file of ctdbd's then, and no ctdbd can be in its
-/// cluster: who leads by lease leads, and there are no other elections, and no recoveries. One of two nodes serves without
+/// cluster: the leases' leader leads, and there are no other elections, and no recoveries. One of two nodes serves without
 /// the other.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -206,7 +206,7 @@ pub struct ClusterConfig {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Preference {
-    /// Which.
+    /// The address.
     pub address: IpAddr,
     /// The nodes it prefers, the best first.
     pub nodes: Vec<IpAddr>,
@@ -285,7 +285,7 @@ pub struct Fixes {
     /// wait for other addresses before it is taken: with many, the first would be out for long.
     pub prompt_rounds: bool,
     /// An address that is kept over a recovery is announced again: its clients may have heard
-    /// of another holder meanwhile. And who stood still amid an announcement does not end it: what
+    /// of another holder meanwhile. And a node that stood still amid an announcement does not end it: what
     /// is its own still it announces after the recovery. ctdbd announces only what it has just taken,
     /// and all of that, however late.
     pub announce_kept: bool,

@@ -1,7 +1,7 @@
 //! What a node without storage answers when others recover, restore, clean or walk through databases:
 //! yes to everything, and how many records it was sent.
 //!
-//! Refusing any of it would stop the whole cluster: a leader bans who refuses a recovery, and stock
+//! Refusing any of it would stop the whole cluster: a leader bans a node that refuses a recovery, and stock
 //! nodes remove no deleted record that one active node does not confirm.
 
 use alloc::vec::Vec;

@@ -27,7 +27,7 @@ impl Candidate {
         self.capable && !self.flags.is_inactive()
     }
 
-    /// Our vote. Who cannot lead says so by the latest priority there is.
+    /// Our vote. A node that cannot lead says so by the latest priority there is.
     pub(super) const fn vote(&self, now: TimeVal) -> Election {
         let (connected, priority) = if self.can_lead() { (self.connected, self.priority) } else { (0, now) };
         Election { connected, priority, pnn: self.pnn, flags: self.flags }

@@ -49,13 +49,13 @@ const FOR_EVER: Duration = Duration::from_secs(u32::MAX as u64);
 pub(super) enum Event {
     /// The daemon begins.
     Init,
-    /// It is about to serve its clients.
+    /// The daemon is about to serve its clients.
     Setup,
     /// The first recovery is over.
     Startup,
     /// A recovery has begun.
     StartRecovery,
-    /// It is over.
+    /// The recovery is over.
     Recovered,
     /// An address is ours from now on.
     TakeIp,
@@ -121,13 +121,13 @@ impl Event {
 pub(super) enum Ended {
     /// Every script succeeded.
     Ok,
-    /// One did not, and those after it did not run.
+    /// A script did not, and those after it did not run.
     Failed,
-    /// The same of `monitor`, and this node may serve what no other can.
+    /// A script of `monitor` failed, and this node may serve what no other can.
     ServesLast,
     /// `EventScriptTimeout` passed.
     TimedOut,
-    /// It had to make way, or was not begun at all.
+    /// The event had to make way, or was not begun at all.
     Cancelled,
 }
 

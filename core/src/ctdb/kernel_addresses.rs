@@ -17,7 +17,7 @@ pub(super) struct Kernel {
     interfaces: SortedMap<String, Interface>,
     /// Where each address is, in the order of the reports; never nowhere.
     addresses: SortedMap<IpAddr, Vec<On>>,
-    /// It is not looked at: every interface is there and has a link, no address ever is.
+    /// The kernel is not looked at: every interface is there and has a link, no address ever is.
     blind: bool,
 }
 
@@ -53,7 +53,7 @@ pub(super) enum Change<'f> {
 }
 
 impl Kernel {
-    /// One that is never looked at, as in test mode.
+    /// A kernel that is never looked at, as in test mode.
     pub(super) fn blind() -> Self {
         Self { blind: true, ..Self::default() }
     }

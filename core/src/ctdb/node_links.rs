@@ -43,9 +43,9 @@ pub(super) struct Links {
     peers: Vec<Peer>,
     /// What is rarely asked of each of them.
     calls: Vec<Call>,
-    /// Whose an accepted link is, sorted by link.
+    /// The node of each accepted link, sorted by link.
     accepted: Vec<(LinkId, Pnn)>,
-    /// Whose the link last accepted in this place was: a guess that spares most searches, good
+    /// The node of the link last accepted in this place: a guess that spares most searches, good
     /// only if that node holds the link still.
     #[cfg_attr(feature = "serde", serde(skip, default = "no_guesses"))]
     guesses: [Pnn; GUESSES],
@@ -102,9 +102,9 @@ pub(super) enum Event {
     Both(Pnn),
     /// The link we opened is no more.
     LostOut(Pnn, Why),
-    /// The link it opened is no more.
+    /// The link that the node opened is no more.
     LostIn(Pnn, Why),
-    /// Its source is no node's address.
+    /// A link's source is no node's address.
     Stranger(IpAddr),
     /// The node has a link to us already.
     Duplicate(Pnn),

@@ -1,4 +1,4 @@
-//! Questions under way to other nodes, each with who wants the answer.
+//! Questions under way to other nodes, each with its asker.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;

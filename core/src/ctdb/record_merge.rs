@@ -116,11 +116,11 @@ impl Held {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) enum Unfit {
-    /// It is shorter than its header.
+    /// The record is shorter than its header.
     NoHeader,
-    /// All of them together are more than may be held.
+    /// All records together are more than may be held.
     TooMuch,
-    /// It is longer than one may be by itself.
+    /// The record is longer than one may be by itself.
     TooLong,
 }
 
@@ -267,7 +267,7 @@ mod tests {
         assert_eq!(merged(Kind::Volatile, &left)[0].2, "x");
     }
 
-    /// Its data master is cut off with a later copy; who goes on with an older one changes it
+    /// Its data master is cut off with a later copy; a node that goes on with an older one changes it
     /// without a new number.
     #[test]
     fn a_data_master_that_comes_back_has_an_older_copy_than_who_went_on_without_it() {

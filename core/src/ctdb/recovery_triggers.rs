@@ -47,7 +47,7 @@ impl Active {
     }
 }
 
-/// Why a recovery has to begin, and who gets a credit for it. ctdbd's order: the first reason
+/// Why a recovery has to begin, and which node gets a credit for it. ctdbd's order: the first reason
 /// counts, and the last four wait while recoveries are off.
 pub(super) fn trigger(seen: &Seen) -> Option<(Trigger, Option<Pnn>)> {
     if seen.unfinished {
@@ -99,9 +99,9 @@ fn other_map(seen: &Seen) -> Option<(Trigger, Option<Pnn>)> {
 pub(super) struct Due {
     /// Takeover runs are off for now, here.
     pub(super) runs_off: bool,
-    /// One was asked for.
+    /// A run was asked for.
     pub(super) requested: bool,
-    /// The last one came to nothing.
+    /// The last run came to nothing.
     pub(super) last_failed: bool,
 }
 

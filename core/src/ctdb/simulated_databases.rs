@@ -23,7 +23,7 @@ pub(super) struct Store {
     kept: BTreeMap<DbId, Kept>,
 }
 
-/// One of them.
+/// A database.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Kept {

@@ -1,4 +1,4 @@
-//! Versions of CTDB: what came when, and who has to go when two of them meet.
+//! Versions of CTDB: what came when, and which node has to go when two versions meet.
 
 /// The first version that answers START_IPREALLOCATE: 4.21.
 pub(super) const START_IPREALLOCATE_SINCE: u32 = 0x0004_0015;

@@ -32,9 +32,9 @@ pub(super) struct Roles {
     left: bool,
     /// We recover what others keep though we are not told to: none of them may lead.
     stands_in: bool,
-    /// They keep databases, which we do not recover.
+    /// Nodes that keep databases, which we do not recover.
     keepers: SortedSet<Pnn>,
-    /// They may lead, and a database is too large for us.
+    /// Nodes that may lead, where a database is too large for us.
     others: SortedSet<Pnn>,
     /// The nodes that have said what they have.
     answered: SortedSet<Pnn>,

@@ -67,11 +67,11 @@ pub(super) struct Daemon {
     pub(super) events: Events<After>,
     pub(super) monitor: Monitor,
     pub(super) standing: Standing,
-    /// Whose START_RECOVERY waits for the name of the leader's cluster lock, by question.
+    /// Senders of START_RECOVERY that wait for the name of the leader's cluster lock, by question.
     pub(super) lock_names: Vec<(u32, Option<Asker>)>,
     /// The interfaces as the last local check saw them.
     pub(super) interfaces_seen: Option<Snapshot>,
-    /// Whose TAKEOVER_IP made us ban ourselves: answered once the addresses are gone.
+    /// Senders of a TAKEOVER_IP that made us ban ourselves: answered once the addresses are gone.
     pub(super) conflicts: Vec<Asker>,
     /// Deadline for the next monitor event, requested while one is running.
     pub(super) monitor_rerun_at: Option<Instant>,
@@ -88,8 +88,7 @@ pub(super) struct Daemon {
     pub(super) told: Told,
     /// Takes that wait for a change that was under way.
     pub(super) takes: Vec<(IpAddr, Asker)>,
-    /// Releases that wait for a change that was under way: the address, who asked, and whose it
-    /// will be.
+    /// Releases that wait for a change that was under way: the address, the asker, and the next holder.
     pub(super) releases: Vec<(IpAddr, Option<Asker>, Option<Pnn>)>,
     /// Announcements that operators asked for.
     pub(super) arp_requests: VecDeque<ArpRequest>,
@@ -152,7 +151,7 @@ impl Daemon {
         })
     }
 
-    /// One that has not started yet.
+    /// A daemon that has not started yet.
     pub(super) fn new(mut config: Config) -> Self {
         if config.databases == config::Databases::Recovers {
             config.capabilities.remove(Capabilities::LMASTER);
@@ -172,7 +171,7 @@ impl Daemon {
         self.offers_unless(self.state.own_flags())
     }
 
-    /// Whether it may have those that no other node can serve.
+    /// Whether this node may have the addresses that no other node can serve.
     pub(super) fn offers_last(&self) -> bool {
         self.serves_last && self.offers_unless(self.state.own_flags() - NodeFlags::UNHEALTHY)
     }
@@ -191,7 +190,7 @@ impl Daemon {
             && self.timers.at(Wake::ServedByLeases).is_none()
     }
 
-    /// Whether it could take one now: not by leases without one.
+    /// Whether this node could take an address now: by leases only while it has a lease.
     pub(super) fn could_take(&self) -> bool {
         self.offers() && self.rules.lease().is_none_or(|lease| lease.is_held)
     }

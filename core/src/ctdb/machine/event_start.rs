@@ -55,7 +55,7 @@ impl Daemon {
             || self.state.recovery_mode == RecoveryMode::Normal
     }
 
-    /// Requests an event; false if it will not run. Who is about to end begins no more.
+    /// Requests an event; false if it will not run. A daemon that is about to end begins no more.
     #[must_use]
     pub(super) fn want(&mut self, now: Instant, out: Out<'_>, wanted: Wanted<After>) -> bool {
         if self.stopping.is_some() {

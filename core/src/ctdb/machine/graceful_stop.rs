@@ -33,7 +33,7 @@ impl Ctdb {
         self.daemon.leaving = Some(next);
     }
 
-    /// It has lasted as long as it may.
+    /// Leaving has lasted as long as it may.
     pub(super) fn leave_due(&mut self, now: Instant, out: Out<'_>) {
         let Some(step) = self.daemon.leaving else { return };
         if step != Leaving::Lingering {

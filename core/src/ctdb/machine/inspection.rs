@@ -24,13 +24,13 @@ pub struct PublicView<'a> {
 /// Whether a node could serve an address, as it says itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Offer {
-    /// It could.
+    /// The node could.
     Yes,
-    /// It has no interface with a link for it, or does not know it.
+    /// The node has no interface with a link for the address, or does not know the address.
     No,
-    /// Its kernel has refused it.
+    /// The node's kernel has refused the address.
     Refused,
-    /// Its event scripts fail with it.
+    /// The node's event scripts fail with the address.
     Failed,
 }
 
@@ -41,7 +41,7 @@ impl Ctdb {
         self.daemon.state.me
     }
 
-    /// Whether leases say who serves which address; else CTDB's rules do.
+    /// Whether leases say which node serves which address; else CTDB's rules do.
     #[must_use]
     pub const fn goes_by_leases(&self) -> bool {
         self.daemon.rules.are_leases()
@@ -57,7 +57,7 @@ impl Ctdb {
         self.daemon.addresses.iter().map(Entry::address).filter(|one| self.is_unwanted(*one))
     }
 
-    /// Whether a public address is one of them.
+    /// Whether a public address is among the [unwanted ones](Self::unwanted_addresses).
     #[must_use]
     pub fn is_unwanted(&self, address: IpAddr) -> bool {
         let daemon = &self.daemon;
@@ -177,7 +177,7 @@ impl Ctdb {
         })
     }
 
-    /// Those of them that this node could serve now.
+    /// The public addresses that this node could serve now.
     pub fn could_serve(&self) -> impl Iterator<Item = IpAddr> {
         let daemon = &self.daemon;
         let could = daemon.addresses.could_serve(daemon.offers());

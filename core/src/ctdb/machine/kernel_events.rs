@@ -13,8 +13,8 @@ use super::{Daemon, Out};
 use crate::host::Fact;
 use crate::time::{Duration, Instant};
 
-/// When the leader is asked again about a node that it does not take for dead: it may be only us
-/// who lost it.
+/// When the leader is asked again about a node that it does not take for dead: only this node may
+/// have lost it.
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(60);
 
 /// How far apart an address is put back.

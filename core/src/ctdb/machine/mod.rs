@@ -75,7 +75,7 @@ pub enum Order {
     /// Read the nodes, the public addresses and the tunables file again, and take over how each
     /// differs from what it was (SIGHUP).
     Reload,
-    /// The same where another file than ctdbd's says all, which was read: go by this from now on.
+    /// A reload where `standin.toml` says all, which was read: go by this from now on.
     Follow(Box<ClusterConfig>),
     /// Leases last so from now on, the fence being what it was.
     SetLeaseTiming(Timing),

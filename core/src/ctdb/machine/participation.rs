@@ -202,7 +202,7 @@ impl Daemon {
             return self.reply_all(out, asker, &Answer::OK);
         }
         if self.rules.are_leases() {
-            // This node offers none from now on, and its leader moves them: who asked hears when they are gone.
+            // This node offers none from now on, and its leader moves them: the asker hears when they are gone.
             if cause == DropCause::Inactive {
                 self.standing.leaves.extend(asker);
                 self.answer_once_empty(out);

@@ -1,4 +1,4 @@
-//! Controls and their answers: nodes are asked, and who has asked is answered.
+//! Controls and their answers: nodes are asked, and askers are answered.
 
 use alloc::vec::Vec;
 
@@ -70,8 +70,8 @@ impl Daemon {
         }
     }
 
-    /// A node has answered a question: its result if the question was ours, else it is passed on to who
-    /// asked.
+    /// A node has answered a question: its result if the question was ours, else it is passed on to the
+    /// client that asked.
     pub(super) fn answered(
         &mut self,
         out: Out<'_>,

@@ -18,7 +18,7 @@ pub(super) enum Leaving {
     Serving,
     /// The leader was asked to move the addresses; this node offers to host none.
     Moving,
-    /// They are with others.
+    /// The addresses are with other nodes.
     Moved,
     /// The lead is, too: what clients left behind may have time to follow.
     Lingering,

@@ -44,7 +44,7 @@ impl Addresses {
             return Ok(());
         }
         if let Some(entry) = self.get_mut(new.address) {
-            // One that was to go once it is released stays instead.
+            // An address that was to go once it is released stays instead.
             let goes = core::mem::take(&mut entry.delete_pending);
             self.offers_changed += 1;
             return if goes { Ok(()) } else { Err(AddRefused::Duplicate) };
@@ -125,7 +125,7 @@ impl Addresses {
     fn remove_when_free(&mut self, address: IpAddr) -> Deleted {
         let Some(at) = self.place(address) else { return Deleted::Unknown };
         let entry = &mut self.list[at];
-        // One that is being changed has to be there when the change ends.
+        // An address that is being changed has to be there when the change ends.
         if entry.is_held() || entry.is_changing() {
             entry.delete_pending = true;
             self.offers_changed += 1;

@@ -1,8 +1,8 @@
-//! The public addresses of this node: where each may be, who holds it in our eyes, and what is
+//! The public addresses of this node: where each may be, which node holds it in our eyes, and what is
 //! being done to it.
 //!
 //! A leader says TAKEOVER_IP and RELEASE_IP; `take` and `release` say what that means here, the
-//! router runs the event and comes back with its end. `announce` tells the neighbours, `tickles`
+//! machine runs the event and comes back with its end. `gratuitous_arp` tells the neighbours, `tickles`
 //! keeps the clients to be shaken off, `list` answers questions, `change` is for addresses that
 //! come and go while we run, and `check` compares the table with the kernel.
 //!
@@ -72,7 +72,7 @@ pub(super) struct Entry {
     /// Which of `interfaces` it is assigned to; exactly if the holder is this node.
     on: Option<usize>,
     changing: Option<Changing>,
-    /// It is to go once it is released, and not offered till then.
+    /// The address is to go once it is released, and not offered till then.
     delete_pending: bool,
     /// The leader that said last where it belongs, until a later one is asked whether that holds.
     placed_by: Option<Pnn>,
@@ -337,13 +337,13 @@ impl Entry {
         &self.interfaces[place]
     }
 
-    /// It is ours, on this interface.
+    /// The address is ours, on this interface.
     const fn assign(&mut self, me: Pnn, place: usize) {
         self.holder = Some(me);
         self.on = Some(place);
     }
 
-    /// It has no interface here any more, and if it was ours, no holder.
+    /// The address has no interface here any more, and if it was ours, no holder.
     const fn forget(&mut self) {
         if self.on.take().is_some() {
             self.holder = None;

@@ -34,7 +34,7 @@ const ATTEMPTS: u32 = 3;
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Restoring {
-    /// What is left to do, the one under way first.
+    /// The databases that are left, the one under way first.
     found: SortedMap<DbId, Found>,
     step: DatabaseStep,
     attempt: u32,
@@ -44,16 +44,16 @@ pub(super) struct Restoring {
     /// what it told of before.
     away: SortedSet<Pnn>,
     name: Option<Text>,
-    /// Some may have committed what was merged. It stays for the next attempt then: they have
+    /// Some nodes may have committed what was merged. It stays for the next attempt then: they have
     /// forgotten what was deleted, and a node that has not committed would bring it back.
     committed: bool,
     merge: Merge,
-    /// Why they are more than we may hold, if they are.
+    /// Why the records are more than we may hold, if they are.
     too_large: Option<Unfit>,
-    /// The stream that a node sends us, and who is asked after it.
+    /// The stream that a node sends us, and the nodes that are asked after it.
     pull: Option<Pull>,
     next: VecDeque<Pnn>,
-    /// The highest sequence number, and who has it.
+    /// The highest sequence number, and the node that has it.
     latest: Option<(u64, Pnn)>,
     /// The stream we send, how many records and messages have gone to each node, and after which
     /// key the next begin.
@@ -179,7 +179,7 @@ pub(super) enum Progress {
     /// Nodes were asked; once all have answered it goes on.
     UnderWay,
     Recovered,
-    /// It was tried often enough; the node whose fault it is, if it is one's.
+    /// A database was tried often enough; the node to blame, if there is one.
     Failed(Option<Pnn>),
 }
 

@@ -36,7 +36,7 @@ const FIRST_TESTED: Duration = Duration::from_millis(500);
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Election {
-    /// One is going on, as far as we know.
+    /// An election is going on, as far as we know.
     pub(super) on: bool,
     lock: Lock,
     /// An election has been waited for already.
@@ -104,7 +104,7 @@ impl RecoveryDaemon {
         }
     }
 
-    /// A message says who leads, or that an election has begun.
+    /// A message says which node leads, or that an election has begun.
     pub(super) fn leader_heard(&mut self, via: &mut Access<'_>, said: Pnn) {
         if via.daemon.timers.at(Wake::LeaderTimeout).is_some_and(|at| at < via.now) {
             // This node has stood still, and the message has waited for it: ctdbd looks at its timers first.
@@ -357,7 +357,7 @@ impl RecoveryDaemon {
     }
 
     /// Another node leads from now on. With a cluster lock that is the node that takes it; without, every
-    /// node believes who is named, and no election holds clients up.
+    /// node follows the named one, and no election holds clients up.
     pub(in super::super) fn hand_over(&mut self, via: &mut Access<'_>) {
         if !via.daemon.state.is_leader() {
             return;

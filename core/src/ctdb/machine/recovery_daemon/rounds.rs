@@ -55,7 +55,7 @@ pub(super) struct Rounds {
     pub(super) runs_wanted: Vec<SrvIdMessage>,
     /// Nodes that addresses are to move to.
     pub(super) forced: SortedSet<Pnn>,
-    /// Whose fault recoveries are.
+    /// The nodes that are to blame for recoveries.
     pub(super) culprits: Culprits,
     /// The numbers of nodes files that are not as ours, as this round saw them.
     pub(super) other_lines: Vec<(Pnn, Vec<Pnn>)>,

@@ -60,9 +60,9 @@ pub(super) struct Takeover {
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) enum Then {
-    /// It ends a recovery.
+    /// The run ends a recovery.
     EndRecovery,
-    /// These have asked for it.
+    /// These nodes and tools have asked for the run.
     Answer(Vec<SrvIdMessage>),
 }
 

@@ -65,7 +65,7 @@ impl Daemon {
         self.reply_all(out, askers, answer);
     }
 
-    /// Remembers which leader placed an address. One that leads no more counts: its orders may have
+    /// Remembers which leader placed an address. A former leader counts: its orders may have
     /// been long under way. What an operator moves no leader has to approve of.
     pub(in super::super) fn placed(&mut self, asker: Option<Asker>, address: IpAddr) {
         let by = match asker {

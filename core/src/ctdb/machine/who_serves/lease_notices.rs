@@ -7,11 +7,11 @@ use super::super::super::types::Pnn;
 use super::super::Out;
 use crate::leases::{Leases, Member};
 
-/// How they stand, to be held against how they stood.
+/// How the leases stand, to be held against how they stood.
 pub(super) struct Seen {
     lease: bool,
     leads: bool,
-    /// Whose lease has surely ended, as the leader knows.
+    /// The nodes whose lease has surely ended, as the leader knows.
     gone: Vec<Member>,
 }
 

@@ -46,7 +46,7 @@ impl LeasePaths {
         self.silent.iter().filter(|(_, (_, logged))| *logged).map(|(pnn, _)| *pnn)
     }
 
-    /// Whether to take what a node says. One that does not know whether others know version 2 says all by both.
+    /// Whether to take what a node says. A node says all by both versions until it knows that others know version 2.
     pub(in super::super) fn takes(&mut self, from: Pnn, said: &Said) -> bool {
         let Message::Heartbeat { report, .. } = &said.message else {
             return said.version == VERSION || !self.knows_version_2(from);
@@ -97,7 +97,7 @@ impl Quorum {
         bytes
     }
 
-    /// The same to those that may not.
+    /// What this node says, as it travels to nodes that may know version 1 only.
     pub(super) fn old_datagram(&self, me: Pnn, message: &Message) -> Vec<u8> {
         let mut old = Vec::with_capacity(USUAL_BYTES);
         if let Message::Heartbeat { number, asks, term, report, shuns } = message
@@ -149,7 +149,7 @@ impl Quorum {
         }
     }
 
-    /// Notes who is connected while none of its datagrams comes, and names it after a while.
+    /// Notes the nodes that are connected while none of their datagrams comes, and names them after a while.
     pub(super) fn look_for_silent(&mut self, via: &mut Access<'_>) {
         let (now, Daemon { state, config, keepalive, lease_words, .. }) = (via.now, &*via.daemon);
         for pnn in state.all().filter(|pnn| !state.is_me(*pnn)) {

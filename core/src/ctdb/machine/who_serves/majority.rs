@@ -38,7 +38,7 @@ pub(in super::super) struct Quorum {
     pub(super) membership: Option<Membership>,
     /// Names the list of voters: what comes by another list does not count.
     pub(super) voters: u64,
-    /// The same to nodes that know version 1 only.
+    /// That name for nodes that know version 1 only.
     pub(super) voters_1: u64,
     /// [`Leases::offers_changed`], [`Placement::changes`] and how many nodes were settled when addresses were last
     /// distributed; none while another leads.
@@ -50,7 +50,7 @@ pub(in super::super) struct Quorum {
     pub(in super::super) paths: LeasePaths,
     /// How many nodes the nodes file has.
     count: u32,
-    /// They get or lose their vote one after the other.
+    /// Nodes get or lose their vote one after the other.
     in_steps: bool,
     /// A list of nodes is being written, and this one is to be written next: two at once could end in either order.
     pub(super) keeping: Option<Option<Box<NodeList>>>,
@@ -58,7 +58,7 @@ pub(in super::super) struct Quorum {
     tended: Instant,
 }
 
-/// So often it does at least.
+/// So often a node looks at least what follows from its leases.
 const TENDED_EVERY: Duration = Duration::from_millis(200);
 
 impl Quorum {

@@ -62,7 +62,7 @@ impl Ctdb {
         self.tend_membership(now, out);
     }
 
-    /// The same by the connection of a node, behind a word whether it misses the datagrams of this one.
+    /// A datagram that came by a node's connection, behind a byte that says whether the node misses ours.
     pub(in super::super) fn lease_message(&mut self, now: Instant, out: Out<'_>, from: Pnn, data: &[u8]) {
         let (Some(peer), [misses, datagram @ ..]) = (self.daemon.lease_peer(from), data) else { return };
         if let Ok(said) = Message::decode(datagram)
@@ -75,7 +75,7 @@ impl Ctdb {
         }
     }
 
-    /// Takes in what a node says of who belongs to the cluster. True if it says nothing else.
+    /// Takes in what a node says of which nodes belong to the cluster. True if it says nothing else.
     fn is_of_membership(&mut self, now: Instant, out: Out<'_>, from: IpAddr, said: &Said) -> bool {
         let Some(Quorum { leases, membership: Some(membership), voters, .. }) = &mut self.quorum else {
             return false;
@@ -162,7 +162,7 @@ impl Ctdb {
         self.daemon.jobs.start(out, Purpose::KeepList(list.name()), job);
     }
 
-    /// Also one that belongs to no list.
+    /// Sends to a node, also if it belongs to no list.
     fn tell_node(&mut self, now: Instant, out: Out<'_>, to: IpAddr, message: &Message) {
         let Some(quorum) = &self.quorum else { return };
         if let Some(pnn) = self.daemon.state.find(to) {

@@ -34,9 +34,9 @@ const SECOND_TRY: Duration = Duration::from_millis(10);
 #[derive(Clone, Copy, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Refusal {
-    /// It is on, but a script failed.
+    /// The address is on, but a script failed.
     by_script: bool,
-    /// Until when it is not offered.
+    /// Until when the address is not offered.
     until: Instant,
     /// When it is tried again if the leases want it here all the same.
     again: Instant,
@@ -58,7 +58,7 @@ pub(in super::super) struct OnThisHost {
     /// How many jobs change each address just now.
     under_way: BTreeMap<IpAddr, u32>,
     refusals: BTreeMap<IpAddr, Refusal>,
-    /// When one of them is to be looked at, at the earliest.
+    /// When a refusal is to be looked at, at the earliest.
     refusal_due: Option<Instant>,
     /// Addresses that could not be taken off, and when that is tried again.
     stay: BTreeMap<IpAddr, Instant>,
@@ -114,7 +114,7 @@ impl OnThisHost {
         self.refusal(address).is_some()
     }
 
-    /// What refused an address takes it.
+    /// The kernel or the script that refused an address has accepted it.
     fn accept(&mut self, address: IpAddr, by_script: bool) {
         if self.refusals.get(&address).is_some_and(|refusal| refusal.by_script == by_script) {
             self.refusals.remove(&address);

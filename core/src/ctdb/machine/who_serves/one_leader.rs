@@ -1,4 +1,4 @@
-//! Clusters in which no ctdbd can be: who leads by lease leads, and CTDB's elections and recoveries rest.
+//! Clusters in which no ctdbd can be: the leases' leader leads, and CTDB's elections and recoveries rest.
 //!
 //! The state that CTDB's tools ask for follows what the nodes say in their heartbeats. While a node is there that runs
 //! version 0.2.0 or older, this one takes part in its elections and recoveries.
@@ -14,7 +14,7 @@ use crate::time::{Duration, Instant};
 
 /// In a node's word, beside its flags: the cluster has started.
 const STARTED: u64 = 1 << 32;
-/// It has no address to serve.
+/// The node has no address to serve.
 const ONLY_VOTES: u64 = 1 << 33;
 
 /// What the node's file says of nodes stands behind so many bits.
@@ -57,7 +57,7 @@ impl Daemon {
 }
 
 impl Ctdb {
-    /// Has CTDB's elections and recoveries rest where no node needs them, and tells the rest of the daemon who leads.
+    /// Has CTDB's elections and recoveries rest where no node needs them, and tells the daemon which node leads.
     pub(in super::super) fn lead_by_lease_alone(&mut self, now: Instant, out: Out<'_>) {
         let Some(quorum) = self.quorum.as_ref().filter(|_| self.daemon.config.leases_only()) else { return };
         let rest = !quorum.paths.knows_old_nodes(&self.daemon.state);

@@ -27,7 +27,7 @@ const BY_CTDB_MAX: usize = 500;
 const MOVE_MAX: Duration = Duration::from_secs(3);
 /// How long a start lasts at most: until then nodes that come get their share, even where addresses are to stay.
 const START_MAX: Duration = Duration::from_secs(120);
-/// The same once all nodes are here.
+/// How long a start lasts at most once all nodes are here.
 const SETTLES: Duration = Duration::from_secs(3);
 
 /// A node as the leases know it.
@@ -43,15 +43,15 @@ pub(in super::super) struct Placement {
     preferences: Vec<Preference>,
     /// Addresses that operators have moved to this node. That ends when it cannot serve them.
     wants: BTreeSet<IpAddr>,
-    /// The same of all nodes, as far as this one has heard.
+    /// Where operators have moved addresses, as far as this node has heard.
     moved: BTreeMap<IpAddr, Pnn>,
     /// Counts changes of what is wanted.
     changes: u64,
-    /// Whose move of an address waits since when.
+    /// Since when the move of each address waits.
     since: BTreeMap<IpAddr, Instant>,
     /// The cluster has started: from now on addresses stay where they are, if the file says so.
     pub(in super::super) started: bool,
-    /// When it will have, at the latest.
+    /// When the cluster will have started, at the latest.
     starts_until: Option<Instant>,
     /// Nodes that could serve something, and since when.
     #[cfg_attr(feature = "serde", serde(skip))]
@@ -261,7 +261,7 @@ pub fn plan_by_leases(
         let lists = Some(Arc::new(Lists { holds, offers, ..Lists::default() }));
         (member(pnn), Report { leased: true, lists, ..Report::default() })
     };
-    // One that could serve nothing and has nothing is as good as lost.
+    // A node that could serve nothing and has nothing is as good as lost.
     let is_heard = |(_, node): &(Pnn, &NodeView)| !node.known.is_empty() || !node.available.is_empty();
     let reports: Vec<_> = all().filter(is_heard).map(report).collect();
     let number = |node| Some(Member(node_addresses.iter().position(|other| *other == node)? as u32));
@@ -421,7 +421,7 @@ impl Placement {
             let to = by_hand
                 .or(if stays { holder.or(best) } else { best.or(holder) })
                 .or_else(|| if alone { None } else { least() });
-            // One that wants nothing in particular is spread with the others.
+            // An address that wants nothing in particular is spread with the others.
             let is_spread = alone && one.nodes.is_empty() && by_hand.is_none();
             if let Some(to) = to.filter(|_| !is_spread) {
                 fixed.extend(group.iter().map(|one| (one.address, to)));

@@ -55,7 +55,7 @@ impl Default for Rules {
 }
 
 impl Rules {
-    /// Those that a node starts with.
+    /// The rules that a node starts with.
     pub(in super::super) fn new(leases: Option<Timing>) -> Self {
         leases.map_or_else(Self::default, Self::by_lease)
     }
@@ -85,7 +85,7 @@ impl Rules {
         }
     }
 
-    /// They last so from now on.
+    /// Leases last so from now on.
     pub(in super::super) const fn set_timing(&mut self, timing: Timing) {
         match self {
             Self::Leases(lease) => lease.timing = timing,
@@ -104,7 +104,7 @@ impl Rules {
         }
     }
 
-    /// The same of all addresses, when leases begin.
+    /// Leases begin: this node is to serve these addresses.
     pub(in super::super) fn set_all_leased(&mut self, all: impl Iterator<Item = IpAddr>) {
         if let Self::Leases(lease) = self {
             lease.serves = all.collect();
@@ -121,32 +121,32 @@ impl Rules {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Word {
-    /// It knows of a node that does not.
+    /// The node knows of another that lacks leases.
     mixed: bool,
-    /// It goes by CTDB's rules now.
+    /// The node goes by CTDB's rules now.
     by_ctdb: bool,
 }
 
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Peer {
-    /// Since when it is connected.
+    /// Since when the node is connected.
     since: Option<Instant>,
-    /// What it has said on this connection.
+    /// What the node has said on this connection.
     word: Option<Word>,
     /// A heartbeat has come since: it knows leases, though its word may take long on a bad network.
     beats: bool,
-    /// How many have come.
+    /// How many heartbeats have come.
     #[cfg_attr(feature = "serde", serde(default))]
     heartbeats: u64,
     /// The digest of its addresses that was noted last, and which change of ours that was.
     #[cfg_attr(feature = "serde", serde(default))]
     noted: Option<(u64, u64)>,
-    /// It knew no leases when it was last connected.
+    /// The node knew no leases when it was last connected.
     without: bool,
-    /// It went by CTDB's rules when it last said so: whatever it has may still be on.
+    /// The node went by CTDB's rules when it last said so: whatever it has may still be on.
     by_ctdb: bool,
-    /// On this connection.
+    /// The node's clock, on this connection.
     #[cfg_attr(feature = "serde", serde(default))]
     clock: ClockRate,
 }
@@ -163,7 +163,7 @@ pub(in super::super) struct LeaseWords {
 }
 
 impl LeaseWords {
-    /// What this node says, with its clock and who lacks leases.
+    /// What this node says, with its clock and the nodes that lack leases.
     fn message(&self, now: Instant) -> MessageData {
         let Word { mixed, by_ctdb } = self.said;
         let word = u8::from(mixed) | u8::from(by_ctdb) << 1;
@@ -173,7 +173,7 @@ impl LeaseWords {
         MessageData::Raw { srvid: SrvId::KNOWS_LEASES, data }
     }
 
-    /// Whether a node has said so since it is connected.
+    /// Whether a node has said, since it is connected, that it knows leases.
     pub(in super::super) fn knows_leases(&self, pnn: Pnn) -> bool {
         self.peers.get(&pnn).is_some_and(|peer| peer.word.is_some())
     }
@@ -212,7 +212,7 @@ impl Daemon {
         }
     }
 
-    /// A node says so, and what its clock shows.
+    /// A node says that it knows leases, and what its clock shows.
     pub(in super::super) fn lease_word_heard(&mut self, now: Instant, out: Out<'_>, from: Pnn, data: &[u8]) {
         if let (true, &[word, ..]) = (self.knows_leases(), data) {
             let peer = self.lease_words.peers.entry(from).or_default();
@@ -250,8 +250,8 @@ impl Daemon {
     }
 
     /// Whether this node goes by CTDB's rules from now on. It does once a majority of the voters knows of a node
-    /// without leases: who has merely lost contact never hears that. It does no more once no such node is left, and
-    /// it has a lease, and no address is being moved.
+    /// without leases: a node that has merely lost contact never hears that. It does no more once no such node is
+    /// left, and it has a lease, and no address is being moved.
     pub(in super::super) fn goes_by_ctdb(
         &mut self,
         now: Instant,

@@ -132,7 +132,7 @@ fn an_address_gets_another_interface_once_it_is_off() {
     assert_eq!(bench.release_ended(B, None, false), Released::Done { deleted: true });
     let entry = bench.table.get(ip(B)).unwrap();
     assert_eq!((entry.bits(), &*entry.interfaces), (16, &[String::from("eth1")][..]));
-    // One that is taken out of the file meanwhile does not come back.
+    // An address that is taken out of the file meanwhile does not come back.
     bench.hold(B);
     assert_eq!(bench.table.replace(&new("eth0"), &bench.kernel), Ok(()));
     assert_eq!(bench.table.delete(ip(B)), Deleted::Marked);
