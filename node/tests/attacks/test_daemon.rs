@@ -3,11 +3,12 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use standin_testbed::CommandOutput;
 use standin_testbed::test_network::{cable, in_namespace, ip, wait_until};
+use standin_testbed::{CommandOutput, comes_true};
 
 use super::common::folder::Folder;
 
@@ -198,12 +199,8 @@ impl Daemon<'_> {
 
     /// Its end, which comes by itself.
     pub(crate) fn ended(&mut self) -> ExitStatus {
-        let mut status = None;
-        wait_until("the daemon ends", || {
-            status = self.child.try_wait().unwrap();
-            status.is_some()
-        });
-        status.unwrap()
+        wait_until("the daemon ends", || self.child.try_wait().unwrap().is_some());
+        self.child.wait().unwrap()
     }
 
     fn kilobytes(&self, what: &str) -> u64 {
@@ -230,12 +227,7 @@ impl Drop for Daemon<'_> {
         }
         // Outside of test mode a guard would outlive a daemon that is killed.
         self.signal(Signal::SIGTERM);
-        for _ in 0..300 {
-            if !matches!(self.child.try_wait(), Ok(None)) {
-                return;
-            }
-            std::thread::sleep(std::time::Duration::from_millis(10));
-        }
+        let _ = comes_true(Duration::from_secs(3), || !matches!(self.child.try_wait(), Ok(None)));
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

@@ -217,10 +217,8 @@ fn hosts_come_and_go_without_an_outage() {
             let list = shell(&bed, node, "cat /var/lib/standin/nodes");
             list.lines().count() == 4 && list.matches(" votes stays").count() == 3
         };
-        while !nodes.iter().all(|&node| in_force(node)) {
-            assert!(begin.elapsed() < LIMIT, "{}", shell(&bed, nodes[0], "cat /var/lib/standin/nodes"));
-            sleep(Duration::from_millis(100));
-        }
+        let list = || shell(&bed, nodes[0], "cat /var/lib/standin/nodes");
+        wait(LIMIT.saturating_sub(begin.elapsed()), || nodes.iter().all(|&node| in_force(node)), list);
     }
     let (address, worst) = client.worst_gap(&bed.addresses()[..6], begin, Instant::now()).unwrap();
     assert!(worst.length() < Duration::from_secs(2), "{address} was out: {worst:?}");

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use standin_testbed::{Client, Network, Testbed};
 
-use super::common::bed::served_by_any;
+use super::common::bed::{served_by_any, wait};
 use super::{ALL, LIMIT, NODES, hosts, served_by, shell, write};
 
 const COMMANDS: [&str; 5] = ["start", "fit", "unfit", "address-up", "address-down"];
@@ -31,15 +31,9 @@ fn file(bed: &Testbed, more: &str) -> String {
 
 /// Waits until a command on a node prints this, or does not.
 fn shows(bed: &Testbed, node: usize, command: &str, wanted: &str, is_there: bool) {
-    let begin = Instant::now();
-    loop {
-        let said = shell(bed, node, command);
-        if said.contains(wanted) == is_there {
-            return;
-        }
-        assert!(begin.elapsed() < LIMIT, "`{command}` on node {node}, {wanted:?} {is_there}: {said}");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    let said = || shell(bed, node, command);
+    let instead = || format!("`{command}` on node {node}, {wanted:?} {is_there}: {}", said());
+    wait(LIMIT, || said().contains(wanted) == is_there, instead);
 }
 
 #[test]

@@ -1,10 +1,9 @@
 //! Clusters in network namespaces: the daemon that they run, and waiting until they serve.
 
 use std::net::Ipv4Addr;
-use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use standin_testbed::{Client, Program, Testbed};
+use standin_testbed::{Client, Program, Testbed, comes_true};
 
 /// The daemon that was built for these tests.
 pub(crate) fn standind() -> Program {
@@ -47,10 +46,7 @@ fn served(client: &Client, nodes: &[usize], limit: Duration, each: bool) {
 }
 
 /// Waits until something is so; after the limit the test fails with what `instead` says.
+#[track_caller]
 pub(crate) fn wait(limit: Duration, is_so: impl Fn() -> bool, instead: impl Fn() -> String) {
-    let begin = Instant::now();
-    while !is_so() {
-        assert!(begin.elapsed() < limit, "{}", instead());
-        sleep(Duration::from_millis(100));
-    }
+    assert!(comes_true(limit, is_so), "{}", instead());
 }

@@ -9,6 +9,7 @@ use super::common::folder::Folder;
 use super::processes::{runs, until};
 use standin_core::host::{FileError, Script, ScriptEnd};
 use standin_node::jobs::scripts::{EventEnd, OUTPUT_MAX, Outcome, Scripts, Setting};
+use standin_testbed::comes_true;
 
 const LONG: Duration = Duration::from_secs(60);
 const SHORT: Duration = Duration::from_millis(300);
@@ -282,9 +283,5 @@ fn scripts_end_with_the_daemon() {
         folder.read("id").await
     });
     drop(runtime);
-    let begin = Instant::now();
-    while runs(&id) {
-        assert!(begin.elapsed() < Duration::from_secs(1), "SIGKILL comes at once");
-        std::thread::sleep(Duration::from_millis(5));
-    }
+    assert!(comes_true(Duration::from_secs(1), || !runs(&id)), "SIGKILL comes at once");
 }

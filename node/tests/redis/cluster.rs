@@ -5,12 +5,11 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use standin_testbed::{CommandOutput, Error, test_has, usable};
+use standin_testbed::{CommandOutput, Error, comes_true, test_has, usable};
 
 use super::client::{Line, ask, nodes};
 use super::network::{Host, Switch};
@@ -273,15 +272,10 @@ impl Cluster {
 
     /// Waits for the end of a node that has been told to end.
     pub(crate) fn ended(&mut self, at: usize) -> ExitStatus {
-        let begin = Instant::now();
         let mut child = self.members[at].child.take().expect("it runs");
-        loop {
-            match child.try_wait().expect("it is ours") {
-                Some(status) => return status,
-                None if begin.elapsed() < LONG => sleep(Duration::from_millis(5)),
-                None => panic!("node {at} does not end\n{}", self.log(at)),
-            }
-        }
+        let ends = comes_true(LONG, || child.try_wait().expect("it is ours").is_some());
+        assert!(ends, "node {at} does not end\n{}", self.log(at));
+        child.wait().expect("it has ended")
     }
 
     /// SIGTERM, to the end.
@@ -400,12 +394,9 @@ impl Cluster {
     }
 
     /// Waits for something.
+    #[track_caller]
     pub(crate) fn wait(&self, what: &str, is: impl Fn(&Self) -> bool) {
-        let begin = Instant::now();
-        while !is(self) {
-            assert!(begin.elapsed() < LONG, "not within {LONG:?}: {what}\n{}", self.told());
-            sleep(Duration::from_millis(30));
-        }
+        assert!(comes_true(LONG, || is(self)), "not within {LONG:?}: {what}\n{}", self.told());
     }
 
     /// Each node's table and log, for the message of a failed test.

@@ -4,13 +4,12 @@
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use standin_core::machine::Noticed;
 use standin_core::{ctdb, gossip};
+use standin_testbed::comes_true;
 
 use super::cluster::{Cluster, LONG};
 
@@ -61,11 +60,8 @@ impl Drop for Background {
     fn drop(&mut self) {
         let _ = kill(self.0, Signal::SIGTERM);
         // It saves its state before it ends. A zombie process has no command line.
-        let begin = Instant::now();
         let line = format!("/proc/{}/cmdline", self.0);
-        while begin.elapsed() < LONG && fs::read(&line).is_ok_and(|line| !line.is_empty()) {
-            sleep(Duration::from_millis(10));
-        }
+        let _ = comes_true(LONG, || fs::read(&line).unwrap_or_default().is_empty());
     }
 }
 

@@ -4,12 +4,11 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use standin_testbed::test_network::ip;
-use standin_testbed::{CommandOutput, enter_new};
+use standin_testbed::{CommandOutput, comes_true, enter_new};
 
 use super::common::folder::Folder;
 
@@ -213,14 +212,10 @@ impl Cluster {
     /// # Panics
     /// If it does not come within a minute.
     pub(crate) fn wait(&self, what: &str, is: impl Fn(&Self) -> bool) {
-        let began = Instant::now();
-        while !is(self) {
-            if began.elapsed() > PATIENCE {
-                let logs: String = (0..self.programs.len()).map(|node| self.log_tail(node)).collect();
-                let status = self.tool(0, "status");
-                panic!("not within a minute: {what}\n{}{}\n{logs}", status.out, status.err);
-            }
-            sleep(Duration::from_millis(200));
+        if !comes_true(PATIENCE, || is(self)) {
+            let logs: String = (0..self.programs.len()).map(|node| self.log_tail(node)).collect();
+            let status = self.tool(0, "status");
+            panic!("not within a minute: {what}\n{}{}\n{logs}", status.out, status.err);
         }
     }
 
@@ -238,13 +233,9 @@ impl Drop for Cluster {
             self.signal(node, Signal::SIGCONT);
             self.signal(node, Signal::SIGTERM);
         }
-        let began = Instant::now();
-        while (0..self.programs.len()).any(|node| self.pid(node).is_some()) {
-            if began.elapsed() > Duration::from_secs(10) {
-                (0..self.programs.len()).for_each(|node| self.signal(node, Signal::SIGKILL));
-                break;
-            }
-            sleep(Duration::from_millis(50));
+        let have_ended = || (0..self.programs.len()).all(|node| self.pid(node).is_none());
+        if !comes_true(Duration::from_secs(10), have_ended) {
+            (0..self.programs.len()).for_each(|node| self.signal(node, Signal::SIGKILL));
         }
     }
 }

@@ -11,7 +11,7 @@
 //!
 //! Reading order: `options` and `testbed` (what there is), `node`, `program` and `daemon` (what runs),
 //! `faults`, `client`, `responder`, `observer`, `monitor`, `usage`; below them `switch`, `files`, `cleanup`,
-//! `netns`, `shell`, `background`. [`test_network`] is for tests of one host.
+//! `netns`, `shell`, `background`, `waiting`. [`test_network`] is for tests of one host.
 
 use std::fmt;
 use std::path::Path;
@@ -37,6 +37,7 @@ mod switch;
 pub mod test_network;
 mod testbed;
 mod usage;
+mod waiting;
 
 pub use client::{Client, Outage};
 pub use monitor::Monitor;
@@ -49,6 +50,7 @@ pub use shell::CommandOutput;
 pub use switch::Network;
 pub use testbed::Testbed;
 pub use usage::Usage;
+pub use waiting::comes_true;
 
 /// Something could not be done; a sentence for people.
 #[derive(Clone, Debug, PartialEq, Eq)]

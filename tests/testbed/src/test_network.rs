@@ -3,10 +3,10 @@
 use std::io::{ErrorKind, Read, Write as _};
 use std::net::TcpStream;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::netns::enter_new;
-use crate::{shell, test_has, usable};
+use crate::{comes_true, shell, test_has, usable};
 
 /// Longer than anything here takes on a busy machine.
 pub const LONG: Duration = Duration::from_secs(20);
@@ -54,12 +54,9 @@ pub fn http_get(server: &str, path: &str) -> String {
 }
 
 /// Waits until something is so.
-pub fn wait_until(what: &str, mut so: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !so() {
-        assert!(start.elapsed() < LONG, "{what} did not come true");
-        thread::sleep(Duration::from_millis(2));
-    }
+#[track_caller]
+pub fn wait_until(what: &str, so: impl FnMut() -> bool) {
+    assert!(comes_true(LONG, so), "{what} did not come true");
 }
 
 /// Reads until the other side hangs up, which it has to.

@@ -6,7 +6,7 @@ use std::net::Ipv4Addr;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use standin_testbed::{Client, Network, Observer, Options, Program, Testbed, test_has, usable};
+use standin_testbed::{Client, Network, Observer, Options, Program, Testbed, comes_true, test_has, usable};
 
 const ONE: Ipv4Addr = Ipv4Addr::new(10, 78, 1, 1);
 const TWO: Ipv4Addr = Ipv4Addr::new(10, 78, 1, 2);
@@ -51,14 +51,7 @@ fn forget_neighbours(bed: &Testbed) {
 }
 
 fn soon(what: impl Fn() -> bool) -> bool {
-    let until = Instant::now() + Duration::from_secs(5);
-    while Instant::now() < until {
-        if what() {
-            return true;
-        }
-        sleep(Duration::from_millis(10));
-    }
-    false
+    comes_true(Duration::from_secs(5), what)
 }
 
 #[test]
