@@ -13,6 +13,8 @@ mod client;
 #[path = "../tests/redis/cluster.rs"]
 #[expect(dead_code, reason = "the tests do more")]
 mod cluster;
+#[path = "../tests/common/mod.rs"]
+mod common;
 #[path = "../tests/redis/network.rs"]
 mod network;
 
@@ -51,17 +53,14 @@ fn counted(cluster: &Cluster, at: usize) -> Counted {
     let card = device.lines().find_map(|line| line.trim().strip_prefix("eth0:")).expect("a card");
     let bytes = card.split_whitespace().nth(8).and_then(|word| word.parse().ok()).expect("bytes sent");
     let pid = cluster.pid(at).expect("it runs");
-    let read = |file: &str| std::fs::read_to_string(format!("/proc/{pid}/{file}")).expect("it runs");
-    let stat = read("stat");
+    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).expect("it runs");
     let behind_name = stat.rsplit(')').next().unwrap_or_default();
     let ticks = behind_name.split_whitespace().skip(11).take(2).filter_map(|word| word.parse::<f64>().ok());
-    let status = read("status");
-    let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap_or_default();
     Counted {
         messages: cluster.info(at, "cluster_stats_messages_sent").parse().expect("a count"),
         bytes,
         ticks: ticks.sum(),
-        resident_kib: resident.trim().trim_end_matches(" kB").parse().unwrap_or_default(),
+        resident_kib: cluster.memory(at, "VmRSS") as f64,
     }
 }
 

@@ -13,6 +13,8 @@ mod client;
 #[path = "../tests/redis/cluster.rs"]
 #[expect(dead_code, reason = "the tests do more")]
 mod cluster;
+#[path = "../tests/common/mod.rs"]
+mod common;
 #[path = "../tests/redis/log_times.rs"]
 mod log_times;
 #[path = "../tests/redis/network.rs"]

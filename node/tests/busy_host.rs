@@ -2,15 +2,15 @@
 
 mod common;
 
-use std::process::{Child, Command};
+use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use nix::time::ClockId;
-use nix::unistd::Pid;
 use standin_testbed::{Network, Options, Testbed, test_has, usable};
 
 use self::common::bed::{standind, unique, wait};
+use self::common::process::Process;
 
 const ADDRESSES: usize = 1_000;
 const PROGRAMS: usize = 8;
@@ -22,20 +22,17 @@ const STORM: Duration = Duration::from_secs(12);
 const FLAP: Duration = Duration::from_millis(700);
 
 /// Programs that compute until this is dropped.
-struct Programs(Vec<Child>);
+struct Programs(Vec<Process>);
 
 impl Programs {
     fn start() -> Self {
-        let start = |_| Command::new("sh").args(["-c", "while :; do :; done"]).spawn().unwrap();
+        let start = |_| Process::start(Command::new("sh").args(["-c", "while :; do :; done"]));
         Self((0..PROGRAMS).map(start).collect())
     }
 
     /// Processor time that they have had.
     fn progress(&self) -> Duration {
-        let of = |child: &Child| {
-            let clock = ClockId::pid_cpu_clock_id(Pid::from_raw(child.id().cast_signed())).unwrap();
-            Duration::from(clock.now().unwrap())
-        };
+        let of = |one: &Process| Duration::from(ClockId::pid_cpu_clock_id(one.pid()).unwrap().now().unwrap());
         self.0.iter().map(of).sum()
     }
 
@@ -44,15 +41,6 @@ impl Programs {
         let (began, before) = (Instant::now(), self.progress());
         meanwhile();
         (self.progress() - before).as_secs_f64() / began.elapsed().as_secs_f64()
-    }
-}
-
-impl Drop for Programs {
-    fn drop(&mut self) {
-        for program in &mut self.0 {
-            let _ = program.kill();
-            let _ = program.wait();
-        }
     }
 }
 

@@ -7,6 +7,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use standin_testbed::test_network::{in_namespace, ip, shown, wait_until};
 
+use super::common::process::{Process, kilobytes};
 use super::test_daemon::{Daemon, TestDir};
 
 /// A site whose addresses are its scripts' alone, as with the stock ones; `more` is said in it.
@@ -68,18 +69,14 @@ fn a_disabled_node_releases_an_address_with_every_mask() {
 #[test]
 fn a_daemon_that_stops_releases_an_address_with_every_mask() {
     leaves_no_address_with_another_mask(|dir, daemon| {
-        daemon.signal(Signal::SIGTERM);
-        assert_eq!(daemon.ended().code(), Some(0), "{}", dir.log());
+        daemon.stop();
         assert!(all_shown().is_empty() && !dir.log().contains("guard process"), "{}", dir.log());
     });
 }
 
 #[test]
 fn a_killed_daemons_address_goes_with_every_mask() {
-    leaves_no_address_with_another_mask(|_, daemon| {
-        daemon.signal(Signal::SIGKILL);
-        daemon.ended();
-    });
+    leaves_no_address_with_another_mask(|_, daemon| daemon.child.end());
 }
 
 /// Its daemon ends in order with such a `shutdown` script, and takes no address with it; what the
@@ -88,8 +85,7 @@ fn ended_without(shutdown: &str) -> String {
     let dir = for_real(&format!("shutdown) {shutdown} ;;"));
     let mut daemon = dir.start();
     holds(&dir);
-    daemon.signal(Signal::SIGTERM);
-    assert_eq!(daemon.ended().code(), Some(0), "{}", dir.log());
+    daemon.stop();
     wait_until("the release", || all_shown().is_empty());
     dir.log()
 }
@@ -118,8 +114,7 @@ fn a_guard_is_dismissed_when_nothing_is_left() {
         let mut daemon = dir.start();
         holds(&dir);
         let guard = guard_of(&daemon).unwrap();
-        daemon.signal(Signal::SIGTERM);
-        assert_eq!(daemon.ended().code(), Some(0), "{}", dir.log());
+        daemon.stop();
         assert!(!PathBuf::from(format!("/proc/{guard}")).exists());
         assert!(!dir.log().contains("guard process"), "{}", dir.log());
     });
@@ -134,12 +129,10 @@ fn a_daemon_killed_while_an_address_moves_leaves_it_at_neither_end() {
         let from = if shown("left").is_empty() { "right" } else { "left" };
         assert_eq!(dir.tool(&format!("setifacelink {from} down")).status, 0, "{}", dir.log());
         // Answered once it has moved; the test does not wait for that.
-        let mut asks = dir.command("ctdb").arg("ipreallocate").spawn().unwrap();
+        let asks = Process::start(dir.command("ctdb").arg("ipreallocate"));
         wait_until("it is at both ends", || all_shown().len() == 2);
-        kill(daemon.pid(), Signal::SIGKILL).unwrap();
-        daemon.ended();
-        let _ = asks.kill();
-        let _ = asks.wait();
+        daemon.child.end();
+        drop(asks);
         wait_until("the release", || all_shown().is_empty());
     });
 }
@@ -162,8 +155,7 @@ fn a_guard_that_dies_is_replaced_at_once_and_then_now_and_then() {
         wait_until("a third", || guard_of(&daemon).is_some_and(|guard| guard != second));
         assert_eq!(dir.log().matches("guard process exited").count(), 2, "{}", dir.log());
         ready();
-        kill(daemon.pid(), Signal::SIGKILL).unwrap();
-        daemon.ended();
+        daemon.child.end();
         wait_until("the release", || all_shown().is_empty());
     });
 }
@@ -172,13 +164,6 @@ fn a_guard_that_dies_is_replaced_at_once_and_then_now_and_then() {
 fn policy(stat: &str) -> &str {
     let behind_the_name = stat.rsplit_once(')').unwrap().1;
     behind_the_name.split_whitespace().nth(38).unwrap()
-}
-
-/// How much of a process's memory is never swapped out.
-fn locked_kib(pid: Pid) -> u64 {
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
-    let locked = status.lines().find_map(|line| line.strip_prefix("VmLck:")).unwrap();
-    locked.trim().trim_end_matches(" kB").parse().unwrap()
 }
 
 #[test]
@@ -196,9 +181,10 @@ fn the_daemon_and_its_guard_are_real_time_unless_told_otherwise_and_scripts_are_
             wait_until("a script has run", || stat.exists());
             // A start may take more time than is real-time.
             wait_until("the daemon's policy", || policy(&of(daemon.pid())) == expected);
-            assert_eq!(policy(&of(guard_of(&daemon).unwrap())), expected);
+            let guard = guard_of(&daemon).unwrap();
+            assert_eq!(policy(&of(guard)), expected);
             // As ctdbd's, however it is scheduled.
-            assert!(locked_kib(daemon.pid()) > 1_000 && locked_kib(guard_of(&daemon).unwrap()) > 100);
+            assert!(kilobytes(daemon.pid(), "VmLck") > 1_000 && kilobytes(guard, "VmLck") > 100);
             assert_eq!(policy(&fs::read_to_string(&stat).unwrap()), "0");
             drop(daemon);
             // Without the right to it, the log says what that means, and the node goes on.

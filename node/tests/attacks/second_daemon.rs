@@ -8,20 +8,17 @@ use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, fcntl};
 use nix::libc;
 use nix::mount::{MsFlags, mount};
-use nix::sched::{CloneFlags, unshare};
 use nix::sys::signal::Signal;
 use standin_testbed::CommandOutput;
 use standin_testbed::test_network::wait_until;
 
+use super::common::process::{NOTHING, own_mounts};
 use super::test_daemon::{TestDir, on_loopback};
-
-const NOTHING: Option<&str> = None;
 
 /// A small file system of memory, gone with this thread.
 fn small_disk(at: &std::path::Path) {
     fs::create_dir_all(at).unwrap();
-    unshare(CloneFlags::CLONE_NEWNS).unwrap();
-    mount(NOTHING, "/", NOTHING, MsFlags::MS_REC | MsFlags::MS_PRIVATE, NOTHING).unwrap();
+    own_mounts();
     mount(Some("none"), at, Some("tmpfs"), MsFlags::empty(), Some("size=64k")).unwrap();
 }
 
@@ -94,8 +91,7 @@ fn sockets_whose_files_were_removed_are_opened_anew() {
 fn the_port_is_the_one_that_the_services_database_has() {
     on_loopback(TestDir::alone, |dir| {
         let services = dir.write("services", "ctdb 4390/tcp\n");
-        unshare(CloneFlags::CLONE_NEWNS).unwrap();
-        mount(NOTHING, "/", NOTHING, MsFlags::MS_REC | MsFlags::MS_PRIVATE, NOTHING).unwrap();
+        own_mounts();
         mount(Some(&services), "/etc/services", NOTHING, MsFlags::MS_BIND, NOTHING).unwrap();
         let _daemon = dir.start();
         wait_until("it listens there", || TcpStream::connect("127.0.0.1:4390").is_ok());
@@ -174,8 +170,7 @@ fn a_daemon_goes_on_when_standard_error_takes_nothing() {
         daemon.wait_up();
         assert_eq!(dir.tool("disable").status, 0);
         daemon.still_serves();
-        daemon.signal(Signal::SIGTERM);
-        assert_eq!(daemon.ended().code(), Some(0));
+        daemon.stop();
     });
 }
 

@@ -8,13 +8,11 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 
 use nix::mount::{MsFlags, mount};
-use nix::sched::{CloneFlags, unshare};
 use nix::sys::stat::{Mode, SFlag, makedev, mknod};
 use standin_testbed::test_network::wait_until;
 
+use super::common::process::{NOTHING, own_mounts};
 use super::test_daemon::{TestDir, on_loopback};
-
-const NOTHING: Option<&str> = None;
 
 /// Whatever was heard so far.
 #[derive(Clone, Default)]
@@ -41,8 +39,7 @@ impl SyslogReader {
 
 /// This thread's own `/dev`, with the few devices that programs need.
 fn own_devices() {
-    unshare(CloneFlags::CLONE_NEWNS).unwrap();
-    mount(NOTHING, "/", NOTHING, MsFlags::MS_REC | MsFlags::MS_PRIVATE, NOTHING).unwrap();
+    own_mounts();
     mount(Some("none"), "/dev", Some("tmpfs"), MsFlags::empty(), NOTHING).unwrap();
     for (name, minor) in [("null", 3), ("zero", 5), ("random", 8), ("urandom", 9)] {
         let all = Mode::from_bits_truncate(0o666);

@@ -2,15 +2,16 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
-use nix::sys::signal::{Signal, kill};
+use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use standin_testbed::test_network::{cable, in_namespace, ip, wait_until};
 use standin_testbed::{CommandOutput, comes_true};
 
 use super::common::folder::Folder;
+use super::common::process::{Process, kilobytes};
 
 /// Resident memory of a daemon that was attacked, in kB; idle it holds about 8 MB.
 const MEMORY_MAX_KB: u64 = 64 * 1024;
@@ -81,13 +82,7 @@ impl TestDir {
 
     /// The daemon's program under another name, or its own.
     pub(crate) fn program(&self, name: &str) -> PathBuf {
-        let copy = self.folder.file(name);
-        if !copy.exists() {
-            fs::hard_link(env!("CARGO_BIN_EXE_standind"), &copy)
-                .or_else(|_| fs::copy(env!("CARGO_BIN_EXE_standind"), &copy).map(drop))
-                .unwrap();
-        }
-        copy
+        self.folder.daemon_named(name)
     }
 
     /// A program with this site's environment.
@@ -116,7 +111,7 @@ impl TestDir {
 
     pub(crate) fn spawn_as(&self, command: &mut Command) -> Daemon<'_> {
         let log = fs::OpenOptions::new().create(true).append(true).open(self.folder.file("stderr")).unwrap();
-        Daemon { child: command.stderr(log).spawn().unwrap(), dir: self }
+        Daemon { child: Process::start(command.stderr(log)), dir: self }
     }
 
     /// A daemon that answers.
@@ -165,13 +160,13 @@ impl TestDir {
 /// A running daemon; dropped, it is ended.
 #[derive(Debug)]
 pub(crate) struct Daemon<'s> {
-    pub(crate) child: Child,
+    pub(crate) child: Process,
     pub(crate) dir: &'s TestDir,
 }
 
 impl Daemon<'_> {
     pub(crate) fn pid(&self) -> Pid {
-        Pid::from_raw(self.child.id().try_into().unwrap())
+        self.child.pid()
     }
 
     pub(crate) fn wait_up(&self) {
@@ -194,7 +189,14 @@ impl Daemon<'_> {
     }
 
     pub(crate) fn signal(&self, signal: Signal) {
-        kill(self.pid(), signal).unwrap();
+        self.child.signal(signal);
+    }
+
+    /// SIGTERM, upon which it ends in order.
+    #[track_caller]
+    pub(crate) fn stop(&mut self) {
+        self.signal(Signal::SIGTERM);
+        assert_eq!(self.ended().code(), Some(0), "{}", self.dir.log());
     }
 
     /// Its end, which comes by itself.
@@ -203,20 +205,14 @@ impl Daemon<'_> {
         self.child.wait().unwrap()
     }
 
-    fn kilobytes(&self, what: &str) -> u64 {
-        let status = fs::read_to_string(format!("/proc/{}/status", self.pid())).unwrap();
-        let line = status.lines().find_map(|line| line.strip_prefix(what)).unwrap();
-        line.split_whitespace().nth(1).unwrap().parse().unwrap()
-    }
-
     /// Resident memory in kB.
     pub(crate) fn memory(&self) -> u64 {
-        self.kilobytes("VmRSS")
+        kilobytes(self.pid(), "VmRSS")
     }
 
     /// The most it ever was, in kB.
     pub(crate) fn memory_peak(&self) -> u64 {
-        self.kilobytes("VmHWM")
+        kilobytes(self.pid(), "VmHWM")
     }
 }
 
@@ -228,7 +224,5 @@ impl Drop for Daemon<'_> {
         // Outside of test mode a guard would outlive a daemon that is killed.
         self.signal(Signal::SIGTERM);
         let _ = comes_true(Duration::from_secs(3), || !matches!(self.child.try_wait(), Ok(None)));
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }

@@ -3,19 +3,21 @@
 use std::fs;
 use std::io::{BufRead as _, BufReader, Lines};
 use std::path::PathBuf;
-use std::process::{Child, ChildStdout, Command, Stdio};
+use std::process::{ChildStdout, Command, Stdio};
 
 use serde_json::Value;
 use standin_testbed::CommandOutput;
 use standin_testbed::test_network::{ip, wait_until};
 
 use crate::common::folder::Folder;
+use crate::common::process::Process;
 
 /// The daemons and their folder, gone with their test.
 #[derive(Debug)]
 pub(crate) struct Cluster {
+    // Ended before their folder goes.
+    daemons: Vec<Process>,
     folder: Folder,
-    daemons: Vec<Child>,
 }
 
 impl Cluster {
@@ -37,7 +39,7 @@ impl Cluster {
             command.arg("--foreground").args(arguments).stdin(Stdio::null());
             command.arg("--metrics").arg(format!("127.0.0.{}:4380", node + 1));
             command.stderr(fs::File::create(base.join("log")).unwrap());
-            cluster.daemons.push(command.spawn().unwrap());
+            cluster.daemons.push(Process::start(&mut command));
         }
         wait_until("all is well", || cluster.standin(0, "status").status == 0);
         let log = |node| fs::read_to_string(cluster.base(node).join("log")).unwrap();
@@ -69,31 +71,23 @@ impl Cluster {
 
     /// `watch --json`, once it watches.
     pub(crate) fn watch(&self, node: usize) -> Watch {
-        let mut child = self.command(node, "watch --json").stdout(Stdio::piped()).spawn().unwrap();
+        let mut child = Process::start(self.command(node, "watch --json").stdout(Stdio::piped()));
         let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
         let first = lines.next().unwrap().unwrap();
         assert!(first.contains("\"kind\":\"begin\""), "{first}");
-        Watch { child, lines }
+        Watch { _command: child, lines }
     }
 
     /// Ends a daemon without a word.
     pub(crate) fn kill(&mut self, node: usize) {
-        let daemon = &mut self.daemons[node];
-        let _ = daemon.kill();
-        let _ = daemon.wait();
-    }
-}
-
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        (0..self.daemons.len()).for_each(|node| self.kill(node));
+        self.daemons[node].end();
     }
 }
 
 /// A command that goes on printing; dropped, it is ended.
 #[derive(Debug)]
 pub(crate) struct Watch {
-    child: Child,
+    _command: Process,
     lines: Lines<BufReader<ChildStdout>>,
 }
 
@@ -101,12 +95,5 @@ impl Watch {
     /// The next line with this in it.
     pub(crate) fn wait_for(&mut self, part: &str) -> String {
         self.lines.by_ref().map(Result::unwrap).find(|line| line.contains(part)).expect("it goes on")
-    }
-}
-
-impl Drop for Watch {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }

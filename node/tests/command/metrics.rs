@@ -4,13 +4,14 @@ use std::fs;
 use std::io::Write as _;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 use serde_json::Value;
 use standin_testbed::test_network::{http_get, wait_until};
 use standin_testbed::{has_prometheus, test_has};
 
 use crate::cluster::Cluster;
+use crate::common::process::Process;
 
 const SERVER: &str = "127.0.0.1:9090";
 
@@ -24,7 +25,9 @@ pub(crate) fn page(node: usize) -> String {
 }
 
 /// Reads the metrics of all nodes every second; ended when it is dropped.
-pub(crate) struct Prometheus(Child);
+pub(crate) struct Prometheus {
+    _server: Process,
+}
 
 impl Prometheus {
     /// None if it is not installed.
@@ -46,7 +49,7 @@ impl Prometheus {
         let mut command = Command::new("prometheus");
         command.args(["--config.file=prometheus.yml", "--storage.tsdb.path=data", "--log.level=error"]);
         command.arg(format!("--web.listen-address={SERVER}")).current_dir(folder).stdin(Stdio::null());
-        let prometheus = Self(command.spawn().unwrap());
+        let prometheus = Self { _server: Process::start(&mut command) };
         let is_ready = || http_get(SERVER, "/-/ready").contains("is Ready");
         wait_until("Prometheus answers", || TcpStream::connect(SERVER).is_ok() && is_ready());
         wait_until("it reads all nodes", || prometheus.query("up == 1").len() == 3);
@@ -75,13 +78,6 @@ impl Prometheus {
             let is_empty = expression.contains("standin_witness_");
             wait_until(expression, || self.query(&query).is_empty() == is_empty);
         }
-    }
-}
-
-impl Drop for Prometheus {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
     }
 }
 

@@ -3,3 +3,4 @@
 
 pub(crate) mod bed;
 pub(crate) mod folder;
+pub(crate) mod process;

@@ -4,14 +4,16 @@ use std::io::{BufRead, BufReader, Read};
 use std::net::IpAddr;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::{Child, ChildStdout, Command, Stdio};
+use std::process::{ChildStdout, Command, Stdio};
 use std::time::Duration;
-use std::{env, fs, thread};
+use std::{env, thread};
 
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::{Pid, getsid};
 use standin_node::guard::Guard;
 use standin_testbed::test_network::{cable, in_namespace, ip, shown, wait_until};
+
+use super::common::process::{Process, runs};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_standind");
 
@@ -21,7 +23,7 @@ const LEAVES: &str = "STANDIN_TEST_LEAVES";
 
 /// This program once more, as a daemon with a guard. Ended on drop.
 struct Daemon {
-    child: Child,
+    child: Process,
     guard: Pid,
     /// Kept open: it says more than we listen to.
     _says: BufReader<ChildStdout>,
@@ -29,7 +31,7 @@ struct Daemon {
 
 impl Daemon {
     /// Returns when the guard has heard what is held.
-    fn start(holds: &[String], leaves: bool) -> Self {
+    fn start(holds: &[&str], leaves: bool) -> Self {
         let mut command = Command::new(env::current_exe().unwrap());
         command
             .args(["--exact", "guard::helper_process_of_the_guard_tests", "--nocapture"])
@@ -37,7 +39,7 @@ impl Daemon {
         if leaves {
             command.env(LEAVES, "1");
         }
-        let mut child = command.process_group(0).stdout(Stdio::piped()).spawn().unwrap();
+        let mut child = Process::start(command.process_group(0).stdout(Stdio::piped()));
         let mut says = BufReader::new(child.stdout.take().unwrap());
         let mut lines = says.by_ref().lines().map_while(Result::ok);
         let said = lines.find_map(|line| line.strip_prefix("guard ").map(str::to_owned));
@@ -47,15 +49,7 @@ impl Daemon {
 
     fn guard_is_there(&self) -> bool {
         // A dead one whose parent is dead too is reaped by init, some time.
-        let status = fs::read_to_string(format!("/proc/{}/status", self.guard));
-        status.is_ok_and(|status| !status.contains("State:\tZ"))
-    }
-}
-
-impl Drop for Daemon {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        runs(&self.guard.to_string())
     }
 }
 
@@ -82,25 +76,23 @@ fn address(with_prefix: &str) -> IpAddr {
     with_prefix.split('/').next().unwrap().parse().unwrap()
 }
 
-fn put_on(addresses: &[String]) {
+fn put_on(addresses: &[&str]) {
     for address in addresses {
         ip(&format!("addr add {address} nodad dev left"));
     }
 }
 
-fn some() -> Vec<String> {
-    ["10.0.0.1/24", "10.0.0.2/24", "fd00::1/64"].map(str::to_owned).to_vec()
-}
+const SOME: [&str; 3] = ["10.0.0.1/24", "10.0.0.2/24", "fd00::1/64"];
 
 #[test]
 fn addresses_of_a_killed_daemon_are_taken_off() {
     in_namespace(|| {
         cable();
-        let daemon = Daemon::start(&some(), false);
+        let daemon = Daemon::start(&SOME, false);
         // The node's own stay, even as secondaries of a public one, even once held.
-        put_on(&some());
-        put_on(&["10.0.0.98/24", "10.0.0.99/24", "10.1.0.1/24"].map(str::to_owned));
-        killpg(Pid::from_raw(daemon.child.id().cast_signed()), Signal::SIGKILL).unwrap();
+        put_on(&SOME);
+        put_on(&["10.0.0.98/24", "10.0.0.99/24", "10.1.0.1/24"]);
+        killpg(daemon.child.pid(), Signal::SIGKILL).unwrap();
         let mut left = Vec::new();
         wait_until("the release", || {
             left = shown("left");
@@ -117,13 +109,11 @@ fn addresses_of_a_killed_daemon_are_taken_off() {
 fn addresses_of_a_killed_daemon_go_from_every_interface_and_with_every_mask() {
     in_namespace(|| {
         cable();
-        let daemon = Daemon::start(&some(), false);
-        put_on(
-            &["10.0.0.1/24", "10.0.0.1/32", "10.0.0.2/16", "10.0.0.3/32", "fd00::1/128"].map(str::to_owned),
-        );
+        let daemon = Daemon::start(&SOME, false);
+        put_on(&["10.0.0.1/24", "10.0.0.1/32", "10.0.0.2/16", "10.0.0.3/32", "fd00::1/128"]);
         ip("addr add 10.0.0.2 peer 10.9.0.1 dev right");
         ip("addr add fd00::1/64 nodad dev right");
-        killpg(Pid::from_raw(daemon.child.id().cast_signed()), Signal::SIGKILL).unwrap();
+        killpg(daemon.child.pid(), Signal::SIGKILL).unwrap();
         wait_until("the release", || shown("left") == ["10.0.0.3/32"] && shown("right").is_empty());
     });
 }
@@ -132,7 +122,7 @@ fn addresses_of_a_killed_daemon_go_from_every_interface_and_with_every_mask() {
 fn an_address_put_on_by_a_script_left_behind_goes_too() {
     in_namespace(|| {
         cable();
-        let address = ["10.0.0.1/24".to_owned()];
+        let address = ["10.0.0.1/24"];
         // On a busy machine we may be too late for the guard's second look; then once more.
         let in_time = || {
             let mut daemon = Daemon::start(&address, false);
@@ -154,8 +144,8 @@ fn an_address_put_on_by_a_script_left_behind_goes_too() {
 fn a_dismissed_guard_releases_nothing() {
     in_namespace(|| {
         cable();
-        put_on(&some());
-        let mut daemon = Daemon::start(&some(), true);
+        put_on(&SOME);
+        let mut daemon = Daemon::start(&SOME, true);
         assert!(daemon.child.wait().unwrap().success());
         assert!(!daemon.guard_is_there(), "the daemon waits for it");
         assert_eq!(shown("left").len(), 3);
@@ -166,8 +156,8 @@ fn a_dismissed_guard_releases_nothing() {
 fn signals_to_the_daemon_do_not_end_its_guard() {
     in_namespace(|| {
         cable();
-        put_on(&some());
-        let mut daemon = Daemon::start(&some(), false);
+        put_on(&SOME);
+        let mut daemon = Daemon::start(&SOME, false);
         assert_eq!(getsid(Some(daemon.guard)).unwrap(), daemon.guard, "a session of its own");
         for signal in [Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP, Signal::SIGPIPE] {
             kill(daemon.guard, signal).unwrap();

@@ -10,13 +10,14 @@ use std::time::Duration;
 
 use nix::mount::{MsFlags, mount};
 use nix::net::if_::if_nametoindex;
-use nix::sched::{CloneFlags, unshare};
 use nix::sys::socket::{LinkAddr, recvfrom};
 use socket2::{Domain, Protocol, Socket, Type};
 use standin_core::host::{AddressError, Fact, Placed};
 use standin_node::net::Net;
 use standin_testbed::test_network::{LONG, cable, in_namespace, ip, shown, wait_until};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+
+use super::common::process::{NOTHING, own_mounts};
 
 /// A namespace with a cable and an open way to its kernel, of which nothing has been read.
 fn with_net<F: Future<Output = ()>>(test: impl FnOnce(Net, Facts) -> F + Send + 'static) {
@@ -229,10 +230,8 @@ fn secondary_addresses_are_promoted_when_their_primary_goes() {
 fn secondary_addresses_lost_with_their_primary_are_restored() {
     in_namespace(|| {
         // The settings are out of reach in here, so nothing can be promoted.
-        unshare(CloneFlags::CLONE_NEWNS).unwrap();
-        let none: Option<&str> = None;
-        mount(none, "/", none, MsFlags::MS_REC | MsFlags::MS_PRIVATE, none).unwrap();
-        mount(Some("none"), "/proc/sys", Some("tmpfs"), MsFlags::empty(), none).unwrap();
+        own_mounts();
+        mount(Some("none"), "/proc/sys", Some("tmpfs"), MsFlags::empty(), NOTHING).unwrap();
         cable();
         run(a_primary_goes_alone);
     });

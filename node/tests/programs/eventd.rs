@@ -7,7 +7,8 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use super::common::folder::Folder;
-use super::processes::{runs, stock, until};
+use super::common::process::runs;
+use super::processes::{stock, until};
 use standin_core::bytes::{Reader, Wire};
 use standin_core::ctdb::types::RequestId;
 use standin_core::ctdb::wire::Text;

@@ -6,7 +6,8 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use super::common::folder::Folder;
-use super::processes::{runs, stock, until};
+use super::common::process::runs;
+use super::processes::{stock, until};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use standin_core::host::LockNews;

@@ -29,12 +29,6 @@ pub(crate) async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
     }
 }
 
-/// Whether a process runs; one that has ended and was not waited for does not.
-pub(crate) fn runs(id: &str) -> bool {
-    let status = fs::read_to_string(format!("/proc/{}/stat", id.trim())).unwrap_or_default();
-    status.rsplit(") ").next().is_some_and(|rest| !rest.is_empty() && !rest.starts_with('Z'))
-}
-
 /// A program of the Debian package `ctdb`, which judges us.
 pub(crate) fn stock(program: &str) -> PathBuf {
     let places = [Path::new("/usr/libexec/ctdb"), Path::new("/usr/bin")];

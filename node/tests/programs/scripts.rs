@@ -6,7 +6,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::common::folder::Folder;
-use super::processes::{runs, until};
+use super::common::process::runs;
+use super::processes::until;
 use standin_core::host::{FileError, Script, ScriptEnd};
 use standin_node::jobs::scripts::{EventEnd, OUTPUT_MAX, Outcome, Scripts, Setting};
 use standin_testbed::comes_true;

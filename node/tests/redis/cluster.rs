@@ -3,15 +3,16 @@
 use std::fmt::Write as _;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
-use nix::sys::signal::{Signal, kill};
+use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use standin_testbed::{CommandOutput, Error, comes_true, test_has, usable};
 
 use super::client::{Line, ask, nodes};
+use super::common::folder::Folder;
+use super::common::process::{Process, kilobytes};
 use super::network::{Host, Switch};
 
 /// `cluster-node-timeout` of every node, unless said.
@@ -48,15 +49,16 @@ fn usual_server() -> PathBuf {
 struct Member {
     host: Host,
     program: Program,
-    child: Option<Child>,
+    child: Option<Process>,
 }
 
 /// Nodes and a switch; dropped, all is ended and gone.
 #[derive(Debug)]
 pub(crate) struct Cluster {
     switch: Switch,
-    folder: PathBuf,
+    // Ended before their folder goes.
     members: Vec<Member>,
+    folder: Folder,
     /// What real nodes run.
     server: PathBuf,
     /// What drives them: `redis-cli`, or Valkey's own beside its server.
@@ -73,12 +75,7 @@ impl Cluster {
 
     /// The same for nodes that run this server.
     pub(crate) fn of(name: &str, server: PathBuf) -> Self {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
-        let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let name = format!("standin-redis-{name}-{}-{number}", std::process::id());
-        let folder = std::env::temp_dir().join(name);
-        let _ = fs::remove_dir_all(&folder);
-        fs::create_dir_all(&folder).expect("a folder");
+        let folder = Folder::new(&format!("redis-{name}"));
         let theirs = server.with_file_name("valkey-cli");
         let is_valkey = server.file_name().is_some_and(|name| name.to_string_lossy().starts_with("valkey"));
         let tool = if is_valkey && theirs.exists() { theirs } else { "redis-cli".into() };
@@ -182,28 +179,24 @@ impl Cluster {
     /// Starts a node.
     pub(crate) fn spawn(&mut self, at: usize) {
         let dir = self.dir(at);
-        let mut command = match self.members[at].program {
-            Program::Redis => Command::new(&self.server),
-            Program::Standin => Command::new(env!("CARGO_BIN_EXE_standind")),
-        };
-        match self.members[at].program {
-            Program::Redis => command.arg(dir.join("redis.conf")).env("TZ", "UTC"),
-            Program::Standin => command.arg("--gossip").arg(dir.join("standin.toml")),
-        };
         let log =
             |name: &str| File::options().create(true).append(true).open(dir.join(name)).expect("a file");
-        let err = match self.members[at].program {
-            Program::Redis => log("err"),
-            Program::Standin => log("log"),
-        };
-        command.stdin(Stdio::null()).stdout(log("out")).stderr(err).env("STANDIN_LOG", "debug");
-        let child = self.members[at].host.within(|| command.spawn().expect("it starts"));
+        let is_real = matches!(self.members[at].program, Program::Redis);
+        let program: &Path = if is_real { &self.server } else { Path::new(env!("CARGO_BIN_EXE_standind")) };
+        let mut command = Command::new(program);
+        if is_real {
+            command.arg(dir.join("redis.conf")).env("TZ", "UTC").stderr(log("err"));
+        } else {
+            command.arg("--gossip").arg(dir.join("standin.toml")).stderr(log("log"));
+        }
+        command.stdin(Stdio::null()).stdout(log("out")).env("STANDIN_LOG", "debug");
+        let child = self.members[at].host.within(|| Process::start(&mut command));
         self.members[at].child = Some(child);
     }
 
     /// A node's folder.
     pub(crate) fn dir(&self, at: usize) -> PathBuf {
-        self.folder.join(format!("{}", at + 1))
+        self.folder.file(&(at + 1).to_string())
     }
 
     /// `10.0.0.1`
@@ -251,23 +244,23 @@ impl Cluster {
         self.members[at].host.within(|| ask("127.0.0.1:6379", command)).unwrap_or_default()
     }
 
-    pub(crate) fn pid(&self, at: usize) -> Option<u32> {
-        self.members[at].child.as_ref().map(Child::id)
+    pub(crate) fn pid(&self, at: usize) -> Option<Pid> {
+        self.members[at].child.as_ref().map(Process::pid)
+    }
+
+    /// A node's memory in kB: `VmRSS` or `VmHWM`.
+    pub(crate) fn memory(&self, at: usize, kind: &str) -> u64 {
+        kilobytes(self.pid(at).expect("it runs"), kind)
     }
 
     /// Sends a signal to a node's process.
     pub(crate) fn signal(&self, at: usize, signal: Signal) {
-        if let Some(pid) = self.pid(at) {
-            let _ = kill(Pid::from_raw(pid as i32), signal);
-        }
+        self.members[at].child.as_ref().expect("it runs").signal(signal);
     }
 
     /// `kill -9`.
     pub(crate) fn kill(&mut self, at: usize) {
-        if let Some(mut child) = self.members[at].child.take() {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
+        self.members[at].child = None;
     }
 
     /// Waits for the end of a node that has been told to end.
@@ -414,15 +407,6 @@ impl Cluster {
 
     /// Its folder, for files of the test's own.
     pub(crate) fn folder(&self) -> &Path {
-        &self.folder
-    }
-}
-
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        (0..self.members.len()).for_each(|at| self.kill(at));
-        if !std::thread::panicking() {
-            let _ = fs::remove_dir_all(&self.folder);
-        }
+        self.folder.path()
     }
 }

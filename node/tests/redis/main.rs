@@ -5,6 +5,8 @@
 mod client;
 mod cluster;
 mod cluster_join;
+#[path = "../common/mod.rs"]
+mod common;
 mod documentation;
 mod log_times;
 mod malformed_input;

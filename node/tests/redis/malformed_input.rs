@@ -64,13 +64,6 @@ fn heard(stream: &mut TcpStream) -> u16 {
     u16::from_be_bytes([head[12], head[13]])
 }
 
-fn memory(cluster: &Cluster, at: usize, what: &str) -> u64 {
-    let pid = cluster.pid(at).expect("it runs");
-    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).expect("it lives");
-    let line = status.lines().find_map(|line| line.strip_prefix(what)).unwrap_or_default();
-    line.trim_start_matches(':').trim().trim_end_matches(" kB").parse().expect("a number")
-}
-
 /// A witness with a slot between two real masters, attacked: at the end all is as before.
 fn attacked(name: &str, attack: impl FnOnce(&Cluster, usize)) {
     let Some(mut cluster) = Cluster::new(name) else { return };
@@ -84,7 +77,7 @@ fn attacked(name: &str, attack: impl FnOnce(&Cluster, usize)) {
     assert_eq!(cluster.nodes(witness).len(), 3, "{}", cluster.told());
     cluster.wait("the tool finds nothing wrong", |it| it.checks(witness));
     assert_eq!(cluster.pid(witness), pid);
-    cluster.wait("its memory is back", |it| memory(it, witness, "VmRSS") < MEMORY_MAX_KB);
+    cluster.wait("its memory is back", |it| it.memory(witness, "VmRSS") < MEMORY_MAX_KB);
 }
 
 #[test]
@@ -203,7 +196,7 @@ fn slow_and_silent_peers_do_not_disturb_others() {
         }
         slow.write_all(last).expect("it reads");
         assert_eq!(heard(&mut slow), Kind::Pong.to_wire());
-        assert!(memory(cluster, at, "VmRSS") < MEMORY_MAX_KB, "promises cost nothing");
+        assert!(cluster.memory(at, "VmRSS") < MEMORY_MAX_KB, "promises cost nothing");
         assert!(cluster.is_ok(at));
         drop((halves, greedy, mute));
     });
@@ -231,8 +224,8 @@ fn a_flood_is_read_and_who_does_not_listen_is_given_up() {
         assert!(given_up, "it was answered a million times");
         cluster.wait("it is told", |it| it.log(at).contains("does not read"));
         assert_eq!(cluster.info(at, "total_cluster_links_buffer_limit_exceeded"), "1");
-        println!("a deaf peer: at most {} kB", memory(cluster, at, "VmHWM"));
-        assert!(memory(cluster, at, "VmHWM") < 160 * 1024);
+        println!("a deaf peer: at most {} kB", cluster.memory(at, "VmHWM"));
+        assert!(cluster.memory(at, "VmHWM") < 160 * 1024);
     });
 }
 

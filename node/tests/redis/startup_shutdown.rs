@@ -10,6 +10,8 @@ use nix::sys::signal::Signal;
 use standin_testbed::CommandOutput;
 
 use super::cluster::Cluster;
+use super::common::folder::Folder;
+use super::common::process::Process;
 
 fn standind(arguments: &[&str]) -> CommandOutput {
     let program = ["60", env!("CARGO_BIN_EXE_standind")];
@@ -28,10 +30,8 @@ fn the_template_is_printed_and_taken() {
 
 #[test]
 fn a_wrong_file_is_told_and_nothing_begins() {
-    let folder = std::env::temp_dir().join(format!("standin-wrong-{}", std::process::id()));
-    fs::create_dir_all(&folder).expect("a folder");
-    let file = folder.join("w.toml");
-    fs::write(&file, "prot = 6379\nnode-timeout = 15000\n").expect("a file");
+    let folder = Folder::new("wrong");
+    let file = folder.write("w.toml", "prot = 6379\nnode-timeout = 15000\n");
     let said = standind(&["--gossip", &file.display().to_string()]);
     assert_eq!(said.status, 78, "{said:?}");
     let at = file.display();
@@ -42,8 +42,7 @@ fn a_wrong_file_is_told_and_nothing_begins() {
     ] {
         assert!(said.err.contains(line), "{line}\n{}", said.err);
     }
-    assert!(!folder.join("nodes.conf").exists());
-    fs::remove_dir_all(&folder).expect("it is ours");
+    assert!(!folder.file("nodes.conf").exists());
 }
 
 #[test]
@@ -125,12 +124,12 @@ fn a_log_can_be_json() {
     let toml = cluster.dir(at).join("standin.toml").display().to_string();
     let mut child = cluster.host(at).within(|| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_standind"));
-        command.args(["--gossip", &toml, "--log", "json"]).stdin(Stdio::null());
-        command.stderr(Stdio::piped()).spawn().expect("it starts")
+        Process::start(
+            command.args(["--gossip", &toml, "--log", "json"]).stdin(Stdio::null()).stderr(Stdio::piped()),
+        )
     });
     cluster.wait("it answers", |it| it.ask(at, "PING").is_some());
-    let pid = nix::unistd::Pid::from_raw(child.id() as i32);
-    nix::sys::signal::kill(pid, Signal::SIGTERM).expect("it runs");
+    child.signal(Signal::SIGTERM);
     assert_eq!(child.wait().expect("it is ours").code(), Some(0));
     let log = std::io::read_to_string(child.stderr.take().expect("piped")).expect("text");
     let line = log.lines().find(|line| line.contains("\"listening\"")).unwrap_or_else(|| panic!("{log}"));

@@ -46,10 +46,6 @@ impl Cluster {
         enter_new();
         ip("link set lo up");
         let cluster = Self { folder: Folder::new(name), programs: programs.to_vec(), arguments: Vec::new() };
-        // A copy: who asks finds the name in /proc.
-        let ours = cluster.folder.file("bin/ctdbd");
-        fs::create_dir_all(ours.parent().expect("it has one")).expect("a folder");
-        fs::copy(env!("CARGO_BIN_EXE_standind"), &ours).expect("a copy");
         for node in 0..programs.len() {
             cluster.prepare(node);
         }
@@ -131,7 +127,7 @@ impl Cluster {
     /// If it does not.
     pub(crate) fn start(&self, node: usize) {
         let (program, arguments) = match self.programs[node] {
-            Program::Ours => (self.folder.file("bin/ctdbd"), &self.arguments[..]),
+            Program::Ours => (self.folder.daemon_named("ctdbd"), &self.arguments[..]),
             Program::Stock => (PathBuf::from(STOCK), &[][..]),
         };
         let said =
