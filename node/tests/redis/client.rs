@@ -1,7 +1,7 @@
 //! A client of a few lines, for looking often.
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream};
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
 use std::time::Duration;
 
 use standin_core::gossip::resp::{Replies, Value};
@@ -10,60 +10,40 @@ const PATIENCE: Duration = Duration::from_secs(2);
 
 /// What a node answers to one command, an array's elements a line each; `None` if it does not.
 pub(crate) fn ask(address: &str, command: &str) -> Option<String> {
-    let address: SocketAddr = address.parse().ok()?;
-    let mut stream = TcpStream::connect_timeout(&address, PATIENCE).ok()?;
-    stream.set_read_timeout(Some(PATIENCE)).ok()?;
-    stream.write_all(format!("{command}\r\n").as_bytes()).ok()?;
-    reply(&mut BufReader::new(stream))
+    ask_all(address, &[command])?.pop()
 }
 
 /// The same for commands of one client.
-pub(crate) fn ask_all(address: &str, commands: &[String]) -> Option<Vec<String>> {
-    let mut stream = TcpStream::connect_timeout(&address.parse().ok()?, PATIENCE).ok()?;
-    stream.set_read_timeout(Some(PATIENCE)).ok()?;
-    stream.write_all(format!("{}\r\n", commands.join("\r\n")).as_bytes()).ok()?;
-    let mut stream = BufReader::new(stream);
-    commands.iter().map(|_| reply(&mut stream)).collect()
+pub(crate) fn ask_all(address: &str, commands: &[&str]) -> Option<Vec<String>> {
+    Some(values(address, commands)?.iter().map(text).collect())
 }
 
 /// What a node answers, as it is.
-pub(crate) fn value(address: &str, command: &str) -> Option<Value> {
+pub(crate) fn values(address: &str, commands: &[&str]) -> Option<Vec<Value>> {
     let mut stream = TcpStream::connect_timeout(&address.parse().ok()?, PATIENCE).ok()?;
     stream.set_read_timeout(Some(PATIENCE)).ok()?;
-    stream.write_all(format!("{command}\r\n").as_bytes()).ok()?;
-    let mut replies = Replies::new();
-    let mut piece = [0; 65_536];
-    loop {
-        if let Some(value) = replies.next().ok()? {
-            return Some(value);
-        }
-        match stream.read(&mut piece).ok()? {
-            0 => return None,
-            count => replies.feed(&piece[..count]),
+    stream.write_all(format!("{}\r\n", commands.join("\r\n")).as_bytes()).ok()?;
+    let (mut replies, mut values, mut piece) = (Replies::new(), Vec::new(), [0; 65_536]);
+    while values.len() < commands.len() {
+        match replies.next().ok()? {
+            Some(value) => values.push(value),
+            None => {
+                let count = stream.read(&mut piece).ok().filter(|count| *count > 0)?;
+                replies.feed(&piece[..count]);
+            }
         }
     }
+    Some(values)
 }
 
-fn reply(from: &mut BufReader<TcpStream>) -> Option<String> {
-    let mut line = String::new();
-    from.read_line(&mut line).ok()?;
-    let line = line.trim_end();
-    let (mark, rest) = line.split_at_checked(1)?;
-    match mark {
-        "+" | ":" => Some(rest.into()),
-        "-" => Some(line.into()),
-        "$" => {
-            let Ok(length) = rest.parse::<usize>() else { return Some(String::new()) };
-            let mut bytes = vec![0; length + 2];
-            from.read_exact(&mut bytes).ok()?;
-            bytes.truncate(length);
-            String::from_utf8(bytes).ok()
-        }
-        "*" => {
-            let all: Option<Vec<String>> = (0..rest.parse().ok()?).map(|_: u32| reply(from)).collect();
-            Some(all?.join("\n"))
-        }
-        _ => None,
+/// A reply in words; an error begins with `-`.
+pub(crate) fn text(value: &Value) -> String {
+    match value {
+        Value::Simple(bytes) | Value::Bulk(bytes) => String::from_utf8_lossy(bytes).into_owned(),
+        Value::Error(bytes) => format!("-{}", String::from_utf8_lossy(bytes)),
+        Value::Integer(number) => number.to_string(),
+        Value::Null => String::new(),
+        Value::Array(values) => values.iter().map(text).collect::<Vec<_>>().join("\n"),
     }
 }
 
@@ -83,6 +63,10 @@ pub(crate) struct Line {
 impl Line {
     pub(crate) fn has(&self, flag: &str) -> bool {
         self.flags.iter().any(|it| it == flag)
+    }
+
+    pub(crate) fn is_replica_of(&self, id: &str) -> bool {
+        self.master.as_deref() == Some(id)
     }
 
     /// How many slots it serves.

@@ -112,12 +112,8 @@ impl Cluster {
 
     /// Real masters that share the slots, 0 to `masters - 1`, then a replica of each; no tool makes
     /// less than three.
-    pub(crate) fn masters_and_replicas(
-        &mut self,
-        masters: usize,
-        edit: impl Fn(String) -> String,
-    ) -> Vec<usize> {
-        let all: Vec<usize> = (0..2 * masters).map(|_| self.redis_with(&edit)).collect();
+    pub(crate) fn masters_and_replicas(&mut self, masters: usize) -> Vec<usize> {
+        let all = self.redises(2 * masters);
         self.pair(&all);
         all
     }
@@ -132,7 +128,7 @@ impl Cluster {
                 self.tell(at, &format!("CLUSTER ADDSLOTSRANGE {first} {}", next - 1));
             }
             if at > 0 {
-                self.tell(at, &format!("CLUSTER MEET {} 6379", self.ip(0)));
+                self.meet(at, 0);
             }
         }
         self.wait_well(all);
@@ -140,10 +136,10 @@ impl Cluster {
         for &at in replicas {
             self.tell(at, &format!("CLUSTER REPLICATE {}", self.id(at - masters)));
         }
-        self.wait("replicated", |it| {
-            let follows = |by: usize, of: usize| it.seen(by, of).is_some_and(|line| line.has("slave"));
-            replicas.iter().all(|&of| all.iter().all(|&by| follows(by, of)) && it.has_its_data(of))
-        });
+        for &at in replicas {
+            self.wait_seen("a replica to all", all, at, |line| line.has("slave"));
+            self.wait("replicated", |it| it.has_its_data(at));
+        }
     }
 
     /// Whether a real node is no replica, or one that has synchronised once: no other ever stands
@@ -152,6 +148,13 @@ impl Cluster {
         let text = self.ask(at, "INFO replication").unwrap_or_default();
         let real = matches!(self.members[at].program, Program::Redis);
         !real || !text.contains("role:slave") || text.contains("master_link_status:up")
+    }
+
+    /// Real masters that the tool has made a cluster of.
+    pub(crate) fn masters(&mut self, count: usize) -> Vec<usize> {
+        let all = self.redises(count);
+        self.create(&all, 0);
+        all
     }
 
     /// Real nodes, running.
@@ -167,6 +170,15 @@ impl Cluster {
         let toml = format!("node-timeout = \"{timeout}ms\"\n{lines}\n");
         fs::write(self.dir(at).join("standin.toml"), toml).expect("a file");
         self.start(at);
+        at
+    }
+
+    /// The same, added to `all` by the tool; returns when all are well.
+    pub(crate) fn add_standin(&mut self, all: &mut Vec<usize>, lines: &str) -> usize {
+        let at = self.standin(lines);
+        all.push(at);
+        self.tool(&format!("add-node {} {}", self.address(at), self.address(0)));
+        self.wait_well(all);
         at
     }
 
@@ -271,10 +283,11 @@ impl Cluster {
         child.wait().expect("it has ended")
     }
 
-    /// SIGTERM, to the end.
-    pub(crate) fn stop(&mut self, at: usize) -> ExitStatus {
+    /// SIGTERM, upon which it ends in order.
+    #[track_caller]
+    pub(crate) fn stop(&mut self, at: usize) {
         self.signal(at, Signal::SIGTERM);
-        self.ended(at)
+        assert_eq!(self.ended(at).code(), Some(0), "{}", self.log(at));
     }
 
     /// A node's log.
@@ -294,6 +307,11 @@ impl Cluster {
         assert_eq!(said.as_deref(), Some("OK"), "{command} at node {at}\n{}", self.told());
     }
 
+    /// `CLUSTER MEET`
+    pub(crate) fn meet(&self, by: usize, of: usize) {
+        self.tell(by, &format!("CLUSTER MEET {} 6379", self.ip(of)));
+    }
+
     /// `CLUSTER NODES` of a node.
     pub(crate) fn nodes(&self, at: usize) -> Vec<Line> {
         nodes(&self.address(at))
@@ -303,6 +321,12 @@ impl Cluster {
     pub(crate) fn seen(&self, by: usize, of: usize) -> Option<Line> {
         let address = self.address(of);
         self.nodes(by).into_iter().find(|line| line.address == address || by == of && line.has("myself"))
+    }
+
+    /// Waits until all of `by` see a node like this.
+    #[track_caller]
+    pub(crate) fn wait_seen(&self, what: &str, by: &[usize], of: usize, is: impl Fn(Line) -> bool) {
+        self.wait(what, |it| by.iter().all(|&by| it.seen(by, of).is_some_and(&is)));
     }
 
     /// A node's id.
@@ -324,19 +348,13 @@ impl Cluster {
 
     /// Whether all of these know all of these and no other, and are connected to them.
     pub(crate) fn meshed(&self, all: &[usize]) -> bool {
+        let is_linked = |line: &Line| {
+            line.connected && !["handshake", "noaddr", "fail", "fail?"].iter().any(|flag| line.has(flag))
+        };
         all.iter().all(|&by| {
             let lines = self.nodes(by);
-            lines.len() == all.len()
-                && all.iter().all(|&of| {
-                    let address = self.address(of);
-                    let found = lines.iter().find(|line| line.address == address);
-                    found.is_some_and(|line| {
-                        line.connected
-                            && !["handshake", "noaddr", "fail", "fail?"]
-                                .map(|it| line.has(it))
-                                .contains(&true)
-                    })
-                })
+            let line = |of: usize| lines.iter().find(|line| line.address == self.address(of));
+            lines.len() == all.len() && all.iter().all(|&of| line(of).is_some_and(is_linked))
         })
     }
 
@@ -368,6 +386,12 @@ impl Cluster {
             && said.out.contains("[OK] All 16384 slots covered.")
             && !said.out.contains("[WARNING]")
             && !said.out.contains("[ERR]")
+    }
+
+    /// Waits until it has nothing to complain of at any of these.
+    #[track_caller]
+    pub(crate) fn wait_checked(&self, all: &[usize]) {
+        self.wait("the tool finds nothing wrong", |it| all.iter().all(|&at| it.checks(at)));
     }
 
     /// A cluster of these by the tool, with so many replicas for each master.

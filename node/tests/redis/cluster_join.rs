@@ -1,5 +1,6 @@
 //! Into real clusters, by Redis' own tool.
 
+use std::collections::BTreeSet;
 use std::fs;
 
 use standin_testbed::test_network::ip;
@@ -11,25 +12,17 @@ fn a_witness_joins_by_the_tool_gets_a_slot_and_stays_itself_over_restarts() {
     let Some(mut cluster) = Cluster::new("joins") else { return };
     let mut all = cluster.redises(6);
     cluster.create(&all, 1);
-    let witness = cluster.standin("");
-    all.push(witness);
-    cluster.tool(&format!("add-node {} {}", cluster.address(witness), cluster.address(0)));
-    cluster.wait("connected everywhere", |it| it.meshed(&all));
-    cluster.wait("it serves", |it| it.is_ok(witness));
+    let witness = cluster.add_standin(&mut all, "");
     let giver = (0..6).find(|&at| cluster.seen(0, at).is_some_and(|line| line.count() > 0));
     let giver = giver.expect("a master has slots");
     cluster.reshard(giver, witness, 1);
-    cluster.wait("it is an owner to all", |it| {
-        all.iter().all(|&by| it.seen(by, witness).is_some_and(|line| line.count() == 1))
-    });
-    for at in [0, 3, witness] {
-        cluster.wait("the tool finds nothing wrong", |it| it.checks(at));
-    }
+    cluster.wait_seen("it is an owner to all", &all, witness, |line| line.count() == 1);
+    cluster.wait_checked(&[0, 3, witness]);
     assert_eq!(cluster.info(witness, "cluster_size"), "4");
 
     let before = cluster.seen(witness, witness).expect("it knows itself");
     let epoch = cluster.info(witness, "cluster_current_epoch");
-    assert_eq!(cluster.stop(witness).code(), Some(0), "{}", cluster.log(witness));
+    cluster.stop(witness);
     cluster.start(witness);
     cluster.wait_well(&all);
     for _ in 0..2 {
@@ -40,15 +33,10 @@ fn a_witness_joins_by_the_tool_gets_a_slot_and_stays_itself_over_restarts() {
     let after = cluster.seen(witness, witness).expect("it knows itself");
     assert_eq!((after.id, after.epoch, after.slots), (before.id, before.epoch, before.slots));
     assert_eq!(cluster.info(witness, "cluster_current_epoch"), epoch);
-    cluster.wait("the tool finds nothing wrong", |it| it.checks(witness));
+    cluster.wait_checked(&[witness]);
     let same = |at: usize| {
-        let mut lines: Vec<_> = cluster
-            .nodes(at)
-            .into_iter()
-            .map(|line| (line.id, line.master, line.epoch, line.slots))
-            .collect();
-        lines.sort();
-        lines
+        let lines = cluster.nodes(at).into_iter();
+        lines.map(|line| (line.id, line.master, line.epoch, line.slots)).collect::<BTreeSet<_>>()
     };
     assert_eq!(same(witness), same(0), "one picture");
 }
@@ -56,21 +44,20 @@ fn a_witness_joins_by_the_tool_gets_a_slot_and_stays_itself_over_restarts() {
 #[test]
 fn a_real_node_that_knows_only_us_learns_everybody() {
     let Some(mut cluster) = Cluster::new("learns") else { return };
-    let mut all = cluster.redises(3);
-    cluster.create(&all, 0);
+    let mut all = cluster.masters(3);
     let witness = cluster.standin("");
     all.push(witness);
-    cluster.tell(witness, &format!("CLUSTER MEET {} 6379", cluster.ip(0)));
+    cluster.meet(witness, 0);
     cluster.wait("the witness is in", |it| it.meshed(&all));
     // It meets us; and another one is met by us.
     for we_meet in [false, true] {
         let fresh = cluster.redis();
         all.push(fresh);
         let (by, of) = if we_meet { (witness, fresh) } else { (fresh, witness) };
-        cluster.tell(by, &format!("CLUSTER MEET {} 6379", cluster.ip(of)));
+        cluster.meet(by, of);
         cluster.wait_well(&all);
     }
-    cluster.wait("the tool finds nothing wrong", |it| it.checks(4));
+    cluster.wait_checked(&[4]);
 }
 
 #[test]
@@ -79,7 +66,7 @@ fn the_tool_makes_one_of_us_a_master_and_moves_its_slots_away() {
     let mut all = cluster.redises(2);
     all.push(cluster.standin(""));
     cluster.create(&all, 0);
-    cluster.wait("the tool finds nothing wrong", |it| all.iter().all(|&at| it.checks(at)));
+    cluster.wait_checked(&all);
     let slots = |at: usize, by: usize| cluster.seen(by, at).expect("it is known").count();
     let before = [slots(0, 0), slots(2, 2)];
     assert_eq!(before.iter().sum::<u32>() + slots(1, 1), 16384);
@@ -94,11 +81,10 @@ fn the_tool_makes_one_of_us_a_master_and_moves_its_slots_away() {
 #[test]
 fn announced_address_reaches_real_nodes() {
     let Some(mut cluster) = Cluster::new("announce") else { return };
-    let mut all = cluster.redises(3);
-    cluster.create(&all, 0);
+    let mut all = cluster.masters(3);
     let witness = cluster.standin("");
     all.push(witness);
-    assert_eq!(cluster.stop(witness).code(), Some(0));
+    cluster.stop(witness);
     // It has two addresses, a bus port of its own and a name.
     cluster.host(witness).within(|| ip("addr add 10.0.0.40/24 dev eth0"));
     let file = cluster.dir(witness).join("standin.toml");

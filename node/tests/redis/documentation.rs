@@ -68,7 +68,9 @@ impl Drop for Background {
 #[test]
 fn the_manual_is_followed_to_the_letter() {
     let Some(mut cluster) = Cluster::new("manual") else { return };
-    cluster.masters_and_replicas(2, |conf| conf.replace("cluster-node-timeout", "# cluster-node-timeout"));
+    let by_default = |conf: String| conf.replace("cluster-node-timeout", "# cluster-node-timeout");
+    let all = [(); 4].map(|()| cluster.redis_with(by_default));
+    cluster.pair(&all);
     let home = cluster.folder().join("home");
     fs::create_dir_all(&home).expect("a folder");
     let host = cluster.bare_host(9);

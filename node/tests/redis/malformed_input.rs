@@ -75,7 +75,7 @@ fn attacked(name: &str, attack: impl FnOnce(&Cluster, usize)) {
     attack(&cluster, witness);
     cluster.wait_well(&all);
     assert_eq!(cluster.nodes(witness).len(), 3, "{}", cluster.told());
-    cluster.wait("the tool finds nothing wrong", |it| it.checks(witness));
+    cluster.wait_checked(&[witness]);
     assert_eq!(cluster.pid(witness), pid);
     cluster.wait("its memory is back", |it| it.memory(witness, "VmRSS") < MEMORY_MAX_KB);
 }
@@ -169,24 +169,16 @@ fn a_packet_that_is_wrong_is_dropped_and_the_link_lives_on() {
 fn slow_and_silent_peers_do_not_disturb_others() {
     attacked("slow", |cluster, at| {
         let whole = packet(Kind::Ping, id('c'));
-        let halves: Vec<TcpStream> = [1, 3, 4, 7, 8, 15, 16, 2255]
-            .iter()
-            .map(|&cut| {
-                let mut stream = bus(cluster, at);
-                stream.write_all(&whole[..cut]).expect("it reads");
-                stream
-            })
-            .collect();
+        let begun = |bytes: &[u8]| {
+            let mut stream = bus(cluster, at);
+            stream.write_all(bytes).expect("it reads");
+            stream
+        };
+        let halves = [1, 3, 4, 7, 8, 15, 16, 2255].map(|cut| begun(&whole[..cut]));
         // Each promises the longest packet there is and sends a little of it.
-        let greedy: Vec<TcpStream> = (0..20)
-            .map(|_| {
-                let mut stream = bus(cluster, at);
-                let mut bytes = whole.clone();
-                bytes[4..8].copy_from_slice(&(64_u32 << 20).to_be_bytes());
-                stream.write_all(&bytes).expect("it reads");
-                stream
-            })
-            .collect();
+        let mut promise = whole.clone();
+        promise[4..8].copy_from_slice(&(64_u32 << 20).to_be_bytes());
+        let greedy: Vec<TcpStream> = (0..20).map(|_| begun(&promise)).collect();
         let mute: Vec<TcpStream> = (0..500).map(|_| bus(cluster, at)).collect();
         let mut slow = bus(cluster, at);
         let (first, last) = whole.split_at(40);

@@ -10,7 +10,7 @@ use std::thread::sleep;
 use standin_core::gossip::resp::Value;
 use standin_testbed::{Error, test_has};
 
-use super::client::value;
+use super::client::{text, values};
 use super::cluster::{Cluster, NODE_TIMEOUT, able};
 use super::tls::member_over_tls;
 
@@ -88,18 +88,14 @@ fn folder() -> PathBuf {
 
 /// Adds a witness by the tool, and gives it the first slot of the second master.
 fn joined(cluster: &mut Cluster, all: &mut Vec<usize>) -> usize {
-    let witness = cluster.standin("");
-    all.push(witness);
-    cluster.tool(&format!("add-node {} {}", cluster.address(witness), cluster.address(0)));
-    cluster.wait_well(all);
+    let witness = cluster.add_standin(all, "");
     cluster.reshard(1, witness, 1);
-    cluster.wait("the tool finds nothing wrong", |it| it.checks(0) && it.checks(witness));
+    cluster.wait_checked(&[0, witness]);
     witness
 }
 
 fn joins_and_moves_slots(mut cluster: Cluster) {
-    let mut all = cluster.redises(3);
-    cluster.create(&all, 0);
+    let mut all = cluster.masters(3);
     // The tool copies the cluster's functions to a node that it adds.
     let load = r##"FUNCTION LOAD "#!lua name=lib\nredis.register_function('f', function() return 1 end)""##;
     all.iter().for_each(|&at| assert_eq!(cluster.ask(at, load).as_deref(), Some("lib")));
@@ -111,12 +107,12 @@ fn joins_and_moves_slots(mut cluster: Cluster) {
     cluster.wait("it follows", |it| it.ask(witness, "GET 3560").as_ref() == Some(&moved));
     assert_eq!(cluster.ask(1, "GET 3560").as_deref(), Some("value"));
     cluster.reshard(witness, 1, 1);
-    cluster.wait("the tool finds nothing wrong", |it| all.iter().all(|&at| it.checks(at)));
+    cluster.wait_checked(&all);
     assert_eq!(cluster.info(0, "cluster_size"), "3");
 }
 
 fn its_vote_decides(mut cluster: Cluster) {
-    let mut all = cluster.masters_and_replicas(2, |conf| conf);
+    let mut all = cluster.masters_and_replicas(2);
     let witness = joined(&mut cluster, &mut all);
     cluster.kill(0);
     cluster.wait("its replica is promoted", |it| {
@@ -127,29 +123,25 @@ fn its_vote_decides(mut cluster: Cluster) {
     let voted = format!("votes for {}", &cluster.id(2)[..8]);
     assert!(cluster.log(witness).contains(&voted), "{}", cluster.log(witness));
     cluster.start(0);
-    cluster.wait("the old one follows", |it| {
-        all.iter().all(|&by| it.seen(by, 0).is_some_and(|line| line.master == Some(it.id(2))))
-    });
+    cluster.wait_seen("the old one follows", &all, 0, |line| line.is_replica_of(&cluster.id(2)));
 }
 
 /// Power is cut after a replica moved to the witness: every node starts again, as a member of the cluster.
 fn all_start_again(mut cluster: Cluster) {
-    let mut all = cluster.masters_and_replicas(2, |conf| conf);
+    let mut all = cluster.masters_and_replicas(2);
     let witness = joined(&mut cluster, &mut all);
     cluster.tell(3, &format!("CLUSTER REPLICATE {}", cluster.id(witness)));
-    cluster.wait("all know its master", |it| {
-        all.iter().all(|&by| it.seen(by, 3).is_some_and(|line| line.master == Some(it.id(witness))))
-    });
+    cluster.wait_seen("all know its master", &all, 3, |line| line.is_replica_of(&cluster.id(witness)));
     all.iter().for_each(|&at| cluster.kill(at));
     all.iter().for_each(|&at| cluster.start(at));
     cluster.wait_well(&all);
-    cluster.wait("the tool finds nothing wrong", |it| it.checks(0) && it.checks(witness));
+    cluster.wait_checked(&[0, witness]);
 }
 
 /// Every node with data comes back with a new address, which it tells the witness: the only one that it can still
 /// reach. Then the witness moves.
 fn all_find_each_other_again(mut cluster: Cluster) {
-    let mut all = cluster.masters_and_replicas(2, |conf| conf);
+    let mut all = cluster.masters_and_replicas(2);
     let witness = joined(&mut cluster, &mut all);
     for moved in [&all[..witness], &[witness]] {
         moved.iter().for_each(|&at| cluster.kill(at));
@@ -159,7 +151,7 @@ fn all_find_each_other_again(mut cluster: Cluster) {
         }
         cluster.wait_well(&all);
     }
-    cluster.wait("the tool finds nothing wrong", |it| it.checks(0) && it.checks(witness));
+    cluster.wait_checked(&[0, witness]);
     let roles = [0, 1, 2, 3].map(|of| cluster.seen(witness, of).expect("it is known").has("master"));
     assert_eq!(roles, [true, true, false, false], "{}", cluster.told());
 }
@@ -169,7 +161,7 @@ fn all_find_each_other_again(mut cluster: Cluster) {
 fn forgotten_nodes_stay_away(mut cluster: Cluster) {
     let mut all = cluster.redises(5);
     cluster.create(&all[..3], 0);
-    all[3..].iter().for_each(|&at| cluster.tell(at, &format!("CLUSTER MEET {} 6379", cluster.ip(0))));
+    all[3..].iter().for_each(|&at| cluster.meet(at, 0));
     cluster.wait("they are in", |it| it.meshed(&all));
     let witness = joined(&mut cluster, &mut all);
     let each = cluster.ask(0, "CLUSTER MYSHARDID").is_none_or(|said| said.starts_with('-'));
@@ -186,8 +178,7 @@ fn forgotten_nodes_stay_away(mut cluster: Cluster) {
 }
 
 fn names_are_known(mut cluster: Cluster) {
-    let mut all = cluster.redises(3);
-    cluster.create(&all, 0);
+    let mut all = cluster.masters(3);
     let witness = joined(&mut cluster, &mut all);
     cluster.tell(1, "CONFIG SET cluster-announce-hostname one.example.org");
     cluster.wait("its name is known", |it| {
@@ -208,14 +199,13 @@ fn names_are_known(mut cluster: Cluster) {
 
 /// Valkey can send clients elsewhere than other nodes. The witness knows it of a dead node too, after a restart.
 fn client_addresses(mut cluster: Cluster) {
-    let mut all = cluster.redises(3);
-    cluster.create(&all, 0);
+    let mut all = cluster.masters(3);
     let witness = joined(&mut cluster, &mut all);
     cluster.tell(0, "CONFIG SET cluster-announce-client-ipv4 192.0.2.1");
     let moved = "-MOVED 0 192.0.2.1:6379";
     cluster.wait("it is known", |it| it.ask(witness, "GET 3560").as_deref() == Some(moved));
     cluster.kill(0);
-    assert_eq!(cluster.stop(witness).code(), Some(0), "{}", cluster.log(witness));
+    cluster.stop(witness);
     cluster.start(witness);
     let nodes = cluster.ask(witness, "CLUSTER NODES").unwrap_or_default();
     assert!(nodes.contains(" 192.0.2.1:6379@16379 master"), "{nodes}");
@@ -235,8 +225,7 @@ fn databases(mut cluster: Cluster) {
 
 /// Slots that Valkey 9 moves whole: the witness learns of it, and takes none.
 fn atomic_migration(mut cluster: Cluster) {
-    let mut all = cluster.redises(3);
-    cluster.create(&all, 0);
+    let mut all = cluster.masters(3);
     let witness = joined(&mut cluster, &mut all);
     cluster.tell(0, "SET 3560 value");
     cluster.tell(0, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE 0 9 NODE {}", cluster.id(1)));
@@ -247,7 +236,7 @@ fn atomic_migration(mut cluster: Cluster) {
         let said = it.ask(0, "CLUSTER GETSLOTMIGRATIONS").unwrap_or_default();
         said.contains("failed") && it.log(0).contains("stores no keys")
     });
-    cluster.wait("the tool finds nothing wrong", |it| all.iter().all(|&at| it.checks(at)));
+    cluster.wait_checked(&all);
     assert_eq!(cluster.seen(witness, witness).map(|line| line.count()), Some(1));
 }
 
@@ -262,10 +251,7 @@ struct CommandInfo {
 }
 
 fn commands(cluster: &Cluster, at: usize) -> BTreeMap<String, CommandInfo> {
-    let text = |value: &Value| {
-        let (Value::Bulk(text) | Value::Simple(text)) = value else { panic!("{value:?}") };
-        String::from_utf8_lossy(text).to_ascii_lowercase()
-    };
+    let text = |value: &Value| text(value).to_ascii_lowercase();
     let told = |row: &Value| {
         let Value::Array(row) = row else { panic!("{row:?}") };
         let [name, Value::Integer(words), Value::Array(flags), rest @ ..] = &row[..] else {
@@ -277,7 +263,8 @@ fn commands(cluster: &Cluster, at: usize) -> BTreeMap<String, CommandInfo> {
         let flags = flags.iter().map(text).collect();
         (text(name), CommandInfo { words: *words, flags, keys: [*first, *last, *step] })
     };
-    let Some(Value::Array(rows)) = value(&cluster.address(at), "COMMAND") else { panic!("no commands") };
+    let said = values(&cluster.address(at), &["COMMAND"]);
+    let Some([Value::Array(rows)]) = said.as_deref() else { panic!("no commands") };
     rows.iter().map(told).collect()
 }
 

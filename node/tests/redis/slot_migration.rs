@@ -16,10 +16,10 @@ fn with_keys(name: &str, firsts: [u32; 3]) -> Option<(Cluster, usize)> {
     for (at, (first, end)) in firsts.iter().zip(firsts[1..].iter().chain([&16384])).enumerate() {
         cluster.tell(at, &format!("CLUSTER SET-CONFIG-EPOCH {}", at + 1));
         cluster.tell(at, &format!("CLUSTER ADDSLOTSRANGE {first} {}", end - 1));
-        cluster.tell(at, &format!("CLUSTER MEET {} 6379", cluster.ip(0)));
+        cluster.meet(at, 0);
     }
     cluster.wait_well(&all);
-    cluster.wait("the tool finds nothing wrong", |it| it.checks(0));
+    cluster.wait_checked(&[0]);
     KEYS.iter().for_each(|key| cluster.tell(0, &format!("SET {key} value")));
     Some((cluster, witness))
 }

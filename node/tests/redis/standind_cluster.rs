@@ -6,7 +6,7 @@ fn three(name: &str) -> Option<(Cluster, Vec<usize>)> {
     let mut cluster = Cluster::new(name)?;
     let all: Vec<usize> = (0..3).map(|_| cluster.standin("")).collect();
     cluster.create(&all, 0);
-    cluster.wait("the tool finds nothing wrong", |it| all.iter().all(|&at| it.checks(at)));
+    cluster.wait_checked(&all);
     Some((cluster, all))
 }
 
@@ -35,21 +35,15 @@ fn the_tool_makes_a_cluster_of_us_and_asks_about_it() {
 #[test]
 fn nodes_are_added_and_deleted_by_the_tool() {
     let Some((mut cluster, mut all)) = three("added") else { return };
-    let [next, fresh] = [(); 2].map(|()| {
-        let added = cluster.standin("");
-        all.push(added);
-        cluster.tool(&format!("add-node {} {}", cluster.address(added), cluster.address(0)));
-        cluster.wait_well(&all);
-        added
-    });
+    let [next, fresh] = [(); 2].map(|()| cluster.add_standin(&mut all, ""));
     cluster.reshard(0, fresh, 1);
-    cluster.wait("the tool finds nothing wrong", |it| all.iter().all(|&at| it.checks(at)));
+    cluster.wait_checked(&all);
     // One with slots is not deleted.
     let id = cluster.id(fresh);
     let refused = cluster.cli(&format!("--cluster del-node {} {id}", cluster.address(0)));
     assert!(refused.out.contains("is not empty"), "{refused:?}");
     cluster.reshard(fresh, next, 1);
-    cluster.wait("the tool finds nothing wrong", |it| all.iter().all(|&at| it.checks(at)));
+    cluster.wait_checked(&all);
     cluster.tool(&format!("del-node {} {id}", cluster.address(0)));
     cluster.wait_well(&all[..4]);
     cluster.wait("it is alone", |it| it.nodes(fresh).len() == 1);
@@ -60,14 +54,11 @@ fn nodes_are_added_and_deleted_by_the_tool() {
 #[test]
 fn a_rebalance_ends_at_the_second_slot_and_leaves_none_open() {
     let Some((mut cluster, mut all)) = three("balance") else { return };
-    let fresh = cluster.standin("");
-    all.push(fresh);
-    cluster.tool(&format!("add-node {} {}", cluster.address(fresh), cluster.address(0)));
-    cluster.wait_well(&all);
+    let fresh = cluster.add_standin(&mut all, "");
     let said =
         cluster.cli(&format!("--cluster rebalance {} --cluster-use-empty-masters", cluster.address(0)));
     assert_ne!(said.status, 0, "{said:?}");
-    cluster.wait("the tool finds nothing wrong", |it| all.iter().all(|&at| it.checks(at)));
+    cluster.wait_checked(&all);
     let slots = cluster.seen(0, fresh).expect("it is known").count();
     assert_eq!(slots, 1);
 }
@@ -86,5 +77,5 @@ fn one_of_us_that_dies_is_failed_by_the_others_and_comes_back() {
     );
     cluster.start(1);
     cluster.wait_well(&all);
-    cluster.wait("the tool finds nothing wrong", |it| all.iter().all(|&at| it.checks(at)));
+    cluster.wait_checked(&all);
 }

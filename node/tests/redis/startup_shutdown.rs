@@ -74,10 +74,10 @@ fn a_state_file_has_one_daemon_and_a_wrong_one_none() {
     assert!(said.status == 78 && said.err.contains("holds the state file"), "{said:?}");
 
     // Once it has ended, another process may take its file: the same node.
-    assert_eq!(cluster.stop(at).code(), Some(0));
+    cluster.stop(at);
     cluster.start(at);
     assert_eq!(cluster.id(at), id);
-    assert_eq!(cluster.stop(at).code(), Some(0));
+    cluster.stop(at);
     let mut text = fs::read_to_string(dir.join("nodes.conf")).expect("it was saved");
     text.push_str("nonsense\n");
     fs::write(dir.join("nodes.conf"), text).expect("it is ours");
@@ -90,7 +90,7 @@ fn a_state_file_has_one_daemon_and_a_wrong_one_none() {
 fn a_port_that_is_taken_is_told() {
     let Some(mut cluster) = Cluster::new("port") else { return };
     let at = cluster.standin("");
-    assert_eq!(cluster.stop(at).code(), Some(0));
+    cluster.stop(at);
     let taken = cluster.host(at).within(|| TcpListener::bind("0.0.0.0:16379").expect("it is free"));
     cluster.spawn(at);
     assert_eq!(cluster.ended(at).code(), Some(78), "{}", cluster.log(at));
@@ -120,7 +120,7 @@ fn signals_end_it_in_order_and_a_hangup_does_not() {
 fn a_log_can_be_json() {
     let Some(mut cluster) = Cluster::new("json") else { return };
     let at = cluster.standin("");
-    assert_eq!(cluster.stop(at).code(), Some(0));
+    cluster.stop(at);
     let toml = cluster.dir(at).join("standin.toml").display().to_string();
     let mut child = cluster.host(at).within(|| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_standind"));
@@ -156,7 +156,7 @@ fn a_state_that_cannot_be_saved_silences_a_node_until_it_can() {
     assert!(cluster.log(at).contains("save-recovered"), "{}", cluster.log(at));
     let saved = fs::read_to_string(state.join("nodes.conf")).expect("it is saved");
     assert!(saved.contains(&id) && saved.contains("currentEpoch 1"), "{saved}");
-    assert_eq!(cluster.stop(at).code(), Some(0));
+    cluster.stop(at);
 }
 
 #[test]
@@ -208,7 +208,7 @@ fn what_the_tool_sets_is_kept_in_the_file_and_over_a_restart() {
     cluster.tell(standin, "CONFIG REWRITE");
     let told = told.replace("true # here", "false # here") + "replica-validity-factor = 3\n";
     assert_eq!(text(), told);
-    assert_eq!(cluster.stop(standin).code(), Some(0));
+    cluster.stop(standin);
     cluster.start(standin);
     let is = |name: &str| cluster.ask(standin, &format!("CONFIG GET {name}")).unwrap_or_default();
     assert_eq!(is("cluster-node-timeout"), "cluster-node-timeout\n3500");

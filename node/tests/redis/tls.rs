@@ -76,7 +76,7 @@ pub(crate) fn member_over_tls(mut cluster: Cluster) {
     assert!(added.out.contains("[OK] New node added correctly."), "{added:?}");
     cluster.wait_well(&all);
     cluster.reshard(0, witness, 1);
-    cluster.wait("the tool finds nothing wrong", |it| it.checks(0) && it.checks(witness));
+    cluster.wait_checked(&[0, witness]);
 
     // A client is told the ports with TLS if it speaks TLS, else the others.
     let slot = cluster.seen(0, witness).expect("it is known").slots[0].clone();
@@ -106,8 +106,7 @@ pub(crate) fn member_over_tls(mut cluster: Cluster) {
     cluster.start(witness);
     cluster.wait_well(&all);
     cluster.kill(2);
-    let failed = |it: &Cluster, by| it.seen(by, 2).is_some_and(|line| line.has("fail"));
-    cluster.wait("all nodes know", |it| [0, 1, witness].iter().all(|&by| failed(it, by)));
+    cluster.wait_seen("all nodes know", &[0, 1, witness], 2, |line| line.has("fail"));
     cluster.start(2);
     cluster.wait_well(&all);
 }

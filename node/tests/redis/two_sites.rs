@@ -15,7 +15,7 @@ const WELL: [usize; 2] = [1, 2];
 /// Two such sites whose masters have a key each.
 fn sites(name: &str) -> Option<(Cluster, Vec<usize>)> {
     let mut cluster = Cluster::new(name)?;
-    let all = cluster.masters_and_replicas(2, |conf| conf);
+    let all = cluster.masters_and_replicas(2);
     for (at, key) in KEYS.iter().enumerate() {
         cluster.tell(at, &format!("SET {key} before"));
         cluster.wait("it is copied", |it| has(it, at + 2, key, "before"));
@@ -25,24 +25,21 @@ fn sites(name: &str) -> Option<(Cluster, Vec<usize>)> {
 
 /// Whether a node, replica or not, has this.
 fn has(cluster: &Cluster, at: usize, key: &str, value: &str) -> bool {
-    let both = [String::from("READONLY"), format!("GET {key}")];
+    let both = ["READONLY", &format!("GET {key}")];
     ask_all(&cluster.address(at), &both).is_some_and(|said| said == ["OK", value])
 }
 
 #[test]
 fn a_site_that_is_cut_off_loses_and_the_other_goes_on_with_the_witness() {
     let Some((mut cluster, mut all)) = sites("sites") else { return };
-    let witness = cluster.standin("");
-    all.push(witness);
-    cluster.tool(&format!("add-node {} {}", cluster.address(witness), cluster.address(0)));
-    cluster.wait_well(&all);
+    let witness = cluster.add_standin(&mut all, "");
     // Its slot is the last, which has no key.
     let (from, to) = (cluster.id(1), cluster.id(witness));
     cluster.tell(witness, &format!("CLUSTER SETSLOT 16383 IMPORTING {from}"));
     for at in [witness, 1, 0] {
         cluster.tell(at, &format!("CLUSTER SETSLOT 16383 NODE {to}"));
     }
-    cluster.wait("the tool finds nothing wrong", |it| it.checks(0) && it.checks(witness));
+    cluster.wait_checked(&[0, witness]);
     assert_eq!(cluster.info(2, "cluster_size"), "3");
 
     cluster.part(&CUT, true);
@@ -69,14 +66,12 @@ fn a_site_that_is_cut_off_loses_and_the_other_goes_on_with_the_witness() {
 
     cluster.part(&CUT, false);
     cluster.wait_well(&all);
-    cluster.wait("the lost master follows", |it| {
-        all.iter().all(|&by| it.seen(by, 0).is_some_and(|line| line.master == Some(it.id(2))))
-    });
+    cluster.wait_seen("the lost master follows", &all, 0, |line| line.is_replica_of(&cluster.id(2)));
     for (master, replica, key) in [(2, 0, KEYS[0]), (1, 3, KEYS[1])] {
         assert_eq!(cluster.ask(master, &format!("GET {key}")).as_deref(), Some("meanwhile"));
         cluster.wait("what was written meanwhile is copied", |it| has(it, replica, key, "meanwhile"));
     }
-    cluster.wait("the tool finds nothing wrong", |it| it.checks(witness));
+    cluster.wait_checked(&[witness]);
 }
 
 #[test]

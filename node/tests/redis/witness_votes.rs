@@ -5,20 +5,13 @@ use std::thread::sleep;
 use nix::sys::signal::Signal;
 use standin_testbed::test_network::http_get;
 
+use super::client::Line;
 use super::cluster::{Cluster, NODE_TIMEOUT};
 use super::log_times::{now, said_at};
 
-/// Two masters with a replica each: 0 and 1, replicated by 2 and 3.
-fn two_and_two(cluster: &mut Cluster) -> Vec<usize> {
-    cluster.masters_and_replicas(2, |conf| conf)
-}
-
-/// A witness joins them and gets one slot.
+/// A witness joins and gets one slot.
 fn joined(cluster: &mut Cluster, all: &mut Vec<usize>) -> usize {
-    let witness = cluster.standin("metrics = \"0.0.0.0:4380\"");
-    all.push(witness);
-    cluster.tool(&format!("add-node {} {}", cluster.address(witness), cluster.address(0)));
-    cluster.wait_well(all);
+    let witness = cluster.add_standin(all, "metrics = \"0.0.0.0:4380\"");
     cluster.reshard(0, witness, 1);
     witness
 }
@@ -26,7 +19,7 @@ fn joined(cluster: &mut Cluster, all: &mut Vec<usize>) -> usize {
 #[test]
 fn two_masters_alone_lose_half_of_the_keys() {
     let Some(mut cluster) = Cluster::new("control") else { return };
-    two_and_two(&mut cluster);
+    cluster.masters_and_replicas(2);
     cluster.kill(0);
     cluster.wait("silent", |it| it.seen(1, 0).is_some_and(|line| line.has("fail?")));
     sleep(NODE_TIMEOUT * 5);
@@ -37,9 +30,9 @@ fn two_masters_alone_lose_half_of_the_keys() {
 #[test]
 fn witness_vote_decides_the_election() {
     let Some(mut cluster) = Cluster::new("decides") else { return };
-    let mut all = two_and_two(&mut cluster);
+    let mut all = cluster.masters_and_replicas(2);
     let witness = joined(&mut cluster, &mut all);
-    cluster.wait("the tool finds nothing wrong", |it| it.checks(0) && it.checks(witness));
+    cluster.wait_checked(&[0, witness]);
     assert_eq!(cluster.info(2, "cluster_size"), "3");
     // The tool moves the first slot of a master, which is better somewhere else.
     assert!(cluster.log(witness).contains("owns slot 0"), "{}", cluster.log(witness));
@@ -51,11 +44,8 @@ fn witness_vote_decides_the_election() {
     sleep(NODE_TIMEOUT * 4);
     assert!(cluster.seen(2, 2).is_some_and(|line| line.has("slave")), "not without us\n{}", cluster.told());
     cluster.signal(witness, Signal::SIGCONT);
-    cluster.wait("a replica is promoted", |it| {
-        [1, 2, 3, witness]
-            .iter()
-            .all(|&by| it.seen(by, 2).is_some_and(|line| line.has("master") && line.count() == 8191))
-    });
+    let is_promoted = |line: Line| line.has("master") && line.count() == 8191;
+    cluster.wait_seen("a replica is promoted", &all[1..], 2, is_promoted);
     cluster.wait("the cluster is served", |it| [1, 2, 3, witness].iter().all(|&at| it.is_ok(at)));
     let voted = format!("votes for {}", &cluster.id(2)[..8]);
     assert!(cluster.log(witness).contains(&voted), "{}", cluster.log(witness));
@@ -72,8 +62,8 @@ fn witness_vote_decides_the_election() {
 
     // And the next one falls with the witness well: nothing is waited for but Redis' own delays.
     cluster.kill(1);
-    cluster.wait("the other replica is promoted", |it| {
-        it.seen(witness, 3).is_some_and(|line| line.has("master") && line.count() == 8192)
+    cluster.wait_seen("the other replica is promoted", &[witness], 3, |line| {
+        line.has("master") && line.count() == 8192
     });
     cluster.wait("the cluster is served", |it| [0, 2, 3, witness].iter().all(|&at| it.is_ok(at)));
 }
@@ -86,8 +76,7 @@ fn witness_reports_and_votes_as_fast_as_real_nodes() {
     let witness = joined(&mut cluster, &mut all);
     cluster.wait("the tool finds nothing wrong", |it| it.checks(witness) && it.is_ok(witness));
     let (victim, id) = (0, cluster.id(0));
-    let successor =
-        (1..6).find(|&at| cluster.seen(at, at).is_some_and(|line| line.master.as_deref() == Some(&id)));
+    let successor = (1..6).find(|&at| cluster.seen(at, at).is_some_and(|line| line.is_replica_of(&id)));
     let successor = successor.expect("it has a replica");
     // Not in the seconds in which a day ends.
     if now() > 86_300.0 {
@@ -95,11 +84,7 @@ fn witness_reports_and_votes_as_fast_as_real_nodes() {
     }
     let killed = now();
     cluster.kill(victim);
-    cluster.wait("promoted", |it| {
-        all.iter()
-            .skip(1)
-            .all(|&by| it.seen(by, successor).is_some_and(|line| line.has("master") && line.count() > 0))
-    });
+    cluster.wait_seen("promoted", &all[1..], successor, |line| line.has("master") && line.count() > 0);
     cluster.wait("the cluster is served", |it| all.iter().skip(1).all(|&at| it.is_ok(at)));
     let after = |at: usize, words: &[String]| {
         let log = cluster.log(at);
@@ -128,19 +113,17 @@ fn witness_reports_and_votes_as_fast_as_real_nodes() {
 #[test]
 fn a_partition_is_seen_from_both_sides_and_heals() {
     let Some(mut cluster) = Cluster::new("parted") else { return };
-    let mut all = two_and_two(&mut cluster);
+    let mut all = cluster.masters_and_replicas(2);
     let witness = joined(&mut cluster, &mut all);
-    cluster.wait("the tool finds nothing wrong", |it| it.checks(witness));
+    cluster.wait_checked(&[witness]);
     // The witness loses its cable: it is in a minority and says so.
     cluster.cable(witness, false);
-    cluster.wait("the others see it fail", |it| {
-        (0..4).all(|by| it.seen(by, witness).is_some_and(|line| line.has("fail")))
-    });
+    cluster.wait_seen("the others see it fail", &all[..4], witness, |line| line.has("fail"));
     let state = |it: &Cluster| it.ask_there(witness, "CLUSTER INFO");
     cluster.wait("it knows that it is in a minority", |it| state(it).contains("cluster_state:fail"));
     // Its slot has no owner then, and full coverage is Redis' default.
     cluster.wait("nothing is served", |it| (0..4).all(|at| !it.is_ok(at)));
     cluster.cable(witness, true);
     cluster.wait_well(&all);
-    cluster.wait("the tool finds nothing wrong", |it| it.checks(witness));
+    cluster.wait_checked(&[witness]);
 }
