@@ -2,7 +2,7 @@
 
 use std::net::{Ipv4Addr, UdpSocket};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -102,8 +102,7 @@ impl Client {
     ///
     /// The address is not asked for.
     pub fn answers(&self, address: Ipv4Addr) -> Option<usize> {
-        let answers = self.log(address).lock().expect("no thread panics while asking");
-        answers.last().filter(|last| last.at.elapsed() < SILENT).map(|last| last.node)
+        self.log(address).last().filter(|last| last.at.elapsed() < SILENT).map(|last| last.node)
     }
 
     /// The node that answers for each address asked now, in the order of [`Testbed::addresses`].
@@ -123,8 +122,7 @@ impl Client {
     ///
     /// The address is not asked for.
     pub fn longest_gap(&self, address: Ipv4Addr, from: Instant, to: Instant) -> Outage {
-        let answers = self.log(address).lock().expect("no thread panics while asking");
-        let times: Vec<Instant> = answers.iter().map(|answer| answer.at).collect();
+        let times: Vec<Instant> = self.log(address).iter().map(|answer| answer.at).collect();
         longest(&times, from, to)
     }
 
@@ -149,18 +147,16 @@ impl Client {
     ///
     /// The address is not asked for.
     pub fn moves(&self, address: Ipv4Addr, from: Instant) -> usize {
-        let answers = self.log(address).lock().expect("no thread panics while asking");
+        let answers = self.log(address);
         let since = answers.partition_point(|answer| answer.at < from);
         answers[since..].windows(2).filter(|two| two[0].node != two[1].node).count()
     }
 
     /// When a node last answered for any address, if ever.
     pub fn last_answer_of(&self, node: usize) -> Option<Instant> {
-        let last = |(_, answers): &(Ipv4Addr, Mutex<Vec<Answer>>)| {
-            let answers = answers.lock().expect("no thread panics while asking");
-            answers.iter().rfind(|answer| answer.node == node).map(|answer| answer.at)
-        };
-        self.logs.iter().filter_map(last).max()
+        let last =
+            |address| self.log(address).iter().rfind(|answer| answer.node == node).map(|answer| answer.at);
+        self.logs.iter().filter_map(|(address, _)| last(*address)).max()
     }
 
     /// When an address was first answered for, if ever.
@@ -169,8 +165,7 @@ impl Client {
     ///
     /// The address is not asked for.
     pub fn first_answer(&self, address: Ipv4Addr) -> Option<Instant> {
-        let answers = self.log(address).lock().expect("no thread panics while asking");
-        answers.first().map(|first| first.at)
+        self.log(address).first().map(|first| first.at)
     }
 
     /// Every time between two moments without an answer for an address that lasted longer than
@@ -180,7 +175,7 @@ impl Client {
     ///
     /// The address is not asked for.
     pub fn silences(&self, address: Ipv4Addr, from: Instant, to: Instant, least: Duration) -> Vec<Outage> {
-        let answers = self.log(address).lock().expect("no thread panics while asking");
+        let answers = self.log(address);
         let times = answers.iter().map(|answer| answer.at).filter(|&at| at > from && at < to);
         let mut last = from;
         let mut found = Vec::new();
@@ -216,9 +211,10 @@ impl Client {
         }
     }
 
-    fn log(&self, address: Ipv4Addr) -> &Mutex<Vec<Answer>> {
+    fn log(&self, address: Ipv4Addr) -> MutexGuard<'_, Vec<Answer>> {
         let found = self.logs.iter().find(|(other, _)| *other == address);
-        &found.unwrap_or_else(|| panic!("{address} is not asked for")).1
+        let (_, answers) = found.unwrap_or_else(|| panic!("{address} is not asked for"));
+        answers.lock().expect("no thread panics while asking")
     }
 }
 

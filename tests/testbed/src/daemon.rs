@@ -1,12 +1,11 @@
 //! The daemon of a node: starting, stopping and killing it, whichever it is.
 
 use std::fs;
-use std::process::Command;
 
 use crate::node::Node;
 use crate::program::Program;
 use crate::shell::{hear, run};
-use crate::{Error, Result, files, keepalived};
+use crate::{Error, Result, Testbed, files, keepalived};
 
 /// Where a daemon that stays in the foreground is noted; one that goes to the background notes
 /// itself.
@@ -18,8 +17,98 @@ const STOCK_PID: &str = "/run/ctdb/ctdbd.pid";
 /// How long a daemon has to stop; ctdbd's own scripts have 60 s.
 const STOP_MAX: &str = "30";
 
+impl Testbed {
+    /// Starts a node's daemon; returns when it is in the background, not when it is healthy.
+    ///
+    /// # Errors
+    ///
+    /// No such node, no power, a daemon runs there already, or it did not start.
+    pub fn start(&self, node: usize) -> Result<()> {
+        self.node(node)?.start()
+    }
+
+    /// Starts every daemon in turn.
+    ///
+    /// # Errors
+    ///
+    /// One did not start.
+    pub fn start_all(&self) -> Result<()> {
+        self.nodes.iter().try_for_each(Node::start)
+    }
+
+    /// Stops a node's daemon as its service would, ctdbd by `ctdb shutdown` and the others by
+    /// SIGTERM; returns when its process is gone.
+    ///
+    /// # Errors
+    ///
+    /// No such node, no daemon runs there, or it is still there after 30 s.
+    pub fn stop(&self, node: usize) -> Result<()> {
+        let node = self.node(node)?;
+        let ask = match node.program {
+            // To ctdbd SIGTERM is as good as SIGKILL (4.17.12: addresses stay where they are).
+            Program::Ctdbd => "ctdb shutdown >/dev/null || exit 1",
+            Program::Standind { .. } | Program::Keepalived { .. } => "kill -s TERM -- \"$1\" || exit 1",
+        };
+        let script = format!("{ask}; while kill -s 0 -- \"$1\" 2>/dev/null; do sleep 0.02; done");
+        node.signal("timeout", &[STOP_MAX, "sh", "-c", &script, "standin-stop"])
+    }
+
+    /// SIGKILL to a node's daemon and to nothing else of the node.
+    ///
+    /// # Errors
+    ///
+    /// No such node, or no daemon runs there.
+    pub fn kill(&self, node: usize) -> Result<()> {
+        self.node(node)?.signal("kill", &["-9", "--"])
+    }
+
+    /// SIGSTOP to a node's daemon, and to nothing else of the node, or SIGCONT. Its clock runs on, its kernel answers.
+    ///
+    /// # Errors
+    ///
+    /// No such node, or no daemon runs there.
+    pub fn pause(&self, node: usize, paused: bool) -> Result<()> {
+        self.node(node)?.signal("kill", &[if paused { "-STOP" } else { "-CONT" }, "--"])
+    }
+
+    /// The same to the daemon and to all that it has started: standind's guard hangs too.
+    ///
+    /// # Errors
+    ///
+    /// No such node, or no daemon runs there.
+    pub fn pause_all(&self, node: usize, paused: bool) -> Result<()> {
+        let signal = if paused { "STOP" } else { "CONT" };
+        // Scripts that it runs may have ended by now.
+        let each =
+            format!("for child in $(pgrep -P \"$1\"); do kill -s {signal} $child 2>/dev/null || :; done");
+        let script = format!("kill -s {signal} \"$1\" && {each}");
+        self.node(node)?.signal("sh", &["-c", &script, "standin-pause"])
+    }
+
+    /// SIGKILL to the daemon and to all that it has started: standind's guard takes nothing off.
+    ///
+    /// # Errors
+    ///
+    /// No such node, or no daemon runs there.
+    pub fn kill_all(&self, node: usize) -> Result<()> {
+        // The daemon goes last: it must not replace its guard, nor the guard act for it.
+        self.pause_all(node, true)?;
+        let script = "kill -s KILL $(pgrep -P \"$1\") \"$1\"";
+        self.node(node)?.signal("sh", &["-c", script, "standin-kill"])
+    }
+
+    /// Whether a node's daemon has a living process.
+    ///
+    /// # Errors
+    ///
+    /// No such node, or it has no power.
+    pub fn runs(&self, node: usize) -> Result<bool> {
+        self.node(node)?.runs()
+    }
+}
+
 impl Node {
-    pub(crate) fn start(&self) -> Result<()> {
+    fn start(&self) -> Result<()> {
         if self.runs()? {
             return Err(Error::new(format!("node {} runs {} already", self.number, self.program.name())));
         }
@@ -27,7 +116,7 @@ impl Node {
         match &self.program {
             Program::Ctdbd => {
                 crate::has_ctdb()?;
-                run(self.command("ctdbd")?.args::<[&str; 0], _>([])).map(drop)
+                run(&mut self.command("ctdbd")?).map(drop)
             }
             Program::Standind { path, strict } => {
                 if !path.is_file() {
@@ -63,17 +152,6 @@ impl Node {
         self.arguments.iter().any(|argument| argument.starts_with("--config"))
     }
 
-    /// A clean stop. To ctdbd SIGTERM is as good as SIGKILL (4.17.12: addresses stay where they
-    /// are), and its service file stops it with the tool.
-    pub(crate) fn stop(&self) -> Result<()> {
-        let ask = match self.program {
-            Program::Ctdbd => "ctdb shutdown >/dev/null || exit 1",
-            Program::Standind { .. } | Program::Keepalived { .. } => "kill -s TERM -- \"$1\" || exit 1",
-        };
-        let script = format!("{ask}; while kill -s 0 -- \"$1\" 2>/dev/null; do sleep 0.02; done");
-        self.signal(self.command("timeout")?.args([STOP_MAX, "sh", "-c", &script, "standin-stop"]))
-    }
-
     /// The end of what the daemon logged, whichever it is.
     pub(crate) fn last_log_lines(&self, count: usize) -> String {
         let name = match self.program {
@@ -87,32 +165,6 @@ impl Node {
         lines[lines.len().saturating_sub(count)..].join("\n")
     }
 
-    pub(crate) fn kill(&self) -> Result<()> {
-        self.signal(self.command("kill")?.args(["-9", "--"]))
-    }
-
-    /// Its clock runs on, its kernel answers.
-    pub(crate) fn pause(&self, paused: bool) -> Result<()> {
-        self.signal(self.command("kill")?.args([if paused { "-STOP" } else { "-CONT" }, "--"]))
-    }
-
-    /// The same for the daemon and what it has started, its guard too.
-    pub(crate) fn pause_all(&self, paused: bool) -> Result<()> {
-        let signal = if paused { "STOP" } else { "CONT" };
-        // Scripts that it runs may have ended by now.
-        let each =
-            format!("for child in $(pgrep -P \"$1\"); do kill -s {signal} $child 2>/dev/null || :; done");
-        let script = format!("kill -s {signal} \"$1\" && {each}");
-        self.signal(self.command("sh")?.args(["-c", &script, "standin-pause"]))
-    }
-
-    /// The daemon goes last: it must not replace its guard, nor the guard act for it.
-    pub(crate) fn kill_all(&self) -> Result<()> {
-        self.pause_all(true)?;
-        let script = "kill -s KILL $(pgrep -P \"$1\") \"$1\"";
-        self.signal(self.command("sh")?.args(["-c", script, "standin-kill"]))
-    }
-
     /// Whether the daemon's process lives.
     pub(crate) fn runs(&self) -> Result<bool> {
         match self.pid()? {
@@ -121,11 +173,12 @@ impl Node {
         }
     }
 
-    fn signal(&self, command: &mut Command) -> Result<()> {
+    /// Runs a program on the node, with the daemon's process id as its last argument.
+    fn signal(&self, program: &str, arguments: &[&str]) -> Result<()> {
         let Some(pid) = self.pid()? else {
             return Err(Error::new(format!("node {} runs no daemon", self.number)));
         };
-        run(command.arg(pid)).map(drop)
+        run(self.command(program)?.args(arguments).arg(pid)).map(drop)
     }
 
     /// The daemon as its own pid namespace counts; below zero a group of processes, as `kill` wants it.
@@ -134,8 +187,8 @@ impl Node {
             Program::Ctdbd => STOCK_PID,
             Program::Standind { .. } | Program::Keepalived { .. } => OUR_PID,
         };
-        let said = hear(self.command("cat")?.arg(file))?;
-        let pid = said.out.trim();
-        Ok((said.ok() && !pid.is_empty()).then(|| pid.to_owned()))
+        let text =
+            fs::read_to_string(format!("/proc/{}/root{file}", self.running_pid1()?)).unwrap_or_default();
+        Ok(text.split_whitespace().next().map(str::to_owned))
     }
 }

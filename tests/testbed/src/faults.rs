@@ -236,10 +236,6 @@ impl Testbed {
 
     pub(crate) fn powered(&self, node: usize) -> Result<String> {
         let node = self.node(node)?;
-        if node.has_power() {
-            Ok(node.space())
-        } else {
-            Err(Error::new(format!("node {} has no power", node.number)))
-        }
+        node.running_pid1().map(|_| node.space())
     }
 }

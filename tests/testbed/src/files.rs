@@ -4,11 +4,11 @@ use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 
+use crate::Result;
 use crate::options::Options;
 use crate::program::Program;
 use crate::shell::io;
 use crate::switch::{Network, private_address};
-use crate::{Error, Result};
 
 /// What a node keeps over a power loss.
 pub(crate) const KEPT: [&str; 3] = ["etc", "lib", "log"];
@@ -39,7 +39,10 @@ pub(crate) fn write(folder: &Path, program: &Program, options: &Options) -> Resu
         }
     }
     scripts(&etc, program, &[])?;
-    stub(&etc)?;
+    // 10.interface wants a packet filter that this kernel may not have; releasing works without.
+    for name in ["iptables", "ip6tables"] {
+        stub(&etc, name, "exit 0")?;
+    }
 
     let nodes: String = (0..options.programs.len()).map(|node| private_address(node) + "\n").collect();
     let public: String = options
@@ -80,16 +83,12 @@ pub(crate) fn scripts(etc: &Path, program: &Program, arguments: &[String]) -> Re
     Ok(())
 }
 
-/// 10.interface wants a packet filter that this kernel may not have; releasing works without.
-fn stub(etc: &Path) -> Result<()> {
-    let folder = etc.join("stubs");
-    make_folder(&folder)?;
-    for name in ["iptables", "ip6tables"] {
-        let file = folder.join(name);
-        put(&file, "#!/bin/sh\nexit 0\n")?;
-        io(&file, fs::set_permissions(&file, fs::Permissions::from_mode(0o755)))?;
-    }
-    Ok(())
+/// A shell script that a node finds by a program's name.
+pub(crate) fn stub(etc: &Path, name: &str, body: &str) -> Result<()> {
+    make_folder(&etc.join("stubs"))?;
+    let file = etc.join("stubs").join(name);
+    put(&file, &format!("#!/bin/sh\n{body}\n"))?;
+    io(&file, fs::set_permissions(&file, fs::Permissions::from_mode(0o755)))
 }
 
 pub(crate) fn make_folder(path: &Path) -> Result<()> {
@@ -101,5 +100,5 @@ pub(crate) fn put(path: &Path, text: &str) -> Result<()> {
 }
 
 pub(crate) fn read(path: &Path) -> Result<String> {
-    fs::read_to_string(path).map_err(|why| Error::new(format!("{}: {why}", path.display())))
+    io(path, fs::read_to_string(path))
 }

@@ -75,6 +75,11 @@ impl Node {
         self.pid1.is_some()
     }
 
+    /// Its process 1, which a node without power does not have.
+    pub(crate) fn running_pid1(&self) -> Result<u32> {
+        self.pid1.ok_or_else(|| Error::new(format!("node {} has no power", self.number)))
+    }
+
     pub(crate) fn power_on(&mut self) -> Result<()> {
         if self.has_power() {
             return Ok(());
@@ -129,9 +134,7 @@ impl Node {
 
     /// A program inside, in all of the node's namespaces, started by root's hand.
     pub(crate) fn command(&self, program: &str) -> Result<Command> {
-        let Some(pid) = self.pid1 else {
-            return Err(Error::new(format!("node {} has no power", self.number)));
-        };
+        let pid = self.running_pid1()?;
         let mut command = Command::new("nsenter");
         command.args(["-t", &pid.to_string(), "-m", "-u", "-n", "-p", "--", program]);
         command.env_clear().current_dir("/");

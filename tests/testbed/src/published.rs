@@ -4,7 +4,6 @@
 
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr};
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::shell::{io, run};
@@ -93,18 +92,11 @@ impl Published {
         for node in 0..bed.len() {
             let etc = bed.folder(node).join("etc");
             let file = self.files.get(node);
-            copy(
-                &Path::new(FOLDER).join(self.name),
-                &etc.join("published"),
-                file.map_or(node, |_| 0),
-                program,
-            )?;
+            let folder = Path::new(FOLDER).join(self.name);
+            copy(&folder, &etc.join("published"), file.map_or(node, |_| 0), program)?;
             let include = format!("include /etc/ctdb/published/{}\n", file.unwrap_or(&self.files[0]));
             files::put(&etc.join(keepalived::GIVEN), &include)?;
-            for script in SCRIPTS.split(' ').map(|name| etc.join("stubs").join(name)) {
-                files::put(&script, "#!/bin/sh\necho 0\n")?;
-                io(&script, fs::set_permissions(&script, fs::Permissions::from_mode(0o755)))?;
-            }
+            SCRIPTS.split(' ').try_for_each(|name| files::stub(&etc, name, "echo 0"))?;
             run(bed.command(node, "sh")?.args(["-c", PROCESSES]))?;
         }
         if matches!(program, Program::Standind { .. }) {

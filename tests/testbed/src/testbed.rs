@@ -176,79 +176,6 @@ impl Testbed {
         Ok(etc.join(keepalived::FILE))
     }
 
-    /// Starts a node's daemon; returns when it is in the background, not when it is healthy.
-    ///
-    /// # Errors
-    ///
-    /// No such node, no power, a daemon runs there already, or it did not start.
-    pub fn start(&self, node: usize) -> Result<()> {
-        self.node(node)?.start()
-    }
-
-    /// Starts every daemon in turn.
-    ///
-    /// # Errors
-    ///
-    /// One did not start.
-    pub fn start_all(&self) -> Result<()> {
-        self.nodes.iter().try_for_each(Node::start)
-    }
-
-    /// Stops a node's daemon as its service would, ctdbd by `ctdb shutdown` and the others by
-    /// SIGTERM; returns when its process is gone.
-    ///
-    /// # Errors
-    ///
-    /// No such node, no daemon runs there, or it is still there after 30 s.
-    pub fn stop(&self, node: usize) -> Result<()> {
-        self.node(node)?.stop()
-    }
-
-    /// SIGKILL to a node's daemon and to nothing else of the node.
-    ///
-    /// # Errors
-    ///
-    /// No such node, or no daemon runs there.
-    pub fn kill(&self, node: usize) -> Result<()> {
-        self.node(node)?.kill()
-    }
-
-    /// SIGSTOP to a node's daemon, and to nothing else of the node, or SIGCONT.
-    ///
-    /// # Errors
-    ///
-    /// No such node, or no daemon runs there.
-    pub fn pause(&self, node: usize, paused: bool) -> Result<()> {
-        self.node(node)?.pause(paused)
-    }
-
-    /// The same to the daemon and to all that it has started: standind's guard hangs too.
-    ///
-    /// # Errors
-    ///
-    /// No such node, or no daemon runs there.
-    pub fn pause_all(&self, node: usize, paused: bool) -> Result<()> {
-        self.node(node)?.pause_all(paused)
-    }
-
-    /// SIGKILL to the daemon and to all that it has started: standind's guard takes nothing off.
-    ///
-    /// # Errors
-    ///
-    /// No such node, or no daemon runs there.
-    pub fn kill_all(&self, node: usize) -> Result<()> {
-        self.node(node)?.kill_all()
-    }
-
-    /// Whether a node's daemon has a living process.
-    ///
-    /// # Errors
-    ///
-    /// No such node, or it has no power.
-    pub fn runs(&self, node: usize) -> Result<bool> {
-        self.node(node)?.runs()
-    }
-
     /// Another daemon for a node, from its next start.
     ///
     /// # Errors
@@ -304,6 +231,15 @@ impl Testbed {
     /// No such node, or it has no power.
     pub fn command(&self, node: usize, program: &str) -> Result<Command> {
         self.node(node)?.command(program)
+    }
+
+    /// Runs a shell script on a node.
+    ///
+    /// # Errors
+    ///
+    /// No such node, or it has no power. That the script ends badly is an answer.
+    pub fn shell(&self, node: usize, script: &str) -> Result<CommandOutput> {
+        hear(self.command(node, "sh")?.args(["-c", script]))
     }
 
     /// Runs `work` on a thread with a node's network; a socket opened there stays there.

@@ -6,14 +6,9 @@ use std::time::{Duration, Instant};
 
 use standin_testbed::{Client, Observer, Options, Program, Testbed, has_ctdb, test_has, usable};
 
-/// Whether there is anything to test with.
-fn able() -> bool {
-    test_has(usable().and_then(|()| has_ctdb()))
-}
-
 #[test]
 fn a_stopped_ctdbd_hands_its_addresses_over() {
-    if !able() {
+    if !test_has(usable().and_then(|()| has_ctdb())) {
         return;
     }
     let began = Instant::now();

@@ -45,8 +45,7 @@ fn reaches(bed: &Testbed, from: usize, to: usize) -> bool {
 
 fn forget_neighbours(bed: &Testbed) {
     for node in 0..bed.len() {
-        let output = bed.command(node, "ip").unwrap().args(["neigh", "flush", "all"]).output().unwrap();
-        assert!(output.status.success());
+        assert!(bed.shell(node, "ip neigh flush all").unwrap().ok());
     }
 }
 
@@ -76,10 +75,7 @@ fn a_client_hears_who_has_an_address_and_an_observer_all_of_them() {
 fn a_cable_and_an_interface_go_down_and_up() {
     let Some(bed) = bed("cable") else { return };
     let client = Client::start(&bed).unwrap();
-    let carrier = || {
-        let output = bed.command(0, "cat").unwrap().arg("/sys/class/net/eth1/carrier").output().unwrap();
-        String::from_utf8_lossy(&output.stdout).trim().to_owned()
-    };
+    let carrier = || bed.shell(0, "cat /sys/class/net/eth1/carrier").unwrap().out.trim().to_owned();
     assert!(soon(|| client.answers(ONE) == Some(0)));
     assert_eq!(carrier(), "1");
     let pulled = Instant::now();
@@ -129,10 +125,7 @@ fn a_node_comes_back_from_a_power_loss_with_its_files_and_nothing_else() {
     let Some(mut bed) = bed("power") else { return };
     let client = Client::start(&bed).unwrap();
     assert!(soon(|| client.answers(ONE) == Some(0)));
-    let sh = |bed: &Testbed, script: &str| {
-        let output = bed.command(0, "sh").unwrap().args(["-c", script]).output().unwrap();
-        String::from_utf8_lossy(&output.stdout).trim().to_owned()
-    };
+    let sh = |bed: &Testbed, script: &str| bed.shell(0, script).unwrap().out.trim().to_owned();
     sh(&bed, "echo kept >/var/lib/ctdb/file; echo lost >/run/ctdb/file; sleep 600 >/dev/null 2>&1 &");
     assert_eq!(sh(&bed, "hostname; pgrep -c sleep"), "n0\n2");
     bed.power_off(0).unwrap();
