@@ -17,7 +17,7 @@ use standin_core::ctdb::types::{Generation, Pnn, RequestId};
 use standin_core::ctdb::wire::{Asked, Header, PublicIp, RequestData, WireAddr, encode_request};
 use standin_testbed::{Client, Observer, Options, Testbed, test_has, usable};
 
-use self::common::bed::{log, served_by_any, standind, unique, wait};
+use self::common::bed::{log, out_less_than, served_by_any, standind, unique, wait};
 
 const NODES: usize = 3;
 const LIMIT: Duration = Duration::from_secs(60);
@@ -58,8 +58,8 @@ impl Cluster {
     fn shell(&self, node: usize, script: &str) -> (i32, String) {
         let folder = Path::new(env!("CARGO_BIN_EXE_standin")).parent().expect("it is in a folder").display();
         let script = format!("exec 2>&1; PATH={folder}:$PATH; {script}");
-        let output = self.bed.command(node, "sh").unwrap().args(["-c", &script]).output().unwrap();
-        (output.status.code().unwrap_or(-1), String::from_utf8_lossy(&output.stdout).into_owned())
+        let said = self.bed.shell(node, &script).unwrap();
+        (said.status, said.out)
     }
 
     fn status(&self, node: usize) -> Value {
@@ -68,11 +68,8 @@ impl Cluster {
     }
 
     fn wait_for_status(&self, node: usize, what: &str, is: impl Fn(&Value) -> bool) {
-        wait(
-            LIMIT,
-            || is(&self.status(node)),
-            || format!("{what}: {}", self.shell(node, "standin status").1),
-        );
+        let instead = || format!("{what}: {}", self.shell(node, "standin status").1);
+        wait(LIMIT, || is(&self.status(node)), instead);
     }
 
     fn copy_key(&self, from: usize, to: usize) {
@@ -81,21 +78,27 @@ impl Cluster {
         fs::copy(key(from), key(to)).unwrap();
     }
 
+    /// Runs a script that has to succeed.
+    #[track_caller]
+    fn run(&self, node: usize, script: &str) {
+        let (status, said) = self.shell(node, script);
+        assert_eq!(status, 0, "{script}: {said}");
+    }
+
     fn reload(&self, node: usize) {
-        let (status, said) = self.shell(node, "standin reload");
-        assert_eq!(status, 0, "{said}");
+        self.run(node, "standin reload");
+    }
+
+    /// What `standin status` says on node 0 has these words.
+    #[track_caller]
+    fn tells(&self, words: &str) {
+        let said = self.shell(0, "standin status").1;
+        assert!(said.contains(words), "{said}");
     }
 
     /// Nothing has moved since, and no address was out for long.
     fn nothing_happened(&self, since: Instant, what: &str) {
-        let (address, worst) =
-            self.client.worst_gap(self.bed.addresses(), since, Instant::now()).expect("there are addresses");
-        println!("{what}: worst outage {:?}", worst.length());
-        assert!(
-            worst.length() < Duration::from_secs(1),
-            "{what}: {address} was out for {:?}",
-            worst.length()
-        );
+        println!("{what}: worst outage {:?}", out_less_than(&self.client, since, Duration::from_secs(1)));
         for address in self.bed.addresses() {
             assert_eq!(self.client.moves(*address, since), 0, "{what}: {address} has moved");
         }
@@ -181,11 +184,7 @@ fn only_nodes_with_the_key_have_a_say() {
     let cluster = Cluster::up();
     let Cluster { bed, .. } = &cluster;
     let shutdown = |to: usize| order(to, &RequestData::Shutdown);
-    let said = cluster.shell(0, "standin status").1;
-    assert!(
-        said.contains("Key: none, so who can send from a node's address can command the nodes"),
-        "{said}"
-    );
+    cluster.tells("Key: none, so who can send from a node's address can command the nodes");
 
     // Without a key, forged packets count: those below are what they are meant to be.
     let plain = cluster.record(1, || sleep(Duration::from_millis(500)));
@@ -201,7 +200,7 @@ fn only_nodes_with_the_key_have_a_say() {
     // From no key to one, and to the next.
     let key = format!("key-file = '{FILES}/key'");
     let begin = Instant::now();
-    assert_eq!(cluster.shell(0, &format!("standin key {FILES}/key")).0, 0);
+    cluster.run(0, &format!("standin key {FILES}/key"));
     for node in 0..NODES {
         if node > 0 {
             let lacking = &cluster.status(0)["key"]["nodes_lacking_it"];
@@ -212,8 +211,7 @@ fn only_nodes_with_the_key_have_a_say() {
         cluster.reload(node);
         sleep(Duration::from_secs(1));
     }
-    let said = cluster.shell(0, "standin status").1;
-    assert!(said.contains("Key: all nodes have it. Take `accept-without-key` out"), "{said}");
+    cluster.tells("Key: all nodes have it. Take `accept-without-key` out");
     for node in 0..NODES {
         cluster.configure(node, &key);
         cluster.reload(node);
@@ -221,17 +219,16 @@ fn only_nodes_with_the_key_have_a_say() {
     sleep(Duration::from_secs(6));
     cluster.nothing_happened(begin, "a first key");
     let begin = Instant::now();
-    assert_eq!(cluster.shell(0, &format!("standin key --next {FILES}/key")).0, 0);
+    cluster.run(0, &format!("standin key --next {FILES}/key"));
     cluster.reload(0);
     sleep(Duration::from_secs(1));
-    let said = cluster.shell(0, "standin status").1;
-    assert!(said.contains("Key: still lacking on node 1 (10.77.0.2), 2 (10.77.0.3)."), "{said}");
+    cluster.tells("Key: still lacking on node 1 (10.77.0.2), 2 (10.77.0.3).");
     for node in [1, 2] {
         cluster.copy_key(0, node);
         cluster.reload(node);
     }
     for node in 0..NODES {
-        assert_eq!(cluster.shell(node, &format!("sed -i 2d {FILES}/key")).0, 0);
+        cluster.run(node, &format!("sed -i 2d {FILES}/key"));
         cluster.reload(node);
     }
     sleep(Duration::from_secs(6));
@@ -240,7 +237,7 @@ fn only_nodes_with_the_key_have_a_say() {
 
     // A user that only asks needs no root; what changes something is for root alone.
     let install = "install -m 755 $(command -v standin) /run/standin-for-all";
-    assert_eq!(cluster.shell(0, install).0, 0);
+    cluster.run(0, install);
     let as_games = |what: &str| {
         cluster
             .shell(0, &format!("setpriv --reuid=65534 --regid=60 --clear-groups /run/standin-for-all {what}"))
@@ -259,10 +256,7 @@ fn only_nodes_with_the_key_have_a_say() {
         sleep(Duration::from_secs(3));
     });
     cluster.wait_for_status(0, "all is well", |status| status["well"] == true);
-    assert_eq!(
-        cluster.shell(2, &format!("cp -p {FILES}/key {FILES}/right; standin key --replace {FILES}/key")).0,
-        0
-    );
+    cluster.run(2, &format!("cp -p {FILES}/key {FILES}/right; standin key --replace {FILES}/key"));
     cluster.reload(2);
     served_by_any(&cluster.client, &[0, 1], LIMIT);
     cluster.wait_for_status(0, "the wrong key is named", |status| {
@@ -311,7 +305,7 @@ fn only_nodes_with_the_key_have_a_say() {
     cluster.nothing_happened(begin, "forged and recorded packets");
     assert_eq!([0, 1].map(lost), leases, "a lease was lost");
 
-    assert_eq!(cluster.shell(2, &format!("mv {FILES}/right {FILES}/key")).0, 0);
+    cluster.run(2, &format!("mv {FILES}/right {FILES}/key"));
     bed.start(2).unwrap();
     cluster.wait_for_status(0, "all is well", |status| status["well"] == true);
 }

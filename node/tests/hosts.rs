@@ -26,9 +26,7 @@ struct Hosts {
 impl Hosts {
     /// None if there is nothing to test with; in CI there has to be.
     fn up(name: &str, lock: bool) -> Option<Self> {
-        let mut options = Options::new(NODES, &standind());
-        options.lock = lock;
-        Self::of(name, &options)
+        Self::of(name, &Options { lock, ..Options::new(NODES, &standind()) })
     }
 
     fn of(name: &str, options: &Options) -> Option<Self> {

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use standin_testbed::{Client, Network, Observer, Options, Program, Sighting, Testbed};
 use standin_testbed::{has_ctdb, test_has, usable};
 
-use self::common::bed::{others, served_by_each, standind, unique};
+use self::common::bed::{others, out_less_than, served_by_each, standind, unique};
 
 const NODES: usize = 3;
 /// Each is hit in turn, the leader among them.
@@ -103,8 +103,7 @@ fn a_firewall_that_drops_udp_costs_no_address() {
     let dropped = Instant::now();
     cluster.bed.drop_udp(true).unwrap();
     sleep(Duration::from_secs(5));
-    let worst = cluster.client.worst_gap(cluster.bed.addresses(), dropped, Instant::now()).unwrap().1;
-    assert!(worst.length() < Duration::from_secs(2), "an address was out for {:?}", worst.length());
+    out_less_than(&cluster.client, dropped, Duration::from_secs(2));
     for node in ALL {
         cluster.bed.stop(node).unwrap();
         cluster.served_by(&others(node), MOVED);
@@ -163,10 +162,9 @@ fn leases_come_and_go_node_by_node() {
             cluster.bed.start(node).unwrap();
             cluster.served_by(&ALL, BACK);
             cluster.bed.wait_healthy(NODES, BACK).unwrap();
-            let worst = cluster.client.worst_gap(cluster.bed.addresses(), began, Instant::now()).unwrap().1;
-            eprintln!("node {node} runs {} now: longest outage {:?}", program.name(), worst.length());
             // A ctdbd that leads may wait a minute for the end of a takeover run that another has begun.
-            assert!(worst.length() < BACK, "an address was out for {:?}", worst.length());
+            let worst = out_less_than(&cluster.client, began, BACK);
+            eprintln!("node {node} runs {} now: longest outage {worst:?}", program.name());
         }
         if program != Program::Ctdbd {
             // Until a node lives by its lease, others wait for it as long as CTDB does.
@@ -224,12 +222,8 @@ impl Cluster {
 
     /// How many filters of the packet fence a node's public interface has.
     fn fences_on(&self, node: usize) -> usize {
-        let filters = |way| {
-            let mut tc = self.bed.command(node, "tc").unwrap();
-            let shown = tc.args(["filter", "show", "dev", "eth1", way]).output().unwrap().stdout;
-            String::from_utf8(shown).unwrap().matches("standin-fence").count()
-        };
-        filters("ingress") + filters("egress")
+        let shown = self.bed.shell(node, "tc filter show dev eth1 ingress; tc filter show dev eth1 egress");
+        shown.unwrap().out.matches("standin-fence").count()
     }
 }
 

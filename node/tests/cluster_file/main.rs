@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use standin_testbed::{Client, Network, Observer, Options, Testbed, test_has, usable};
 
-use self::common::bed::{log, served_by_any, served_by_each, standind, unique, wait};
+use self::common::bed::{log, out_less_than, served_by_any, served_by_each, standind, unique, wait};
 
 const NODES: usize = 3;
 const ALL: [usize; NODES] = [0, 1, 2];
@@ -25,17 +25,29 @@ const LIMIT: Duration = Duration::from_secs(60);
 /// The folder of a node's files, as the node sees it.
 const FILE: &str = "/etc/ctdb/standin.toml";
 
+const STANDIN: &str = env!("CARGO_BIN_EXE_standin");
+
+/// The first line of a file with these nodes.
+fn nodes_line(nodes: &[usize]) -> String {
+    format!("nodes = {:?}\n", nodes.iter().map(|&node| Network::Private.address(node)).collect::<Vec<_>>())
+}
+
+/// An address's section: it is on the public interface.
+fn section(address: &Ipv4Addr) -> String {
+    format!("[[address]]\naddress = \"{address}/16\"\ninterface = \"eth1\"\n")
+}
+
+/// The line of a section whose address wants to be on this node.
+fn prefer(node: usize) -> String {
+    format!("prefer = {:?}\n", Network::Private.address(node))
+}
+
 fn file(bed: &Testbed, return_home: bool) -> String {
-    let nodes: Vec<String> =
-        ALL.iter().map(|&node| format!("{:?}", Network::Private.address(node))).collect();
-    let mut text = format!("nodes = [{}]\n", nodes.join(", "));
+    let mut text = nodes_line(&ALL);
     for (at, address) in bed.addresses().iter().enumerate() {
-        let interface = Network::Public.interface();
-        text += &format!(
-            "[[address]]\naddress = \"{address}/16\"\ninterface = [\"elsewhere\", \"{interface}\"]\n"
-        );
+        text += &section(address).replace("\"eth1\"", "[\"elsewhere\", \"eth1\"]");
         if at < 2 {
-            text += &format!("group = \"pair\"\nprefer = {:?}\n", Network::Private.address(1));
+            text += &format!("group = \"pair\"\n{}", prefer(1));
         }
     }
     text += &format!("[placement]\nreturn-home = {return_home}\nreturn-home-after = \"2s\"\n");
@@ -69,9 +81,9 @@ fn write(bed: &Testbed, text: &str) {
 }
 
 fn shell(bed: &Testbed, node: usize, script: &str) -> String {
-    let output = bed.command(node, "sh").unwrap().args(["-c", script]).output().unwrap();
-    assert!(output.status.success(), "{script}: {output:?}");
-    String::from_utf8(output.stdout).unwrap()
+    let said = bed.shell(node, script).unwrap();
+    assert!(said.ok(), "{script}: {said:?}");
+    said.out
 }
 
 /// Whether the first two addresses, which are a group, are where they prefer to be.
@@ -139,22 +151,21 @@ fn one_file_makes_a_cluster_whose_checks_move_addresses() {
     served_by(&client, &OTHERS);
 
     // An interface that comes after the start is used.
-    let standin = env!("CARGO_BIN_EXE_standin");
     shell(&bed, 1, "ip link set eth1 down && ip link add elsewhere type veth peer name end");
     shell(&bed, 1, "ip link set end up && ip link set elsewhere up");
-    let come = format!("{standin} move {} 1", bed.addresses()[5]);
+    let come = format!("{STANDIN} move {} 1", bed.addresses()[5]);
     let is_there =
         || shell(&bed, 1, &format!("{come} >&2; ip address show dev elsewhere")).contains(" 10.78.1.");
     wait(LIMIT, is_there, || shell(&bed, 1, "ip address"));
     shell(&bed, 1, "ip link del elsewhere && ip link set eth1 up");
     served_by(&client, &OTHERS);
-    shell(&bed, 1, &format!("until {standin} status; do sleep 0.1; done"));
+    shell(&bed, 1, &format!("until {STANDIN} status; do sleep 0.1; done"));
 
     // A group moves as one, and its record says why.
-    shell(&bed, 0, &format!("{standin} move {} 1", bed.addresses()[0]));
+    shell(&bed, 0, &format!("{STANDIN} move {} 1", bed.addresses()[0]));
     sleep(Duration::from_secs(4));
     for node in ALL {
-        let said = shell(&bed, node, &format!("{standin} why {}", bed.addresses()[1]));
+        let said = shell(&bed, node, &format!("{STANDIN} why {}", bed.addresses()[1]));
         assert!(said.ends_with("moved by hand\n"), "{said}");
     }
 
@@ -164,7 +175,7 @@ fn one_file_makes_a_cluster_whose_checks_move_addresses() {
     fs::write(bed.folder(2).join("etc/standin.toml"), format!("{begin}[placement]{end}")).unwrap();
     shell(&bed, 2, "kill -HUP $(cat /run/standin/standind.pid)");
     sleep(Duration::from_secs(2));
-    let said = shell(&bed, 0, &format!("{standin} status --json || true"));
+    let said = shell(&bed, 0, &format!("{STANDIN} status --json || true"));
     let status: serde_json::Value = serde_json::from_str(&said).unwrap();
     let problems = ["its file lacks addresses that another node's has"];
     assert_eq!(status["nodes"][2]["problems"], serde_json::json!(problems), "{said}");
@@ -182,15 +193,8 @@ fn one_file_makes_a_cluster_whose_checks_move_addresses() {
 #[test]
 fn hosts_come_and_go_without_an_outage() {
     let Some(bed) = hosts("toml-hosts", 6) else { return };
-    let interface = Network::Public.interface();
-    let address =
-        |one: &Ipv4Addr| format!("[[address]]\naddress = \"{one}/16\"\ninterface = \"{interface}\"\n");
-    let addresses: String = bed.addresses()[..6].iter().map(address).collect();
-    let file = |nodes: &[usize]| {
-        let nodes: Vec<_> =
-            nodes.iter().map(|&node| format!("'{}'", Network::Private.address(node))).collect();
-        format!("nodes = [{}]\n{addresses}", nodes.join(", "))
-    };
+    let addresses: String = bed.addresses()[..6].iter().map(section).collect();
+    let file = |nodes: &[usize]| nodes_line(nodes) + &addresses;
     let (client, observer) =
         (Client::asking(&bed, &bed.addresses()[..6]).unwrap(), Observer::start(&bed).unwrap());
     let five = [0, 1, 2, 3, 4];
@@ -199,10 +203,9 @@ fn hosts_come_and_go_without_an_outage() {
     served_by(&client, &five);
     sleep(Duration::from_secs(3));
     let begin = Instant::now();
-    let standin = env!("CARGO_BIN_EXE_standin");
     for nodes in [&[2, 0, 1][..], &[3, 4, 5]] {
         write(&bed, &file(nodes));
-        let reload = |node: &usize| shell(&bed, *node, &format!("{standin} reload"));
+        let reload = |node: &usize| shell(&bed, *node, &format!("{STANDIN} reload"));
         let said: Vec<String> =
             five.iter().filter(|node| nodes.contains(node) || **node < 3).map(reload).collect();
         assert!(
@@ -220,9 +223,7 @@ fn hosts_come_and_go_without_an_outage() {
         let list = || shell(&bed, nodes[0], "cat /var/lib/standin/nodes");
         wait(LIMIT.saturating_sub(begin.elapsed()), || nodes.iter().all(|&node| in_force(node)), list);
     }
-    let (address, worst) = client.worst_gap(&bed.addresses()[..6], begin, Instant::now()).unwrap();
-    assert!(worst.length() < Duration::from_secs(2), "{address} was out: {worst:?}");
-    println!("{address}: {:?}", worst.length());
+    println!("worst outage {:?}", out_less_than(&client, begin, Duration::from_secs(2)));
     // The last loss that a majority of three survives.
     bed.kill_all(4).unwrap();
     served_by_any(&client, &[3, 5], LIMIT);
@@ -233,11 +234,8 @@ fn hosts_come_and_go_without_an_outage() {
 #[test]
 fn an_address_goes_to_a_host_whose_kernel_takes_it() {
     let Some(bed) = hosts("toml-six", NODES) else { return };
-    let nodes: Vec<String> =
-        ALL.iter().map(|&node| format!("{:?}", Network::Private.address(node))).collect();
-    let address = format!("address = \"fd89:1::10/64\"\ninterface = \"{}\"", Network::Public.interface());
-    let home = Network::Private.address(0);
-    write(&bed, &format!("nodes = [{}]\n[[address]]\n{address}\nprefer = {home:?}\n", nodes.join(", ")));
+    let address = "[[address]]\naddress = \"fd89:1::10/64\"\ninterface = \"eth1\"\n";
+    write(&bed, &(nodes_line(&ALL) + address + &prefer(0)));
     shell(&bed, 0, &format!("echo 1 >/proc/sys/net/ipv6/conf/{}/disable_ipv6", Network::Public.interface()));
     bed.start_all().unwrap();
     let has_it = |&node: &usize| shell(&bed, node, "ip -6 address").contains("fd89:1::10/");
@@ -271,8 +269,7 @@ fn of_two_hosts_one_serves_all() {
     let begin = Instant::now();
     bed.cable(0, Network::Public, false).unwrap();
     served_by(&client, &[1]);
-    let (address, worst) = client.worst_gap(bed.addresses(), begin, Instant::now()).unwrap();
-    println!("{address}: {:?}", worst.length());
-    assert!(worst.length() > Duration::from_secs(2), "the port forwards at once");
-    assert!(worst.length() < Duration::from_secs(10), "{address} was out: {worst:?}");
+    let worst = out_less_than(&client, begin, Duration::from_secs(10));
+    println!("worst outage {worst:?}");
+    assert!(worst > Duration::from_secs(2), "the port forwards at once");
 }

@@ -8,15 +8,12 @@ use serde_json::Value;
 use standin_testbed::{Client, Network, Testbed};
 
 use super::common::bed::{log, wait};
-use super::{ALL, LIMIT, NODES, hosts, served_by, shell, write};
-
-const STANDIN: &str = env!("CARGO_BIN_EXE_standin");
+use super::{ALL, LIMIT, NODES, STANDIN, hosts, nodes_line, prefer, section, served_by, shell, write};
 
 /// Runs `standin` on node 0: what it prints, and its exit status.
 fn standin(bed: &Testbed, arguments: &str) -> (String, i32) {
-    let output = bed.command(0, "sh").unwrap().args(["-c", &format!("{STANDIN} {arguments} 2>&1")]).output();
-    let output = output.unwrap();
-    (String::from_utf8(output.stdout).unwrap(), output.status.code().unwrap())
+    let said = bed.shell(0, &format!("{STANDIN} {arguments} 2>&1")).unwrap();
+    (said.out, said.status)
 }
 
 /// Waits until `standin status` tells of a trouble and exits with 1, and what monitoring is told besides.
@@ -39,11 +36,8 @@ fn why(bed: &Testbed, address: Ipv4Addr, wanted: &str) {
         let told: Value = serde_json::from_str(&standin(bed, &format!("why {address} --json")).0).unwrap();
         Some(told["moves"].as_array()?.last()?["why"].as_str()?.to_owned())
     };
-    wait(
-        LIMIT,
-        || last().is_some_and(|why| why.contains(wanted)),
-        || format!("{:?} and not {wanted:?}", last()),
-    );
+    let instead = || format!("{:?} and not {wanted:?}", last());
+    wait(LIMIT, || last().is_some_and(|why| why.contains(wanted)), instead);
 }
 
 #[test]
@@ -51,22 +45,12 @@ fn an_operator_is_told_what_is_out_while_it_is_and_why() {
     // The last host is no node: a device in the same network.
     let Some(bed) = hosts("toml-told", NODES + 1) else { return };
     let device = NODES;
-    let nodes = ALL.map(|node| format!("\"{}\"", Network::Private.address(node))).join(", ");
     let interface = Network::Public.interface();
     let addresses = &bed.addresses()[..NODES];
-    let sections: String = addresses
-        .iter()
-        .zip(ALL)
-        .map(|(address, node)| {
-            let home = Network::Private.address(node);
-            format!(
-                "[[address]]\naddress = \"{address}/16\"\ninterface = \"{interface}\"\nprefer = \"{home}\"\n"
-            )
-        })
-        .collect();
+    let sections = ALL.map(|node| section(&addresses[node]) + &prefer(node)).concat();
     let check = "[[check]]\nname = \"web\"\ncommand = \"test ! -e /run/sick || { echo disk full; exit 3; }\"\nevery = \"300ms\"\n";
     let home = "[placement]\nreturn-home = true\nreturn-home-after = \"1s\"\n";
-    let file = format!("nodes = [{nodes}]\n{sections}{home}{check}");
+    let file = nodes_line(&ALL) + &sections + home + check;
     write(&bed, &file);
     let client = Client::asking(&bed, addresses).unwrap();
     ALL.iter().for_each(|&node| bed.start(node).unwrap());

@@ -4,24 +4,15 @@ use std::time::{Duration, Instant};
 
 use standin_testbed::{Client, Network, Testbed};
 
-use super::common::bed::{served_by_any, wait};
-use super::{ALL, LIMIT, NODES, hosts, served_by, shell, write};
+use super::common::bed::{out_less_than, served_by_any, wait};
+use super::{ALL, LIMIT, NODES, STANDIN, hosts, nodes_line, prefer, section, served_by, shell, write};
 
 const COMMANDS: [&str; 5] = ["start", "fit", "unfit", "address-up", "address-down"];
 
 /// One address wants to be on node 1 and brings a route, a rule and a label along. `more`: options of its own.
 fn file(bed: &Testbed, more: &str) -> String {
-    let nodes = ALL.map(|node| format!("{:?}", Network::Private.address(node))).join(", ");
-    let mut text = format!("nodes = [{nodes}]\n");
-    for (at, address) in bed.addresses()[..3].iter().enumerate() {
-        text += &format!(
-            "[[address]]\naddress = \"{address}/16\"\ninterface = \"{}\"\n",
-            Network::Public.interface()
-        );
-        if at == 0 {
-            text += &format!("prefer = {:?}\n{more}\n", Network::Private.address(1));
-        }
-    }
+    let [first, second, third] = [0, 1, 2].map(|at| section(&bed.addresses()[at]));
+    let mut text = format!("{}{first}{}{more}\n{second}{third}", nodes_line(&ALL), prefer(1));
     text += "[[check]]\nname = \"daemon\"\nprocess = \"servant\"\n";
     text += "[[check]]\nname = \"base\"\ncommand = \"test ! -e /run/sick\"\nif-down = \"serve-last\"\n[commands]\n";
     let command =
@@ -58,13 +49,8 @@ fn what_comes_with_an_address_follows_it_and_a_stopped_service_costs_seconds() {
     shows(&bed, 1, "ip route", "blackhole 198.51.100.0/24", true);
 
     // What something else removes is put on again.
-    shell(
-        &bed,
-        1,
-        &format!(
-            "ip route flush table 100; ip rule del from {home} table 100; ip route del blackhole 198.51.100.0/24"
-        ),
-    );
+    let remove = format!("ip route flush table 100; ip rule del from {home} table 100");
+    shell(&bed, 1, &format!("{remove}; ip route del blackhole 198.51.100.0/24"));
     shows(&bed, 1, route, "default via 10.78.1.250", true);
     shows(&bed, 1, "ip rule", &rule, true);
     shows(&bed, 1, "ip route", "blackhole 198.51.100.0/24", true);
@@ -72,7 +58,7 @@ fn what_comes_with_an_address_follows_it_and_a_stopped_service_costs_seconds() {
     // A reload changes all of it.
     write(&bed, &file(&bed, &with("10.78.1.251", "new")));
     for node in ALL {
-        shell(&bed, node, &format!("{} reload", env!("CARGO_BIN_EXE_standin")));
+        shell(&bed, node, &format!("{STANDIN} reload"));
     }
     shows(&bed, 1, route, "default via 10.78.1.251", true);
     shows(&bed, 1, "ip address", &format!("{interface}:new"), true);
@@ -86,16 +72,8 @@ fn what_comes_with_an_address_follows_it_and_a_stopped_service_costs_seconds() {
     println!("noticed and moved after {:?}, out for {:?}", begin.elapsed(), outage.length());
     shows(&bed, 1, "ip -4 route show table all; ip -4 rule", "100", false);
     shows(&bed, 1, "cat /run/commands", ": check daemon is down: no such process runs", true);
-    shows(
-        &bed,
-        1,
-        "cat /run/commands",
-        &format!(
-            "address-down {home}: node {} was unhealthy",
-            Network::Private.address(1).replace("/24", "")
-        ),
-        true,
-    );
+    let node = Network::Private.address(1).replace("/24", "");
+    shows(&bed, 1, "cat /run/commands", &format!("address-down {home}: node {node} was unhealthy"), true);
     shows(&bed, 1, "cat /run/commands", "start : the daemon has started\nfit : node ", true);
 
     // A check that lets nodes serve on fails on all of them.
@@ -103,14 +81,12 @@ fn what_comes_with_an_address_follows_it_and_a_stopped_service_costs_seconds() {
     for node in ALL {
         shell(&bed, node, "touch /run/sick");
     }
-    let standin = env!("CARGO_BIN_EXE_standin");
     let says = "check base is down, so this node serves only what no other can";
-    shows(&bed, 0, &format!("{standin} status || true"), says, true);
+    shows(&bed, 0, &format!("{STANDIN} status || true"), says, true);
     shows(&bed, 2, "cat /run/standin/checks.json", "\"name\":\"base\",\"up\":false", true);
     std::thread::sleep(Duration::from_secs(2));
     served_by_any(&client, &[0, 2], LIMIT);
-    let (address, outage) = client.worst_gap(&bed.addresses()[..3], begin, Instant::now()).unwrap();
-    assert!(outage.length() < Duration::from_secs(2), "{address} was out: {outage:?}");
+    out_less_than(&client, begin, Duration::from_secs(2));
 
     // Nothing is left of a daemon that is killed.
     let holder = client.answers(home).unwrap();

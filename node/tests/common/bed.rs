@@ -45,6 +45,15 @@ fn served(client: &Client, nodes: &[usize], limit: Duration, each: bool) {
     }
 }
 
+/// No address that the client asks for was out for as long as `limit`, from a time on; the longest that one was.
+#[track_caller]
+pub(crate) fn out_less_than(client: &Client, since: Instant, limit: Duration) -> Duration {
+    let asked: Vec<Ipv4Addr> = client.all().into_iter().map(|(address, _)| address).collect();
+    let (address, worst) = client.worst_gap(&asked, since, Instant::now()).expect("there are addresses");
+    assert!(worst.length() < limit, "{address} was out for {:?}", worst.length());
+    worst.length()
+}
+
 /// Waits until something is so; after the limit the test fails with what `instead` says.
 #[track_caller]
 pub(crate) fn wait(limit: Duration, is_so: impl Fn() -> bool, instead: impl Fn() -> String) {

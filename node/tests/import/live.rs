@@ -8,7 +8,7 @@ use standin_testbed::{
     Client, Network, Options, Program, Published, Testbed, has_keepalived, test_has, usable,
 };
 
-use super::common::bed::{served_by_any, standind, unique};
+use super::common::bed::{out_less_than, served_by_any, standind, unique};
 
 /// A busy machine is no failure.
 const LIMIT: Duration = Duration::from_secs(60);
@@ -71,7 +71,6 @@ fn a_live_pair_moves_over_without_a_lost_answer() {
         served_by_any(&client, &[1], LIMIT);
         sleep(Duration::from_secs(3));
     }
-    let gap = client.worst_gap(&all, begin, Instant::now()).unwrap().1.length();
     // A busy machine is silent for a moment, too.
-    assert!(gap < Duration::from_millis(500), "{gap:?}");
+    out_less_than(&client, begin, Duration::from_millis(500));
 }
