@@ -1,6 +1,7 @@
 //! Clusters in test mode: three nodes on 127.0.0.1 to 127.0.0.3, in a network of their own, each
 //! `standind` or the stock daemon, driven by the stock tool.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -31,9 +32,9 @@ pub(crate) enum Program {
 #[derive(Debug)]
 pub(crate) struct Cluster {
     folder: Folder,
-    programs: Vec<Program>,
+    programs: [Program; 3],
     /// What ours are started with.
-    arguments: Vec<String>,
+    arguments: &'static [&'static str],
 }
 
 impl Cluster {
@@ -45,7 +46,7 @@ impl Cluster {
         assert!(Path::new(STOCK).exists(), "Debian's package `ctdb` is needed for this test");
         enter_new();
         ip("link set lo up");
-        let cluster = Self { folder: Folder::new(name), programs: programs.to_vec(), arguments: Vec::new() };
+        let cluster = Self { folder: Folder::new(name), programs, arguments: &[] };
         for node in 0..programs.len() {
             cluster.prepare(node);
         }
@@ -80,8 +81,8 @@ impl Cluster {
     }
 
     /// Our daemons are started with these arguments.
-    pub(crate) fn ours_with(mut self, arguments: &[&str]) -> Self {
-        self.arguments = arguments.iter().map(|&argument| argument.to_owned()).collect();
+    pub(crate) fn ours_with(mut self, arguments: &'static [&'static str]) -> Self {
+        self.arguments = arguments;
         self
     }
 
@@ -127,7 +128,7 @@ impl Cluster {
     /// If it does not.
     pub(crate) fn start(&self, node: usize) {
         let (program, arguments) = match self.programs[node] {
-            Program::Ours => (self.folder.daemon_named("ctdbd"), &self.arguments[..]),
+            Program::Ours => (self.folder.daemon_named("ctdbd"), self.arguments),
             Program::Stock => (PathBuf::from(STOCK), &[][..]),
         };
         let said =
@@ -190,6 +191,30 @@ impl Cluster {
         let mut command = self.command(node, Path::new("/usr/bin/timeout"));
         command.arg(PATIENCE.as_secs().to_string()).arg("ctdb").args(line.split_whitespace());
         command.env("CTDB_TIMEOUT", "50").output().expect("the tool runs").into()
+    }
+
+    /// The same for a command that has to succeed.
+    #[track_caller]
+    pub(crate) fn tell(&self, node: usize, line: &str) {
+        let said = self.tool(node, line);
+        assert_eq!(said.status, 0, "ctdb {line} on node {node}: {}{}", said.out, said.err);
+    }
+
+    /// The leader, as a node tells it.
+    pub(crate) fn leader(&self, asked: usize) -> Option<usize> {
+        self.tool(asked, "leader").out.trim().parse().ok()
+    }
+
+    /// Whether all of `asked` tell the same of six addresses: these nodes serve them, and each of these some.
+    pub(crate) fn is_served_by(&self, asked: &[usize], by: &[usize]) -> bool {
+        let tells =
+            |node| self.tool(node, "ip all").out.lines().skip(1).map(str::to_owned).collect::<Vec<_>>();
+        let told = tells(asked[0]);
+        let holders: BTreeSet<Option<usize>> =
+            told.iter().map(|line| line.rsplit(' ').next()?.parse().ok()).collect();
+        told.len() == 6
+            && holders == by.iter().copied().map(Some).collect()
+            && asked[1..].iter().all(|&node| tells(node) == told)
     }
 
     /// The generation, as a node tells it.

@@ -9,8 +9,8 @@ const STOCK: [usize; 2] = [1, 2];
 /// A recovery that we lead.
 fn recover(cluster: &Cluster) {
     let before = cluster.generation(1);
-    assert_eq!(cluster.tool(1, "leader").out.trim(), "0", "we lead");
-    assert_eq!(cluster.tool(2, "recover").status, 0);
+    assert_eq!(cluster.leader(1), Some(0), "we lead");
+    cluster.tell(2, "recover");
     cluster.wait("another generation", |it| it.is_well(1) && it.generation(1) != before);
 }
 
@@ -34,11 +34,6 @@ fn assert_holds(cluster: &Cluster, database: &str, wanted: &[(&str, &str)]) {
     }
 }
 
-fn ask(cluster: &Cluster, node: usize, line: &str) {
-    let said = cluster.tool(node, line);
-    assert_eq!(said.status, 0, "ctdb {line} on node {node}: {}{}", said.out, said.err);
-}
-
 #[test]
 fn databases_of_stock_nodes_survive_recoveries_led_by_standind() {
     let programs = [Program::Ours, Program::Stock, Program::Stock];
@@ -48,7 +43,7 @@ fn databases_of_stock_nodes_survive_recoveries_led_by_standind() {
     cluster.wait("we are up", |it| it.tool(0, "pnn").status == 0);
     cluster.start_others();
     for node in 0..3 {
-        ask(&cluster, node, "setvar RerecoveryTimeout 1");
+        cluster.tell(node, "setvar RerecoveryTimeout 1");
     }
     for (node, line) in [
         (1, "attach vol.tdb"),
@@ -56,22 +51,22 @@ fn databases_of_stock_nodes_survive_recoveries_led_by_standind() {
         (2, "attach repl.tdb replicated"),
         (2, "attach alone.tdb"),
     ] {
-        ask(&cluster, node, line);
+        cluster.tell(node, line);
     }
     // Whatever the key: a node that can say where its record is.
     for key in ["a", "b", "c", "d", "e", "f", "g", "h"] {
-        ask(&cluster, 1, &format!("writekey vol.tdb {key} {key}1"));
+        cluster.tell(1, &format!("writekey vol.tdb {key} {key}1"));
     }
     for key in ["b", "c", "d"] {
-        ask(&cluster, 2, &format!("writekey vol.tdb {key} {key}2"));
+        cluster.tell(2, &format!("writekey vol.tdb {key} {key}2"));
     }
     // Changed at its master, with no new sequence number, and deleted there.
-    ask(&cluster, 2, "writekey vol.tdb b b3");
-    ask(&cluster, 2, "deletekey vol.tdb d");
-    ask(&cluster, 2, "writekey alone.tdb x y");
-    ask(&cluster, 1, "pstore pers.tdb p one");
-    ask(&cluster, 2, "pstore pers.tdb q two");
-    ask(&cluster, 2, "pstore repl.tdb r three");
+    cluster.tell(2, "writekey vol.tdb b b3");
+    cluster.tell(2, "deletekey vol.tdb d");
+    cluster.tell(2, "writekey alone.tdb x y");
+    cluster.tell(1, "pstore pers.tdb p one");
+    cluster.tell(2, "pstore pers.tdb q two");
+    cluster.tell(2, "pstore repl.tdb r three");
     let volatile =
         [("a", "a1"), ("b", "b3"), ("c", "c2"), ("e", "e1"), ("f", "f1"), ("g", "g1"), ("h", "h1")];
     for _ in 0..2 {
@@ -86,7 +81,7 @@ fn databases_of_stock_nodes_survive_recoveries_led_by_standind() {
         assert_holds(&cluster, "repl.tdb", &[("r", "three")]);
     }
     // Programs go on: records move to where they are wanted.
-    ask(&cluster, 2, "writekey vol.tdb a a4");
+    cluster.tell(2, "writekey vol.tdb a a4");
     assert!(cluster.tool(1, "readkey vol.tdb a").out.contains("[a4]"));
     // One of them dies, the other goes on alone, and the first comes back with old data on disk.
     let before = cluster.generation(1);
@@ -95,8 +90,8 @@ fn databases_of_stock_nodes_survive_recoveries_led_by_standind() {
         it.generation(1) != before && !it.tool(1, "status").out.contains("RECOVERY")
     });
     assert!(cluster.tool(1, "readkey vol.tdb c").out.contains("[c2]"));
-    ask(&cluster, 1, "writekey vol.tdb c c5");
-    ask(&cluster, 1, "pstore pers.tdb s four");
+    cluster.tell(1, "writekey vol.tdb c c5");
+    cluster.tell(1, "pstore pers.tdb s four");
     cluster.start(2);
     cluster.wait("with the dead", |it| it.is_well(1));
     let volatile =
@@ -107,25 +102,14 @@ fn databases_of_stock_nodes_survive_recoveries_led_by_standind() {
     // We go, a stock node leads; we come back and follow. Nothing of it costs a record.
     cluster.kill(0);
     cluster.wait("a stock node leads", |it| {
-        let leads = it.tool(1, "leader").out;
-        ["1", "2"].contains(&leads.trim()) && !it.tool(1, "status").out.contains("RECOVERY")
+        matches!(it.leader(1), Some(1 | 2)) && !it.tool(1, "status").out.contains("RECOVERY")
     });
     assert_holds(&cluster, "vol.tdb", &volatile);
     cluster.start(0);
     cluster.wait("all are well", |it| it.is_well(1));
     assert_holds(&cluster, "vol.tdb", &volatile);
-    ask(&cluster, 1, "writekey vol.tdb h h6");
+    cluster.tell(1, "writekey vol.tdb h h6");
     assert!(cluster.tool(2, "readkey vol.tdb h").out.contains("[h6]"));
-}
-
-/// The node that serves each address, as a node tells it, is one of these, and each of these serves some.
-fn is_served_by(cluster: &Cluster, node: usize, by: &[usize]) -> bool {
-    let told = cluster.tool(node, "ip all").out;
-    let holders: Vec<_> = told.lines().skip(1).filter_map(|line| line.rsplit(' ').next()).collect();
-    let by: Vec<_> = by.iter().map(usize::to_string).collect();
-    holders.len() == 6
-        && holders.iter().all(|holder| by.iter().any(|node| node == holder))
-        && by.iter().all(|node| holders.contains(&node.as_str()))
 }
 
 /// Only the stock node can say where a record is.
@@ -140,21 +124,21 @@ fn clients_of_a_volatile_database_do_not_wait_for_standind() {
     cluster.start(0);
     cluster.wait("we are up", |it| it.tool(0, "pnn").status == 0);
     cluster.start_others();
-    cluster.wait("served by all", |it| it.is_well(1) && is_served_by(it, 1, &[0, 1, 2]));
-    assert_eq!(cluster.tool(1, "leader").out.trim(), "0", "we lead while there is nothing to recover");
-    ask(&cluster, 1, "attach vol.tdb");
-    ask(&cluster, 1, "attach pers.tdb persistent");
-    cluster.wait("the stock node leads", |it| it.tool(0, "leader").out.trim() == "1" && locates_alone(it));
+    cluster.wait("served by all", |it| it.is_well(1) && it.is_served_by(&[1], &[0, 1, 2]));
+    assert_eq!(cluster.leader(1), Some(0), "we lead while there is nothing to recover");
+    cluster.tell(1, "attach vol.tdb");
+    cluster.tell(1, "attach pers.tdb persistent");
+    cluster.wait("the stock node leads", |it| it.leader(0) == Some(1) && locates_alone(it));
     let keys = ["a", "b", "c", "d", "e", "f", "g", "h"];
     for key in keys {
-        ask(&cluster, 1, &format!("writekey vol.tdb {key} {key}1"));
+        cluster.tell(1, &format!("writekey vol.tdb {key} {key}1"));
     }
-    ask(&cluster, 1, "pstore pers.tdb p one");
+    cluster.tell(1, "pstore pers.tdb p one");
     // The leader does not miss a node that is no location master; the other of ours does.
     cluster.kill(2);
-    cluster.wait("served without the dead", |it| is_served_by(it, 1, &[0, 1]));
+    cluster.wait("served without the dead", |it| it.is_served_by(&[1], &[0, 1]));
     cluster.start(2);
-    cluster.wait("served by all again", |it| is_served_by(it, 1, &[0, 1, 2]));
+    cluster.wait("served by all again", |it| it.is_served_by(&[1], &[0, 1, 2]));
     // It may have been a location master until it heard of the databases.
     cluster.wait("the stock node alone says where records are", locates_alone);
     for key in keys {
@@ -162,10 +146,10 @@ fn clients_of_a_volatile_database_do_not_wait_for_standind() {
     }
     // The node that could recover the databases is gone: addresses are served all the same.
     cluster.kill(1);
-    cluster.wait("served by ours", |it| is_served_by(it, 0, &[0, 2]));
+    cluster.wait("served by ours", |it| it.is_served_by(&[0], &[0, 2]));
     cluster.start(1);
-    cluster.wait("all are well", |it| locates_alone(it) && is_served_by(it, 1, &[0, 1, 2]));
-    ask(&cluster, 1, "pstore pers.tdb p two");
+    cluster.wait("all are well", |it| locates_alone(it) && it.is_served_by(&[1], &[0, 1, 2]));
+    cluster.tell(1, "pstore pers.tdb p two");
 }
 
 #[test]
@@ -173,19 +157,19 @@ fn stock_nodes_use_databases_beside_standind_as_without_it() {
     let cluster = Cluster::new("in-use", [Program::Stock, Program::Stock, Program::Ours]);
     cluster.start_all();
     for node in 0..2 {
-        ask(&cluster, node, "setvar VacuumInterval 1");
+        cluster.tell(node, "setvar VacuumInterval 1");
         // The tool does not wait for so long: a node that does not answer makes it fail.
-        ask(&cluster, node, "setvar TraverseTimeout 600");
+        cluster.tell(node, "setvar TraverseTimeout 600");
     }
-    ask(&cluster, 0, "attach vol.tdb");
+    cluster.tell(0, "attach vol.tdb");
     let keys = ["a", "b", "c", "d", "e", "f"];
     for (node, key) in [0, 1].into_iter().cycle().zip(keys) {
-        ask(&cluster, node, &format!("writekey vol.tdb {key} {key}1"));
+        cluster.tell(node, &format!("writekey vol.tdb {key} {key}1"));
     }
     let walked = cluster.tool(1, "catdb vol.tdb");
     assert!(walked.status == 0 && walked.out.contains("Dumped 6 records"), "{walked:?}");
     for key in &keys[..3] {
-        ask(&cluster, 1, &format!("deletekey vol.tdb {key}"));
+        cluster.tell(1, &format!("deletekey vol.tdb {key}"));
     }
     let on_disk = |it: &Cluster, node| it.tool(node, "cattdb vol.tdb").out.matches("key(").count();
     let kept = |it: &Cluster| (0..2).all(|node| on_disk(it, node) <= 3);
@@ -193,13 +177,13 @@ fn stock_nodes_use_databases_beside_standind_as_without_it() {
 
     let backup = cluster.file("backup");
     let backup = backup.display();
-    ask(&cluster, 0, &format!("backupdb vol.tdb {backup}"));
-    ask(&cluster, 0, "writekey vol.tdb e e2");
-    ask(&cluster, 0, &format!("restoredb {backup}"));
+    cluster.tell(0, &format!("backupdb vol.tdb {backup}"));
+    cluster.tell(0, "writekey vol.tdb e e2");
+    cluster.tell(0, &format!("restoredb {backup}"));
     for node in 0..2 {
         let read = cluster.tool(node, "readkey vol.tdb e");
         assert!(read.out.contains("[e1]"), "{read:?}");
     }
-    ask(&cluster, 1, "wipedb vol.tdb");
+    cluster.tell(1, "wipedb vol.tdb");
     assert!(cluster.tool(0, "catdb vol.tdb").out.contains("Dumped 0 records"));
 }

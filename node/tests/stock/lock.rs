@@ -8,26 +8,22 @@ use nix::sys::signal::Signal;
 
 use super::cluster::{Cluster, Program};
 
-fn leader(cluster: &Cluster, asked: usize) -> Option<usize> {
-    cluster.tool(asked, "leader").out.trim().parse().ok()
-}
-
 #[test]
 fn a_leader_that_was_paused_keeps_the_lock_and_leads_on() {
     let cluster = Cluster::new("still", [Program::Ours; 3]);
     let lock = cluster.file("lock");
     cluster.lock(&lock.display().to_string());
     cluster.start_all();
-    let before = leader(&cluster, 0).expect("a leader");
+    let before = cluster.leader(0).expect("a leader");
     let other = (before + 1) % 3;
     let first = cluster.generation(other);
     cluster.signal(before, Signal::SIGSTOP);
     // Twice the leader timeout: the others miss it, and cannot have the lock.
     sleep(Duration::from_secs(11));
-    assert_eq!(leader(&cluster, other), None, "no leader without the lock");
+    assert_eq!(cluster.leader(other), None, "no leader without the lock");
     cluster.signal(before, Signal::SIGCONT);
     cluster.wait("well again", |it| it.is_well(0) && it.generation(other) != first);
-    assert_eq!(leader(&cluster, other), Some(before), "the lock was held all the time");
+    assert_eq!(cluster.leader(other), Some(before), "the lock was held all the time");
 }
 
 #[test]
@@ -48,6 +44,6 @@ fn the_cluster_lock_can_be_a_command() {
     let lock = cluster.file("lock");
     cluster.lock(&format!("!/usr/libexec/ctdb/ctdb_mutex_fcntl_helper {}", lock.display()));
     cluster.start_all();
-    assert!(leader(&cluster, 0).is_some());
-    assert_eq!(cluster.tool(0, "getreclock").status, 0);
+    assert!(cluster.leader(0).is_some());
+    cluster.tell(0, "getreclock");
 }

@@ -1,7 +1,5 @@
 //! The stock tool, command by command: three nodes of ours print what three stock ones print.
 
-use std::collections::BTreeMap;
-
 use standin_testbed::CommandOutput;
 
 use super::cluster::{Cluster, Program};
@@ -176,10 +174,8 @@ fn every_command_prints_what_it_prints_with_ctdbd() {
     let theirs = std::thread::spawn(|| transcript([Program::Stock; 3], "tool-stock"));
     let ours = transcript([Program::Ours; 3], "tool-ours");
     let theirs = theirs.join().expect("the stock daemons answer");
-    let mut differ = BTreeMap::new();
-    for (at, ((node, line, same), (ours, theirs))) in
-        COMMANDS.iter().zip(ours.iter().zip(&theirs)).enumerate()
-    {
+    let mut told = Vec::new();
+    for ((node, line, same), (ours, theirs)) in COMMANDS.iter().zip(ours.iter().zip(&theirs)) {
         let alike = match same {
             All => ours == theirs,
             ButNumbers => {
@@ -191,12 +187,8 @@ fn every_command_prints_what_it_prints_with_ctdbd() {
             Status => ours.status == theirs.status,
         };
         if !alike {
-            differ.insert(
-                at,
-                format!("ctdb {line} (node {node})\n--- ours\n{ours:?}\n--- ctdbd's\n{theirs:?}"),
-            );
+            told.push(format!("ctdb {line} (node {node})\n--- ours\n{ours:?}\n--- ctdbd's\n{theirs:?}"));
         }
     }
-    let told: Vec<_> = differ.into_values().collect();
     assert!(told.is_empty(), "{} of {} commands differ:\n{}", told.len(), COMMANDS.len(), told.join("\n\n"));
 }
