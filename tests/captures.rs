@@ -2,6 +2,8 @@
 //! same bytes, packet by packet and payload by payload. Nothing is excused: in all of them the
 //! holes of the C structures are zero, as ours are.
 
+mod recordings;
+
 use std::ops::ControlFlow;
 
 use serde_json::{Value, json};
@@ -14,16 +16,17 @@ use standin_core::ctdb::wire::{
     encode_message, encode_reply, encode_request,
 };
 
+use self::recordings::{hex, of_ctdb};
+
 #[test]
 fn every_recorded_packet_decodes_to_its_fields_and_encodes_to_its_bytes() {
-    let captures = captures();
     let mut packets = 0;
     let mut payloads = 0;
     for part in ["client_daemon", "node_node"] {
         let mut last_request = None;
-        for entry in list(&captures[part]) {
-            let name = text(&entry["name"]);
-            let frame = unhex(text(&entry["hex"]));
+        for entry in &of_ctdb(part) {
+            let name = entry["name"].as_str().unwrap();
+            let frame = recordings::bytes(entry);
             let pdu = Pdu::decode(&frame).unwrap_or_else(|error| panic!("{name}: {error}"));
             let asked = match pdu.body {
                 Body::ControlRequest(request) => {
@@ -245,9 +248,7 @@ fn interfaces(interfaces: &[Interface]) -> Vec<Value> {
 
 #[test]
 fn recorded_packets_survive_any_cut_of_their_stream() {
-    let captures = captures();
-    let frames: Vec<_> =
-        list(&captures["node_node"]).iter().map(|entry| unhex(text(&entry["hex"]))).collect();
+    let frames: Vec<_> = of_ctdb("node_node").iter().map(recordings::bytes).collect();
     let stream = frames.concat();
     for size in [1, 7, 40, 1448, stream.len()] {
         let mut buffer = FrameBuffer::<NodeFraming>::new();
@@ -266,12 +267,11 @@ fn recorded_packets_survive_any_cut_of_their_stream() {
 
 #[test]
 fn every_recorded_event_packet_decodes_to_its_fields_and_encodes_to_its_bytes() {
-    let captures = captures();
-    let packets = list(&captures["eventd"]);
+    let packets = of_ctdb("eventd");
     assert_eq!(packets.len(), 8);
-    for entry in packets {
-        let name = text(&entry["name"]);
-        let bytes = unhex(text(&entry["hex"]));
+    for entry in &packets {
+        let name = entry["name"].as_str().unwrap();
+        let bytes = recordings::bytes(entry);
         let (fields, encoded) = if name.ends_with(".request") {
             let packet = EventPacket::<EventRequest>::from_bytes(&bytes).unwrap();
             (event_request_shape(&packet), packet.to_bytes())
@@ -341,33 +341,12 @@ fn opcode_named(name: &str) -> Opcode {
     (0..1000).map(Opcode).find(|opcode| opcode.name() == Some(&rest[..end])).expect(name)
 }
 
-fn captures() -> Value {
-    serde_json::from_str(include_str!("captures/ctdb-golden.json")).unwrap()
-}
-
-fn list(value: &Value) -> &[Value] {
-    value.as_array().unwrap()
-}
-
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap()
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 fn hex32(number: u32) -> String {
     format!("0x{number:08x}")
 }
 
 fn hex64(number: u64) -> String {
     format!("0x{number:016x}")
-}
-
-fn unhex(text: &str) -> Vec<u8> {
-    let digit = |digit: u8| char::from(digit).to_digit(16).unwrap() as u8;
-    text.as_bytes().chunks_exact(2).map(|pair| digit(pair[0]) << 4 | digit(pair[1])).collect()
 }
 
 /// The tunables in CTDB's order.

@@ -1,6 +1,8 @@
 //! Recorded packets of real Redis nodes decode to what was recorded beside them, and re-encode to
 //! the same bytes; a real `nodes.conf` reads and prints as it is.
 
+mod recordings;
+
 use serde_json::{Value, json};
 use standin_core::bytes::FrameBuffer;
 use standin_core::gossip::nodes_conf::NodesConf;
@@ -11,13 +13,14 @@ use standin_core::gossip::wire::{
     push_publish, push_update,
 };
 
+use self::recordings::{hex, of_redis};
+
 #[test]
 fn every_recorded_packet_decodes_to_its_fields_and_encodes_to_its_bytes() {
-    let captures: Value = serde_json::from_str(include_str!("captures/redis-golden.json")).unwrap();
     let mut seen = Vec::new();
-    for recorded in captures["packets"].as_array().unwrap() {
+    for recorded in &of_redis() {
         let name = recorded["name"].as_str().unwrap();
-        let frame = unhex(recorded["hex"].as_str().unwrap());
+        let frame = recordings::bytes(recorded);
         assert_eq!(recorded["length"], frame.len(), "{name}");
         let packet = Packet::read(&frame).unwrap_or_else(|why| panic!("{name}: {why}"));
         assert_eq!(fields(&packet, frame.len()), recorded["decoded"], "{name}");
@@ -30,10 +33,7 @@ fn every_recorded_packet_decodes_to_its_fields_and_encodes_to_its_bytes() {
 
 #[test]
 fn the_recorded_packets_are_a_stream() {
-    let captures: Value = serde_json::from_str(include_str!("captures/redis-golden.json")).unwrap();
-    let frames: Vec<_> =
-        captures["packets"].as_array().unwrap().iter().map(|recorded| &recorded["hex"]).collect();
-    let frames: Vec<_> = frames.iter().map(|hex| unhex(hex.as_str().unwrap())).collect();
+    let frames: Vec<_> = of_redis().iter().map(recordings::bytes).collect();
     let stream = frames.concat();
     let mut buffer = FrameBuffer::<Bus>::new();
     let mut read = Vec::new();
@@ -192,13 +192,4 @@ fn ranges(slots: &Bitmap<'_>) -> Value {
 
 fn text(bytes: &[u8]) -> &str {
     std::str::from_utf8(bytes).unwrap()
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-fn unhex(text: &str) -> Vec<u8> {
-    let digit = |digit: u8| char::from(digit).to_digit(16).unwrap() as u8;
-    text.as_bytes().chunks_exact(2).map(|pair| digit(pair[0]) << 4 | digit(pair[1])).collect()
 }

@@ -4,4 +4,6 @@
 mod hostile_members;
 mod persistence;
 mod recorded_packets;
+#[path = "../recordings.rs"]
+mod recordings;
 mod test_node;

@@ -11,6 +11,7 @@ use standin_core::gossip::wire::{Body, Kind, PAUSED, Packet};
 use standin_core::machine::LinkId;
 use standin_core::time::Duration;
 
+use super::recordings;
 use super::test_node::TestNode;
 
 /// The cluster at epoch 20, as its receiver would have saved it.
@@ -29,15 +30,12 @@ struct Golden(Vec<Value>);
 
 impl Golden {
     fn load() -> Self {
-        let file: Value = serde_json::from_str(include_str!("../captures/redis-golden.json")).unwrap();
-        Self(file["packets"].as_array().unwrap().clone())
+        Self(recordings::of_redis())
     }
 
     /// A packet by its number.
     fn bytes(&self, number: u64) -> Vec<u8> {
-        let packet = self.0.iter().find(|packet| packet["n"] == number).unwrap();
-        let hex = packet["hex"].as_str().unwrap();
-        (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap()).collect()
+        recordings::bytes(self.0.iter().find(|packet| packet["n"] == number).unwrap())
     }
 
     /// The whole name that begins like this.

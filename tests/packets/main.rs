@@ -5,6 +5,8 @@ mod database_recovery;
 mod invalid_requests;
 mod nodes_files;
 mod recorded_packets;
+#[path = "../recordings.rs"]
+mod recordings;
 mod recovery_steps;
 mod stock_leader;
 mod test_cluster;

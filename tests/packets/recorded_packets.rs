@@ -6,6 +6,7 @@
 
 use std::mem::discriminant;
 
+use crate::recordings;
 use crate::test_cluster::client::Client;
 use crate::test_cluster::{SECOND, TestCluster};
 use serde_json::Value;
@@ -81,15 +82,11 @@ impl Packet {
 
 /// The recorded packets of one part.
 fn recorded(part: &str) -> Vec<Packet> {
-    let captures: Value = serde_json::from_str(include_str!("../captures/ctdb-golden.json")).unwrap();
     let packet = |entry: &Value| {
         let text = |field: &str| entry[field].as_str().unwrap().to_owned();
-        let digit = |digit: u8| char::from(digit).to_digit(16).unwrap() as u8;
-        let digits = text("hex").into_bytes();
-        let bytes = digits.chunks_exact(2).map(|pair| digit(pair[0]) << 4 | digit(pair[1])).collect();
-        Packet { name: text("name"), direction: text("direction"), bytes }
+        Packet { name: text("name"), direction: text("direction"), bytes: recordings::bytes(entry) }
     };
-    captures[part].as_array().unwrap().iter().map(packet).collect()
+    recordings::of_ctdb(part).iter().map(packet).collect()
 }
 
 /// Three nodes that serve the recording's addresses.

@@ -1,0 +1,29 @@
+//! The packets of real peers in `captures/`, for the test programs that read them.
+#![allow(dead_code, reason = "each test program uses a part")]
+
+use serde_json::Value;
+
+/// The entries of one part of what was recorded of ctdbd.
+pub(crate) fn of_ctdb(part: &str) -> Vec<Value> {
+    entries(include_str!("captures/ctdb-golden.json"), part)
+}
+
+/// The packets that were recorded of Redis.
+pub(crate) fn of_redis() -> Vec<Value> {
+    entries(include_str!("captures/redis-golden.json"), "packets")
+}
+
+fn entries(file: &str, part: &str) -> Vec<Value> {
+    let mut file: Value = serde_json::from_str(file).unwrap();
+    serde_json::from_value(file[part].take()).unwrap()
+}
+
+/// An entry's packet.
+pub(crate) fn bytes(entry: &Value) -> Vec<u8> {
+    let hex = entry["hex"].as_str().unwrap();
+    (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap()).collect()
+}
+
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
