@@ -4,19 +4,25 @@
 //! With `STANDIN_RECORD=1` the installed redis-server is asked anew first, on loopback ports 7999
 //! and 17999, and the file is rewritten. Ids that Redis drew itself stand as `<me>`.
 
-use std::collections::BTreeMap;
+#[path = "gossip/test_node.rs"]
+#[expect(dead_code, reason = "the tests of the bus do more")]
+mod test_node;
+
 use std::fmt::Write as _;
 use std::io::{Read, Write};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
-use std::path::{Path, PathBuf};
+use std::net::{IpAddr, Ipv4Addr, TcpStream};
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
+use serde::Deserialize;
 use serde_json::Value;
+use standin_core::gossip::Config;
 use standin_core::gossip::config::Role;
-use standin_core::gossip::{CLIENTS, Config, Gossip};
-use standin_core::host::{Done, FileError, Job};
-use standin_core::machine::{Effect, Endpoint, Input, LinkId, LinkInput, Machine, Outbox};
-use standin_core::time::{Duration, Instant};
+use standin_core::machine::LinkId;
+use standin_core::time::Duration;
+use standin_testbed::test_network::wait_until;
+
+use self::test_node::TestNode;
 
 const PORT: u16 = 7999;
 const HOME: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
@@ -44,6 +50,7 @@ fn every_recorded_redis_reply_is_matched() {
 }
 
 /// A node in some state, and what it was asked.
+#[derive(Deserialize)]
 struct Scene {
     name: String,
     about: String,
@@ -54,22 +61,8 @@ struct Scene {
 }
 
 fn scenes() -> Vec<Scene> {
-    let file: Value = serde_json::from_str(&std::fs::read_to_string(FILE).unwrap()).unwrap();
-    let text = |value: &Value| value.as_str().unwrap().to_owned();
-    let scene = |scene: &Value| Scene {
-        name: text(&scene["name"]),
-        about: text(&scene["about"]),
-        nodes_conf: text(&scene["nodes_conf"]),
-        wait_ms: scene["wait_ms"].as_u64().unwrap(),
-        setup: scene["setup"].as_array().unwrap().iter().map(text).collect(),
-        asked: scene["asked"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .map(|pair| (text(&pair[0]), text(&pair[1])))
-            .collect(),
-    };
-    file["scenes"].as_array().unwrap().iter().map(scene).collect()
+    let mut file: Value = serde_json::from_slice(&std::fs::read(FILE).unwrap()).unwrap();
+    serde_json::from_value(file["scenes"].take()).unwrap()
 }
 
 /// Words as an array of bulk strings; `""` is an empty one.
@@ -80,71 +73,28 @@ fn request(line: &str) -> Vec<u8> {
     bytes.into_bytes()
 }
 
-/// Our node with one client, everything it asks for granted.
+/// Our node with one client.
 struct Ours {
-    node: Gossip,
-    out: Outbox<Gossip>,
-    now: Instant,
-    nodes_conf: String,
-    told: BTreeMap<LinkId, Vec<u8>>,
+    node: TestNode,
+    client: LinkId,
 }
-
-const CLIENT: LinkId = LinkId(1);
 
 impl Ours {
     fn new(scene: &Scene) -> Self {
         let config =
             Config { role: Role::Register, node_timeout: Duration::from_secs(60), ..Config::new(HOME, PORT) };
-        let mut ours = Self {
-            node: Gossip::new(config, 1),
-            out: Outbox::new(),
-            now: Instant(1_000_000),
-            nodes_conf: scene.nodes_conf.clone(),
-            told: BTreeMap::new(),
-        };
-        ours.input(Input::Wake);
-        let end = |port| Endpoint::Tcp(SocketAddr::new(HOME, port));
-        let accepted =
-            LinkInput::Accepted { port: CLIENTS, from: end(50_000), local: end(PORT), peer_pid: None };
-        ours.input(Input::Link(CLIENT, accepted));
+        let mut node = TestNode::new(config, Some(&scene.nodes_conf[..]).filter(|file| !file.is_empty()));
+        let mut ours = Self { client: node.client(), node };
         scene.setup.iter().for_each(|line| drop(ours.ask(line)));
-        let end = ours.now + Duration::from_millis(scene.wait_ms);
-        while let Some(deadline) = ours.node.next_deadline().filter(|deadline| deadline.at <= end) {
-            ours.now = deadline.at;
-            ours.input(Input::Wake);
-        }
+        ours.node.pass(Duration::from_millis(scene.wait_ms));
         ours
     }
 
-    fn input(&mut self, input: Input<'_, Gossip>) {
-        self.node.handle(self.now, input, &mut self.out);
-        let mut answers: Vec<Input<'static, Gossip>> = Vec::new();
-        let mut effects = self.out.take();
-        for effect in effects.drain(..) {
-            match effect {
-                Effect::Start { job, what: Job::ReadFile { .. } } => {
-                    let file = self.nodes_conf.clone().into_bytes();
-                    let read = if file.is_empty() { Err(FileError::Missing) } else { Ok(file) };
-                    answers.push(Input::Job(job, Done::Read(read)));
-                }
-                Effect::Start { job, .. } => answers.push(Input::Job(job, Done::Wrote(Ok(())))),
-                Effect::Listen { port, on } => answers.push(Input::Port(port, Ok(on))),
-                Effect::Send { link, bytes } => self.told.entry(link).or_default().extend(bytes),
-                // It is alone in its cluster.
-                Effect::Dial { .. } | Effect::Close { .. } | Effect::Notice(_) => {}
-                other @ (Effect::Unlisten { .. } | Effect::Cancel { .. } | Effect::Exit { .. }) => {
-                    panic!("{other:?}")
-                }
-            }
-        }
-        self.out.restore(effects);
-        answers.into_iter().for_each(|answer| self.input(answer));
-    }
-
     fn ask(&mut self, line: &str) -> String {
-        self.input(Input::Link(CLIENT, LinkInput::Bytes(&request(line))));
-        let told = self.told.remove(&CLIENT).unwrap_or_default();
-        String::from_utf8(told).unwrap().replace(self.node.id().as_str(), "<me>")
+        self.node.bytes(self.client, &request(line));
+        assert_eq!(self.node.exit, None, "{line}");
+        let told = String::from_utf8(self.node.said(self.client).concat()).unwrap();
+        told.replace(self.node.machine.id().as_str(), "<me>")
     }
 }
 
@@ -170,21 +120,24 @@ impl Theirs {
             .stdout(Stdio::null())
             .spawn()
             .unwrap();
-        let mut tries = 0;
-        let client = loop {
-            match TcpStream::connect((HOME, PORT)) {
-                Ok(client) => break client,
-                Err(error) => assert!(tries < 50, "{error}"),
-            }
-            tries += 1;
-            std::thread::sleep(std::time::Duration::from_millis(100));
-        };
+        let mut client = None;
+        wait_until("redis-server listens", || {
+            client = TcpStream::connect((HOME, PORT)).ok();
+            client.is_some()
+        });
+        let client = client.unwrap();
         client.set_read_timeout(Some(std::time::Duration::from_millis(40))).unwrap();
-        let mut theirs = Self { server, client, dir, id: String::from("nobody's") };
-        theirs.id = theirs.ask("CLUSTER MYID").split("\r\n").nth(1).unwrap().to_owned();
+        let mut theirs = Self { server, client, dir, id: String::new() };
+        theirs.learn_id();
         scene.setup.iter().for_each(|line| drop(theirs.ask(line)));
         std::thread::sleep(std::time::Duration::from_millis(scene.wait_ms));
         theirs
+    }
+
+    /// Asks for its id: after a hard reset it has another.
+    fn learn_id(&mut self) {
+        self.id = String::from("nobody's");
+        self.id = self.ask("CLUSTER MYID").split("\r\n").nth(1).unwrap_or("nobody's").to_owned();
     }
 
     /// Everything that comes until nothing comes for a while.
@@ -215,7 +168,7 @@ fn record() {
         for (line, answer) in &mut scene.asked {
             *answer = theirs.ask(line);
             if line.starts_with("CLUSTER RESET") {
-                theirs.id = theirs.id_again();
+                theirs.learn_id();
             }
         }
     }
@@ -241,13 +194,5 @@ fn record() {
         );
     }
     file += "  ]\n}\n";
-    std::fs::write(Path::new(FILE), file).unwrap();
-}
-
-impl Theirs {
-    /// After a hard reset it has another.
-    fn id_again(&mut self) -> String {
-        self.id = String::from("nobody's");
-        self.ask("CLUSTER MYID").split("\r\n").nth(1).unwrap_or("nobody's").to_owned()
-    }
+    std::fs::write(FILE, file).unwrap();
 }

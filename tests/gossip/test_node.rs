@@ -1,6 +1,6 @@
 //! One gossip machine: its state file is kept, and tests play the other end of its connections.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr};
 
 use standin_core::gossip::{BUS, CLIENTS, Config, Gossip, Notice};
 use standin_core::host::{Done, Fact, FileError, Job};
@@ -29,6 +29,10 @@ pub(crate) struct TestNode {
 /// The time of day at the start: the day of the captures.
 const WALL: i64 = 1_795_293_000_000_000;
 
+fn loopback(port: u16) -> Endpoint {
+    Endpoint::Tcp((Ipv4Addr::LOCALHOST, port).into())
+}
+
 impl TestNode {
     /// A machine with this state file, listening; it has dialled no node yet.
     pub(crate) fn new(config: Config, file: Option<&str>) -> Self {
@@ -55,10 +59,7 @@ impl TestNode {
         let mut later: Vec<Input<'static, Gossip>> = Vec::new();
         for effect in self.out.take() {
             match effect {
-                Effect::Listen { port, .. } => {
-                    let at = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 1);
-                    later.push(Input::Port(port, Ok(Endpoint::Tcp(at))));
-                }
+                Effect::Listen { port, on } => later.push(Input::Port(port, Ok(on))),
                 Effect::Dial { link, to, .. } => self.dials.push((link, to)),
                 Effect::Send { link, bytes } => self.sent.push((link, bytes)),
                 Effect::Close { link, .. } => self.closed.push(link),
@@ -97,8 +98,7 @@ impl TestNode {
     fn accepted(&mut self, port: PortId) -> LinkId {
         let link = LinkId(self.next);
         self.next += 2;
-        let at = |port| Endpoint::Tcp(SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), port));
-        let (from, local) = (at(50_000), at(19_999));
+        let (from, local) = (loopback(50_000), loopback(19_999));
         self.input(Input::Link(link, LinkInput::Accepted { port, from, local, peer_pid: None }));
         link
     }
@@ -116,8 +116,7 @@ impl TestNode {
     /// Every dial so far succeeds.
     pub(crate) fn open_all(&mut self) {
         for (link, _) in std::mem::take(&mut self.dials) {
-            let local = Endpoint::Tcp(SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 40_000));
-            self.input(Input::Link(link, LinkInput::Opened { local }));
+            self.input(Input::Link(link, LinkInput::Opened { local: loopback(40_000) }));
         }
     }
 
