@@ -23,13 +23,6 @@ fn statistics(cluster: &mut TestCluster, client: Client) -> Statistics {
     *statistics
 }
 
-/// Asks with a server id; the status.
-fn register(cluster: &mut TestCluster, client: Client, data: &RequestData, srvid: SrvId) -> i32 {
-    let asked = cluster.ask_about(client, Pnn::CURRENT_NODE, data, ControlFlags::empty(), srvid);
-    cluster.run(SECOND / 100);
-    cluster.replies(client, asked)[0].status
-}
-
 fn words(cluster: &TestCluster, client: Client) -> Vec<Vec<u8>> {
     cluster.messages(client).into_iter().map(|(_, data)| data).collect()
 }
@@ -48,7 +41,7 @@ fn a_client_of_the_status_socket_asks_and_changes_nothing() {
         TestCluster::settled(&Config { status_socket: Some("status".into()), ..Config::default() });
     let (asks, listens) = (cluster.status_client(0), cluster.client(1));
     assert_eq!(cluster.call(asks, &RequestData::GetPnn).status, 0);
-    assert_eq!(register(&mut cluster, listens, &RequestData::RegisterSrvId, TOOL), 0);
+    assert_eq!(cluster.register(listens, &RequestData::RegisterSrvId, TOOL), 0);
     for opcode in (0..200).map(Opcode).chain([Opcode::NODE_REPORT, Opcode::DISABLE_NODE_FOR]) {
         // Questions without what they ask about go to no other node.
         let nodes = if opcode.only_asks() { &[Pnn::CURRENT_NODE][..] } else { &[Pnn::CURRENT_NODE, Pnn(1)] };
@@ -79,7 +72,7 @@ fn a_process_exists_while_it_is_connected_and_the_node_takes_part() {
     let exists = RequestData::ProcessExists(PROCESS);
     let listens = RequestData::CheckPidSrvId(PidSrvId { pid: PROCESS, srvid: TOOL });
     assert_eq!((ask(&mut cluster, &exists), ask(&mut cluster, &listens)), (0, -1));
-    assert_eq!(register(&mut cluster, other, &RequestData::RegisterSrvId, TOOL), 0);
+    assert_eq!(cluster.register(other, &RequestData::RegisterSrvId, TOOL), 0);
     assert_eq!((ask(&mut cluster, &exists), ask(&mut cluster, &listens)), (0, 0));
     cluster.hang_up(other);
     cluster.run(SECOND / 100);
@@ -155,7 +148,7 @@ fn memory_is_reported_to_the_asker_and_to_the_named_service() {
     let reply = cluster.call(client, &RequestData::DumpMemory);
     assert_eq!(reply.status, 0);
     assert!(is_report(&reply.data), "{reply:?}");
-    assert_eq!(register(&mut cluster, client, &RequestData::RegisterSrvId, TOOL), 0);
+    assert_eq!(cluster.register(client, &RequestData::RegisterSrvId, TOOL), 0);
     for to in [1, 0] {
         let asked = SrvIdMessage { pnn: Pnn(1), srvid: TOOL };
         cluster.say(client, Pnn(to), &MessageData::MemDump(asked));
@@ -172,10 +165,10 @@ fn a_message_reaches_the_registered_clients_of_its_nodes() {
     let everything = cluster.client(2);
     for client in clients {
         // 0 is a server id as any other.
-        assert_eq!(register(&mut cluster, client, &RequestData::RegisterSrvId, SrvId(0)), 0);
-        assert_eq!(register(&mut cluster, client, &RequestData::RegisterSrvId, TOOL), 0);
+        assert_eq!(cluster.register(client, &RequestData::RegisterSrvId, SrvId(0)), 0);
+        assert_eq!(cluster.register(client, &RequestData::RegisterSrvId, TOOL), 0);
     }
-    assert_eq!(register(&mut cluster, everything, &RequestData::RegisterSrvId, SrvId::ALL), 0);
+    assert_eq!(cluster.register(everything, &RequestData::RegisterSrvId, SrvId::ALL), 0);
     let say = |cluster: &mut TestCluster, to, srvid: SrvId, word: &[u8]| {
         cluster.say(clients[0], to, &MessageData::Raw { srvid, data: word.to_vec() });
         cluster.run(SECOND / 1000);
@@ -200,7 +193,7 @@ fn hundreds_of_messages_a_second_pass_both_ways_in_order() {
     let mut cluster = TestCluster::settled(&Config::default());
     let ends = [cluster.client(0), cluster.client(2)];
     for client in ends {
-        assert_eq!(register(&mut cluster, client, &RequestData::RegisterSrvId, TOOL), 0);
+        assert_eq!(cluster.register(client, &RequestData::RegisterSrvId, TOOL), 0);
     }
     let sent: Vec<Vec<u8>> = (0..500_u32).map(|number| number.to_le_bytes().to_vec()).collect();
     for data in &sent {
@@ -219,7 +212,7 @@ fn a_tunnel_leads_to_the_one_client_that_has_it_and_back() {
     let mut cluster = TestCluster::settled(&Config::default());
     let (here, far) = (cluster.client(0), cluster.client(2));
     let open = |cluster: &mut TestCluster, client, id: TunnelId| {
-        register(cluster, client, &RequestData::TunnelRegister, SrvId(id.0))
+        cluster.register(client, &RequestData::TunnelRegister, SrvId(id.0))
     };
     assert_eq!([open(&mut cluster, here, ID), open(&mut cluster, far, ID)], [0, 0]);
     let second = cluster.client(2);
@@ -252,8 +245,8 @@ fn a_tunnel_leads_to_the_one_client_that_has_it_and_back() {
     dig(&mut cluster, Pnn(2), ID, b"late");
     cluster.run(SECOND / 100);
     assert_eq!(cluster.dug(second).len(), 1);
-    assert_eq!(register(&mut cluster, here, &RequestData::TunnelDeregister, SrvId(ID.0)), 0);
-    assert_eq!(register(&mut cluster, here, &RequestData::TunnelDeregister, SrvId(ID.0)), -1);
+    assert_eq!(cluster.register(here, &RequestData::TunnelDeregister, SrvId(ID.0)), 0);
+    assert_eq!(cluster.register(here, &RequestData::TunnelDeregister, SrvId(ID.0)), -1);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 #![expect(clippy::wildcard_enum_match_arm, reason = "a test looks at what concerns it")]
 
-use crate::test_cluster::node_messages::{During, Instead, Rule, What, Which};
+use crate::test_cluster::node_messages::{During, Instead, Rule, What};
 use crate::test_cluster::{FOUR, SECOND, TestCluster};
 use standin_core::bytes::Wire as _;
 use standin_core::ctdb::config::{Config, Databases};
@@ -272,22 +272,23 @@ fn a_step_that_is_refused_is_tried_again_and_nothing_is_lost() {
         number(&mut cluster, 2, 3);
         cluster
     };
-    let steps: [(Which, DatabaseStep, bool); 10] = [
-        (|asked| asked.opcode == Opcode::GET_DBNAME, DatabaseStep::Name, true),
-        (|asked| asked.opcode == Opcode::DB_FREEZE, DatabaseStep::Freeze, true),
-        (|asked| asked.opcode == Opcode::DB_TRANSACTION_START, DatabaseStep::Begin, false),
-        (|asked| asked.opcode == Opcode::GET_DB_SEQNUM, DatabaseStep::SeqNum, false),
-        (|asked| asked.opcode == Opcode::DB_PULL, DatabaseStep::Pull, true),
-        (|asked| asked.opcode == Opcode::WIPE_DATABASE, DatabaseStep::Wipe, false),
-        (|asked| asked.opcode == Opcode::DB_PUSH_START, DatabaseStep::Announce, false),
-        (|asked| asked.opcode == Opcode::DB_PUSH_CONFIRM, DatabaseStep::Confirm, false),
-        (|asked| asked.opcode == Opcode::DB_TRANSACTION_COMMIT, DatabaseStep::Commit, false),
-        (|asked| asked.opcode == Opcode::DB_THAW, DatabaseStep::Thaw, false),
+    let steps = [
+        (Opcode::GET_DBNAME, DatabaseStep::Name, true),
+        (Opcode::DB_FREEZE, DatabaseStep::Freeze, true),
+        (Opcode::DB_TRANSACTION_START, DatabaseStep::Begin, false),
+        (Opcode::GET_DB_SEQNUM, DatabaseStep::SeqNum, false),
+        (Opcode::DB_PULL, DatabaseStep::Pull, true),
+        (Opcode::WIPE_DATABASE, DatabaseStep::Wipe, false),
+        (Opcode::DB_PUSH_START, DatabaseStep::Announce, false),
+        (Opcode::DB_PUSH_CONFIRM, DatabaseStep::Confirm, false),
+        (Opcode::DB_TRANSACTION_COMMIT, DatabaseStep::Commit, false),
+        (Opcode::DB_THAW, DatabaseStep::Thaw, false),
     ];
-    for (which, step, blamed) in steps {
+    for (opcode, step, blamed) in steps {
+        let refuses = Rule::answer(2, Some(During::Recovery), opcode, Instead::Status(-1));
         // Once: the second attempt succeeds.
         let mut cluster = opened.clone();
-        cluster.wire.rules.push(Rule { most: 1, ..Rule::refuse(2, Some(During::Recovery), which) });
+        cluster.wire.rules.push(Rule { most: 1, ..refuses.clone() });
         let from = recover(&mut cluster, 5);
         assert_eq!(failures(&cluster, from), [(step, Pnn(2))], "{step:?}");
         assert!(cluster.has_recovered(from), "{step:?}");
@@ -296,7 +297,7 @@ fn a_step_that_is_refused_is_tried_again_and_nothing_is_lost() {
         assert_eq!(copies(&cluster, 1, VOLATILE), copies(&cluster, 2, VOLATILE), "{step:?}");
         // Always: after three times the culprit is banned.
         let mut cluster = opened.clone();
-        cluster.wire.rules.push(Rule::refuse(2, Some(During::Recovery), which));
+        cluster.wire.rules.push(refuses);
         let from = recover(&mut cluster, 3);
         let failed = failures(&cluster, from);
         assert!(failed.len() >= 3 && failed.iter().all(|&failed| failed == (step, Pnn(2))), "{failed:?}");

@@ -3,8 +3,8 @@
 
 use std::net::SocketAddr;
 
-use crate::test_cluster::client::{Client, Reply};
-use crate::test_cluster::{SECOND, TestCluster};
+use crate::test_cluster::client::{Client, Reply, status};
+use crate::test_cluster::{PATIENCE, SECOND, TestCluster};
 use standin_core::ctdb::config::Config;
 use standin_core::ctdb::types::{
     ControlFlags, DbId, Generation, NodeFlags, Opcode, Pnn, RecoveryMode, SrvId,
@@ -15,8 +15,6 @@ use standin_core::ctdb::wire::{
     TunableSet, VnnMap, WireAddr,
 };
 
-/// As long as a control may take, and a little.
-const PATIENCE: u64 = 61 * SECOND;
 const HERE: Pnn = Pnn(1);
 const NONE: ControlFlags = ControlFlags::empty();
 
@@ -36,11 +34,6 @@ fn asked(opened: &TestCluster, data: &RequestData) -> (Vec<Reply>, TestCluster) 
     let asked = cluster.ask(client, Pnn::CURRENT_NODE, data, NONE);
     cluster.run(PATIENCE);
     (cluster.replies(client, asked), cluster)
-}
-
-fn status(replies: &[Reply]) -> i32 {
-    let [reply] = replies else { panic!("not one answer but {replies:?}") };
-    reply.status
 }
 
 /// Answered with status 0 where nothing more is said.
@@ -328,14 +321,10 @@ fn a_message_reaches_registered_clients_and_no_others() {
         cluster.run(SECOND / 10);
     };
     say(&mut cluster, b"nobody listens");
-    let registered = cluster.ask_about(wants, Pnn::CURRENT_NODE, &RequestData::RegisterSrvId, NONE, TOOL);
-    cluster.run(SECOND / 10);
-    assert_eq!(status(&cluster.replies(wants, registered)), 0);
+    assert_eq!(cluster.register(wants, &RequestData::RegisterSrvId, TOOL), 0);
     say(&mut cluster, b"heard");
     for wanted in [0, 2] {
-        let gone = cluster.ask_about(wants, Pnn::CURRENT_NODE, &RequestData::DeregisterSrvId, NONE, TOOL);
-        cluster.run(SECOND / 10);
-        assert_eq!(status(&cluster.replies(wants, gone)), wanted);
+        assert_eq!(cluster.register(wants, &RequestData::DeregisterSrvId, TOOL), wanted);
     }
     say(&mut cluster, b"too late");
     assert_eq!(cluster.messages(wants), [(TOOL, b"heard".to_vec())]);

@@ -5,7 +5,7 @@ use standin_core::ctdb::notice::Notice;
 use standin_core::ctdb::types::{Generation, Pnn, RequestId};
 use standin_core::ctdb::wire::{Body, Header, Keepalive, Pdu};
 
-use crate::test_cluster::{FOUR, SECOND, TestCluster};
+use crate::test_cluster::{FOUR, SECOND, TestCluster, encoded};
 
 /// What n1 says of n0's nodes file while that one sends keepalives every second.
 fn told(source: Pnn, destination: Pnn) -> Vec<Option<Pnn>> {
@@ -16,9 +16,7 @@ fn told(source: Pnn, destination: Pnn) -> Vec<Option<Pnn>> {
         cluster.run(SECOND);
         let header = Header { generation: Generation::INVALID, destination, source, reqid: RequestId(0) };
         let body = Body::Keepalive(Keepalive { version: Config::default().version, uptime: 0 });
-        let mut bytes = Vec::new();
-        Pdu { header, body }.encode(&mut bytes);
-        cluster.send_as(0, 1, &bytes);
+        cluster.send_as(0, 1, &encoded(|out| Pdu { header, body }.encode(out)));
     }
     cluster.run(SECOND);
     let differs = |notice: &Notice| {

@@ -8,7 +8,7 @@ use std::mem::discriminant;
 
 use crate::recordings;
 use crate::test_cluster::client::Client;
-use crate::test_cluster::{SECOND, TestCluster};
+use crate::test_cluster::{PATIENCE, SECOND, TestCluster};
 use serde_json::Value;
 use standin_core::ctdb::config::Config;
 use standin_core::ctdb::notice::Notice;
@@ -16,8 +16,6 @@ use standin_core::ctdb::types::{ControlFlags, Opcode, Pnn, SrvId};
 use standin_core::ctdb::wire::{Body, ControlReply, ControlRequest, Pdu};
 use standin_core::host::ScriptEnd;
 
-/// As long as a control may take, and a little.
-const PATIENCE: u64 = 61 * SECOND;
 /// The public addresses of the recording.
 const PUBLIC: &str = "192.168.100.1/24 lo\n192.168.200.1/24 lo\n192.168.100.2/24 lo\n\
                       192.168.200.2/24 lo\n192.168.100.3/24 lo\n192.168.200.3/24 lo\n";
@@ -71,11 +69,11 @@ impl Packet {
     }
 
     /// Puts it on its way in a cluster: on its node's link, or from this client.
-    fn send(&self, cluster: &mut TestCluster, client: Option<Client>, bytes: Vec<u8>) {
+    fn send(&self, cluster: &mut TestCluster, client: Option<Client>, bytes: &[u8]) {
         let header = self.pdu().header;
         match client {
-            Some(client) => cluster.write(client, &bytes),
-            None => cluster.send_as(header.source.0, header.destination.0, &bytes),
+            Some(client) => cluster.write(client, bytes),
+            None => cluster.send_as(header.source.0, header.destination.0, bytes),
         }
     }
 }
@@ -133,7 +131,7 @@ fn every_recorded_question_of_a_client_is_answered_as_it_was() {
             continue;
         }
         let name = &packet.name;
-        packet.send(&mut cluster, Some(client), packet.bytes.clone());
+        packet.send(&mut cluster, Some(client), &packet.bytes);
         let Some(request) = packet.request() else { continue };
         let reqid = packet.pdu().header.reqid;
         let before = cluster.replies(client, reqid).len();
@@ -190,7 +188,7 @@ fn every_recorded_question_between_nodes_is_answered_as_it_was() {
         if name.ends_with("failing script") {
             cluster.hosts[asked.0 as usize].script = Some(|_| ScriptEnd::Failed(1));
         }
-        packet.send(&mut cluster, None, packet.bytes.clone());
+        packet.send(&mut cluster, None, &packet.bytes);
         let Some(request) = packet.request() else {
             cluster.run(SECOND);
             if !matches!(packet.pdu().body, Body::ControlReply(_)) {
@@ -258,7 +256,7 @@ fn no_recorded_packet_spoilt_anywhere_breaks_a_machine() {
             for bytes in spoilt(&packet) {
                 let mut cluster = fresh.clone();
                 let client = (part == "client_daemon").then(|| cluster.client(0));
-                packet.send(&mut cluster, client, bytes);
+                packet.send(&mut cluster, client, &bytes);
                 cluster.run(SECOND / 100);
             }
         }

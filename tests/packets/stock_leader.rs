@@ -3,7 +3,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use crate::test_cluster::{FOUR, SECOND, TestCluster};
+use crate::test_cluster::{FOUR, SECOND, TestCluster, encoded};
 use standin_core::ctdb::config::{Config, VERSION};
 use standin_core::ctdb::types::{
     Capabilities, ControlFlags, DbId, Generation, NodeFlags, Opcode, Pnn, RecoveryMode, RequestId, RunState,
@@ -55,22 +55,20 @@ impl Leader {
         }
     }
 
-    fn header(&self, reqid: RequestId) -> Header {
-        Header { generation: GENERATION, destination: NODE, source: LEADER, reqid }
+    /// Sends the node a packet with this number.
+    fn packet(&mut self, reqid: RequestId, encode: impl FnOnce(&Header, &mut Vec<u8>)) {
+        let header = Header { generation: GENERATION, destination: NODE, source: LEADER, reqid };
+        self.cluster.send_as(0, 1, &encoded(|out| encode(&header, out)));
     }
 
     fn tell(&mut self, data: &MessageData) {
-        let mut bytes = Vec::new();
-        encode_message(&self.header(RequestId(0)), data, &mut bytes);
-        self.cluster.send_as(0, 1, &bytes);
+        self.packet(RequestId(0), |header, out| encode_message(header, data, out));
     }
 
     fn send(&mut self, data: &RequestData, flags: ControlFlags) -> RequestId {
         self.asked += 1;
-        let reqid = RequestId(self.asked);
-        let mut bytes = Vec::new();
-        encode_request(&self.header(reqid), Asked { flags, ..Asked::default() }, data, &mut bytes);
-        self.cluster.send_as(0, 1, &bytes);
+        let (reqid, asked) = (RequestId(self.asked), Asked { flags, ..Asked::default() });
+        self.packet(reqid, |header, out| encode_request(header, asked, data, out));
         reqid
     }
 
@@ -102,9 +100,8 @@ impl Leader {
                 self.beat_at += SECOND;
                 self.tell(&MessageData::Leader(LEADER));
                 let alive = Keepalive { version: VERSION, uptime: (self.cluster.now / SECOND) as u32 };
-                let mut bytes = Vec::new();
-                Pdu { header: self.header(RequestId(0)), body: Body::Keepalive(alive) }.encode(&mut bytes);
-                self.cluster.send_as(0, 1, &bytes);
+                let body = Body::Keepalive(alive);
+                self.packet(RequestId(0), |&header, out| Pdu { header, body }.encode(out));
             }
             self.cluster.run(1_000);
             let heard = self.cluster.take_heard(0);
@@ -144,9 +141,7 @@ impl Leader {
             Opcode::MODIFY_FLAGS => (0, ReplyData::Empty),
             _ => (-1, ReplyData::Empty),
         };
-        let mut bytes = Vec::new();
-        encode_reply(&self.header(reqid), status, &data, "", &mut bytes);
-        self.cluster.send_as(0, 1, &bytes);
+        self.packet(reqid, |header, out| encode_reply(header, status, &data, "", out));
     }
 
     /// The steps of a recovery before the databases.

@@ -1,8 +1,6 @@
 //! Local clients: the stock tool and other programs at a control socket.
 
-use standin_core::ctdb::types::{
-    ClientId, ControlFlags, Generation, Opcode, Pnn, RequestId, SrvId, TunnelId,
-};
+use standin_core::ctdb::types::{ControlFlags, Generation, Opcode, Pnn, RequestId, SrvId, TunnelId};
 use standin_core::ctdb::wire::{
     Asked, Body, ControlRequest, Header, MessageData, Pdu, ReplyData, RequestData, Tunnel, encode_message,
     encode_request,
@@ -10,7 +8,7 @@ use standin_core::ctdb::wire::{
 use standin_core::machine::PortId;
 pub(crate) use standin_test_cluster::Client;
 
-use super::{SECOND, TestCluster};
+use super::{PATIENCE, SECOND, TestCluster, encoded};
 
 /// The answer to a control.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +16,12 @@ pub(crate) struct Reply {
     pub(crate) status: i32,
     pub(crate) data: Vec<u8>,
     pub(crate) error: String,
+}
+
+/// The status of the one answer that there has to be.
+pub(crate) fn status(replies: &[Reply]) -> i32 {
+    let [reply] = replies else { panic!("not one answer but {replies:?}") };
+    reply.status
 }
 
 impl TestCluster {
@@ -42,9 +46,8 @@ impl TestCluster {
     }
 
     fn send(&mut self, client: Client, to: Pnn, body: Body<'_>) -> RequestId {
-        let (header, mut bytes) = (self.header(to), Vec::new());
-        Pdu { header, body }.encode(&mut bytes);
-        self.write(client, &bytes);
+        let header = self.header(to);
+        self.write(client, &encoded(|out| Pdu { header, body }.encode(out)));
         header.reqid
     }
 
@@ -67,10 +70,8 @@ impl TestCluster {
         flags: ControlFlags,
         srvid: SrvId,
     ) -> RequestId {
-        let header = self.header(to);
-        let mut bytes = Vec::new();
-        encode_request(&header, Asked { srvid, client: ClientId(0), flags }, data, &mut bytes);
-        self.write(client, &bytes);
+        let (header, asked) = (self.header(to), Asked { srvid, flags, ..Asked::default() });
+        self.write(client, &encoded(|out| encode_request(&header, asked, data, out)));
         header.reqid
     }
 
@@ -82,9 +83,7 @@ impl TestCluster {
     /// Sends a message.
     pub(crate) fn say(&mut self, client: Client, to: Pnn, data: &MessageData) {
         let header = Header { reqid: RequestId(0), ..self.header(to) };
-        let mut bytes = Vec::new();
-        encode_message(&header, data, &mut bytes);
-        self.write(client, &bytes);
+        self.write(client, &encoded(|out| encode_message(&header, data, out)));
     }
 
     /// Sends into a tunnel.
@@ -118,6 +117,13 @@ impl TestCluster {
         .collect()
     }
 
+    /// Asks the client's own node about a server id; the status of its one answer.
+    pub(crate) fn register(&mut self, client: Client, data: &RequestData, srvid: SrvId) -> i32 {
+        let asked = self.ask_about(client, Pnn::CURRENT_NODE, data, ControlFlags::empty(), srvid);
+        self.run(SECOND / 100);
+        status(&self.replies(client, asked))
+    }
+
     /// Every message so far.
     pub(crate) fn messages(&self, client: Client) -> Vec<(SrvId, Vec<u8>)> {
         let told = self.told(client);
@@ -131,7 +137,7 @@ impl TestCluster {
     /// Asks the client's own node and waits for the answer.
     pub(crate) fn call(&mut self, client: Client, data: &RequestData) -> Reply {
         let asked = self.ask(client, Pnn::CURRENT_NODE, data, ControlFlags::empty());
-        let answered = self.run_until(61 * SECOND, |cluster| !cluster.replies(client, asked).is_empty());
+        let answered = self.run_until(PATIENCE, |cluster| !cluster.replies(client, asked).is_empty());
         assert!(answered, "no answer to {data:?}");
         self.replies(client, asked).remove(0)
     }

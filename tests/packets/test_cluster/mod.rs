@@ -138,13 +138,10 @@ impl TestCluster {
                 assert_eq!(machine.flags(Pnn(other)), Some(NodeFlags::empty()), "n{other} as n{pnn} sees it");
             }
             for held in machine.public_addresses() {
-                let holders: Vec<_> = (0..)
-                    .zip(&self.hosts)
-                    .filter(|(_, host)| host.served().any(|served| served == held.address))
-                    .map(|(pnn, _)| pnn)
-                    .collect();
+                let serves = |pnn: &usize| self.hosts[*pnn].served().any(|served| served == held.address);
+                let holders: Vec<_> = (0..self.hosts.len()).filter(serves).collect();
                 assert_eq!(holders.len(), 1, "{} is at {holders:?}", held.address);
-                assert_eq!(held.holder, Some(Pnn(holders[0])), "{} as n{pnn} sees it", held.address);
+                assert_eq!(held.holder, Some(Pnn(holders[0] as u32)), "{} as n{pnn} sees it", held.address);
             }
         }
         self.assert_served_once();
@@ -163,3 +160,13 @@ impl TestCluster {
 
 /// Four public addresses.
 pub(crate) const FOUR: &str = "10.1.0.1/24 eth1\n10.1.0.2/24 eth1\n10.1.0.3/24 eth1\n10.1.0.4/24 eth1\n";
+
+/// As long as a control may take, and a little.
+pub(crate) const PATIENCE: u64 = 61 * SECOND;
+
+/// The bytes that an encoder writes.
+pub(crate) fn encoded(encode: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    encode(&mut bytes);
+    bytes
+}

@@ -151,9 +151,7 @@ impl Wire<Ctdb> for NodeMessages {
             Instead::Silence => return None,
         };
         let header = Header { generation: Generation(0), destination: from, source: to, reqid };
-        let mut answer = Vec::new();
-        encode_reply(&header, status, data, "", &mut answer);
-        Some(answer)
+        Some(super::encoded(|out| encode_reply(&header, status, data, "", out)))
     }
 
     /// Writes down when an answer arrived.
