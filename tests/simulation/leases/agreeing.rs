@@ -85,8 +85,8 @@ impl World {
         };
         let (mut effects, before) = (Vec::new(), members.list().made);
         act(now, members, part, &mut effects);
-        let list = members.list().clone();
-        if list.made != before {
+        if members.list().made != before {
+            let list = members.list().clone();
             self.say(|| format!("n{node} goes by {}", write(&list).trim_end().replace('\n', ", ")));
         }
         self.carry_out(node, effects);

@@ -34,15 +34,6 @@ fn failovers(timing: Timing, pause: u64, seed: u64) -> u32 {
 
 #[test]
 fn pauses_and_lost_packets_move_no_address() {
-    if let Ok(tried) = std::env::var("LEASES_TIMING") {
-        let ms: Vec<u64> = tried.split(',').map(|word| word.parse().unwrap()).collect();
-        let span = |at: usize| standin_core::time::Duration::from_micros(ms[at] * MS);
-        let timing =
-            Timing { heartbeat: span(0), retry: span(1), lease: span(2), fence: span(3), ..Timing::NORMAL };
-        let all: Vec<u32> = (0..ms[5]).map(|seed| failovers(timing, ms[4] * MS, seed)).collect();
-        println!("{timing:?}: {all:?} sum {}", all.iter().sum::<u32>());
-        return;
-    }
     for (timing, pause) in [(Timing::NORMAL, 150), (Timing::FAST, 50)] {
         for seed in 0..2 {
             assert_eq!(failovers(timing, pause * MS, seed), 0, "{timing:?}, seed {seed}");

@@ -1,7 +1,6 @@
 //! Nodes with their clocks, kernels and guards, and a network between them.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
 use standin_core::leases::membership::Membership;
@@ -18,6 +17,10 @@ pub(crate) const MS: u64 = 1_000;
 
 pub(crate) fn addresses() -> [IpAddr; 3] {
     [1, 2, 3].map(|last| Ipv4Addr::new(10, 0, 0, last).into())
+}
+
+fn first(count: usize) -> BTreeSet<Member> {
+    (0..count as u32).map(Member).collect()
 }
 
 /// What the world does next.
@@ -82,8 +85,8 @@ pub(crate) struct Node {
     paused: bool,
     waiting: Vec<Event>,
     wake_at: u64,
-    /// How many of the last nodes its file does not name.
-    unnamed: usize,
+    /// The nodes that its file names.
+    named: BTreeSet<Member>,
     pub(crate) agrees: Agrees,
 }
 
@@ -91,16 +94,14 @@ pub(crate) struct Node {
 pub(crate) struct World {
     pub(crate) rng: Rng,
     pub(crate) now: u64,
-    events: BinaryHeap<Reverse<(u64, u64)>>,
-    happens: BTreeMap<u64, Event>,
+    /// By their time, and in the order in which they were planned.
+    events: BTreeMap<(u64, u64), Event>,
     count: u64,
     pub(crate) nodes: Vec<Node>,
     timing: Timing,
     plants: Plants,
     /// Nodes agree on who belongs to the cluster, as by `standin.toml`.
     pub(crate) agreeing: bool,
-    /// Of two nodes one serves without the other.
-    pub(crate) pairs: bool,
     pub(crate) loss: u32,
     pub(crate) late: u32,
     /// Each packet is up to so much later than another.
@@ -140,19 +141,17 @@ impl World {
             paused: false,
             waiting: Vec::new(),
             wake_at: u64::MAX,
-            unnamed: 0,
+            named: first(nodes),
             agrees: Agrees::default(),
         };
         let nodes: Vec<Node> = (0..nodes).map(|_| node(&mut rng)).collect();
         let mut world = Self {
             now: 0,
-            events: BinaryHeap::new(),
-            happens: BTreeMap::new(),
+            events: BTreeMap::new(),
             count: 0,
             timing,
             plants,
             agreeing: false,
-            pairs: false,
             loss: 0,
             late: 0,
             jitter: 2_800,
@@ -177,8 +176,7 @@ impl World {
 
     pub(crate) fn at(&mut self, at: u64, event: Event) {
         self.count += 1;
-        self.events.push(Reverse((at, self.count)));
-        self.happens.insert(self.count, event);
+        self.events.insert((at, self.count), event);
     }
 
     pub(super) fn clock(&self, node: usize) -> u64 {
@@ -205,13 +203,11 @@ impl World {
     }
 
     pub(crate) fn run(&mut self, until: u64) {
-        while let Some(Reverse((at, number))) = self.events.peek().copied()
-            && at <= until
-            && self.twice.is_none()
+        while self.twice.is_none()
+            && let Some(next) = self.events.first_entry().filter(|next| next.key().0 <= until)
         {
-            self.events.pop();
+            let ((at, _), event) = next.remove_entry();
             self.now = at;
-            let event = self.happens.remove(&number).expect("each event happens once");
             self.happen(event);
         }
         if self.twice.is_none() {
@@ -220,20 +216,10 @@ impl World {
     }
 
     fn happen(&mut self, event: Event) {
-        let to = match &event {
-            Event::Wake(node, _)
-            | Event::Arrives(node, ..)
-            | Event::Kept(node, ..)
-            | Event::TakenOff(node, ..) => Some(*node),
-            Event::Guard(_)
-            | Event::Bury(..)
-            | Event::Start(_)
-            | Event::Resume(_)
-            | Event::Reads(..)
-            | Event::ReadsNodes(..)
-            | Event::Fault(_) => None,
-        };
-        if let Some(node) = to
+        if let Event::Wake(node, _)
+        | Event::Arrives(node, ..)
+        | Event::Kept(node, ..)
+        | Event::TakenOff(node, ..) = event
             && self.nodes[node].paused
         {
             self.nodes[node].waiting.push(event);
@@ -264,7 +250,7 @@ impl World {
                 }
                 self.carry_out(node, effects);
             }
-            Event::Reads(node, unnamed) => self.nodes[node].unnamed = unnamed,
+            Event::Reads(node, unnamed) => self.nodes[node].named = first(self.nodes.len() - unnamed),
             Event::ReadsNodes(node, nodes) => {
                 self.say(|| format!("n{node} reads {nodes:?}"));
                 self.nodes[node].agrees.file = nodes.into_iter().map(host).collect();
@@ -300,7 +286,7 @@ impl World {
     fn start(&mut self, node: usize) {
         self.take_all_off(node);
         self.lives += 1_000;
-        let (mut me, mut voters) = (Member(node as u32), self.voters(node));
+        let (mut me, mut voters) = (Member(node as u32), self.nodes[node].named.clone());
         if self.agreeing {
             let Agrees { kept, file, .. } = &self.nodes[node].agrees;
             if !file.contains(&host(node)) {
@@ -314,7 +300,7 @@ impl World {
             self.nodes[node].agrees.part = Some(members);
         }
         let (timing, plants, life) = (self.timing, self.plants, self.lives);
-        let config = Config { me, voters, timing, life, pairs: self.pairs, plants };
+        let config = Config { me, voters, timing, life, pairs: false, plants };
         let now = Instant(self.clock(node));
         self.nodes[node].run += 1;
         self.nodes[node].paused = false;
@@ -326,11 +312,6 @@ impl World {
         }
         self.nodes[node].part = Some(part);
         self.give(node, Input::Wake);
-    }
-
-    fn voters(&self, node: usize) -> BTreeSet<Member> {
-        let all = self.nodes.len() - self.nodes[node].unnamed;
-        (0..all as u32).map(Member).collect()
     }
 
     fn take_all_off(&mut self, node: usize) {
@@ -379,7 +360,7 @@ impl World {
             members.read_file(now, file);
             members.tend(now, &mut part, &mut effects);
         } else {
-            part.follow(now, &self.voters(node));
+            part.follow(now, &self.nodes[node].named);
         }
         if part.leads() {
             let goal = self.choose(node, &part, now);
@@ -485,15 +466,17 @@ impl World {
         self.sent += 1;
         let voters = self.nodes[from].part.as_ref().map(|part| part.voters().to_vec()).unwrap_or_default();
         let list = (voters, self.nodes[from].agrees.part.as_ref().map_or(0, |members| members.list().name()));
-        if let Some(script) = &self.script {
-            let way = match script.get(&self.sent) {
-                Some(Delivery::Lost) => return,
-                Some(Delivery::After(way)) => *way,
-                None => MS,
-            };
-            let run = self.nodes[to].run;
-            return self.at(self.now + way, Event::Arrives(to, run, from, Box::new(message), list));
-        }
+        let way = match self.script.as_ref().map(|script| script.get(&self.sent)) {
+            Some(Some(Delivery::Lost)) => return,
+            Some(Some(Delivery::After(way))) => *way,
+            Some(None) => MS,
+            None => self.draw_way(from, to),
+        };
+        self.at(self.now + way, Event::Arrives(to, self.nodes[to].run, from, Box::new(message), list));
+    }
+
+    /// How long a message takes.
+    fn draw_way(&mut self, from: usize, to: usize) -> u64 {
         let mut way = 200 + self.rng.below(self.jitter);
         if self.rng.chance(self.late) {
             way += self.rng.below(900 * MS);
@@ -501,8 +484,7 @@ impl World {
         if let Some(until) = self.slow.get(&(from, to)).filter(|until| self.now < **until) {
             way += self.rng.below(*until - self.now);
         }
-        let run = self.nodes[to].run;
-        self.at(self.now + way, Event::Arrives(to, run, from, Box::new(message), list));
+        way
     }
 
     pub(crate) fn strike(&mut self, fault: Fault) {
@@ -546,15 +528,12 @@ impl World {
                     };
                     let mut effects = Vec::new();
                     part.resign(&mut effects);
-                    for effect in effects {
-                        if let Effect::SendAll(message) = effect {
-                            self.send_all(node, &message);
-                        }
-                    }
+                    effects.retain(|effect| matches!(effect, Effect::SendAll(_)));
+                    self.carry_out(node, effects);
                 }
             }
             Fault::Vote => {
-                let unnamed = 1 - self.nodes[0].unnamed;
+                let unnamed = 1 - (self.nodes.len() - self.nodes[0].named.len());
                 for node in 0..self.nodes.len() {
                     let late = self.rng.below(300 * MS);
                     self.at(now + late, Event::Reads(node, unnamed));
