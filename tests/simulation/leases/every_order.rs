@@ -23,13 +23,14 @@ const ASTRAY: [Delivery; 3] = [Delivery::Lost, Delivery::After(30 * MS), Deliver
 fn faults(leader: usize) -> Vec<Fault> {
     let (one, other) = ((leader + 1) % 3, (leader + 2) % 3);
     let span = 500 * MS;
-    let mut all = vec![Fault::Resign, Fault::Move(0, one), Fault::Move(1, other)];
+    let mut all = Vec::new();
     for node in [leader, one] {
-        all.push(Fault::PowerOff(node));
+        // These two come first, for at the leader they find the planted bugs.
+        all.extend([Fault::Pause(node, 600 * MS), Fault::Alone(node, 800 * MS)]);
+        all.extend([Fault::Pause(node, 150 * MS), Fault::PowerOff(node)]);
         all.extend([5, 300].map(|gone| Fault::Restart(node, gone * MS)));
-        all.extend([150, 600].map(|pause| Fault::Pause(node, pause * MS)));
-        all.push(Fault::Alone(node, 800 * MS));
     }
+    all.extend([Fault::Resign, Fault::Move(0, one), Fault::Move(1, other)]);
     for (from, to) in [(leader, one), (one, leader), (one, other)] {
         all.push(Fault::Cut { from, to, both: false, span });
     }
