@@ -174,8 +174,7 @@ fn the_daemon_and_its_guard_are_real_time_unless_told_otherwise_and_scripts_are_
             let stat = dir.base().join("stat");
             let body = format!("cat /proc/self/stat > {0}.new && mv {0}.new {0}", stat.display());
             dir.script("events/legacy/20.stat.script", &body);
-            let common = "[cluster]\nnode address = 127.0.0.1\nleader timeout = 2\n";
-            dir.write("ctdb.conf", &format!("{common}{conf}"));
+            dir.configure(conf);
             let daemon = dir.start();
             let of = |pid: Pid| fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
             wait_until("a script has run", || stat.exists());

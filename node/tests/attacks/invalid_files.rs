@@ -176,10 +176,7 @@ fn what_is_wrong_is_said_in_one_line_before_the_background() {
 #[test]
 fn a_version_that_is_none_and_a_base_that_is_none_are_said() {
     let dir = TestDir::new();
-    let mut command = dir.command(env!("CARGO_BIN_EXE_standind"));
-    let said = CommandOutput::from(
-        command.arg("--foreground").env("CTDB_TEST_SAMBA_VERSION", "4.17").output().unwrap(),
-    );
+    let said = CommandOutput::from(dir.foreground().env("CTDB_TEST_SAMBA_VERSION", "4.17").output().unwrap());
     let wanted = "standind: CTDB_TEST_SAMBA_VERSION: `4.17` is no version (expected a whole number, ";
     assert!(said.status == 78 && said.err.starts_with(wanted), "{said:?}");
 

@@ -171,8 +171,7 @@ fn a_flood_of_valid_packets_is_read_and_forgotten() {
 #[test]
 fn a_peer_that_claims_to_be_another_is_not_believed() {
     on_loopback(TestDir::new, |dir| {
-        let mut command = dir.command(env!("CARGO_BIN_EXE_standind"));
-        let daemon = dir.spawn_as(command.arg("--foreground").env("STANDIN_LOG", "debug"));
+        let daemon = dir.spawn_as(dir.foreground().env("STANDIN_LOG", "debug"));
         daemon.wait_up();
         let mut peer = dial(PEER);
         for source in [0, 2, 3, 0xf000_0001, u32::MAX] {

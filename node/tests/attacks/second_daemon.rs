@@ -141,14 +141,7 @@ fn a_daemon_goes_on_when_its_log_is_full() {
     on_loopback(TestDir::new, |dir| {
         let disk = dir.base().join("logs");
         small_disk(&disk);
-        let log = disk.join("log");
-        dir.write(
-            "ctdb.conf",
-            &format!(
-                "[logging]\nlocation = file:{}\n[cluster]\nnode address = 127.0.0.1\nleader timeout = 2\n",
-                log.display()
-            ),
-        );
+        dir.configure(&format!("[logging]\nlocation = file:{}\n", disk.join("log").display()));
         // In the background, so that it writes this file.
         dir.start_in_background();
         fill(&disk);

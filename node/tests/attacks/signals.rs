@@ -144,8 +144,7 @@ fn second_sigterm_changes_nothing() {
 #[test]
 fn the_log_is_as_loud_as_the_file_and_then_the_tool_say() {
     on_loopback(TestDir::new, |dir| {
-        let conf = fs::read_to_string(dir.base().join("ctdb.conf")).unwrap();
-        dir.write("ctdb.conf", &format!("[logging]\nlog level = WARNING\n{conf}"));
+        dir.configure("[logging]\nlog level = WARNING\n");
         let daemon = dir.start();
         let mut nodes = String::from("127.0.0.1\n127.0.0.2\n127.0.0.3\n");
         let mut reloads = 0;

@@ -49,8 +49,7 @@ fn own_devices() {
 
 /// A daemon in the background logs there; a line of it is as it should be, given its process's number.
 fn logs(dir: &TestDir, location: &str, heard: &SyslogReader, so: impl Fn(&str, &str) -> bool) {
-    let conf = "[cluster]\nnode address = 127.0.0.1\nleader timeout = 2\n";
-    dir.write("ctdb.conf", &format!("[logging]\nlocation = {location}\n{conf}"));
+    dir.configure(&format!("[logging]\nlocation = {location}\n"));
     dir.start_in_background();
     let pid = std::fs::read_to_string(dir.base().join("run/ctdbd.pid")).unwrap();
     dir.shut_down();
@@ -118,9 +117,7 @@ fn a_refused_start_is_in_the_configured_log_once_and_in_the_same_words() {
 #[test]
 fn daemon_serves_without_a_syslog_server() {
     on_loopback(TestDir::new, |dir| {
-        let conf =
-            "[logging]\nlocation = syslog:udp\n[cluster]\nnode address = 127.0.0.1\nleader timeout = 2\n";
-        dir.write("ctdb.conf", conf);
+        dir.configure("[logging]\nlocation = syslog:udp\n");
         dir.start_in_background();
         dir.shut_down();
     });

@@ -37,8 +37,7 @@ impl TestDir {
         let dir = Self { folder: Folder::new("attack"), test_mode: true };
         dir.write("nodes", "127.0.0.1\n127.0.0.2\n127.0.0.3\n");
         dir.write("public_addresses", "192.168.100.1/24 lo\n");
-        // The tool waits for a leader before it tells the status.
-        dir.write("ctdb.conf", "[cluster]\nnode address = 127.0.0.1\nleader timeout = 2\n");
+        dir.configure("");
         dir.script("events/legacy/00.test.script", "exit 0");
         dir.script("notify.sh", "exit 0");
         dir
@@ -69,6 +68,12 @@ impl TestDir {
         self.folder.write(&format!("base/{name}"), text)
     }
 
+    /// Writes a `ctdb.conf` that is right, with these further lines.
+    pub(crate) fn configure(&self, lines: &str) {
+        // The tool waits for a leader before it tells the status.
+        self.write("ctdb.conf", &format!("[cluster]\nnode address = 127.0.0.1\nleader timeout = 2\n{lines}"));
+    }
+
     pub(crate) fn script(&self, name: &str, body: &str) {
         self.folder.script(&format!("base/{name}"), body);
     }
@@ -97,16 +102,21 @@ impl TestDir {
         command
     }
 
+    /// The daemon's command for the foreground.
+    pub(crate) fn foreground(&self) -> Command {
+        let mut command = self.command(env!("CARGO_BIN_EXE_standind"));
+        command.arg("--foreground");
+        command
+    }
+
     /// The daemon in the foreground, to its end.
     pub(crate) fn refusal(&self) -> CommandOutput {
-        let mut command = self.command(env!("CARGO_BIN_EXE_standind"));
-        CommandOutput::from(command.arg("--foreground").output().unwrap())
+        self.foreground().output().unwrap().into()
     }
 
     /// A daemon in the foreground that is left to itself.
     pub(crate) fn spawn(&self) -> Daemon<'_> {
-        let mut command = self.command(env!("CARGO_BIN_EXE_standind"));
-        self.spawn_as(command.arg("--foreground"))
+        self.spawn_as(&mut self.foreground())
     }
 
     pub(crate) fn spawn_as(&self, command: &mut Command) -> Daemon<'_> {
