@@ -16,7 +16,7 @@ use self::common::bed::{others, served_by_any, served_by_each, standind, unique,
 
 const NODES: usize = 3;
 
-/// A healthy cluster and who watches it.
+/// A healthy cluster, with its client and its observer.
 struct Hosts {
     bed: Testbed,
     client: Client,

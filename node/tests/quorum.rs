@@ -23,7 +23,7 @@ const ALL: [usize; NODES] = [0, 1, 2];
 const MOVED: Duration = Duration::from_secs(20);
 const BACK: Duration = Duration::from_secs(90);
 
-/// A cluster that serves all, and who watches it.
+/// A cluster that serves all, with its client and its observer.
 struct Cluster {
     bed: Testbed,
     client: Client,

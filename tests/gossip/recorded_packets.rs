@@ -252,7 +252,7 @@ fn a_replica_of_ours_pauses_us_and_gets_the_vote_of_others_by_force() {
     let golden = Golden::load();
     let mut node = golden.node();
     let replica = golden.id("3ed090");
-    // It joins: it meets us, is dialled, and answers under its name as a replica of ours.
+    // The replica joins: it meets us, is dialled, and answers under its name as a replica of ours.
     plays(&mut node, &golden, 7);
     node.pass(Duration::from_millis(100));
     let (link, _) = *node.dials.iter().find(|(_, to)| to.port() == 19_007).unwrap();

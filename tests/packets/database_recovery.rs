@@ -145,7 +145,7 @@ fn every_node_has_the_latest_of_each_record_and_of_each_database() {
         (1, "b", (5, 2), "what n2 had before"),
         (1, "c", (1, 1), "deleted later"),
         (2, "c", (2, 2), ""),
-        // Its data master is gone.
+        // This record's data master is gone.
         (2, "d", (9, 7), "left behind"),
     ] {
         write(&mut cluster, pnn, VOLATILE, key.as_bytes(), header, data.as_bytes());

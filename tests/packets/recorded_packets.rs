@@ -22,7 +22,7 @@ const PUBLIC: &str = "192.168.100.1/24 lo\n192.168.200.1/24 lo\n192.168.100.2/24
 /// And its daemon's process.
 const PID: u32 = 11_334;
 
-/// Whose answer here is not the recorded one, and why.
+/// The questions whose answer here is not the recorded one, and why.
 const OTHERWISE: [(&str, &str); 17] = [
     ("PING.request", "so many clients it had"),
     ("PROCESS_EXISTS.request", "another process was its client"),

@@ -63,7 +63,7 @@ fn a_recovery_that_fails_at_a_step_is_tried_again_and_succeeds_once_the_step_wor
         (|asked| asked.opcode == Opcode::SETVNNMAP, 0, RecoveryStep::VnnMap),
         (is_mode::<0>, 0, RecoveryStep::Normal),
         (|asked| asked.opcode == Opcode::END_RECOVERY, 0, RecoveryStep::End),
-        // One that does not answer at all is not different, only slower.
+        // A node that does not answer at all is not different, only slower.
         (|asked| asked.opcode == Opcode::START_RECOVERY, 0, RecoveryStep::Start),
     ];
     for (number, (which, pass, step)) in steps.into_iter().enumerate() {

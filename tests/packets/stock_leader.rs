@@ -42,7 +42,7 @@ impl Leader {
         leader
     }
 
-    /// It and the node have not begun.
+    /// The leader and the node have not begun.
     fn unmet() -> Self {
         Self {
             cluster: TestCluster::open(1, 1, FOUR, &Config::default()),
@@ -151,7 +151,7 @@ impl Leader {
         assert_eq!((status, map.nodes.len()), (0, 2));
         assert!(!map.nodes[1].flags.is_inactive());
         self.assert_answers(&RequestData::GetCapabilities, 0, &ReplyData::Capabilities(Capabilities::STOCK));
-        // What is not kept is not listed.
+        // A database that is not kept is not listed.
         self.assert_answers(&RequestData::GetDbMap, 0, &ReplyData::DbMap(DbMap::default()));
         self.assert_status(&RequestData::SetRecMode(RecoveryMode::Active), 0);
         self.assert_status(&RequestData::GetRecMode, 1);
@@ -231,8 +231,8 @@ fn recover_database(
     leader.assert_status(&RequestData::DbThaw(id), 0);
 }
 
-/// Seen on real hosts: who accepted our link and has one to us is ready, and asks, before we have
-/// heard that ours is open. What was not answered then was missed for a minute.
+/// A node that accepted our link and has one to us is ready, and asks, before we have heard that ours
+/// is open. It would miss an answer for a minute.
 #[test]
 fn a_question_that_comes_before_our_own_link_is_answered_on_it() {
     let mut leader = Leader::unmet();
@@ -279,7 +279,7 @@ fn a_leader_with_databases_recovers_a_node_without_and_gives_it_addresses() {
     assert!(leader.cluster.hosts[1].served().eq([IpAddr::from([10, 1, 0, 2])]));
     assert_eq!(leader.cluster.machine(1).holder_of(IpAddr::from([10, 1, 0, 1])), Some(LEADER));
 
-    // It is no location master: such a leader would not miss it, and is told to look by its last word.
+    // The node is no location master: such a leader would not miss it, and is told to look by its last word.
     leader.assert_status(&RequestData::SetRecMode(RecoveryMode::Active), 0);
     leader.assert_status(&RequestData::SetVnnMap(VnnMap { generation: GENERATION, map: vec![LEADER] }), 0);
     leader.messages.clear();
@@ -361,7 +361,7 @@ fn a_control_that_runs_an_event_answers_how_the_event_ended() {
         (hangs, &take, 0),
         (works, &take, 0),
         (works, &take, 0),
-        // It goes whatever the script says: that the kernel has it no more is what counts.
+        // The address goes whatever the script says: that the kernel has it no more is what counts.
         (fails, &release, 0),
         (works, &release, 0),
         (works, &release, 0),

@@ -30,7 +30,7 @@ fn log_names_the_host_that_already_has_our_address() {
         for word in ["WARN", "10.0.0.9", "02:00:00:00:09:09", "left"] {
             assert!(line.contains(word), "{line}");
         }
-        // It goes on to say so, which is no more news.
+        // The neighbour goes on answering, which is no more news.
         neighbour.inside(|| ip("link set right down"));
         neighbour.inside(|| ip("link set right up"));
         neighbour.inside(|| ip("addr del 10.0.0.9/24 dev right"));

@@ -79,7 +79,7 @@ fn a_killed_daemons_address_goes_with_every_mask() {
     leaves_no_address_with_another_mask(|_, daemon| daemon.child.end());
 }
 
-/// Its daemon ends in order with such a `shutdown` script, and takes no address with it; what the
+/// A daemon ends in order with such a `shutdown` script, and takes no address with it; what the
 /// log says then.
 fn ended_without(shutdown: &str) -> String {
     let dir = for_real(&format!("shutdown) {shutdown} ;;"));

@@ -43,7 +43,7 @@ impl TestDir {
         dir
     }
 
-    /// One that is alone in its cluster.
+    /// The files of a node that is alone in its cluster.
     pub(crate) fn alone() -> Self {
         let dir = Self::new();
         dir.write("nodes", "127.0.0.1\n");
@@ -193,7 +193,7 @@ impl Daemon<'_> {
         let pnn = self.dir.tool("pnn");
         assert_eq!((pnn.status, pnn.out.trim()), (0, "0"), "{}\n{}", pnn.err, self.dir.log());
         wait_until("its status", || self.dir.tool("status").out.contains("pnn:0 127.0.0.1"));
-        // What is given back to the system goes a moment later.
+        // Memory that is given back to the system goes a moment later.
         wait_until(&format!("less than {MEMORY_MAX_KB} kB"), || self.memory() < MEMORY_MAX_KB);
         assert!(!self.dir.log().contains("panicked"), "{}", self.dir.log());
     }
@@ -209,7 +209,7 @@ impl Daemon<'_> {
         assert_eq!(self.ended().code(), Some(0), "{}", self.dir.log());
     }
 
-    /// Its end, which comes by itself.
+    /// Waits until the daemon ends by itself.
     pub(crate) fn ended(&mut self) -> ExitStatus {
         wait_until("the daemon ends", || self.child.try_wait().unwrap().is_some());
         self.child.wait().unwrap()

@@ -31,7 +31,7 @@ vrrp_instance VI_1 {
 }
 ";
 
-/// What is put in place of a part of it, and what is said of that: a line and some words.
+/// A part of that file, the mistake in its place, and the line and some words of the note about it.
 const MISTAKES: &[(&str, &str, usize, &str)] = &[
     ("priority 100", "prority 100", 9, "did you mean `priority`?"),
     ("priority 100", "Priority 100", 9, "`Priority` is no keyword"),
@@ -81,7 +81,7 @@ fn mistakes_are_found_where_keepalived_finds_them() {
             let said = String::from_utf8_lossy(&said.stderr).into_owned();
             let lines: BTreeSet<usize> =
                 said.split("Line ").skip(1).filter_map(|rest| rest.split(')').next()?.parse().ok()).collect();
-            // It names a block's end where a block lacks something.
+            // keepalived names a block's end where a block lacks something.
             let near = lines.iter().any(|found| found == line || (*line == 1 && *found <= 4));
             assert!(near, "{wrong}: keepalived complains about other lines:\n{said}");
         }

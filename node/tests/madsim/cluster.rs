@@ -136,7 +136,7 @@ async fn daemon(host: usize, world: Shared) {
     let (facts, observed) = unbounded_channel::<Fact>();
     let (tell, news) = unbounded_channel::<HostEvent<Ctdb>>();
     let _ = facts.send(Fact::Interface { name: "eth0".into(), index: 2, up: true });
-    // Its address is told: madsim refuses one that is not ours too late for the machine to look.
+    // The node is told its address: madsim refuses one that is not ours too late for the machine to look.
     let config =
         Config { listen: Some(address(host)), cluster_lock: Some("lock".into()), ..Config::default() };
     let host_ops = InMemoryHost::new(host, world, facts, tell);

@@ -162,7 +162,7 @@ impl Cluster {
         (0..count).map(|_| self.redis()).collect()
     }
 
-    /// One of ours, running, with these lines in its file; beside it is a folder `state`.
+    /// A `standind`, running, with these lines in its file; beside it is a folder `state`.
     pub(crate) fn standin(&mut self, lines: &str) -> usize {
         let at = self.add(Program::Standin);
         fs::create_dir_all(self.dir(at).join("state")).expect("a folder");
@@ -429,7 +429,7 @@ impl Cluster {
         told
     }
 
-    /// Its folder, for files of the test's own.
+    /// The cluster's folder, for files of the test's own.
     pub(crate) fn folder(&self) -> &Path {
         self.folder.path()
     }

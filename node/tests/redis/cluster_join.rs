@@ -49,7 +49,7 @@ fn a_real_node_that_knows_only_us_learns_everybody() {
     all.push(witness);
     cluster.meet(witness, 0);
     cluster.wait("the witness is in", |it| it.meshed(&all));
-    // It meets us; and another one is met by us.
+    // A fresh node meets the witness; then the witness meets another.
     for we_meet in [false, true] {
         let fresh = cluster.redis();
         all.push(fresh);
@@ -85,7 +85,7 @@ fn announced_address_reaches_real_nodes() {
     let witness = cluster.standin("");
     all.push(witness);
     cluster.stop(witness);
-    // It has two addresses, a bus port of its own and a name.
+    // The witness has two addresses, a bus port of its own and a name.
     cluster.host(witness).within(|| ip("addr add 10.0.0.40/24 dev eth0"));
     let file = cluster.dir(witness).join("standin.toml");
     let more = "announce-ip = \"10.0.0.40\"\nbus-port = 7777\nannounce-hostname = \"witness.example\"\n";

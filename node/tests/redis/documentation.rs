@@ -59,7 +59,7 @@ struct Background(Pid);
 impl Drop for Background {
     fn drop(&mut self) {
         let _ = kill(self.0, Signal::SIGTERM);
-        // It saves its state before it ends. A zombie process has no command line.
+        // The daemon saves its state before it ends. A zombie process has no command line.
         let line = format!("/proc/{}/cmdline", self.0);
         let _ = comes_true(LONG, || fs::read(&line).unwrap_or_default().is_empty());
     }
@@ -79,7 +79,7 @@ fn the_manual_is_followed_to_the_letter() {
     let path = format!("{programs}:{}", std::env::var("PATH").unwrap_or_default());
     let mut daemon = None;
     for (number, step) in steps(MANUAL).iter().enumerate() {
-        // The shell tells who was sent to the background. Files, as that one keeps a pipe open.
+        // The shell tells which process went to the background. Files, as that process keeps a pipe open.
         let script = format!("{}\necho $! > {}\n", step.commands, home.join("background").display());
         let [out, err] = ["out", "err"].map(|name| home.join(format!("{number}.{name}")));
         let mut command = Command::new("timeout");

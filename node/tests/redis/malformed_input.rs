@@ -153,7 +153,7 @@ fn a_packet_that_is_wrong_is_dropped_and_the_link_lives_on() {
         ];
         for (what, bytes) in &odd {
             stream.write_all(bytes).unwrap_or_else(|error| panic!("{what}: {error}"));
-            // It answers a ping all the same, and that of a stranger too.
+            // The witness answers a ping all the same, and that of a stranger too.
             stream.write_all(&packet(Kind::Ping, id('b'))).unwrap_or_else(|error| panic!("{what}: {error}"));
             assert_eq!(heard(&mut stream), Kind::Pong.to_wire(), "{what}");
         }

@@ -23,7 +23,7 @@ fn an_observer_and_a_replica_without_data_are_known_and_own_nothing() {
     assert!(refused.is_some_and(|said| said.starts_with("-ERR")), "an observer stays one");
     cluster.wait_checked(&[0, observer]);
 
-    // Its master dies: it does not stand, so no replica is promoted; the master comes back.
+    // The master dies: its replica does not stand, so none is promoted; the master comes back.
     cluster.kill(0);
     cluster.wait("it failed", |it| it.seen(replica, 0).is_some_and(|line| line.has("fail")));
     std::thread::sleep(super::cluster::NODE_TIMEOUT * 2);

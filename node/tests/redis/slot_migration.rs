@@ -48,7 +48,7 @@ fn a_slot_with_keys_is_refused_and_closed_without_losing_any() {
     assert!(said.status != 0 && said.err.contains(REFUSED) | said.out.contains(REFUSED), "{said:?}");
     let open = |at: usize| cluster.seen(at, at).is_some_and(|it| it.slots.last().unwrap().starts_with("[0-"));
     assert!(open(0) && open(witness), "{}", cluster.told());
-    // What is there is served; what is not may be at the witness, which has a word for it.
+    // A key that is there is served; another may be at the witness, which has a word for it.
     assert_eq!(cluster.ask(0, "GET 3560").as_deref(), Some("value"));
     let asked = cluster.ask(0, "SET {3560}new value").unwrap_or_default();
     assert_eq!(asked, format!("-ASK 0 {}", cluster.address(witness)));
@@ -59,7 +59,7 @@ fn a_slot_with_keys_is_refused_and_closed_without_losing_any() {
     assert!(said.status != 0 && (said.out.contains(REFUSED) || said.err.contains(REFUSED)), "{said:?}");
     [0, 1, witness].into_iter().for_each(|at| cluster.tell(at, "CLUSTER SETSLOT 0 STABLE"));
     all_is_well(&cluster);
-    // A slot that a mistaken tool gives away without its keys stays with who has them.
+    // A slot that a mistaken tool gives away without its keys stays with the node that has them.
     let refused = cluster.ask(0, &format!("CLUSTER SETSLOT 0 NODE {to}")).unwrap_or_default();
     assert!(
         refused.starts_with("-ERR Can't assign hashslot 0 to a different node while I still"),

@@ -38,7 +38,7 @@ fn nodes_are_added_and_deleted_by_the_tool() {
     let [next, fresh] = [(); 2].map(|()| cluster.add_standin(&mut all, ""));
     cluster.reshard(0, fresh, 1);
     cluster.wait_checked(&all);
-    // One with slots is not deleted.
+    // A node with slots is not deleted.
     let id = cluster.id(fresh);
     let refused = cluster.cli(&format!("--cluster del-node {} {id}", cluster.address(0)));
     assert!(refused.out.contains("is not empty"), "{refused:?}");

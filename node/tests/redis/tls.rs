@@ -101,7 +101,7 @@ pub(crate) fn member_over_tls(mut cluster: Cluster) {
     assert!(cli(&cluster, witness, "node", &get).out.contains(&format!("{}:6380", cluster.ip(1))));
     assert!(cluster.ask(witness, &get).unwrap().ends_with(&cluster.address(1)));
 
-    // It comes back, and hears of a death.
+    // The witness comes back, and hears of a death.
     cluster.kill(witness);
     cluster.start(witness);
     cluster.wait_well(&all);
@@ -121,7 +121,7 @@ fn node_without_a_signed_certificate_is_refused() {
     let member = cluster.standin(&ours(&folder, "node"));
     cluster.tell(member, &format!("CLUSTER MEET {} 6380", cluster.ip(real)));
     cluster.wait("they know each other", |it| it.meshed(&[real, member]));
-    // Its certificate is another authority's.
+    // This node's certificate is another authority's.
     let stranger = cluster.standin(&ours(&folder, "other"));
     for of in [real, member] {
         cluster.tell(stranger, &format!("CLUSTER MEET {} 6380", cluster.ip(of)));
@@ -196,7 +196,7 @@ fn a_hangup_has_new_connections_see_the_certificates_as_they_are_then() {
     fs::write(folder.join("node.key"), key).unwrap();
     assert_eq!(cli(&cluster, member, "node", "ping").out, "PONG\n", "the old ones are in use");
 
-    // Another authority signs another certificate: who comes with the old one is a stranger now.
+    // Another authority signs another certificate: a client with the old one is a stranger now.
     fs::copy(folder.join("node.ca"), &old).unwrap();
     ["crt", "key"].iter().for_each(|end| {
         fs::copy(folder.join(format!("node.{end}")), folder.join(format!("old.{end}"))).unwrap();

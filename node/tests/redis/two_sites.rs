@@ -33,7 +33,7 @@ fn has(cluster: &Cluster, at: usize, key: &str, value: &str) -> bool {
 fn a_site_that_is_cut_off_loses_and_the_other_goes_on_with_the_witness() {
     let Some((mut cluster, mut all)) = sites("sites") else { return };
     let witness = cluster.add_standin(&mut all, "");
-    // Its slot is the last, which has no key.
+    // The witness's slot is the last, which has no key.
     let (from, to) = (cluster.id(1), cluster.id(witness));
     cluster.tell(witness, &format!("CLUSTER SETSLOT 16383 IMPORTING {from}"));
     for at in [witness, 1, 0] {
@@ -58,7 +58,7 @@ fn a_site_that_is_cut_off_loses_and_the_other_goes_on_with_the_witness() {
         assert_eq!(cluster.ask(at, &format!("GET {key}")).as_deref(), Some("before"));
         cluster.tell(at, &format!("SET {key} meanwhile"));
     }
-    // It has a master, a replica of the other one, and no majority, however long it waits.
+    // The cut site has a master, a replica of the other one, and no majority, however long it waits.
     sleep(NODE_TIMEOUT * 4);
     let refused = cluster.ask_there(0, &format!("SET {} alone", KEYS[0]));
     assert!(refused.starts_with("-CLUSTERDOWN"), "{refused}");

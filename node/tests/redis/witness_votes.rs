@@ -121,7 +121,7 @@ fn a_partition_is_seen_from_both_sides_and_heals() {
     cluster.wait_seen("the others see it fail", &all[..4], witness, |line| line.has("fail"));
     let state = |it: &Cluster| it.ask_there(witness, "CLUSTER INFO");
     cluster.wait("it knows that it is in a minority", |it| state(it).contains("cluster_state:fail"));
-    // Its slot has no owner then, and full coverage is Redis' default.
+    // The witness's slot has no owner then, and full coverage is Redis' default.
     cluster.wait("nothing is served", |it| (0..4).all(|at| !it.is_ok(at)));
     cluster.cable(witness, true);
     cluster.wait_well(&all);

@@ -83,7 +83,7 @@ fn databases_of_stock_nodes_survive_recoveries_led_by_standind() {
     // Programs go on: records move to where they are wanted.
     cluster.tell(2, "writekey vol.tdb a a4");
     assert!(cluster.tool(1, "readkey vol.tdb a").out.contains("[a4]"));
-    // One of them dies, the other goes on alone, and the first comes back with old data on disk.
+    // One stock node dies, the other goes on alone, and the first comes back with old data on disk.
     let before = cluster.generation(1);
     cluster.kill(2);
     cluster.wait("without the dead", |it| {
@@ -139,7 +139,7 @@ fn clients_of_a_volatile_database_do_not_wait_for_standind() {
     cluster.wait("served without the dead", |it| it.is_served_by(&[1], &[0, 1]));
     cluster.start(2);
     cluster.wait("served by all again", |it| it.is_served_by(&[1], &[0, 1, 2]));
-    // It may have been a location master until it heard of the databases.
+    // The restarted node may have been a location master until it heard of the databases.
     cluster.wait("the stock node alone says where records are", locates_alone);
     for key in keys {
         assert!(cluster.tool(1, &format!("readkey vol.tdb {key}")).out.contains(&format!("[{key}1]")));

@@ -1,4 +1,4 @@
-//! With a cluster lock: who holds it leads, through stops of its process and the loss of the lock.
+//! With a cluster lock: the node that holds it leads, through stops of its process and the loss of the lock.
 
 use std::fs;
 use std::thread::sleep;

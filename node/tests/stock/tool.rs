@@ -11,7 +11,7 @@ enum Same {
     All,
     /// Every letter that is no digit: times, process ids, generations, counts.
     ButNumbers,
-    /// The addresses; who serves each depends on what was when.
+    /// The addresses; which node serves each depends on timing.
     Addresses,
     /// The status.
     Status,
@@ -145,7 +145,7 @@ fn blurred(text: &str) -> String {
     text.chars().filter(|letter| !letter.is_ascii_digit()).collect()
 }
 
-/// The words with a dot in them, and how many lines have somebody behind the address.
+/// The words with a dot in them, and how many lines have no node behind the address.
 fn addresses(text: &str) -> (Vec<&str>, usize) {
     let words = text.split(|letter: char| letter.is_whitespace() || letter == '|');
     (words.filter(|word| word.contains('.')).collect(), text.matches("-1").count())

@@ -79,7 +79,7 @@ pub struct TestCluster<M: Resident, W: Wire<M>> {
     pub machines: Vec<Option<M>>,
     /// What the test does between them.
     pub wire: W,
-    /// How much later than the other end who dials hears that a link is open, in microseconds.
+    /// How much later than the other end a dialling host hears that a link is open, in microseconds.
     pub opens_late: u64,
     ports: BTreeMap<(usize, PortId), Endpoint>,
     queue: BTreeMap<(u64, u64), (usize, Due<M>)>,

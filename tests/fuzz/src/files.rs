@@ -1,6 +1,6 @@
 //! Files a person writes, and those a daemon wrote before: read, printed, read again.
 //!
-//! What is wrong with one is told with places inside it, in words a terminal can show.
+//! A file's problems are told with places inside it, in words a terminal can show.
 
 use std::fmt::Display;
 use std::path::Path;

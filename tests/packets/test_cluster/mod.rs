@@ -108,7 +108,7 @@ impl TestCluster {
         self.machines[pnn as usize].as_ref().expect("it runs")
     }
 
-    /// The one that all follow.
+    /// The node that all follow.
     pub(crate) fn leader(&self) -> Pnn {
         let leader = self.machine(self.hosts.len() as u32 - 1).leader();
         leader.expect("a leader")

@@ -28,7 +28,7 @@ fn cut(world: &mut World, (from, to): (usize, usize), both: bool, (at, span): (u
     world.at(at, Event::Fault(Fault::Cut { from, to, both, span }));
 }
 
-/// It is lost to three, each at its own time, and comes back to the first of them while the last is asked.
+/// The last node is lost to three, each at its own time, and comes back to the first of them while the last is asked.
 fn one_by_one(world: &mut World, seed: u64, leader: usize, others: [usize; 3]) {
     for (node, rate) in [(LOST, -10_000), (leader, 10_000), (others[0], 10_000), (others[1], 10_000)] {
         world.set_clock_rate(node, rate);
@@ -39,7 +39,7 @@ fn one_by_one(world: &mut World, seed: u64, leader: usize, others: [usize; 3]) {
     cut(world, (others[1], LOST), true, (late, 1_000 * MS));
 }
 
-/// It and another are cut off together.
+/// The last node and another are cut off together.
 fn in_two(world: &mut World, _: u64, leader: usize, others: [usize; 3]) {
     for one in [LOST, others[0]] {
         for other in [leader, others[1], others[2]] {
@@ -48,8 +48,8 @@ fn in_two(world: &mut World, _: u64, leader: usize, others: [usize; 3]) {
     }
 }
 
-/// It starts, and gets an order while only the leader reaches it, so without a lease. Then it is lost, and comes back
-/// to two that have not heard so.
+/// The last node starts, and gets an order while only the leader reaches it, so without a lease. Then it is lost,
+/// and comes back to two that have not heard so.
 fn ordered_too_early(world: &mut World, seed: u64, leader: usize, others: [usize; 3]) {
     world.strike(Fault::Restart(LOST, 5 * MS));
     let lost_at = 500 * MS;

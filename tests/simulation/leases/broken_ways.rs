@@ -40,7 +40,7 @@ fn out(
         world.at(at, Event::Fault(Fault::Cut { from, to, both: false, span: 2 * LASTS }));
     }
     if let Some(dead) = dead {
-        // It has an address to lose.
+        // The node has an address to lose.
         world.at(at.saturating_sub(500 * MS), Event::Fault(Fault::Move(0, dead)));
         world.at(at + 1_000 * MS, Event::Fault(Fault::PowerOff(dead)));
     }

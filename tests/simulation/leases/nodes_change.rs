@@ -20,7 +20,7 @@ fn read(world: &mut World, node: usize, file: &[usize]) {
     world.nodes[node].agrees.file = file.iter().copied().map(host).collect();
 }
 
-/// All read a file within a second; who comes starts once the others have.
+/// All read a file within a second; a new node starts once the others have.
 fn change(world: &mut World, file: &[usize]) {
     for node in 0..world.nodes.len() {
         let late = world.rng.below(1_000 * MS);

@@ -52,7 +52,7 @@ impl Cleanup {
     /// Ends without sweeping: the testbed stays.
     pub(crate) fn dismiss(mut self) {
         if let Some(mut pipe) = self.shell.stdin.take() {
-            // One that has ended already needs no telling.
+            // A shell that has ended already needs no telling.
             let _ = pipe.write_all(b"stay\n");
         }
         let _ = self.shell.wait();

@@ -1,4 +1,4 @@
-//! A client on the public network, who wants every address all the time.
+//! A client on the public network that wants every address all the time.
 
 use std::net::{Ipv4Addr, UdpSocket};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -191,7 +191,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// It does not within `limit` from now; the error says who answered at last.
+    /// It does not within `limit` from now; the error says which nodes answered at last.
     pub fn wait(
         &self,
         since: Instant,

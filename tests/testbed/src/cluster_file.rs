@@ -21,7 +21,7 @@ impl Testbed {
     ///
     /// # Errors
     ///
-    /// It cannot be written.
+    /// The file cannot be written.
     pub fn go_by(&mut self, text: &str) -> Result<()> {
         (0..self.len()).try_for_each(|node| files::put(&self.folder(node).join("etc/standin.toml"), text))?;
         self.set_arguments(&["--config", "/etc/ctdb/standin.toml"])
@@ -31,7 +31,7 @@ impl Testbed {
     ///
     /// # Errors
     ///
-    /// It refuses them.
+    /// `standin import` refuses them.
     pub fn import(&mut self, files: &[PathBuf], nodes: &[IpAddr]) -> Result<()> {
         let nodes: Vec<String> = nodes.iter().map(IpAddr::to_string).collect();
         let text = run(self.standin()?.arg("import").args(files).args(["--nodes", &nodes.join(",")]))?;
@@ -42,7 +42,7 @@ impl Testbed {
     ///
     /// # Errors
     ///
-    /// It cannot be made or copied.
+    /// The key cannot be made or copied.
     pub fn make_key(&self) -> Result<&'static str> {
         let key = |node| self.folder(node).join("etc/key");
         run(self.standin()?.args([OsString::from("key"), key(0).into()]))?;

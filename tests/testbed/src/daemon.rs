@@ -31,7 +31,7 @@ impl Testbed {
     ///
     /// # Errors
     ///
-    /// One did not start.
+    /// A daemon did not start.
     pub fn start_all(&self) -> Result<()> {
         self.nodes.iter().try_for_each(Node::start)
     }

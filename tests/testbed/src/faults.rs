@@ -154,7 +154,7 @@ impl Testbed {
         Ok(self.addresses().iter().copied().filter(|address| found.contains(address)).collect())
     }
 
-    /// Parts a network: `groups[0]` stays with all who are not named (the clients, on the public
+    /// Parts a network: `groups[0]` stays with all hosts that are not named (the clients, on the public
     /// one), each further group is alone. Carrier stays up everywhere. At most 4 groups.
     ///
     /// # Errors

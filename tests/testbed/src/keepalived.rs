@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::switch::Network;
 use crate::{Result, files};
 
-/// Its file in a node's `etc`, and as the node sees it.
+/// keepalived's file in a node's `etc`, and as the node sees it.
 pub(crate) const FILE: &str = "keepalived.conf";
 pub(crate) const CONFIGURATION: &str = "/etc/ctdb/keepalived.conf";
 /// Where a node has this file in its `etc`, keepalived goes by it.

@@ -350,7 +350,7 @@ impl Drop for Testbed {
             }
         }
         if let Some(cleanup) = self.cleanup.take() {
-            // It would do the same by itself, a little later than a caller would like.
+            // The cleanup would do the same by itself, a little later than a caller would like.
             let _ = sweep(&self.name);
             cleanup.dismiss();
         }

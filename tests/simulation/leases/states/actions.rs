@@ -32,7 +32,7 @@ pub(crate) enum Action {
     Pass,
     /// What was to arrive next does not. Of several at the same time, by their place.
     Lose(usize),
-    /// It arrives later.
+    /// That message arrives later.
     Hold(usize, u32),
     /// Nothing passes from one node to another for a while.
     Break {

@@ -250,7 +250,7 @@ impl Cluster {
                     self.give(setting, node, Input::IsOn(address));
                 }
                 Effect::TakeOff(address) => self.after(TAKES_OFF, node, Event::TakenOff(address)),
-                // Only who changes its nodes says these.
+                // Only a node that changes its list of nodes says these.
                 Effect::Tell(..) | Effect::Keep(_) => {}
                 Effect::HoldUntil(end) => {
                     let guard = &mut self.nodes[node].guard;
