@@ -24,6 +24,8 @@ pub mod gossip;
 pub mod history;
 pub mod kit;
 #[cfg(feature = "protocols")]
+mod kit_helpers;
+#[cfg(feature = "protocols")]
 pub mod membership;
 pub mod outcome;
 pub mod page;

@@ -391,13 +391,13 @@ mod tests {
 
     use super::*;
     use crate::ctdb::build;
+    use crate::kit_helpers;
     use crate::plan::Setup;
     use crate::world::fault::{Fault, Target};
     use crate::world::kernel::Kernel;
 
     fn setup() -> (Setup, Rc<Cluster>) {
-        let settings = vec![("public".to_owned(), "4".to_owned())];
-        let setup = Setup { seed: 1, nodes: 2, settings, plant: None };
+        let setup = kit_helpers::setup(1, 2, &[("public", "4")]);
         let cluster = Cluster::new(&setup).map(Rc::new);
         (setup, cluster.unwrap_or_else(|wrong| panic!("{}", wrong.what)))
     }
@@ -407,10 +407,7 @@ mod tests {
         let (setup, cluster) = setup();
         let mut world = build::world(&setup, &cluster);
         world.inject(&Fault::Start(Target::All));
-        let until = world.now() + Duration::from_secs(20);
-        while world.advance(until) {
-            world.news.clear();
-        }
+        kit_helpers::pass(&mut world, Duration::from_secs(20));
         let so = |fact: Fact| holds(&cluster, &world, &fact, &|_, _| false);
         assert!(so(Fact::AllConnected) && !so(Fact::Dead(HostId(1))) && !so(Fact::Banned(HostId(0))));
         assert!(so(Fact::Healthy(HostId(0), true)) != so(Fact::Healthy(HostId(0), false)));

@@ -1,20 +1,13 @@
 //! CTDB's packets in words, for a trace of inputs.
 
-use std::ops::ControlFlow;
-
-use standin_core::bytes::FrameBuffer;
 use standin_core::ctdb::wire::{Body, ClientFraming, ControlReply, ControlRequest, Header, Pdu, RequestData};
 
+use crate::kit_helpers::packets_in_words;
 use crate::world::input_log::hexadecimal;
 
 /// What the packets in a piece of a stream say; bytes that are none, as they are.
 pub(super) fn describe(bytes: &[u8]) -> String {
-    let mut packets = Vec::new();
-    let read = FrameBuffer::<ClientFraming>::new().feed(bytes, |frame| {
-        packets.push(packet(frame));
-        ControlFlow::<()>::Continue(())
-    });
-    if read.is_err() || packets.is_empty() { hexadecimal(bytes) } else { packets.join("; ") }
+    packets_in_words::<ClientFraming>(bytes, packet).unwrap_or_else(|| hexadecimal(bytes))
 }
 
 fn packet(frame: &[u8]) -> String {

@@ -141,12 +141,11 @@ pub(super) fn public_addresses_file(text: &[u8]) -> Result<Configured, Problems>
 mod tests {
     use super::*;
     use crate::ctdb::build::Cluster;
-    use crate::plan::Setup;
+    use crate::kit_helpers::setup;
     use crate::world::ids::HostId;
 
     fn cluster(nodes: u32, settings: &[(&str, &str)]) -> Result<Cluster, WrongSetting> {
-        let settings = settings.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();
-        Cluster::new(&Setup { seed: 1, nodes, settings, plant: None })
+        Cluster::new(&setup(1, nodes, settings))
     }
 
     fn files(nodes: u32, settings: &[(&str, &str)]) -> Vec<Option<String>> {

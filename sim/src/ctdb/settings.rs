@@ -14,6 +14,7 @@ use standin_core::time::Duration;
 use super::build::{Cluster, Fence, LOCK, usual_address};
 use super::public_addresses::{self, PER_NODE_MAX, PUBLIC_MAX};
 use crate::kit::WrongSetting;
+use crate::kit_helpers::{choice, number, numbers, switch};
 use crate::plan::Setup;
 use crate::world::ids::Net;
 
@@ -52,6 +53,9 @@ pub(super) const SETTINGS: &[(&str, &str)] = &[
     ("adopt-version", "0 or 1: a node takes over the version of an older neighbour"),
     ("home-nodes", "lines of the file home_nodes with commas between them, as 10.1.0.10 2,10.1.0.11 0"),
 ];
+
+/// The highest number of a host, or of a line, that a setting may name.
+const HOST_MAX: u32 = 1_000;
 
 /// The values of a tunable that a rehearsal can go on with.
 pub(super) fn tunable_range(name: &str) -> RangeInclusive<u32> {
@@ -122,10 +126,8 @@ impl Cluster {
             });
         }
         let range = tunable_range(name);
-        let number = value.parse().ok().filter(|number| range.contains(number));
-        let number =
-            number.ok_or_else(|| wrong(&format!("a number from {} to {}", range.start(), range.end())))?;
-        let set = self.config.tunables.set(name, number);
+        let expected = format!("a number from {} to {}", range.start(), range.end());
+        let set = self.config.tunables.set(name, number(value, range).ok_or_else(|| wrong(&expected))?);
         debug_assert!(set.is_ok(), "{name} was looked up before");
         Ok(())
     }
@@ -153,12 +155,12 @@ impl Cluster {
                 }
             }
             "return-home-after" => {
-                self.return_home_after = Duration::from_secs(up_to(value, 3_600)?.into());
+                self.return_home_after = Duration::from_secs(number(value, 0..=3_600)?.into());
             }
             "prefer" => {
                 let wish = |one: &str| {
                     let (address, hosts) = one.split_once('@')?;
-                    Some((address.parse().ok()?, numbers(&hosts.replace('+', ","))?))
+                    Some((address.parse().ok()?, numbers(&hosts.replace('+', ","), HOST_MAX)?))
                 };
                 self.prefer = value.split(',').map(wish).collect::<Option<_>>()?;
             }
@@ -166,11 +168,11 @@ impl Cluster {
                 let group = |one: &str| one.split('+').map(|address| address.parse().ok()).collect();
                 self.groups = value.split(',').map(group).collect::<Option<_>>()?;
             }
-            "leases-version-1" => self.leases_version_1 = numbers(value)?,
-            "no-quorum" => self.no_quorum = numbers(value)?,
+            "leases-version-1" => self.leases_version_1 = numbers(value, HOST_MAX)?,
+            "no-quorum" => self.no_quorum = numbers(value, HOST_MAX)?,
             "listen" => self.listen = choice(value, "auto", "configured")?,
             "deleted" => {
-                self.deleted = numbers(value)?;
+                self.deleted = numbers(value, HOST_MAX)?;
                 self.deleted.sort_unstable();
             }
             "ipv6" => {
@@ -179,21 +181,20 @@ impl Cluster {
                 self.addresses = (0..self.members).map(address).collect();
             }
             "addresses" => self.set_addresses(value)?,
-            "public" => self.wish.count = Some(up_to(value, PUBLIC_MAX)?),
-            "public-per-node" => self.wish.per_node = up_to(value, PER_NODE_MAX)?,
-            "public6" => self.wish.six = up_to(value, PUBLIC_MAX)?,
+            "public" => self.wish.count = Some(number(value, 0..=PUBLIC_MAX)?),
+            "public-per-node" => self.wish.per_node = number(value, 0..=PER_NODE_MAX)?,
+            "public6" => self.wish.six = number(value, 0..=PUBLIC_MAX)?,
             "public-interfaces" => self.wish.two = choice(value, "1", "2")?,
             "public-addresses" => self.wish.listed = Some(public_addresses::listed(value)?),
-            "publicless" => self.wish.without = numbers(value)?,
+            "publicless" => self.wish.without = numbers(value, HOST_MAX)?,
             "lock" => self.config.cluster_lock = switch(value)?.then(|| LOCK.into()),
-            "no-leader" => self.no_leader = numbers(value)?,
-            "no-lmaster" => self.no_lmaster = numbers(value)?,
-            "databases" => self.databases = numbers(value)?,
-            "stub" => self.stub = numbers(value)?,
+            "no-leader" => self.no_leader = numbers(value, HOST_MAX)?,
+            "no-lmaster" => self.no_lmaster = numbers(value, HOST_MAX)?,
+            "databases" => self.databases = numbers(value, HOST_MAX)?,
+            "stub" => self.stub = numbers(value, HOST_MAX)?,
             "failover" => self.config.failover_disabled = choice(value, "on", "off")?,
             "leader-timeout" => {
-                let seconds = up_to(value, 3_600).filter(|seconds| *seconds > 0)?;
-                self.config.leader_timeout = Duration::from_secs(seconds.into());
+                self.config.leader_timeout = Duration::from_secs(number(value, 1..=3_600)?.into());
             }
             "partial" => self.partial = switch(value)?,
             "home-nodes" => {
@@ -227,26 +228,6 @@ impl Cluster {
     }
 }
 
-fn switch(value: &str) -> Option<bool> {
-    choice(value, "0", "1")
-}
-
-fn choice(value: &str, no: &str, yes: &str) -> Option<bool> {
-    (value == yes).then_some(true).or_else(|| (value == no).then_some(false))
-}
-
-fn up_to(value: &str, most: u32) -> Option<u32> {
-    value.parse().ok().filter(|number| *number <= most)
-}
-
-/// `1,3`, or `none`.
-fn numbers(value: &str) -> Option<Vec<u32>> {
-    if value == "none" {
-        return Some(Vec::new());
-    }
-    value.split(',').map(|number| up_to(number, 1_000)).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use standin_core::ctdb::types::Capabilities;
@@ -255,8 +236,7 @@ mod tests {
     use crate::world::ids::HostId;
 
     fn cluster(settings: &[(&str, &str)]) -> Result<Cluster, WrongSetting> {
-        let settings = settings.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();
-        Cluster::new(&Setup { seed: 1, nodes: 3, settings, plant: None })
+        Cluster::new(&crate::kit_helpers::setup(1, 3, settings))
     }
 
     #[test]

@@ -215,8 +215,7 @@ mod tests {
 
     #[test]
     fn a_formed_cluster_is_written_as_redis_writes_it() {
-        let settings = vec![("masters".to_owned(), "1".to_owned()), ("witnesses".to_owned(), "1".to_owned())];
-        let setup = Setup { seed: 1, nodes: 3, settings, plant: None };
+        let setup = crate::kit_helpers::setup(1, 3, &[("masters", "1"), ("witnesses", "1")]);
         let cluster = Cluster::new(&setup).unwrap_or_else(|wrong| panic!("{}", wrong.what));
         let files = cluster.state_files();
         let cut: Vec<_> = files[1]

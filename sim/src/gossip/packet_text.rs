@@ -1,26 +1,15 @@
 //! Redis Cluster's packets in words, for a trace of inputs.
 
-use std::ops::ControlFlow;
-
-use standin_core::bytes::FrameBuffer;
 use standin_core::gossip::wire::{Body, Bus, Packet};
 
+use crate::kit_helpers::packets_in_words;
 use crate::world::input_log::hexadecimal;
 
 /// What the packets in a piece of a stream say; a client's words, and anything else, as they are.
 pub(super) fn describe(bytes: &[u8]) -> String {
-    let mut packets = Vec::new();
-    let read = FrameBuffer::<Bus>::new().feed(bytes, |frame| {
-        packets.push(packet(frame));
-        ControlFlow::<()>::Continue(())
-    });
-    match read {
-        Ok(_) if !packets.is_empty() => packets.join("; "),
-        _ if bytes.iter().all(|byte| byte.is_ascii_graphic() || byte.is_ascii_whitespace()) => {
-            bytes.escape_ascii().to_string()
-        }
-        _ => hexadecimal(bytes),
-    }
+    let is_text = || bytes.iter().all(|byte| byte.is_ascii_graphic() || byte.is_ascii_whitespace());
+    packets_in_words::<Bus>(bytes, packet)
+        .unwrap_or_else(|| if is_text() { bytes.escape_ascii().to_string() } else { hexadecimal(bytes) })
 }
 
 fn packet(frame: &[u8]) -> String {

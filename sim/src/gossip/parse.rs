@@ -7,6 +7,7 @@ use standin_core::text::{Piece, Problem, nearest};
 
 use super::facts::{FACTS, Fact, PEER_STATES, STATES};
 use super::verbs::{Action, FailoverMode, HOWS, Ranges, Slot, VERBS, Write};
+use crate::kit_helpers::{optional, take_rest};
 use crate::scenario::words::{Words, unknown};
 use crate::world::fault::Target;
 
@@ -21,12 +22,8 @@ pub(super) fn action(words: &[Piece<'_>], hosts: u32) -> Result<Action, Problem>
         "replicate" => Action::Replicate(words.host()?, words.host()?),
         "failover" => {
             let host = words.host()?;
-            let how = if words.peek().is_none() {
-                FailoverMode::Default
-            } else {
-                words.one_of("a way to take over", &HOWS)?
-            };
-            Action::Failover(host, how)
+            let how = optional(&mut words, |words| words.one_of("a way to take over", &HOWS))?;
+            Action::Failover(host, how.unwrap_or(FailoverMode::Default))
         }
         "forget" => Action::Forget(words.who()?, words.host()?),
         "reset" => Action::Reset(words.host()?, words.take_if("hard")),
@@ -42,9 +39,7 @@ pub(super) fn action(words: &[Piece<'_>], hosts: u32) -> Result<Action, Problem>
         "command" => {
             let host = words.host()?;
             let mut line = vec![words.take("a command: `CLUSTER BUMPEPOCH`")?.text];
-            while words.peek().is_some() {
-                line.push(words.take("a word")?.text);
-            }
+            line.extend(take_rest(&mut words).iter().map(|word| word.text));
             Action::Command(host, line.join(" ").trim_matches('"').to_owned())
         }
         _ => return Err(unknown(verb, "a verb", VERBS)),
@@ -82,11 +77,7 @@ pub(super) fn fact(words: &[Piece<'_>], hosts: u32) -> Result<Fact, Problem> {
     let first = words.take("a fact")?;
     let fact = match first.text {
         "master" => Fact::Master(words.host()?),
-        "replica" => {
-            let host = words.host()?;
-            let of = if words.peek().is_some() { Some(words.host()?) } else { None };
-            Fact::Replica(host, of)
-        }
+        "replica" => Fact::Replica(words.host()?, optional(&mut words, Words::host)?),
         "knows" => match words.who()? {
             Target::All => Fact::AllKnow,
             Target::One(host) => Fact::Knows(host, words.host()?),
@@ -104,10 +95,7 @@ pub(super) fn fact(words: &[Piece<'_>], hosts: u32) -> Result<Fact, Problem> {
         "epochs-unique" => Fact::EpochsUnique,
         "agreed" => Fact::Agreed,
         "covered" => Fact::Covered,
-        "value" => {
-            let host = words.host()?;
-            Fact::Value(host, slot(&mut words)?, words.number(0, u64::MAX)?)
-        }
+        "value" => Fact::Value(words.host()?, slot(&mut words)?, words.number(0, u64::MAX)?),
         "holds-writes" => Fact::HoldsWrites(words.host()?),
         "running" => Fact::Running(words.host()?),
         "noticed" => Fact::Noticed(words.host()?, words.notice_kind(Notice::KINDS)?),

@@ -10,6 +10,7 @@ use super::cluster_setup::{Cluster, InitialRole, usual_address};
 use super::facts::{known, name_of, up};
 use super::operator_log::ClientWrite;
 use super::verbs::{Action, FailoverMode, Ranges, Slot, Write};
+use crate::kit_helpers::{able, hosts};
 use crate::world::World;
 use crate::world::fault::{Fault, Target};
 use crate::world::ids::{HostId, Net};
@@ -17,18 +18,6 @@ use crate::world::scripted_connection::{ConnectionState, ScriptedConnection, Scr
 
 /// Nodes a client lets itself be sent to before it gives up.
 const MOVES_MAX: usize = 5;
-
-fn hosts(cluster: &Cluster, who: Target) -> Vec<HostId> {
-    match who {
-        Target::One(host) => vec![host],
-        Target::All => (0..cluster.members).map(HostId).collect(),
-    }
-}
-
-/// Whether a program can be run on the host, and finds its daemon.
-fn able(world: &World<Gossip>, host: HostId) -> bool {
-    world.host(host).runs() && world.host(host).awake()
-}
 
 /// An operator's tool on a host says this to the daemon there, if it can.
 fn say(
@@ -66,7 +55,7 @@ pub(super) fn act(cluster: &Cluster, world: &mut World<Gossip>, action: &Action)
         }
         Action::Forget(who, whom) => {
             let line = format!("CLUSTER FORGET {}", name(world, *whom));
-            for host in hosts(cluster, *who).into_iter().filter(|host| host != whom) {
+            for host in hosts(world, *who).into_iter().filter(|host| host != whom) {
                 let asked = say(cluster, world, host, Commands::new().say(&line));
                 cluster.operator_log.borrow_mut().forgets.extend(asked.map(|asked| (asked, *whom)));
             }
@@ -98,11 +87,9 @@ pub(super) fn act(cluster: &Cluster, world: &mut World<Gossip>, action: &Action)
         Action::Enlist => enlist(cluster, world),
         Action::Stop(who) => {
             // A daemon that sleeps or is stopped would hear of it long afterwards.
-            for host in
-                hosts(cluster, *who).into_iter().filter(|host| world.host(*host).brisk()).collect::<Vec<_>>()
-            {
-                world.order(host, Order::Stop);
-            }
+            let mut brisk = hosts(world, *who);
+            brisk.retain(|host| world.host(*host).brisk());
+            brisk.into_iter().for_each(|host| world.order(host, Order::Stop));
         }
         Action::Command(host, line) => {
             let upper = line.to_ascii_uppercase();
@@ -157,8 +144,7 @@ pub(super) fn heal(cluster: &Cluster, world: &mut World<Gossip>) {
                 known(machine, &name_of(cluster, world, other)).is_none_or(|node| node.address.ip.is_none())
             })
     };
-    let running: Vec<HostId> =
-        hosts(cluster, Target::All).into_iter().filter(|host| up(world, *host).is_some()).collect();
+    let running: Vec<HostId> = world.members().filter(|host| up(world, *host).is_some()).collect();
     let met: SortedSet<HostId> = running.iter().flat_map(|host| cluster.companions(*host)).collect();
     cluster.operator_log.borrow_mut().unmet = world.members().filter(|host| !met.contains(host)).collect();
     for host in running {
@@ -202,7 +188,7 @@ fn import(cluster: &Cluster, world: &mut World<Gossip>, slot: u16, to: HostId) {
 /// A client asks one node and goes where it is sent, as their tables say; the last one hears it.
 fn client_writes(cluster: &Cluster, world: &mut World<Gossip>, write: &Write) {
     let runs = |host: &HostId| able(world, *host) && up(world, *host).is_some();
-    let Some(seat) = write.at.or_else(|| hosts(cluster, Target::All).into_iter().find(runs)) else { return };
+    let Some(seat) = write.at.or_else(|| world.members().find(runs)) else { return };
     let Some(mut asked) = cluster.clients_port(world, seat).filter(|_| runs(&seat)) else { return };
     let mut host = seat;
     for _ in 0..MOVES_MAX {
@@ -233,7 +219,7 @@ fn client_writes(cluster: &Cluster, world: &mut World<Gossip>, write: &Write) {
 /// As the stock tool begins a cluster: slots and epochs first, then all others meet the first node.
 fn create(cluster: &Cluster, world: &mut World<Gossip>) {
     let mut epoch = 0;
-    for host in hosts(cluster, Target::All) {
+    for host in world.members() {
         let first = HostId(cluster.places[host.index()].0);
         let mut commands = Commands::new();
         let owned = match cluster.place(host) {
@@ -260,7 +246,7 @@ fn create(cluster: &Cluster, world: &mut World<Gossip>) {
 
 /// Replicas that have not found their places yet are sent there.
 fn enlist(cluster: &Cluster, world: &mut World<Gossip>) {
-    for host in hosts(cluster, Target::All) {
+    for host in world.members() {
         let InitialRole::Replica(of) = cluster.place(host) else { continue };
         let idle = up(world, host).is_some_and(|machine| {
             let me = machine.table().me();

@@ -10,6 +10,7 @@ use standin_core::time::Duration;
 
 use super::cluster_setup::{Cluster, InitialRole};
 use crate::kit::WrongSetting;
+use crate::kit_helpers::{choice, number, numbers, switch};
 use crate::plan::Setup;
 use crate::world::ids::HostId;
 
@@ -91,11 +92,11 @@ impl Cluster {
     fn set_known(&mut self, shape: &mut ClusterShape, name: &str, value: &str) -> Option<()> {
         let config = &mut self.config;
         match name {
-            "masters" => shape.masters = number(value, 1, 1_000)?,
-            "replicas" => shape.replicas = Some(number(value, 0, 100)?),
-            "witnesses" => shape.witnesses = number(value, 0, 9)?,
+            "masters" => shape.masters = number(value, 1..=1_000)?,
+            "replicas" => shape.replicas = Some(number(value, 0..=100)?),
+            "witnesses" => shape.witnesses = number(value, 0..=9)?,
             "node-timeout" => {
-                config.node_timeout = Duration::from_millis(number(value, 100, 600_000)?.into());
+                config.node_timeout = Duration::from_millis(number(value, 100..=600_000)?.into());
             }
             "persistence" => {
                 config.persistence = match value {
@@ -107,14 +108,14 @@ impl Cluster {
             }
             "start" => self.fresh = choice(value, "formed", "fresh")?,
             "names" => shape.random_names = choice(value, "host", "random")?,
-            "clusters" => shape.clusters = number(value, 1, 2)?,
-            "full-coverage" => config.require_full_coverage = choice(value, "0", "1")?,
-            "migration" => config.allow_replica_migration = choice(value, "0", "1")?,
-            "migration-barrier" => config.migration_barrier = number(value, 0, 100)?,
-            "sparing-from" => config.sparing_from = number(value, 0, 10_000)?,
-            "validity-factor" => config.replica_validity_factor = number(value, 0, 1_000)?,
-            "repl-ping" => config.repl_ping_period = Duration::from_secs(number(value, 1, 3_600)?.into()),
-            "no-failover" => self.no_failover = numbers(value)?,
+            "clusters" => shape.clusters = number(value, 1..=2)?,
+            "full-coverage" => config.require_full_coverage = switch(value)?,
+            "migration" => config.allow_replica_migration = switch(value)?,
+            "migration-barrier" => config.migration_barrier = number(value, 0..=100)?,
+            "sparing-from" => config.sparing_from = number(value, 0..=10_000)?,
+            "validity-factor" => config.replica_validity_factor = number(value, 0..=1_000)?,
+            "repl-ping" => config.repl_ping_period = Duration::from_secs(number(value, 1..=3_600)?.into()),
+            "no-failover" => self.no_failover = numbers(value, 1_000_000)?,
             _ => return None,
         }
         Some(())
@@ -161,29 +162,12 @@ impl Cluster {
     }
 }
 
-fn choice(value: &str, no: &str, yes: &str) -> Option<bool> {
-    (value == yes).then_some(true).or_else(|| (value == no).then_some(false))
-}
-
-fn number(value: &str, least: u32, most: u32) -> Option<u32> {
-    value.parse().ok().filter(|number| (least..=most).contains(number))
-}
-
-/// `1,3`, or `none`.
-fn numbers(value: &str) -> Option<Vec<u32>> {
-    if value == "none" {
-        return Some(Vec::new());
-    }
-    value.split(',').map(|one| number(one, 0, 1_000_000)).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn cluster(nodes: u32, settings: &[(&str, &str)]) -> Result<Cluster, WrongSetting> {
-        let settings = settings.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();
-        Cluster::new(&Setup { seed: 1, nodes, settings, plant: None })
+        Cluster::new(&crate::kit_helpers::setup(1, nodes, settings))
     }
 
     #[test]

@@ -24,11 +24,11 @@ use standin_core::time::Duration;
 
 use crate::ctdb::CtdbKit;
 use crate::kit::Kit;
-use crate::plan::{NODES_MAX, Setup};
+use crate::kit_helpers::{pass, setup};
+use crate::plan::NODES_MAX;
 use crate::world::disk::Disk;
 use crate::world::ids::{HostId, Net};
 use crate::world::kernel::Kernel;
-use crate::world::time::Moment;
 use crate::world::{Boot, Translator, World};
 
 /// A way to find each other.
@@ -118,8 +118,14 @@ fn socket(node: u32) -> SocketAddr {
     SocketAddr::new(address(node), 7_000)
 }
 
-fn kernel(node: u32) -> Kernel {
-    Kernel::new().plugged("eth0", Net::Private, address(node), 16)
+/// A world of so many hosts, their daemons started.
+fn started<M: Machine>(nodes: u32, seed: u64, daemons: Rc<dyn Translator<M>>) -> World<M> {
+    let mut world = World::new(seed, daemons);
+    for node in 0..nodes {
+        let host = world.add_member(Kernel::new().plugged("eth0", Net::Private, address(node), 16));
+        world.start(host);
+    }
+    world
 }
 
 #[derive(Debug)]
@@ -147,32 +153,14 @@ impl Translator<Spread> for Members {
 }
 
 fn small(way: Way, nodes: u32, seed: u64) -> Spreading {
-    let mut world = World::new(seed, Rc::new(Members { way }));
-    for node in 0..nodes {
-        let host = world.add_member(kernel(node));
-        world.start(host);
-    }
-    watch(&mut world, nodes, |world| {
-        let mut members = world.members();
-        members.all(|host| world.host(host).machine().is_some_and(|it| it.known() == nodes as usize))
-    })
+    watch(started(nodes, seed, Rc::new(Members { way })), nodes, |member| member.known() == nodes as usize)
 }
 
 fn list(nodes: u32, seed: u64) -> Spreading {
-    let setup = Setup { seed, nodes, settings: Vec::new(), plant: None };
-    let kit = CtdbKit::new(&setup).expect("the defaults are right");
-    let mut world = kit.build(&setup);
-    let members: Vec<HostId> = world.members().collect();
-    for &host in &members {
-        world.start(host);
-    }
-    watch(&mut world, nodes, move |world| {
-        let knows = |host: &HostId| {
-            let machine = world.host(*host).machine();
-            machine.is_some_and(|it| (0..nodes).all(|other| it.is_connected(Pnn(other))))
-        };
-        members.iter().all(knows)
-    })
+    let setup = setup(seed, nodes, &[]);
+    let mut world = CtdbKit::new(&setup).expect("the defaults are right").build(&setup);
+    world.members().for_each(|host| world.start(host));
+    watch(world, nodes, |machine| (0..nodes).all(|other| machine.is_connected(Pnn(other))))
 }
 
 #[derive(Debug)]
@@ -190,15 +178,9 @@ impl Boot<Gossip> for Redis {
 }
 
 fn redis(nodes: u32, sparing_from: u32, seed: u64) -> Spreading {
-    let mut world = World::new(seed, Rc::new(Redis { sparing_from }));
-    for node in 0..nodes {
-        let host = world.add_member(kernel(node));
-        world.start(host);
-    }
+    let mut world: World<Gossip> = started(nodes, seed, Rc::new(Redis { sparing_from }));
     // All are up before the first is told to meet another.
-    while world.advance(Moment(1_000_000)) {
-        world.news.clear();
-    }
+    pass(&mut world, Duration::from_secs(1));
     // As real ones were measured: epochs and slots first, then each meets the one before it.
     for node in 0..nodes {
         let slot = |node: u32| u32::from(SLOTS) * node / nodes;
@@ -210,36 +192,26 @@ fn redis(nodes: u32, sparing_from: u32, seed: u64) -> Spreading {
         }
         world.scripted_send_once(HostId(node), &Endpoint::Tcp(socket(node)), says.into_bytes());
     }
-    watch(&mut world, nodes, |world| {
-        let knows = |it: &Gossip| {
-            it.table().len() == nodes as usize && it.table().iter().all(|(_, node)| !node.in_handshake())
-        };
-        world.members().all(|host| world.host(host).machine().is_some_and(knows))
+    watch(world, nodes, |machine| {
+        machine.table().len() == nodes as usize
+            && machine.table().iter().all(|(_, node)| !node.in_handshake())
     })
 }
 
 /// Runs until every node knows every other, and then a little longer.
-fn watch<M: Machine>(world: &mut World<M>, nodes: u32, all_know: impl Fn(&World<M>) -> bool) -> Spreading {
-    let start = world.now();
-    let turn = |world: &mut World<M>, until: Moment| {
-        while world.advance(until) {
-            world.news.clear();
-        }
-    };
-    let bytes = world.counts.bytes;
+fn watch<M: Machine>(mut world: World<M>, nodes: u32, knows_all: impl Fn(&M) -> bool) -> Spreading {
+    let (start, bytes) = (world.now(), world.counts.bytes);
     let mut all_know_us = None;
     while all_know_us.is_none() && world.now().since(start) < LIMIT {
-        let next = world.now() + LOOK;
-        turn(world, next);
-        if all_know(world) {
+        pass(&mut world, LOOK);
+        if world.members().all(|host| world.host(host).machine().is_some_and(&knows_all)) {
             all_know_us = Some(world.now().since(start).as_micros());
         }
     }
     let bytes_a_node = (world.counts.bytes - bytes) / u64::from(nodes);
-    let calm = world.now() + Duration::from_secs(20);
-    turn(world, calm);
+    pass(&mut world, Duration::from_secs(20));
     let before = world.counts.bytes;
-    turn(world, calm + Duration::from_secs(10));
+    pass(&mut world, Duration::from_secs(10));
     let idle_bytes_a_second = (world.counts.bytes - before) / 10 / u64::from(nodes);
     Spreading { all_know_us, bytes_a_node, idle_bytes_a_second }
 }

@@ -5,8 +5,8 @@ use standin_core::time::Duration;
 
 use super::seeker::Seeker;
 use crate::kit::{Kit, WrongSetting};
+use crate::kit_helpers::{pass, setup};
 use crate::peer::{HostId, PeerKit, PeerMachine};
-use crate::plan::Setup;
 use crate::world::World;
 use crate::world::fault::{Fault, Target};
 use crate::world::ids::Net;
@@ -36,10 +36,7 @@ struct Cluster {
 
 impl Cluster {
     fn wait(&mut self, seconds: u64) {
-        let until = self.world.now() + Duration::from_secs(seconds);
-        while self.world.advance(until) {
-            self.world.news.clear();
-        }
+        pass(&mut self.world, Duration::from_secs(seconds));
     }
 
     /// By each node so far.
@@ -67,7 +64,7 @@ impl Cluster {
 /// # Errors
 /// If there is no such way.
 pub fn search(way: &str, nodes: u32, seed: u64) -> Result<Searching, WrongSetting> {
-    let setup = Setup { seed, nodes, settings: vec![("way".into(), way.into())], plant: None };
+    let setup = setup(seed, nodes, &[("way", way)]);
     let mut cluster =
         Cluster { world: PeerKit::new(&setup)?.build(&setup), rng: Rng::new(seed, 0), searches: 0 };
     cluster.world.members().for_each(|host| cluster.world.start(host));
@@ -87,19 +84,14 @@ pub fn search(way: &str, nodes: u32, seed: u64) -> Result<Searching, WrongSettin
     let at_rest = cluster.search();
     let search_bytes = (sum(&cluster.sent(true)) - sum(&before[1])) / 100;
     // A datagram meets the weather of both ends.
-    cluster.world.inject(&Fault::Weather(
-        Net::Private,
-        Target::All,
-        Weather { loss_ppm: 50_000, ..Weather::CALM },
-    ));
+    let lossy = Weather { loss_ppm: 50_000, ..Weather::CALM };
+    cluster.world.inject(&Fault::Weather(Net::Private, Target::All, lossy));
     cluster.wait(30);
     let under_loss = cluster.search();
     cluster.world.inject(&Fault::Weather(Net::Private, Target::All, Weather::CALM));
-    cluster
-        .world
-        .members()
-        .step_by(5)
-        .for_each(|host| cluster.world.inject(&Fault::PowerOff(Target::One(host))));
+    for host in cluster.world.members().step_by(5) {
+        cluster.world.inject(&Fault::PowerOff(Target::One(host)));
+    }
     let after_deaths = cluster.search();
     cluster.wait(60);
     let found = [at_rest, under_loss, after_deaths, cluster.search()];

@@ -4,14 +4,13 @@ use standin_core::ctdb::{Ctdb, Order};
 
 use super::super::build::{CONF, Cluster, NODES, QUORUM, VERSION};
 use super::super::verbs::{AddressesFile, AddressesLine, NodesLine, StartAs};
-use super::hosts;
+use crate::kit_helpers::hosts;
 use crate::world::World;
 use crate::world::fault::Target;
-use crate::world::ids::HostId;
 
 /// Every daemon is told to read its files.
 pub(super) fn reload(cluster: &Cluster, world: &mut World<Ctdb>, who: Target) {
-    for host in hosts(cluster, who) {
+    for host in hosts(world, who) {
         if !cluster.config.leases_only() {
             world.order(host, Order::Reload);
         } else if let Some(file) = cluster.by_one_file(world.disk(host)) {
@@ -21,11 +20,11 @@ pub(super) fn reload(cluster: &Cluster, world: &mut World<Ctdb>, who: Target) {
 }
 
 pub(super) fn write_nodes(cluster: &Cluster, world: &mut World<Ctdb>, who: Target, lines: &[NodesLine]) {
-    edit(cluster, world, who, NODES, &cluster.file_of(lines));
+    edit(world, who, NODES, &cluster.file_of(lines));
 }
 
 pub(super) fn write_addresses(cluster: &Cluster, world: &mut World<Ctdb>, who: Target, file: &AddressesFile) {
-    for host in hosts(cluster, who) {
+    for host in hosts(world, who) {
         let text = match file {
             AddressesFile::Original => cluster.public_file(host),
             AddressesFile::Gone => None,
@@ -49,31 +48,31 @@ fn line(line: &AddressesLine) -> String {
 pub(super) fn write_tunables(cluster: &Cluster, world: &mut World<Ctdb>, who: Target, lines: &[String]) {
     let first = cluster.config.tunables.changed().map(|(name, value)| format!("{name}={value}"));
     let text: String = first.chain(lines.iter().cloned()).map(|line| line + "\n").collect();
-    edit(cluster, world, who, &cluster.config.tunables_file, &text);
+    edit(world, who, &cluster.config.tunables_file, &text);
 }
 
-pub(super) fn start_as(cluster: &Cluster, world: &mut World<Ctdb>, who: Target, how: StartAs) {
+pub(super) fn start_as(world: &mut World<Ctdb>, who: Target, how: StartAs) {
     let text = match how {
         StartAs::Normal => "",
         StartAs::Stopped => "[legacy]\nstart as stopped = true\n",
         StartAs::Disabled => "[legacy]\nstart as disabled = true\n",
     };
-    edit(cluster, world, who, CONF, text);
+    edit(world, who, CONF, text);
 }
 
-pub(super) fn version(cluster: &Cluster, world: &mut World<Ctdb>, who: Target, version: u32) {
-    edit(cluster, world, who, VERSION, &version.to_string());
+pub(super) fn version(world: &mut World<Ctdb>, who: Target, version: u32) {
+    edit(world, who, VERSION, &version.to_string());
 }
 
-pub(super) fn quorum(cluster: &Cluster, world: &mut World<Ctdb>, who: Target, on: bool) {
-    edit(cluster, world, who, QUORUM, if on { "on" } else { "off" });
+pub(super) fn quorum(world: &mut World<Ctdb>, who: Target, on: bool) {
+    edit(world, who, QUORUM, if on { "on" } else { "off" });
 }
 
 /// All files as at the beginning.
 pub(super) fn restore(cluster: &Cluster, world: &mut World<Ctdb>) {
     write_nodes(cluster, world, Target::All, &cluster.nodes_lines());
     write_addresses(cluster, world, Target::All, &AddressesFile::Original);
-    for host in (0..cluster.members).map(HostId) {
+    for host in world.members() {
         let disk = world.disk(host);
         disk.remove(CONF);
         disk.remove(VERSION);
@@ -84,6 +83,6 @@ pub(super) fn restore(cluster: &Cluster, world: &mut World<Ctdb>) {
     }
 }
 
-fn edit(cluster: &Cluster, world: &mut World<Ctdb>, who: Target, name: &str, text: &str) {
-    hosts(cluster, who).into_iter().for_each(|host| world.disk(host).edit(name, text.as_bytes()));
+fn edit(world: &mut World<Ctdb>, who: Target, name: &str, text: &str) {
+    hosts(world, who).into_iter().for_each(|host| world.disk(host).edit(name, text.as_bytes()));
 }

@@ -15,20 +15,14 @@ use standin_core::machine::Endpoint;
 use super::build::Cluster;
 use super::tool::Packets;
 use super::verbs::{Action, AddressesFile, Operator, StartAs, Whom};
+use crate::kit_helpers::{able, hosts};
 use crate::world::World;
 use crate::world::fault::{Fault, Target};
 use crate::world::ids::HostId;
 
-fn hosts(cluster: &Cluster, who: Target) -> Vec<HostId> {
-    match who {
-        Target::One(host) => vec![host],
-        Target::All => (0..cluster.members).map(HostId).collect(),
-    }
-}
-
 pub(super) fn act(cluster: &Cluster, world: &mut World<Ctdb>, action: &Action) {
     match action {
-        Action::Stop(who) => hosts(cluster, *who).into_iter().for_each(|host| world.order(host, Order::Stop)),
+        Action::Stop(who) => hosts(world, *who).into_iter().for_each(|host| world.order(host, Order::Stop)),
         Action::Reload(who) => configure::reload(cluster, world, *who),
         Action::WriteNodes(who, lines) => configure::write_nodes(cluster, world, *who, lines),
         Action::Renodes(who, lines) => {
@@ -51,17 +45,17 @@ pub(super) fn act(cluster: &Cluster, world: &mut World<Ctdb>, action: &Action) {
                 operator::write(cluster, world, *from, Packets::new().ask(number, &RequestData::Ping));
             }
         }
-        Action::StartAs(who, how) => configure::start_as(cluster, world, *who, *how),
-        Action::Version(who, version) => configure::version(cluster, world, *who, *version),
-        Action::Quorum(who, on) => configure::quorum(cluster, world, *who, *on),
+        Action::StartAs(who, how) => configure::start_as(world, *who, *how),
+        Action::Version(who, version) => configure::version(world, *who, *version),
+        Action::Quorum(who, on) => configure::quorum(world, *who, *on),
         Action::Udp(who, on) => world.drop_datagrams(*who, !on),
         Action::Upgrade(who, version) => {
-            configure::version(cluster, world, *who, *version);
+            configure::version(world, *who, *version);
             world.inject(&Fault::Restart(*who));
         }
         Action::RestartCleanly(host, version) => {
             if let Some(version) = version {
-                configure::version(cluster, world, Target::One(*host), *version);
+                configure::version(world, Target::One(*host), *version);
             }
             world.restart_by(*host, Order::Stop);
         }
@@ -75,7 +69,7 @@ pub(super) fn act(cluster: &Cluster, world: &mut World<Ctdb>, action: &Action) {
         }
         Action::Babble(who) => {
             let socket = Endpoint::Unix(cluster.config.socket.clone());
-            for host in hosts(cluster, *who) {
+            for host in hosts(world, *who) {
                 if able(world, host) {
                     world.scripted_dial(host, None, &socket, b"GET / HTTP/1.1\r\n\r\n".to_vec());
                 }
@@ -143,7 +137,8 @@ fn undo_of(cluster: &Cluster, who: Target, operator: &Operator) -> Option<Operat
         Operator::AddIp(entry) => Some(Operator::DelIp(entry.address)),
         Operator::DelIp(address) => {
             let entry = |host| cluster.public_of(host).find(|entry| entry.address == *address);
-            let mut entries = hosts(cluster, who).into_iter().map(entry);
+            let meant = |host: &HostId| who == Target::All || who == Target::One(*host);
+            let mut entries = (0..cluster.members).map(HostId).filter(meant).map(entry);
             let first = entries.next()??;
             entries.all(|entry| entry.is_some()).then(|| Operator::AddIp(first.clone()))
         }
@@ -168,7 +163,7 @@ pub(super) fn heal(cluster: &Cluster, world: &mut World<Ctdb>) {
     configure::restore(cluster, world);
     world.inject(&Fault::Heal);
     // A daemon is of the version that it was started with.
-    for host in (0..cluster.members).map(HostId) {
+    for host in world.members() {
         let version = |machine: &Ctdb| machine.config().version;
         if world.host(host).machine().map(version).is_some_and(|version| version != cluster.config.version) {
             world.inject(&Fault::Restart(Target::One(host)));
@@ -176,9 +171,4 @@ pub(super) fn heal(cluster: &Cluster, world: &mut World<Ctdb>) {
     }
     configure::reload(cluster, world, Target::All);
     operator::restore(cluster, world);
-}
-
-/// Whether a program can be run on the host, and finds its daemon.
-fn able(world: &World<Ctdb>, host: HostId) -> bool {
-    world.host(host).runs() && world.host(host).awake()
 }

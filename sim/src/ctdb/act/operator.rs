@@ -17,7 +17,7 @@ use super::super::build::Cluster;
 use super::super::facts::leads;
 use super::super::tool::Packets;
 use super::super::verbs::{Operator, Whom};
-use super::{able, hosts};
+use crate::kit_helpers::{able, hosts};
 use crate::world::World;
 use crate::world::fault::{Fault, Target};
 use crate::world::ids::HostId;
@@ -36,7 +36,7 @@ pub(super) fn write(cluster: &Cluster, world: &mut World<Ctdb>, host: HostId, pa
 /// Operators on these hosts do something to their own nodes.
 pub(super) fn operate(cluster: &Cluster, world: &mut World<Ctdb>, whom: Whom, operator: &Operator) {
     let on = match whom {
-        Whom::Who(who) => hosts(cluster, who),
+        Whom::Who(who) => hosts(world, who),
         Whom::Leader => leads(world).into_iter().collect(),
     };
     for host in on {
@@ -105,11 +105,11 @@ fn bare(address: IpAddr, interface: Option<&str>) -> AddrInfo {
 }
 
 /// Where an operator sits who may sit anywhere: the first host with a daemon that knows its number.
-fn seat(cluster: &Cluster, world: &World<Ctdb>, on: Option<HostId>) -> Option<HostId> {
+fn seat(world: &World<Ctdb>, on: Option<HostId>) -> Option<HostId> {
     let fit = |host: &HostId| {
         able(world, *host) && world.host(*host).machine().is_some_and(|machine| machine.pnn().is_some())
     };
-    on.filter(fit).or_else(|| hosts(cluster, Target::All).into_iter().find(fit).filter(|_| on.is_none()))
+    on.filter(fit).or_else(|| world.members().find(fit).filter(|_| on.is_none()))
 }
 
 /// The nodes a machine counts as connected, itself among them.
@@ -130,7 +130,7 @@ pub(super) fn move_ip(
     to: HostId,
     on: Option<HostId>,
 ) {
-    let Some(host) = seat(cluster, world, on) else { return };
+    let Some(host) = seat(world, on) else { return };
     let Some(machine) = world.host(host).machine() else { return };
     let Some(pnn) = cluster.number_of(machine, to) else { return };
     let ip = PublicIp { pnn, address: WireAddr::public(address) };
@@ -145,7 +145,7 @@ pub(super) fn move_ip(
 /// `ctdb reloadips` for these nodes: on the node itself, or anywhere for all.
 pub(super) fn reload_ips(cluster: &Cluster, world: &mut World<Ctdb>, who: Target) {
     let on = if let Target::One(host) = who { Some(host) } else { None };
-    let Some(host) = seat(cluster, world, on) else { return };
+    let Some(host) = seat(world, on) else { return };
     let Some(machine) = world.host(host).machine() else { return };
     let Some(own) = machine.pnn() else { return };
     let chosen: Vec<Pnn> = active(machine).filter(|pnn| who == Target::All || *pnn == own).collect();
@@ -159,7 +159,7 @@ pub(super) fn reload_ips(cluster: &Cluster, world: &mut World<Ctdb>, who: Target
 
 /// `ctdb reloadnodes`.
 pub(super) fn reload_nodes(cluster: &Cluster, world: &mut World<Ctdb>, on: Option<HostId>) {
-    let Some(host) = seat(cluster, world, on) else { return };
+    let Some(host) = seat(world, on) else { return };
     let Some(machine) = world.host(host).machine() else { return };
     let Some(own) = machine.pnn() else { return };
     let mut packets = disable(Packets::new(), machine, own, MessageData::DisableRecoveries, OFF);
@@ -188,7 +188,7 @@ fn disable(
 /// Every node is as configured again: its flags, its links, its tunables, its addresses.
 pub(super) fn restore(cluster: &Cluster, world: &mut World<Ctdb>) {
     let mut asks = true;
-    for host in hosts(cluster, Target::All) {
+    for host in world.members() {
         let Some(machine) = world.host(host).machine() else { continue };
         let Some(own) = machine.pnn() else {
             // It has just started, and hears no other node yet: what it was told to start as stays told,

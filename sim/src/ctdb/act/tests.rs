@@ -5,7 +5,7 @@ use standin_core::text::lines;
 use super::super::facts::own_flags;
 use super::super::read;
 use super::*;
-use crate::plan::Setup;
+use crate::kit_helpers::{pass, setup};
 use crate::world::scripted_connection::ScriptedConnectionId;
 use crate::world::time::Moment;
 
@@ -22,8 +22,7 @@ fn action(text: &str) -> Action {
 
 impl Stage {
     fn new(settings: &[(&str, &str)]) -> Self {
-        let settings = settings.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();
-        let setup = Setup { seed: 1, nodes: 3, settings, plant: None };
+        let setup = setup(1, 3, settings);
         let cluster = Cluster::new(&setup).unwrap_or_else(|wrong| panic!("{}", wrong.what));
         let cluster = std::rc::Rc::new(cluster);
         let mut world = super::super::build::world(&setup, &cluster);
@@ -34,10 +33,7 @@ impl Stage {
     }
 
     fn pass(&mut self, seconds: u64) {
-        let until = self.world.now() + standin_core::time::Duration::from_secs(seconds);
-        while self.world.advance(until) {
-            self.world.news.clear();
-        }
+        pass(&mut self.world, standin_core::time::Duration::from_secs(seconds));
         assert!(self.world.now() > Moment::START);
     }
 

@@ -13,7 +13,7 @@ mod situations;
 use self::scene::Scene;
 pub use self::situations::SITUATIONS;
 use crate::kit::WrongSetting;
-use crate::plan::Setup;
+use crate::kit_helpers::setup;
 
 /// Hosts and public addresses of every situation.
 const NODES: u32 = 3;
@@ -103,9 +103,7 @@ impl Situation {
     /// If the situation could not be arranged.
     pub fn play(&self, seed: u64, strict: bool) -> Result<Vec<Option<u64>>, Missed> {
         let own = [("public", ADDRESSES), ("strict", if strict { "1" } else { "0" })];
-        let settings = own.iter().chain(self.settings);
-        let settings = settings.map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();
-        let mut scene = Scene::new(&Setup { seed, nodes: NODES, settings, plant: None })?;
+        let mut scene = Scene::new(&setup(seed, NODES, &[&own[..], self.settings].concat()))?;
         (self.script)(&mut scene)
     }
 }

@@ -17,6 +17,7 @@ use super::settings::tunable_range;
 use super::verbs::{
     Action, AddressesFile, Forgery, LINKS, NodesLine, OPERATORS, Operator, STARTS, SWITCHED, VERBS, Whom,
 };
+use crate::kit_helpers::{optional, take_rest};
 use crate::scenario::words::{Words, host, one_of, unknown};
 use crate::world::fault::Target;
 use crate::world::ids::HostId;
@@ -47,24 +48,20 @@ fn one_action(words: &[Piece<'_>], hosts: u32) -> Result<Action, Problem> {
         "restart-nodes" => Action::RestartNodes(words.who()?, nodes_lines(&mut words)?),
         "moveip" => {
             let (address, to) = (addresses::address(&mut words)?, words.host()?);
-            Action::MoveIp { address, to, on: on(&mut words)? }
+            Action::MoveIp { address, to, on: optional(&mut words, on)? }
         }
         "write-addresses" => Action::WriteAddresses(words.who()?, addresses_file(&mut words)?),
         "reloadips" => Action::ReloadIps(words.who()?),
         "renew-addresses" => Action::Readdress(words.who()?, addresses_file(&mut words)?),
         "write-tunables" => Action::WriteTunables(words.who()?, tunables_lines(&mut words)?),
-        "reloadnodes" => Action::ReloadNodes { on: on(&mut words)? },
+        "reloadnodes" => Action::ReloadNodes { on: optional(&mut words, on)? },
         "ping" => Action::Ping(words.host()?, words.host()?),
         "start-as" => Action::StartAs(words.who()?, words.one_of("a way to start", &STARTS)?),
         "version" => Action::Version(words.who()?, version(&mut words)?),
         "quorum" => Action::Quorum(words.who()?, words.one_of("on or off", &SWITCHED)?),
         "udp" => Action::Udp(words.who()?, words.one_of("on or off", &SWITCHED)?),
         "upgrade" => Action::Upgrade(words.who()?, version(&mut words)?),
-        "restart-cleanly" => {
-            let host = words.host()?;
-            let more = words.peek().is_some();
-            Action::RestartCleanly(host, if more { Some(version(&mut words)?) } else { None })
-        }
+        "restart-cleanly" => Action::RestartCleanly(words.host()?, optional(&mut words, version)?),
         "babble" => Action::Babble(words.who()?),
         "record" => {
             let (host, key, number) = (words.host()?, key(&mut words)?, number(&mut words)?);
@@ -160,13 +157,10 @@ pub(super) fn fact(words: &[Piece<'_>], hosts: u32) -> Result<Fact, Problem> {
     Ok(fact)
 }
 
-/// `on n0`, if it stands here.
-fn on(words: &mut Words<'_, '_>) -> Result<Option<HostId>, Problem> {
-    if words.peek().is_none() {
-        return Ok(None);
-    }
+/// `on n0`.
+fn on(words: &mut Words<'_, '_>) -> Result<HostId, Problem> {
     words.literal("on")?;
-    words.host().map(Some)
+    words.host()
 }
 
 /// A tunable's name as it is printed.
@@ -195,24 +189,20 @@ fn whole_seconds(words: &mut Words<'_, '_>) -> Result<u32, Problem> {
 /// What a public addresses file becomes: all words that are left.
 fn addresses_file(words: &mut Words<'_, '_>) -> Result<AddressesFile, Problem> {
     const EXPECTED: &str = "`original`, `none`, or lines: `10.1.0.10/16@eth1`";
-    let mut lines = Vec::new();
     if words.rest().len() == 1 && words.take_if("original") {
         return Ok(AddressesFile::Original);
     }
     if words.rest().len() == 1 && words.take_if("none") {
         return Ok(AddressesFile::Gone);
     }
-    while words.peek().is_some() {
-        lines.push(addresses::line(words.take(EXPECTED)?)?);
-    }
+    let lines: Vec<_> = take_rest(words).into_iter().map(addresses::line).collect::<Result<_, _>>()?;
     if lines.is_empty() { Err(words.missing(EXPECTED)) } else { Ok(AddressesFile::Lines(lines)) }
 }
 
 /// Lines of a tunables file, as they are: but with none of them may a rehearsal come to rest.
 fn tunables_lines(words: &mut Words<'_, '_>) -> Result<Vec<String>, Problem> {
     let mut lines = Vec::new();
-    while words.peek().is_some() {
-        let line = words.take("`NAME=VALUE`")?;
+    for line in take_rest(words) {
         let (read, _) = parse_lenient(line.text.as_bytes());
         for (name, value) in read.changed() {
             let range = tunable_range(name);
@@ -262,8 +252,7 @@ fn flags(words: &mut Words<'_, '_>) -> Result<NodeFlags, Problem> {
 /// The lines of a nodes file: all words that are left.
 fn nodes_lines(words: &mut Words<'_, '_>) -> Result<Vec<NodesLine>, Problem> {
     let mut lines = Vec::new();
-    while let Some(word) = words.peek() {
-        words.take("a line of a nodes file")?;
+    for word in take_rest(words) {
         lines.push(match (word.text.strip_prefix('-'), word.text) {
             (_, "blank") => NodesLine::Blank,
             (Some(text), _) if is_host(text) => {

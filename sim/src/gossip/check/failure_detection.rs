@@ -13,6 +13,7 @@ use standin_core::time::{Duration, Instant};
 use super::super::cluster_setup::Cluster;
 use super::observation::{SharedNames, Suspicion};
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::daemon;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -81,8 +82,7 @@ impl FailureDetection {
         self.looked += 1;
         // It may have been told to forget the node at the same moment.
         self.ever.insert((host, id));
-        let there = world.host(host);
-        let Some((machine, now)) = there.machine().zip(there.machine_time(world.now())) else { return };
+        let Some((machine, now)) = daemon(world, host) else { return };
         let Some(at) = machine.table().find(&id) else { return };
         let own = machine.table().me().is_owner() && machine.config().role != Role::Observer;
         let young = machine.reports_on(now, at) + u32::from(own);
@@ -137,8 +137,7 @@ impl FailureDetection {
     /// without a successor after two node timeouts.
     fn cleared(&mut self, world: &World<Gossip>, host: HostId, id: NodeId) {
         self.looked += 1;
-        let there = world.host(host);
-        let Some((machine, now)) = there.machine().zip(there.machine_time(world.now())) else { return };
+        let Some((machine, now)) = daemon(world, host) else { return };
         let Some(at) = machine.table().find(&id) else { return };
         let Some(&since) = self.failed.get(&(host, id)) else { return };
         let patience: Duration = self.cluster.config.node_timeout.times(2);
@@ -150,8 +149,7 @@ impl FailureDetection {
 
     /// What a new process remembers of failed nodes failed just now.
     fn begins(&mut self, world: &World<Gossip>, host: HostId) {
-        let there = world.host(host);
-        let Some((machine, now)) = there.machine().zip(there.machine_time(world.now())) else { return };
+        let Some((machine, now)) = daemon(world, host) else { return };
         self.failed.retain(|(of, _), _| *of != host);
         let failed = |node: &Node| node.flags.contains(NodeFlags::FAIL);
         for (_, node) in machine.table().iter().filter(|(_, node)| failed(node)) {

@@ -15,6 +15,7 @@ use super::super::cluster_setup::Cluster;
 use super::observation::{SharedNames, Suspicion};
 use super::{SLACK, stretched};
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::daemon;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -85,10 +86,7 @@ impl Membership {
         id: NodeId,
         of: NodeId,
     ) -> Result<(), Violation> {
-        let there = world.host(host);
-        let Some((machine, now)) = there.machine().zip(there.machine_time(world.now())) else {
-            return Ok(());
-        };
+        let Some((machine, now)) = daemon(world, host) else { return Ok(()) };
         let known = machine.table().find(&of).is_some_and(|at| !machine.table().get(at).in_handshake());
         if of == machine.id() || !known {
             let what = format!("{host} took in {id:.8} on the word of a stranger");
@@ -166,15 +164,12 @@ impl Checker<Gossip> for Membership {
         let Some((_, host, strikes)) = self.greetings.pop_front_if(|(at, ..)| *at <= world.now()) else {
             return Ok(());
         };
-        let there = world.host(host);
-        let Some((machine, now)) = there.machine().zip(there.machine_time(world.now())) else {
-            return Ok(());
-        };
+        let Some((machine, now)) = daemon(world, host) else { return Ok(()) };
         self.looked += 1;
         let limit = self.cluster.config.handshake_timeout() + Duration::from_secs(1);
         let late =
             machine.table().iter().any(|(_, node)| node.in_handshake() && now.since(node.since) > limit);
-        if !late || !there.caught_up() {
+        if !late || !world.host(host).caught_up() {
             return Ok(());
         }
         if strikes >= STRIKES {

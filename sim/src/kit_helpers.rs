@@ -1,0 +1,92 @@
+//! What the kits of CTDB and Redis Cluster both need: hosts to act on, values of settings, words of scenarios.
+
+use std::ops::{ControlFlow, RangeInclusive};
+
+use standin_core::bytes::{FrameBuffer, Framing};
+use standin_core::machine::Machine;
+use standin_core::text::{Piece, Problem};
+use standin_core::time::{Duration, Instant};
+
+use crate::plan::Setup;
+use crate::scenario::words::Words;
+use crate::world::World;
+use crate::world::fault::Target;
+use crate::world::ids::HostId;
+
+/// A cluster with these settings and no planted bug.
+pub(crate) fn setup(seed: u64, nodes: u32, settings: &[(&str, &str)]) -> Setup {
+    let settings = settings.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();
+    Setup { seed, nodes, settings, plant: None }
+}
+
+/// Lets time pass; the news are dropped.
+pub(crate) fn pass<M: Machine>(world: &mut World<M>, span: Duration) {
+    let until = world.now() + span;
+    while world.advance(until) {
+        world.news.clear();
+    }
+}
+
+/// The hosts that a target means.
+pub(crate) fn hosts<M: Machine>(world: &World<M>, who: Target) -> Vec<HostId> {
+    match who {
+        Target::One(host) => vec![host],
+        Target::All => world.members().collect(),
+    }
+}
+
+/// Whether a program can be run on the host, and finds its daemon.
+pub(crate) fn able<M: Machine>(world: &World<M>, host: HostId) -> bool {
+    world.host(host).runs() && world.host(host).awake()
+}
+
+/// A host's daemon, and what its clock shows.
+pub(crate) fn daemon<M: Machine>(world: &World<M>, host: HostId) -> Option<(&M, Instant)> {
+    world.host(host).machine().zip(world.host(host).machine_time(world.now()))
+}
+
+/// The packets in a piece of a stream, each in the words of `packet`; nothing if the bytes are no packets.
+pub(crate) fn packets_in_words<F: Framing>(bytes: &[u8], packet: fn(&[u8]) -> String) -> Option<String> {
+    let mut packets = Vec::new();
+    let read = FrameBuffer::<F>::new().feed(bytes, |frame| {
+        packets.push(packet(frame));
+        ControlFlow::<()>::Continue(())
+    });
+    (read.is_ok() && !packets.is_empty()).then(|| packets.join("; "))
+}
+
+/// Takes all words that are left.
+pub(crate) fn take_rest<'t>(words: &mut Words<'_, 't>) -> Vec<Piece<'t>> {
+    std::iter::from_fn(|| words.take("a word").ok()).collect()
+}
+
+/// What `read` takes, unless the line ends here.
+pub(crate) fn optional<'s, 't, T>(
+    words: &mut Words<'s, 't>,
+    read: impl FnOnce(&mut Words<'s, 't>) -> Result<T, Problem>,
+) -> Result<Option<T>, Problem> {
+    words.peek().map(|_| read(words)).transpose()
+}
+
+/// A setting's value that is one of two words: whether it is `yes`.
+pub(crate) fn choice(value: &str, no: &str, yes: &str) -> Option<bool> {
+    (value == yes || value == no).then_some(value == yes)
+}
+
+/// `0` or `1`.
+pub(crate) fn switch(value: &str) -> Option<bool> {
+    choice(value, "0", "1")
+}
+
+/// A setting's value that is a number of this range.
+pub(crate) fn number(value: &str, range: RangeInclusive<u32>) -> Option<u32> {
+    value.parse().ok().filter(|number| range.contains(number))
+}
+
+/// `1,3`, or `none`.
+pub(crate) fn numbers(value: &str, most: u32) -> Option<Vec<u32>> {
+    if value == "none" {
+        return Some(Vec::new());
+    }
+    value.split(',').map(|one| number(one, 0..=most)).collect()
+}
