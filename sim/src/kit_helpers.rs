@@ -13,6 +13,24 @@ use crate::world::World;
 use crate::world::fault::Target;
 use crate::world::ids::HostId;
 
+/// Inside an `impl Checker`: its `name`, its `promise`, and `looked`, which answers the field of that name.
+macro_rules! name_and_promise {
+    ($name:literal, $promise:literal) => {
+        fn name(&self) -> &'static str {
+            $name
+        }
+
+        fn promise(&self) -> &'static str {
+            $promise
+        }
+
+        fn looked(&self) -> u64 {
+            self.looked
+        }
+    };
+}
+pub(crate) use name_and_promise;
+
 /// A cluster with these settings and no planted bug.
 pub(crate) fn setup(seed: u64, nodes: u32, settings: &[(&str, &str)]) -> Setup {
     let settings = settings.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();

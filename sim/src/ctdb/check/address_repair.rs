@@ -15,6 +15,7 @@ use super::busy_leaders::Busy;
 use super::reachability::Shared;
 use super::view::{is_active, node};
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -88,13 +89,10 @@ impl Repaired {
 }
 
 impl Checker<Ctdb> for Repaired {
-    fn name(&self) -> &'static str {
-        "address-repair"
-    }
-
-    fn promise(&self) -> &'static str {
+    name_and_promise!(
+        "address-repair",
         "An address missing from a kernel, or wrongly there, is noticed within two rounds."
-    }
+    );
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         if self.cluster.config.failover_disabled {
@@ -165,9 +163,5 @@ impl Checker<Ctdb> for Repaired {
         }
         self.next = (!self.wrong.is_empty()).then_some(now + LOOK);
         Ok(())
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

@@ -14,6 +14,7 @@ use super::super::facts::own_flags;
 use super::busy_leaders::Busy;
 use super::view::{can_lead, leads, listed, node, out_of_reach};
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -130,13 +131,10 @@ impl Served {
 }
 
 impl Checker<Ctdb> for Served {
-    fn name(&self) -> &'static str {
-        "addresses-served"
-    }
-
-    fn promise(&self) -> &'static str {
+    name_and_promise!(
+        "addresses-served",
         "Healed, every address that can be served is served by exactly one node."
-    }
+    );
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         match news {
@@ -194,10 +192,6 @@ impl Checker<Ctdb> for Served {
         }
         self.well_again(world)?;
         if self.cluster.config.failover_disabled { Ok(()) } else { self.each_once(world) }
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 
     fn figures(&self) -> Vec<(&'static str, Vec<u64>)> {

@@ -13,6 +13,7 @@ use standin_core::time::Duration;
 use super::reachability::Shared;
 use super::view::node;
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::{HostId, Net};
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -50,13 +51,7 @@ impl Announced {
 }
 
 impl Checker<Ctdb> for Announced {
-    fn name(&self) -> &'static str {
-        "announcements"
-    }
-
-    fn promise(&self) -> &'static str {
-        "A taken address is announced, so that clients find its new host."
-    }
+    name_and_promise!("announcements", "A taken address is announced, so that clients find its new host.");
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         match news {
@@ -97,9 +92,5 @@ impl Checker<Ctdb> for Announced {
             }
         }
         Ok(())
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

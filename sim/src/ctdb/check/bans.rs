@@ -15,6 +15,7 @@ use super::operator_log::Hands;
 use super::reachability::Shared;
 use super::view::node;
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -152,13 +153,7 @@ impl Bans {
 }
 
 impl Checker<Ctdb> for Bans {
-    fn name(&self) -> &'static str {
-        "bans"
-    }
-
-    fn promise(&self) -> &'static str {
-        "Nodes are banned for the documented reasons only, and for the time given."
-    }
+    name_and_promise!("bans", "Nodes are banned for the documented reasons only, and for the time given.");
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         let (host, notice) = match news {
@@ -217,9 +212,5 @@ impl Checker<Ctdb> for Bans {
 
     fn look(&mut self, world: &World<Ctdb>) -> Result<(), Violation> {
         self.overdue(world)
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

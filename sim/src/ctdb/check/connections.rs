@@ -8,6 +8,7 @@ use standin_core::ctdb::notice::Notice;
 use super::super::build::Cluster;
 use super::failure_detection::host_of;
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::{News, World};
 
@@ -55,13 +56,10 @@ impl Links {
 }
 
 impl Checker<Ctdb> for Links {
-    fn name(&self) -> &'static str {
-        "connections"
-    }
-
-    fn promise(&self) -> &'static str {
+    name_and_promise!(
+        "connections",
         "Two connected nodes hold one link in each direction, and no node one to itself."
-    }
+    );
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         match news {
@@ -84,9 +82,5 @@ impl Checker<Ctdb> for Links {
             }
             News::Changed => self.one_each_way(world),
         }
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

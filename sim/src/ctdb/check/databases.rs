@@ -12,6 +12,7 @@ use standin_core::ctdb::{Ctdb, RecordView};
 use super::super::build::Cluster;
 use super::view::node;
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::{News, World};
 
@@ -221,13 +222,10 @@ impl Databases {
 }
 
 impl Checker<Ctdb> for Databases {
-    fn name(&self) -> &'static str {
-        "databases"
-    }
-
-    fn promise(&self) -> &'static str {
+    name_and_promise!(
+        "databases",
         "After a recovery all nodes have the same records, the latest copy of each."
-    }
+    );
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         match news {
@@ -260,10 +258,6 @@ impl Checker<Ctdb> for Databases {
             _ => {}
         }
         Ok(())
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }
 

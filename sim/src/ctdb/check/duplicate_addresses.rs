@@ -19,6 +19,7 @@ use super::operator_log::Hands;
 use super::reachability::Shared;
 use super::view::{is_active, leads, listed, node};
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::{HostId, Net};
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -195,13 +196,10 @@ impl Twice {
 }
 
 impl Checker<Ctdb> for Twice {
-    fn name(&self) -> &'static str {
-        "duplicate-addresses"
-    }
-
-    fn promise(&self) -> &'static str {
+    name_and_promise!(
+        "duplicate-addresses",
         "Two hosts serve one address only while a rule of CTDB allows it."
-    }
+    );
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         self.busy.watch(news);
@@ -230,10 +228,6 @@ impl Checker<Ctdb> for Twice {
             self.lasted.entry(rule).or_default().push(world.now().since(since).0);
         }
         Ok(())
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 
     fn figures(&self) -> Vec<(&'static str, Vec<u64>)> {

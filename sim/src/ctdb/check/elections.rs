@@ -15,6 +15,7 @@ use super::failure_detection::host_of;
 use super::reachability::Shared;
 use super::view::{is_active, leads, may_be, node};
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -132,13 +133,7 @@ impl Elections {
 }
 
 impl Checker<Ctdb> for Elections {
-    fn name(&self) -> &'static str {
-        "elections"
-    }
-
-    fn promise(&self) -> &'static str {
-        "Without a cluster lock, the candidate that has run longest wins."
-    }
+    name_and_promise!("elections", "Without a cluster lock, the candidate that has run longest wins.");
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         if self.cluster.config.cluster_lock.is_some() {
@@ -178,9 +173,5 @@ impl Checker<Ctdb> for Elections {
             _ => {}
         }
         Ok(())
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

@@ -14,6 +14,7 @@ use super::super::facts::counts_connected;
 use super::reachability::Shared;
 use super::{DRIFT_MAX_PERCENT, SLACK};
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -157,13 +158,10 @@ pub(super) fn host_of(world: &World<Ctdb>, cluster: &Cluster, at: HostId, pnn: P
 }
 
 impl Checker<Ctdb> for Detection {
-    fn name(&self) -> &'static str {
-        "failure-detection"
-    }
-
-    fn promise(&self) -> &'static str {
+    name_and_promise!(
+        "failure-detection",
         "A silent node counts as dead in time and not before; a reachable one never does."
-    }
+    );
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         if let News::Exited(host, status) = news {
@@ -262,10 +260,6 @@ impl Checker<Ctdb> for Detection {
             }
         }
         Ok(())
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 
     fn figures(&self) -> Vec<(&'static str, Vec<u64>)> {

@@ -14,6 +14,7 @@ use super::busy_leaders::Busy;
 use super::reachability::Shared;
 use super::view::{can_lead, is_active, is_inactive, leads, listed, node, out_of_reach};
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -157,13 +158,10 @@ impl Leadership {
 }
 
 impl Checker<Ctdb> for Leadership {
-    fn name(&self) -> &'static str {
-        "leadership"
-    }
-
-    fn promise(&self) -> &'static str {
+    name_and_promise!(
+        "leadership",
         "A node that may not lead stops leading; healed, all nodes follow one leader."
-    }
+    );
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         self.busy.watch(news);
@@ -212,10 +210,6 @@ impl Checker<Ctdb> for Leadership {
 
     fn end(&mut self, world: &World<Ctdb>, settled: bool) -> Result<(), Violation> {
         if settled { self.at_peace(world) } else { Ok(()) }
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 
     fn figures(&self) -> Vec<(&'static str, Vec<u64>)> {

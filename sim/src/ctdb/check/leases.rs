@@ -13,6 +13,7 @@ use standin_core::time::Duration;
 use super::super::build::Cluster;
 use super::view::listed;
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -81,13 +82,7 @@ impl OneHost {
 }
 
 impl Checker<Ctdb> for OneHost {
-    fn name(&self) -> &'static str {
-        "leases"
-    }
-
-    fn promise(&self) -> &'static str {
-        "By leases (`--set quorum=1`) no address is ever on two hosts."
-    }
+    name_and_promise!("leases", "By leases (`--set quorum=1`) no address is ever on two hosts.");
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         if let News::Notice(host, notice) = news {
@@ -128,9 +123,5 @@ impl Checker<Ctdb> for OneHost {
             }
         }
         Ok(())
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

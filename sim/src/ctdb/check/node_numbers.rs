@@ -8,6 +8,7 @@ use standin_core::ctdb::notice::Notice;
 
 use super::super::build::{Cluster, NODES};
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::{News, World};
 
@@ -55,13 +56,10 @@ impl Numbers {
 }
 
 impl Checker<Ctdb> for Numbers {
-    fn name(&self) -> &'static str {
-        "node-numbers"
-    }
-
-    fn promise(&self) -> &'static str {
+    name_and_promise!(
+        "node-numbers",
         "A node's number is its line in the nodes file, for as long as it runs."
-    }
+    );
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         match news {
@@ -75,9 +73,5 @@ impl Checker<Ctdb> for Numbers {
             }
             News::Changed => (0..self.cluster.members).try_for_each(|host| self.look_at(world, HostId(host))),
         }
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

@@ -12,6 +12,7 @@ use standin_core::time::Duration;
 use super::super::build::Cluster;
 use super::{DRIFT_MAX_PERCENT, SLACK};
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::scripted_connection::{ConnectionState, ScriptedConnectionId};
 use crate::world::time::Moment;
@@ -144,13 +145,7 @@ fn answers(asked: &[u8], heard: &[u8]) -> bool {
 }
 
 impl Checker<Ctdb> for Asks {
-    fn name(&self) -> &'static str {
-        "operator-questions"
-    }
-
-    fn promise(&self) -> &'static str {
-        "Every command of an operator is answered in time."
-    }
+    name_and_promise!("operator-questions", "Every command of an operator is answered in time.");
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         self.watch(world);
@@ -168,10 +163,6 @@ impl Checker<Ctdb> for Asks {
 
     fn look(&mut self, world: &World<Ctdb>) -> Result<(), Violation> {
         self.look_at(world)
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 
     fn figures(&self) -> Vec<(&'static str, Vec<u64>)> {

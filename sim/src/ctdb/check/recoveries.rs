@@ -11,6 +11,7 @@ use super::super::build::Cluster;
 use super::reachability::Shared;
 use super::view::{node, shrunk};
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -61,13 +62,10 @@ impl Recoveries {
 }
 
 impl Checker<Ctdb> for Recoveries {
-    fn name(&self) -> &'static str {
-        "recoveries"
-    }
-
-    fn promise(&self) -> &'static str {
+    name_and_promise!(
+        "recoveries",
         "A leader pauses between two recoveries, and blames the node that caused one."
-    }
+    );
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         match news {
@@ -100,9 +98,5 @@ impl Checker<Ctdb> for Recoveries {
             _ => {}
         }
         Ok(())
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

@@ -18,6 +18,7 @@ use super::super::build::Cluster;
 use super::super::facts::own_flags;
 use super::view::{listed, node};
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::{HostId, Net};
 use crate::world::kernel::Interface;
 use crate::world::network::Weather;
@@ -280,13 +281,10 @@ impl Meanwhile {
 }
 
 impl Checker<Ctdb> for Meanwhile {
-    fn name(&self) -> &'static str {
-        "served-while-faults-last"
-    }
-
-    fn promise(&self) -> &'static str {
+    name_and_promise!(
+        "served-while-faults-last",
         "By leases an address is out for seconds at most while a majority can talk."
-    }
+    );
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         if let News::Notice(host, Notice::LeasesLed) = news {
@@ -304,10 +302,6 @@ impl Checker<Ctdb> for Meanwhile {
 
     fn look(&mut self, world: &World<Ctdb>) -> Result<(), Violation> {
         self.look_at_all(world, true)
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 
     fn figures(&self) -> Vec<(&'static str, Vec<u64>)> {

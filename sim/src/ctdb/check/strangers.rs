@@ -6,6 +6,7 @@ use standin_core::ctdb::Ctdb;
 use standin_core::time::Duration;
 
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::scripted_connection::{ConnectionState, ScriptedConnectionId};
 use crate::world::time::Moment;
@@ -62,13 +63,7 @@ impl Strangers {
 }
 
 impl Checker<Ctdb> for Strangers {
-    fn name(&self) -> &'static str {
-        "strangers"
-    }
-
-    fn promise(&self) -> &'static str {
-        "A host that is not in the nodes file is turned away."
-    }
+    name_and_promise!("strangers", "A host that is not in the nodes file is turned away.");
 
     fn news(&mut self, world: &World<Ctdb>, _: &News<Ctdb>) -> Result<(), Violation> {
         self.watch(world);
@@ -82,9 +77,5 @@ impl Checker<Ctdb> for Strangers {
 
     fn look(&mut self, world: &World<Ctdb>) -> Result<(), Violation> {
         self.look_at(world)
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

@@ -15,6 +15,7 @@ use super::failure_detection::host_of;
 use super::operator_log::Hands;
 use super::view::node;
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -114,13 +115,10 @@ impl Order {
 }
 
 impl Checker<Ctdb> for Order {
-    fn name(&self) -> &'static str {
-        "takeover-order"
-    }
-
-    fn promise(&self) -> &'static str {
+    name_and_promise!(
+        "takeover-order",
         "In a takeover run, every node releases an address before any node takes it."
-    }
+    );
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         let (host, notice) = match news {
@@ -168,9 +166,5 @@ impl Checker<Ctdb> for Order {
             _ => {}
         }
         Ok(())
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

@@ -18,6 +18,7 @@ use super::operator_log::Hands;
 use super::reachability::Shared;
 use super::view::{is_inactive, node};
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::{HostId, Net};
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -169,13 +170,10 @@ impl Moves {
 }
 
 impl Checker<Ctdb> for Moves {
-    fn name(&self) -> &'static str {
-        "takeover-plans"
-    }
-
-    fn promise(&self) -> &'static str {
+    name_and_promise!(
+        "takeover-plans",
         "A takeover run moves the addresses that CTDB's allocation moves, and no others."
-    }
+    );
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         let (host, notice) = match news {
@@ -224,9 +222,5 @@ impl Checker<Ctdb> for Moves {
             _ => {}
         }
         Ok(())
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

@@ -19,6 +19,7 @@ use super::reachability::Shared;
 use super::takeover_plans::SETTLING;
 use super::view::{is_inactive, node, stretched};
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -182,13 +183,7 @@ impl Unfit {
 }
 
 impl Checker<Ctdb> for Unfit {
-    fn name(&self) -> &'static str {
-        "unfit-nodes"
-    }
-
-    fn promise(&self) -> &'static str {
-        "A banned, stopped or long recovering node gives its addresses up."
-    }
+    name_and_promise!("unfit-nodes", "A banned, stopped or long recovering node gives its addresses up.");
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         self.busy.watch(news);
@@ -278,9 +273,5 @@ impl Checker<Ctdb> for Unfit {
 
     fn look(&mut self, world: &World<Ctdb>) -> Result<(), Violation> {
         self.look_at_all(world)
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

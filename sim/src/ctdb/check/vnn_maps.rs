@@ -11,6 +11,7 @@ use standin_core::ctdb::{Ctdb, config};
 use super::super::build::Cluster;
 use super::view::{is_active, leads, may_be, node, out_of_reach};
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::{News, World};
 
@@ -77,13 +78,10 @@ impl Maps {
 }
 
 impl Checker<Ctdb> for Maps {
-    fn name(&self) -> &'static str {
-        "vnn-maps"
-    }
-
-    fn promise(&self) -> &'static str {
+    name_and_promise!(
+        "vnn-maps",
         "Generation and location masters change in recovery mode only; healed, all nodes agree."
-    }
+    );
 
     fn news(&mut self, _: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         match news {
@@ -107,9 +105,5 @@ impl Checker<Ctdb> for Maps {
 
     fn end(&mut self, world: &World<Ctdb>, settled: bool) -> Result<(), Violation> {
         if settled { self.at_peace(world) } else { Ok(()) }
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

@@ -20,6 +20,7 @@ use super::super::cluster_setup::Cluster;
 use super::super::facts::up;
 use super::super::operator_log::ClientWrite;
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::{News, World};
 
@@ -99,13 +100,10 @@ impl AcknowledgedWrites {
 }
 
 impl Checker<Gossip> for AcknowledgedWrites {
-    fn name(&self) -> &'static str {
-        "acknowledged-writes"
-    }
-
-    fn promise(&self) -> &'static str {
+    name_and_promise!(
+        "acknowledged-writes",
         "An acknowledged write stays for as long as its master lives and owns the slot."
-    }
+    );
 
     fn news(&mut self, world: &World<Gossip>, news: &News<Gossip>) -> Result<(), Violation> {
         match news {
@@ -141,9 +139,5 @@ impl Checker<Gossip> for AcknowledgedWrites {
 
     fn end(&mut self, world: &World<Gossip>, _: bool) -> Result<(), Violation> {
         world.members().try_for_each(|host| self.survey(world, host))
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

@@ -9,6 +9,7 @@ use standin_core::gossip::{Gossip, Notice};
 
 use super::observation;
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::{News, World};
 
@@ -45,13 +46,7 @@ impl ConfigEpochs {
 }
 
 impl Checker<Gossip> for ConfigEpochs {
-    fn name(&self) -> &'static str {
-        "config-epochs"
-    }
-
-    fn promise(&self) -> &'static str {
-        "A node's config epoch only grows, also across restarts."
-    }
+    name_and_promise!("config-epochs", "A node's config epoch only grows, also across restarts.");
 
     fn news(&mut self, world: &World<Gossip>, news: &News<Gossip>) -> Result<(), Violation> {
         let News::Notice(host, notice) = news else { return Ok(()) };
@@ -76,9 +71,5 @@ impl Checker<Gossip> for ConfigEpochs {
             _ => {}
         }
         Ok(())
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

@@ -12,6 +12,7 @@ use standin_core::gossip::types::{Epoch, NodeId};
 use super::super::cluster_setup::Cluster;
 use super::super::facts::{agree_but, known, up};
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::{News, World};
 
@@ -134,13 +135,10 @@ impl Convergence {
 }
 
 impl Checker<Gossip> for Convergence {
-    fn name(&self) -> &'static str {
-        "convergence"
-    }
-
-    fn promise(&self) -> &'static str {
+    name_and_promise!(
+        "convergence",
         "Healed, every node knows every other, and all agree on the owner of each slot."
-    }
+    );
 
     fn news(&mut self, _: &World<Gossip>, _: &News<Gossip>) -> Result<(), Violation> {
         Ok(())
@@ -174,9 +172,5 @@ impl Checker<Gossip> for Convergence {
             }
         }
         Ok(())
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

@@ -11,6 +11,7 @@ use standin_core::time::Duration;
 use super::super::cluster_setup::Cluster;
 use super::observation::Suspicion;
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -126,13 +127,10 @@ impl ElectionWins {
 }
 
 impl Checker<Gossip> for ElectionWins {
-    fn name(&self) -> &'static str {
-        "elections"
-    }
-
-    fn promise(&self) -> &'static str {
+    name_and_promise!(
+        "elections",
         "A winner has the votes of a majority, and an epoch that no other winner has."
-    }
+    );
 
     fn news(&mut self, world: &World<Gossip>, news: &News<Gossip>) -> Result<(), Violation> {
         let (host, notice) = match news {
@@ -173,9 +171,5 @@ impl Checker<Gossip> for ElectionWins {
 
     fn look(&mut self, _: &World<Gossip>) -> Result<(), Violation> {
         self.suspicion.look()
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

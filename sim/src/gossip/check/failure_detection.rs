@@ -13,7 +13,7 @@ use standin_core::time::{Duration, Instant};
 use super::super::cluster_setup::Cluster;
 use super::observation::{SharedNames, Suspicion};
 use crate::check::{Checker, Violation};
-use crate::kit_helpers::daemon;
+use crate::kit_helpers::{daemon, name_and_promise};
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -208,13 +208,10 @@ impl FailureDetection {
 }
 
 impl Checker<Gossip> for FailureDetection {
-    fn name(&self) -> &'static str {
-        "failure-detection"
-    }
-
-    fn promise(&self) -> &'static str {
+    name_and_promise!(
+        "failure-detection",
         "A node is marked FAIL after reports of a majority only, and unmarked by rule only."
-    }
+    );
 
     fn news(&mut self, world: &World<Gossip>, news: &News<Gossip>) -> Result<(), Violation> {
         let (host, notice) = match news {
@@ -257,10 +254,6 @@ impl Checker<Gossip> for FailureDetection {
         let what =
             format!("{host} holds {id:.8}, an owner of slots, for well at {at}, too soon after its failure");
         Err(Violation::safety("fail-is-cleared-by-rule", what))
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 
     fn figures(&self) -> Vec<(&'static str, Vec<u64>)> {

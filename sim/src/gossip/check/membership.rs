@@ -15,7 +15,7 @@ use super::super::cluster_setup::Cluster;
 use super::observation::{SharedNames, Suspicion};
 use super::{SLACK, stretched};
 use crate::check::{Checker, Violation};
-use crate::kit_helpers::daemon;
+use crate::kit_helpers::{daemon, name_and_promise};
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -102,13 +102,7 @@ impl Membership {
 }
 
 impl Checker<Gossip> for Membership {
-    fn name(&self) -> &'static str {
-        "membership"
-    }
-
-    fn promise(&self) -> &'static str {
-        "Nodes become known by MEET or by the gossip of a known node only."
-    }
+    name_and_promise!("membership", "Nodes become known by MEET or by the gossip of a known node only.");
 
     fn news(&mut self, world: &World<Gossip>, news: &News<Gossip>) -> Result<(), Violation> {
         let (host, notice) = match news {
@@ -180,9 +174,5 @@ impl Checker<Gossip> for Membership {
         let place = self.greetings.partition_point(|(at, ..)| *at <= again);
         self.greetings.insert(place, (again, host, strikes + 1));
         Ok(())
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

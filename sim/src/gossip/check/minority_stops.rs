@@ -14,6 +14,7 @@ use super::observation::{self, SharedNames};
 use super::{SLACK, stretched};
 use crate::check::backlog::Backlog;
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::host::Pace;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
@@ -147,13 +148,7 @@ impl MinorityStops {
 }
 
 impl Checker<Gossip> for MinorityStops {
-    fn name(&self) -> &'static str {
-        "minority-stops"
-    }
-
-    fn promise(&self) -> &'static str {
-        "A node that cannot reach a majority stops serving in time."
-    }
+    name_and_promise!("minority-stops", "A node that cannot reach a majority stops serving in time.");
 
     fn news(&mut self, world: &World<Gossip>, news: &News<Gossip>) -> Result<(), Violation> {
         match news {
@@ -207,9 +202,5 @@ impl Checker<Gossip> for MinorityStops {
             }
         }
         Ok(())
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

@@ -12,6 +12,7 @@ use standin_core::gossip::{Gossip, Notice};
 use super::super::facts::{all_up, up};
 use super::observation::{SharedNames, Suspicion};
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -72,13 +73,10 @@ impl ReplicaData {
 }
 
 impl Checker<Gossip> for ReplicaData {
-    fn name(&self) -> &'static str {
-        "replica-data"
-    }
-
-    fn promise(&self) -> &'static str {
+    name_and_promise!(
+        "replica-data",
         "Healed, a replica has the data of its master; an agreed failover loses none."
-    }
+    );
 
     fn news(&mut self, world: &World<Gossip>, news: &News<Gossip>) -> Result<(), Violation> {
         let (host, notice) = match news {
@@ -140,9 +138,5 @@ impl Checker<Gossip> for ReplicaData {
             }
         }
         Ok(())
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

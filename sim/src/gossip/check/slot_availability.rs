@@ -9,6 +9,7 @@ use super::super::cluster_setup::Cluster;
 use super::super::facts::serves;
 use super::slot_ownership;
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -67,13 +68,7 @@ impl SlotAvailability {
 }
 
 impl Checker<Gossip> for SlotAvailability {
-    fn name(&self) -> &'static str {
-        "slot-availability"
-    }
-
-    fn promise(&self) -> &'static str {
-        "Measures how long a slot has no owner that serves it, or two."
-    }
+    name_and_promise!("slot-availability", "Measures how long a slot has no owner that serves it, or two.");
 
     fn news(&mut self, world: &World<Gossip>, news: &News<Gossip>) -> Result<(), Violation> {
         match news {
@@ -92,10 +87,6 @@ impl Checker<Gossip> for SlotAvailability {
             _ => {}
         }
         Ok(())
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 
     fn figures(&self) -> Vec<(&'static str, Vec<u64>)> {

@@ -10,6 +10,7 @@ use super::super::cluster_setup::{Cluster, InitialRole};
 use super::super::facts::all_up;
 use super::observation::Suspicion;
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -81,13 +82,7 @@ impl SlotOwnership {
 }
 
 impl Checker<Gossip> for SlotOwnership {
-    fn name(&self) -> &'static str {
-        "slot-ownership"
-    }
-
-    fn promise(&self) -> &'static str {
-        "A slot changes its owner only by a later config epoch."
-    }
+    name_and_promise!("slot-ownership", "A slot changes its owner only by a later config epoch.");
 
     fn news(&mut self, world: &World<Gossip>, news: &News<Gossip>) -> Result<(), Violation> {
         if matches!(news, News::Changed) {
@@ -117,9 +112,5 @@ impl Checker<Gossip> for SlotOwnership {
 
     fn look(&mut self, _: &World<Gossip>) -> Result<(), Violation> {
         self.suspicion.look()
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

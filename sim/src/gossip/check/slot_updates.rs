@@ -12,6 +12,7 @@ use super::super::cluster_setup::Cluster;
 use super::super::facts::{all_up, known};
 use super::{SLACK, observation, slot_ownership, stretched};
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::{HostId, Net};
 use crate::world::network::Weather;
 use crate::world::time::Moment;
@@ -78,13 +79,10 @@ impl SlotUpdates {
 }
 
 impl Checker<Gossip> for SlotUpdates {
-    fn name(&self) -> &'static str {
-        "slot-updates"
-    }
-
-    fn promise(&self) -> &'static str {
+    name_and_promise!(
+        "slot-updates",
         "A node that claims a slot with an old epoch is corrected by an UPDATE."
-    }
+    );
 
     fn news(&mut self, _: &World<Gossip>, news: &News<Gossip>) -> Result<(), Violation> {
         if matches!(news, News::Changed | News::Meddled(..)) {
@@ -133,9 +131,5 @@ impl Checker<Gossip> for SlotUpdates {
         }
         self.since = since;
         Ok(())
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }

@@ -8,6 +8,7 @@ use standin_core::gossip::{Gossip, Notice};
 
 use super::observation::{self, SharedNames};
 use crate::check::{Checker, Violation};
+use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::{News, World};
 
@@ -50,13 +51,7 @@ impl Votes {
 }
 
 impl Checker<Gossip> for Votes {
-    fn name(&self) -> &'static str {
-        "votes"
-    }
-
-    fn promise(&self) -> &'static str {
-        "A master votes once in an epoch, also across a loss of power."
-    }
+    name_and_promise!("votes", "A master votes once in an epoch, also across a loss of power.");
 
     fn news(&mut self, world: &World<Gossip>, news: &News<Gossip>) -> Result<(), Violation> {
         match news {
@@ -68,9 +63,5 @@ impl Checker<Gossip> for Votes {
             _ => {}
         }
         Ok(())
-    }
-
-    fn looked(&self) -> u64 {
-        self.looked
     }
 }
