@@ -1,7 +1,7 @@
 //! What the stock tool writes to a daemon's control socket.
 
 use standin_core::ctdb::types::{Generation, Pnn, RequestId};
-use standin_core::ctdb::wire::{self, Asked, Header, MessageData, RequestData};
+use standin_core::ctdb::wire::{self, Asked, Header, MessageData, Pdu, RequestData};
 
 /// Packets of one client, written one behind the other without waiting for answers.
 #[derive(Clone, Debug, Default)]
@@ -40,4 +40,15 @@ impl Packets {
         let (generation, source, reqid) = (Generation(0), Pnn::UNKNOWN, RequestId(self.last));
         Header { generation, destination, source, reqid }
     }
+}
+
+/// The packets in bytes, up to the first that is none or not whole.
+pub(super) fn packets(bytes: &[u8]) -> impl Iterator<Item = Pdu<'_>> {
+    let mut rest = bytes;
+    std::iter::from_fn(move || {
+        let length = u32::from_le_bytes(*rest.first_chunk::<4>()?) as usize;
+        let frame = rest.get(..length)?;
+        rest = &rest[length..];
+        Pdu::decode(frame).ok()
+    })
 }

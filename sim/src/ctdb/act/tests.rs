@@ -37,10 +37,15 @@ impl Stage {
         assert!(self.world.now() > Moment::START);
     }
 
-    /// What the tools write, in words: who sits where, and each packet.
+    /// What the tools write for an action.
     fn does(&mut self, text: &str) -> Vec<String> {
+        self.written(|cluster, world| act(cluster, world, &action(text)))
+    }
+
+    /// What the tools write, in words: who sits where, and each packet.
+    fn written(&mut self, by: impl FnOnce(&Cluster, &mut World<Ctdb>)) -> Vec<String> {
         let before = self.world.scripted_connection_count();
-        act(&self.cluster, &mut self.world, &action(text));
+        by(&self.cluster, &mut self.world);
         let new = (before..self.world.scripted_connection_count())
             .map(|number| self.world.scripted_connection(ScriptedConnectionId(number)));
         new.flat_map(|connection| packets(connection.host, &connection.says)).collect()
@@ -202,11 +207,7 @@ fn healing_makes_every_node_as_configured() {
     let mut stage = Stage::new(&[]);
     stage.does("set-tunable n1 NoIPFailback 1 and write-addresses n1 none and disable n0");
     stage.pass(5);
-    let before = stage.world.scripted_connection_count();
-    heal(&stage.cluster, &mut stage.world);
-    let new = (before..stage.world.scripted_connection_count())
-        .map(|number| stage.world.scripted_connection(ScriptedConnectionId(number)));
-    let said: Vec<String> = new.flat_map(|connection| packets(connection.host, &connection.says)).collect();
+    let said = stage.written(heal);
     let count = |packet: &str| said.iter().filter(|said| said.contains(packet)).count();
     for (packet, times) in [
         ("SET_BAN_STATE", 3),

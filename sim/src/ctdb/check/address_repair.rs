@@ -148,9 +148,8 @@ impl Checker<Ctdb> for Repaired {
             // A table is put right without a word, too. And an operator may have taken off the list
             // what its node did not hold: what the kernel has is not looked at then.
             let differs = node(world, host).is_some_and(|(machine, own)| {
-                let mut listed = machine.public_addresses().filter(|public| public.address == address);
                 let there = world.host(host).kernel.holds(address);
-                listed.any(|public| (public.holder == Some(own)) != there)
+                machine.knows_public_address(address) && (machine.holder_of(address) == Some(own)) != there
             });
             if !differs {
                 self.wrong.remove(&(host, address));

@@ -12,7 +12,7 @@ use standin_core::time::Duration;
 use super::super::build::Cluster;
 use super::super::facts::own_flags;
 use super::busy_leaders::Busy;
-use super::view::{can_lead, leads, listed, node, out_of_reach};
+use super::view::{can_lead, leads, listed, node, node_is, out_of_reach};
 use crate::check::{Checker, Violation};
 use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
@@ -24,7 +24,7 @@ use crate::world::{News, World};
 pub(in super::super) const QUIET: Duration = Duration::from_secs(30);
 
 /// The checker.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Served {
     cluster: Rc<Cluster>,
     /// The last unrest: when, where and what.
@@ -41,15 +41,7 @@ pub(super) struct Served {
 
 impl Served {
     pub(super) fn new(cluster: Rc<Cluster>) -> Self {
-        Self {
-            cluster,
-            unrest: None,
-            busy: Busy::default(),
-            given_up: None,
-            run_failed: None,
-            left: Vec::new(),
-            looked: 0,
-        }
+        Self { cluster, ..Self::default() }
     }
 
     fn well_again(&self, world: &World<Ctdb>) -> Result<(), Violation> {
@@ -86,10 +78,7 @@ impl Served {
             let address = public.entry.address;
             let lists = |host: &HostId| self.cluster.public_of(*host).any(|entry| entry.address == address);
             // An operator's DEL_PUBLIC_IP may take effect after the list was read anew.
-            let knows = |host: &HostId| {
-                node(world, *host)
-                    .is_some_and(|(it, _)| it.public_addresses().any(|one| one.address == address))
-            };
+            let knows = |host: &HostId| node_is(world, *host, |it| it.knows_public_address(address));
             // Left behind by a daemon that died, on a host whose file does not have it: the next
             // daemon there knows nothing of it, as with ctdbd.
             let strange = |host: &HostId| !lists(host) && !knows(host);

@@ -11,7 +11,7 @@ use standin_core::ctdb::notice::Notice;
 use standin_core::time::Duration;
 
 use super::reachability::Shared;
-use super::view::node;
+use super::view::held;
 use crate::check::{Checker, Violation};
 use crate::kit_helpers::name_and_promise;
 use crate::world::ids::{HostId, Net};
@@ -20,12 +20,6 @@ use crate::world::{News, World};
 
 /// How long after a take a client may still ask another host: the rounds of the announcement.
 const HEARD_WITHIN: Duration = Duration::from_millis(3_100);
-
-/// Whether a host's daemon believes that it holds an address.
-fn counts_as_own(world: &World<Ctdb>, host: HostId, address: IpAddr) -> bool {
-    let Some((machine, own)) = node(world, host) else { return false };
-    machine.public_addresses().any(|public| public.address == address && public.holder == Some(own))
-}
 
 /// The checker.
 #[derive(Debug)]
@@ -55,11 +49,10 @@ impl Checker<Ctdb> for Announced {
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         match news {
-            News::Notice(host, Notice::Taken { address, .. }) => {
-                let heard = world.watched().contains(address) && Self::alone(world, *address, *host);
-                if heard {
-                    self.taken.insert(*address, (*host, world.now()));
-                }
+            News::Notice(host, Notice::Taken { address, .. })
+                if world.watched().contains(address) && Self::alone(world, *address, *host) =>
+            {
+                self.taken.insert(*address, (*host, world.now()));
             }
             News::Notice(_, Notice::Releasing { address } | Notice::Released { address, .. }) => {
                 self.taken.remove(address);
@@ -85,7 +78,7 @@ impl Checker<Ctdb> for Announced {
             // A node that believes that it holds the address, cut off as a rule, may announce it late;
             // whether it may believe so is judged elsewhere.
             let mut others = world.members().filter(|other| *other != host);
-            let disputed = others.any(|other| counts_as_own(world, other, address));
+            let disputed = others.any(|other| held(world, other).any(|held| held == address));
             if asks != Some(host) && !disputed && self.truth.borrow().steady_since(host, at) {
                 let what = format!("{host} took {address} at {at}, and the client does not know it");
                 return Err(Violation::safety("taken-address-is-announced", what));

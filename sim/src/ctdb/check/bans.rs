@@ -10,10 +10,9 @@ use standin_core::time::{Duration, Instant};
 
 use super::super::build::Cluster;
 use super::SLACK;
-use super::failure_detection::host_of;
 use super::operator_log::Hands;
 use super::reachability::Shared;
-use super::view::node;
+use super::view::{host_of, node};
 use crate::check::{Checker, Violation};
 use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
@@ -56,10 +55,12 @@ impl Bans {
         &mut self,
         world: &World<Ctdb>,
         leader: HostId,
-        (pnn, count, credit): (Pnn, u32, Credit),
+        pnn: Pnn,
+        count: u32,
+        credit: Credit,
     ) -> Result<(), Violation> {
         self.looked += 1;
-        let Some((machine, own)) = node(world, leader) else { return Ok(()) };
+        let Some((machine, _)) = node(world, leader) else { return Ok(()) };
         if credit == Credit::Takeover
             && let Some((at, failed)) = self.failed.get(&leader)
             && *at == world.now()
@@ -69,10 +70,7 @@ impl Bans {
             return Err(Violation::safety("failed-node-is-blamed", what));
         }
         if count >= 2 * machine.node_count() {
-            let culprit = if pnn == own { Some(leader) } else { host_of(world, &self.cluster, leader, pnn) };
-            if let Some(culprit) = culprit {
-                *self.earned.entry(culprit).or_default() += 1;
-            }
+            self.earn_ban(world, leader, pnn);
         }
         Ok(())
     }
@@ -81,9 +79,13 @@ impl Bans {
     fn data_failed(&mut self, world: &World<Ctdb>, leader: HostId, pnn: Option<Pnn>) {
         self.looked += 1;
         let times = self.databases.remove(&leader).unwrap_or_default();
-        let Some(pnn) = pnn.filter(|pnn| times.get(pnn).is_some_and(|times| *times >= DATABASE_TIMES)) else {
-            return;
-        };
+        if let Some(pnn) = pnn.filter(|pnn| times.get(pnn).is_some_and(|times| *times >= DATABASE_TIMES)) {
+            self.earn_ban(world, leader, pnn);
+        }
+    }
+
+    /// The node that a leader knows by this number has earned a ban.
+    fn earn_ban(&mut self, world: &World<Ctdb>, leader: HostId, pnn: Pnn) {
         let Some((_, own)) = node(world, leader) else { return };
         let culprit = if pnn == own { Some(leader) } else { host_of(world, &self.cluster, leader, pnn) };
         if let Some(culprit) = culprit {
@@ -95,12 +97,13 @@ impl Bans {
         &mut self,
         world: &World<Ctdb>,
         host: HostId,
-        (seconds, cause): (u32, BanCause),
+        seconds: u32,
+        cause: BanCause,
     ) -> Result<(), Violation> {
         self.looked += 1;
         self.hands.watch(world);
         let period = self.cluster.tunables().recovery_ban_period().as_secs() == u64::from(seconds);
-        let by_hand = self.hands.bans.iter().any(|(on, _, said)| *on == host && *said == seconds);
+        let by_hand = self.hands.bans.contains(&(host, seconds));
         let right = match cause {
             BanCause::Told(_) if by_hand => true,
             BanCause::Told(_) => {
@@ -125,15 +128,54 @@ impl Bans {
         self.looked += 1;
         self.hands.watch(world);
         let Some((until, _)) = self.banned.remove(&host) else { return Ok(()) };
-        let by_hand = self.hands.bans.iter().any(|(on, _, said)| *on == host && *said == 0);
+        let by_hand = self.hands.bans.contains(&(host, 0));
         if !by_hand && world.host(host).clock.read(world.now()) < until {
             let what = format!("{host} has ended its ban before its time");
             return Err(Violation::safety("ban-lasts-its-time", what));
         }
         Ok(())
     }
+}
 
-    fn overdue(&mut self, world: &World<Ctdb>) -> Result<(), Violation> {
+impl Checker<Ctdb> for Bans {
+    name_and_promise!("bans", "Nodes are banned for the documented reasons only, and for the time given.");
+
+    fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
+        if let News::Started(host) | News::Exited(host, _) | News::Notice(host, Notice::Stopping(_)) = news {
+            self.banned.remove(host);
+        }
+        let &News::Notice(host, ref notice) = news else { return Ok(()) };
+        let now = world.now();
+        match *notice {
+            Notice::Credited { pnn, count, credit } => self.credited(world, host, pnn, count, credit)?,
+            Notice::Banned { seconds, cause } => self.banned(world, host, seconds, cause)?,
+            Notice::Unbanned => self.unbanned(world, host)?,
+            Notice::NodeDead { pnn, .. } => drop(self.away.entry(host).or_default().insert(pnn)),
+            Notice::DatabaseFailed { pnn, step, .. } => {
+                let away = self.away.get(&host).is_some_and(|away| away.contains(&pnn));
+                if OWN_PARTS.contains(&step) && !away {
+                    *self.databases.entry(host).or_default().entry(pnn).or_default() += 1;
+                }
+            }
+            Notice::RecoveryFailed { step: RecoveryStep::Data, pnn } => self.data_failed(world, host, pnn),
+            Notice::TakeoverFailed { pnn, .. } => drop(self.failed.insert(host, (now, pnn))),
+            Notice::AddressConflict { .. } => drop(self.ashamed.insert(host, (now, BanCause::Conflict))),
+            Notice::LockDenied(_) => drop(self.ashamed.insert(host, (now, BanCause::ElectionLock))),
+            Notice::RecoveryStarted(_) => {
+                self.databases.remove(&host);
+                self.away.remove(&host);
+                self.ashamed.insert(host, (now, BanCause::RecoveryLock));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn due(&self) -> Option<Moment> {
+        self.banned.values().map(|(_, look)| *look).min()
+    }
+
+    fn look(&mut self, world: &World<Ctdb>) -> Result<(), Violation> {
         let now = world.now();
         // A daemon that ends, perhaps banned while it was about to, waits for its last scripts only.
         let ends = |machine: &Ctdb| machine.runstate() == RunState::Shutdown;
@@ -149,68 +191,5 @@ impl Bans {
             *look = now + SLACK.times(3);
         }
         Ok(())
-    }
-}
-
-impl Checker<Ctdb> for Bans {
-    name_and_promise!("bans", "Nodes are banned for the documented reasons only, and for the time given.");
-
-    fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
-        let (host, notice) = match news {
-            News::Started(host) | News::Exited(host, _) => {
-                self.banned.remove(host);
-                return Ok(());
-            }
-            News::Notice(host, notice) => (*host, notice),
-            _ => return Ok(()),
-        };
-        let cause = match notice {
-            Notice::Credited { pnn, count, credit } => {
-                return self.credited(world, host, (*pnn, *count, *credit));
-            }
-            Notice::Banned { seconds, cause } => return self.banned(world, host, (*seconds, *cause)),
-            Notice::Unbanned => return self.unbanned(world, host),
-            Notice::NodeDead { pnn, .. } => {
-                self.away.entry(host).or_default().insert(*pnn);
-                return Ok(());
-            }
-            Notice::DatabaseFailed { pnn, step, .. } => {
-                let away = self.away.get(&host).is_some_and(|away| away.contains(pnn));
-                if OWN_PARTS.contains(step) && !away {
-                    *self.databases.entry(host).or_default().entry(*pnn).or_default() += 1;
-                }
-                return Ok(());
-            }
-            Notice::RecoveryFailed { step: RecoveryStep::Data, pnn } => {
-                self.data_failed(world, host, *pnn);
-                return Ok(());
-            }
-            Notice::TakeoverFailed { pnn, .. } => {
-                self.failed.insert(host, (world.now(), *pnn));
-                return Ok(());
-            }
-            Notice::Stopping(_) => {
-                self.banned.remove(&host);
-                return Ok(());
-            }
-            Notice::AddressConflict { .. } => BanCause::Conflict,
-            Notice::LockDenied(_) => BanCause::ElectionLock,
-            Notice::RecoveryStarted(_) => {
-                self.databases.remove(&host);
-                self.away.remove(&host);
-                BanCause::RecoveryLock
-            }
-            _ => return Ok(()),
-        };
-        self.ashamed.insert(host, (world.now(), cause));
-        Ok(())
-    }
-
-    fn due(&self) -> Option<Moment> {
-        self.banned.values().map(|(_, look)| *look).min()
-    }
-
-    fn look(&mut self, world: &World<Ctdb>) -> Result<(), Violation> {
-        self.overdue(world)
     }
 }

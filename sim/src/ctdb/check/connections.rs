@@ -6,7 +6,7 @@ use standin_core::ctdb::Ctdb;
 use standin_core::ctdb::notice::Notice;
 
 use super::super::build::Cluster;
-use super::failure_detection::host_of;
+use super::view::host_of;
 use crate::check::{Checker, Violation};
 use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
@@ -45,10 +45,8 @@ impl Links {
                 return Err(Violation::safety("no-link-to-oneself", format!("{host} is its own peer")));
             }
             if held > 1 {
-                return Err(Violation::safety(
-                    "one-link-a-direction",
-                    format!("{host} keeps two links of {from}"),
-                ));
+                let what = format!("{host} keeps two links of {from}");
+                return Err(Violation::safety("one-link-a-direction", what));
             }
         }
         Ok(())
@@ -76,11 +74,8 @@ impl Checker<Ctdb> for Links {
                 }
                 Ok(())
             }
-            News::Notice(_, Notice::DuplicateRefused { .. }) => self.one_each_way(world),
-            News::Notice(..) | News::Started(_) | News::Exited(..) | News::Meddled(..) | News::Spins(..) => {
-                Ok(())
-            }
-            News::Changed => self.one_each_way(world),
+            News::Changed | News::Notice(_, Notice::DuplicateRefused { .. }) => self.one_each_way(world),
+            _ => Ok(()),
         }
     }
 }

@@ -177,12 +177,8 @@ impl Databases {
         let took_part = || passages.iter();
         let Some((first, one)) = took_part().next() else { return Ok(()) };
         self.looked += 1;
-        for (other, passage) in took_part() {
-            if passage.after != one.after {
-                return fail(format!(
-                    "{first} and {other} have different data after generation {generation}"
-                ));
-            }
+        if let Some((other, _)) = took_part().find(|(_, passage)| passage.after != one.after) {
+            return fail(format!("{first} and {other} have different data after generation {generation}"));
         }
         for (name, after) in &one.after {
             let before: Vec<_> = took_part()

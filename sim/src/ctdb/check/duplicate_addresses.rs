@@ -17,7 +17,7 @@ use super::super::facts::counts_connected;
 use super::busy_leaders::Busy;
 use super::operator_log::Hands;
 use super::reachability::Shared;
-use super::view::{is_active, leads, listed, node};
+use super::view::{is_active, leads, listed, node, node_is};
 use crate::check::{Checker, Violation};
 use crate::kit_helpers::name_and_promise;
 use crate::world::ids::{HostId, Net};
@@ -154,9 +154,7 @@ impl Twice {
         if machines().any(|(_, it)| it.public_addresses().any(|public| it.is_changing(public.address))) {
             return Rule::Script;
         }
-        let lists = |host: &HostId| {
-            node(world, *host).is_some_and(|(it, _)| it.public_addresses().any(|one| one.address == address))
-        };
+        let lists = |host: &HostId| node_is(world, *host, |it| it.knows_public_address(address));
         if holders.iter().all(lists) { Rule::Nothing } else { Rule::Unlisted }
     }
 

@@ -11,9 +11,8 @@ use standin_core::time::Duration;
 
 use super::super::build::Cluster;
 use super::super::facts::counts_connected;
-use super::failure_detection::host_of;
 use super::reachability::Shared;
-use super::view::{is_active, leads, may_be, node};
+use super::view::{host_of, is_active, leads, may_be, node, node_is};
 use crate::check::{Checker, Violation};
 use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
@@ -109,15 +108,14 @@ impl Elections {
         if !met_nobody || !running.all(meets) {
             return Ok(());
         }
-        for (&other, &Able { youngest: older, since, .. }) in
-            self.able.iter().filter(|(other, _)| **other != winner)
-        {
+        let others = self.able.iter().filter(|(other, _)| **other != winner);
+        for (&other, &Able { youngest: older, since, .. }) in others {
             self.looked += 1;
             let truth = self.truth.borrow();
             let ready = older.is_some_and(|older| older + AGE_APART_US < age)
                 && since < there
                 && is_active(world, other)
-                && node(world, other).is_some_and(|(machine, _)| machine.runstate() != RunState::Shutdown)
+                && node_is(world, other, |machine| machine.runstate() != RunState::Shutdown)
                 && may_be(world, other, Capabilities::LEADER)
                 && truth.in_touch_since(winner, other, there)
                 && truth.steady_since(winner, there)
@@ -159,8 +157,7 @@ impl Checker<Ctdb> for Elections {
             }
             // A leader that leaves names the next leader, and ends what went on.
             News::Notice(host, Notice::LeaderChanged { to: Some(successor), .. })
-                if node(world, *host)
-                    .is_some_and(|(it, _)| it.gives_away() || it.runstate() == RunState::Shutdown) =>
+                if node_is(world, *host, |it| it.gives_away() || it.runstate() == RunState::Shutdown) =>
             {
                 self.began.clear();
                 self.successor = host_of(world, &self.cluster, *host, *successor)

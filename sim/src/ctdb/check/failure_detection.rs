@@ -7,12 +7,12 @@ use std::rc::Rc;
 use standin_core::ctdb::Ctdb;
 use standin_core::ctdb::notice::{Cause, Notice, StartRefusal, Stop};
 use standin_core::ctdb::types::{NodeFlags, Pnn, RunState};
-use standin_core::time::Duration;
 
 use super::super::build::Cluster;
 use super::super::facts::counts_connected;
+use super::SLACK;
 use super::reachability::Shared;
-use super::{DRIFT_MAX_PERCENT, SLACK};
+use super::view::{host_of, stretched};
 use crate::check::{Checker, Violation};
 use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
@@ -56,8 +56,7 @@ impl Detection {
         let bound = self.cluster.silence_max();
         // A clock that has run slow stretches its owner's intervals.
         let even = self.truth.borrow().steady_since(one, since);
-        let stretch = if even { Duration::ZERO } else { Duration(bound.0 * DRIFT_MAX_PERCENT / 100) };
-        since + bound + stretch + SLACK
+        since + if even { bound } else { stretched(bound) } + SLACK
     }
 
     fn look_at(&mut self, world: &World<Ctdb>, one: HostId, other: HostId) -> Result<(), Violation> {
@@ -94,11 +93,8 @@ impl Detection {
 
     fn look_at_all(&mut self, world: &World<Ctdb>) -> Result<(), Violation> {
         self.due = None;
-        let pairs = self.truth.borrow().all();
-        for (one, other) in pairs {
-            self.look_at(world, one, other)?;
-        }
-        Ok(())
+        let mut pairs = self.truth.borrow().all();
+        pairs.try_for_each(|(one, other)| self.look_at(world, one, other))
     }
 
     fn dead(&mut self, world: &World<Ctdb>, one: HostId, pnn: Pnn, cause: Cause) -> Result<(), Violation> {
@@ -151,12 +147,6 @@ impl Detection {
     }
 }
 
-/// Which member a number means to a daemon.
-pub(super) fn host_of(world: &World<Ctdb>, cluster: &Cluster, at: HostId, pnn: Pnn) -> Option<HostId> {
-    let address = world.host(at).machine()?.address(pnn)?;
-    cluster.host_at(address).filter(|host| host.0 < cluster.members && *host != at)
-}
-
 impl Checker<Ctdb> for Detection {
     name_and_promise!(
         "failure-detection",
@@ -164,10 +154,8 @@ impl Checker<Ctdb> for Detection {
     );
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
-        if let News::Exited(host, status) = news {
-            self.exits.insert(*host, *status);
-        }
         match news {
+            News::Exited(host, status) => drop(self.exits.insert(*host, *status)),
             // Its scripts would not have it start: an operator has to look after it.
             News::Notice(host, Notice::StartRefused(StartRefusal::Event { .. })) => {
                 self.refused.insert(*host);
@@ -209,7 +197,7 @@ impl Checker<Ctdb> for Detection {
             News::Notice(host, Notice::NodesReloaded { added, deleted, undeleted, changed, removed, .. }) => {
                 // Links of nodes that came or went are closed and opened without a fault.
                 if added + deleted + undeleted + changed + removed > 0 {
-                    for other in (0..self.cluster.members).map(HostId).filter(|other| other != host) {
+                    for other in world.members().filter(|other| other != host) {
                         self.truth.borrow_mut().meddled(world, *host, other);
                     }
                 }
@@ -238,7 +226,7 @@ impl Checker<Ctdb> for Detection {
         }
         let down = |host: HostId| !world.host(host).runs();
         let refused = |host: &HostId| self.refused.contains(host);
-        for host in (0..self.cluster.members).map(HostId).filter(|host| down(*host) && !refused(host)) {
+        for host in world.members().filter(|host| down(*host) && !refused(host)) {
             if self.exits.get(&host).is_none_or(|status| *status != 0) {
                 let what = format!("healed, but {host}'s daemon does not run and was not told to stop");
                 return Err(Violation::liveness("running-after-heal", what));
@@ -247,17 +235,16 @@ impl Checker<Ctdb> for Detection {
         let pairs = self.truth.borrow().all();
         for (one, other) in pairs.filter(|(one, other)| !down(*one) && !down(*other)) {
             self.looked += 1;
-            let apart = !counts_connected(&self.cluster, world, one, other);
-            // ctdbd keeps a link that is open on its side alone for hours; a finding, no failure.
-            if apart && !self.cluster.config.fixes.redial_unanswered {
-                let since = self.parted.get(&(one, other)).copied().unwrap_or_default();
-                self.apart.push(world.now().since(since).0);
+            if counts_connected(&self.cluster, world, one, other) {
                 continue;
             }
-            if apart {
+            if self.cluster.config.fixes.redial_unanswered {
                 let what = format!("healed, but {one} does not count {other} as connected");
                 return Err(Violation::liveness("connected-after-heal", what));
             }
+            // ctdbd keeps a link that is open on its side alone for hours; a finding, no failure.
+            let since = self.parted.get(&(one, other)).copied().unwrap_or_default();
+            self.apart.push(world.now().since(since).0);
         }
         Ok(())
     }

@@ -12,7 +12,7 @@ use standin_core::time::Duration;
 use super::super::build::Cluster;
 use super::busy_leaders::Busy;
 use super::reachability::Shared;
-use super::view::{can_lead, is_active, is_inactive, leads, listed, node, out_of_reach};
+use super::view::{can_lead, is_active, is_inactive, leads, listed, node, node_is, out_of_reach};
 use crate::check::{Checker, Violation};
 use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
@@ -115,13 +115,11 @@ impl Leadership {
             return Ok(());
         }
         let leaders: Vec<_> = running().filter(|&host| leads(world, host)).collect();
+        let holds_lock = |host| node_is(world, host, Ctdb::holds_lock);
         // The holder of the lock followed no leader when the others missed one: a finding.
-        if leaders.is_empty() && !self.cluster.config.fixes.holder_leads {
-            let holds = |host| node(world, host).is_some_and(|(machine, _)| machine.holds_lock());
-            if running().any(holds) {
-                self.leaderless.push(world.now().since(self.changed).0);
-                return Ok(());
-            }
+        if leaders.is_empty() && !self.cluster.config.fixes.holder_leads && running().any(holds_lock) {
+            self.leaderless.push(world.now().since(self.changed).0);
+            return Ok(());
         }
         if leaders.iter().any(|&leader| out_of_reach(&self.cluster, world, leader)) {
             return Ok(());
@@ -147,9 +145,7 @@ impl Leadership {
                 let holder = listed(holder.as_slice());
                 return fail(format!("healed, {leader} leads and {holder} holds the lock"));
             }
-            if let Some(other) = running()
-                .find(|&host| node(world, host).is_some_and(|(it, _)| it.holds_lock()) != (host == leader))
-            {
+            if let Some(other) = running().find(|&host| holds_lock(host) != (host == leader)) {
                 return fail(format!("healed, {leader} leads, and {other} is wrong about its lock"));
             }
         }
@@ -193,7 +189,7 @@ impl Checker<Ctdb> for Leadership {
             )
             | News::Started(host)
             | News::Exited(host, _) => self.look_at(world, *host),
-            News::Changed => world.members().try_for_each(|host| self.look_at(world, host)),
+            News::Changed => self.look(world),
             News::Notice(..) | News::Meddled(..) | News::Spins(..) => Ok(()),
         }
     }

@@ -24,7 +24,7 @@ const DRIFT_MAX: u32 = 10_000;
 const AFTERMATH: Duration = Duration::from_secs(3);
 
 /// The checker.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct OneHost {
     cluster: Rc<Cluster>,
     /// Each host's jumps of the clock, and whether it sleeps.
@@ -43,15 +43,8 @@ pub(super) struct OneHost {
 impl OneHost {
     pub(super) fn new(cluster: Rc<Cluster>) -> Self {
         let members = cluster.members as usize;
-        Self {
-            cluster,
-            clocks: vec![(0, false); members],
-            excused_until: Moment::START,
-            woke_until: vec![Moment::START; members],
-            by_ctdbs_rules: BTreeSet::new(),
-            was_mixed: false,
-            looked: 0,
-        }
+        let (clocks, woke_until) = (vec![(0, false); members], vec![Moment::START; members]);
+        Self { cluster, clocks, woke_until, ..Self::default() }
     }
 
     fn watch_clocks(&mut self, world: &World<Ctdb>) {

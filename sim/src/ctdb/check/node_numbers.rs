@@ -30,14 +30,14 @@ impl Numbers {
         let there = world.host(host);
         let Some(number) = there.machine().and_then(Ctdb::pnn) else { return Ok(()) };
         self.looked += 1;
-        let before = self.known.insert(host, (there.lives, number.0));
-        match before {
-            Some((life, old)) if life == there.lives && old != number.0 => Err(Violation::safety(
-                "numbers-never-shift",
-                format!("{host} was n{old} and is {number} now"),
-            )),
-            _ => Ok(()),
+        if let Some((life, old)) = self.known.insert(host, (there.lives, number.0))
+            && life == there.lives
+            && old != number.0
+        {
+            let what = format!("{host} was n{old} and is {number} now");
+            return Err(Violation::safety("numbers-never-shift", what));
         }
+        Ok(())
     }
 
     /// What the file says while it is being read; edited since, it says nothing.
@@ -68,10 +68,8 @@ impl Checker<Ctdb> for Numbers {
                 self.look_at(world, *host)
             }
             News::Notice(host, Notice::NodesReloaded { .. }) => self.look_at(world, *host),
-            News::Notice(..) | News::Started(_) | News::Exited(..) | News::Meddled(..) | News::Spins(..) => {
-                Ok(())
-            }
-            News::Changed => (0..self.cluster.members).try_for_each(|host| self.look_at(world, HostId(host))),
+            News::Changed => world.members().try_for_each(|host| self.look_at(world, host)),
+            _ => Ok(()),
         }
     }
 }

@@ -1,11 +1,10 @@
 //! What operators have told daemons: what follows from it is no fault of theirs.
 
 use standin_core::ctdb::Ctdb;
-use standin_core::ctdb::types::Pnn;
 use standin_core::ctdb::wire::{Body, MessageData, RequestData};
 use standin_core::time::Duration;
 
-use super::operator_questions::packets;
+use super::super::tool::packets;
 use crate::world::World;
 use crate::world::ids::HostId;
 use crate::world::scripted_connection::ScriptedConnectionId;
@@ -19,8 +18,8 @@ const AFTERMATH: Duration = Duration::from_secs(150);
 #[derive(Debug, Default)]
 pub(super) struct Hands {
     seen: u32,
-    /// Bans and their ends: on which host, of whom, for how many seconds.
-    pub(super) bans: Vec<(HostId, Pnn, u32)>,
+    /// Bans and their ends: on which host, for how many seconds.
+    pub(super) bans: Vec<(HostId, u32)>,
     /// When an operator last moved addresses by hand, changed a list of them, or the runs that
     /// move them.
     addresses: Option<Moment>,
@@ -39,7 +38,7 @@ impl Hands {
                 match &packet.body {
                     Body::ControlRequest(request) => match request.decode_data() {
                         Ok(RequestData::SetBanState(ban)) => {
-                            self.bans.push((connection.host, ban.pnn, ban.seconds));
+                            self.bans.push((connection.host, ban.seconds));
                         }
                         Ok(RequestData::DelPublicIp(_) | RequestData::ReloadPublicIps) => {
                             self.lists = true;

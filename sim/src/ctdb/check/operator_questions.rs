@@ -10,7 +10,9 @@ use standin_core::ctdb::wire::{Body, Pdu, RequestData};
 use standin_core::time::Duration;
 
 use super::super::build::Cluster;
-use super::{DRIFT_MAX_PERCENT, SLACK};
+use super::super::tool::packets;
+use super::SLACK;
+use super::view::stretched;
 use crate::check::{Checker, Violation};
 use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
@@ -46,8 +48,7 @@ impl Asks {
 
     fn patience(&self) -> Duration {
         // A clock that runs slow stretches it.
-        let limit = self.cluster.tunables().control_timeout();
-        limit + Duration(limit.0 * DRIFT_MAX_PERCENT / 100) + SLACK
+        stretched(self.cluster.tunables().control_timeout()) + SLACK
     }
 
     /// How long event scripts may keep an answer back that is not given before addresses are gone,
@@ -73,24 +74,49 @@ impl Asks {
             let asked = packets(&connection.says).next().filter(|first| is_question(&first.body));
             if let (true, Some(asked)) = (operator, asked) {
                 let until = world.now() + self.patience() + self.scripts(&asked.body);
-                self.open.insert(
-                    id,
-                    Ask { host: connection.host, to: asked.header.destination, until, still: false },
-                );
+                let (host, to) = (connection.host, asked.header.destination);
+                self.open.insert(id, Ask { host, to, until, still: false });
             }
         }
     }
+}
 
-    fn look_at(&mut self, world: &World<Ctdb>) -> Result<(), Violation> {
+const fn is_question(body: &Body<'_>) -> bool {
+    matches!(body, Body::ControlRequest(_))
+}
+
+/// Whether bytes are replies, each under the number of one of the questions.
+fn answers(asked: &[u8], heard: &[u8]) -> bool {
+    let questions = |number| packets(asked).any(|one| is_question(&one.body) && one.header.reqid == number);
+    let is_answer = |one: Pdu<'_>| matches!(one.body, Body::ControlReply(_)) && questions(one.header.reqid);
+    packets(heard).next().is_some() && packets(heard).all(is_answer)
+}
+
+impl Checker<Ctdb> for Asks {
+    name_and_promise!("operator-questions", "Every command of an operator is answered in time.");
+
+    fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
+        self.watch(world);
+        if let News::Notice(host, Notice::NodeDead { pnn, .. }) = news {
+            let soon = world.now() + SLACK;
+            let concerned = self.open.values_mut().filter(|ask| ask.host == *host && ask.to == *pnn);
+            concerned.for_each(|ask| ask.until = ask.until.min(soon));
+        }
+        self.look(world)
+    }
+
+    fn due(&self) -> Option<Moment> {
+        self.open.values().map(|ask| ask.until).min()
+    }
+
+    fn look(&mut self, world: &World<Ctdb>) -> Result<(), Violation> {
         let now = world.now();
         let patience = self.patience();
         let open = self.open.keys().map(|id| world.scripted_connection(*id));
         for connection in open.filter(|connection| !connection.heard.is_empty()) {
             if !answers(&connection.says, &connection.heard) {
-                let what = format!(
-                    "what {}'s operator asked at {} got no answer to it",
-                    connection.host, connection.born
-                );
+                let (host, born) = (connection.host, connection.born);
+                let what = format!("what {host}'s operator asked at {born} got no answer to it");
                 return Err(Violation::safety("answer-fits-its-question", what));
             }
         }
@@ -119,50 +145,6 @@ impl Asks {
             }
         }
         Ok(())
-    }
-}
-
-/// The packets in bytes, up to the first that is none or not whole.
-pub(super) fn packets(bytes: &[u8]) -> impl Iterator<Item = Pdu<'_>> {
-    let mut rest = bytes;
-    std::iter::from_fn(move || {
-        let length = u32::from_le_bytes(*rest.first_chunk::<4>()?) as usize;
-        let frame = rest.get(..length)?;
-        rest = &rest[length..];
-        Pdu::decode(frame).ok()
-    })
-}
-
-const fn is_question(body: &Body<'_>) -> bool {
-    matches!(body, Body::ControlRequest(_))
-}
-
-/// Whether bytes are replies, each under the number of one of the questions.
-fn answers(asked: &[u8], heard: &[u8]) -> bool {
-    let questions = |number| packets(asked).any(|one| is_question(&one.body) && one.header.reqid == number);
-    let is_answer = |one: Pdu<'_>| matches!(one.body, Body::ControlReply(_)) && questions(one.header.reqid);
-    packets(heard).next().is_some() && packets(heard).all(is_answer)
-}
-
-impl Checker<Ctdb> for Asks {
-    name_and_promise!("operator-questions", "Every command of an operator is answered in time.");
-
-    fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
-        self.watch(world);
-        if let News::Notice(host, Notice::NodeDead { pnn, .. }) = news {
-            let soon = world.now() + SLACK;
-            let concerned = self.open.values_mut().filter(|ask| ask.host == *host && ask.to == *pnn);
-            concerned.for_each(|ask| ask.until = ask.until.min(soon));
-        }
-        self.look_at(world)
-    }
-
-    fn due(&self) -> Option<Moment> {
-        self.open.values().map(|ask| ask.until).min()
-    }
-
-    fn look(&mut self, world: &World<Ctdb>) -> Result<(), Violation> {
-        self.look_at(world)
     }
 
     fn figures(&self) -> Vec<(&'static str, Vec<u64>)> {

@@ -16,7 +16,7 @@ use standin_core::time::Duration;
 
 use super::super::build::Cluster;
 use super::super::facts::own_flags;
-use super::view::{listed, node};
+use super::view::{listed, node, node_is};
 use crate::check::{Checker, Violation};
 use crate::kit_helpers::name_and_promise;
 use crate::world::ids::{HostId, Net};
@@ -153,8 +153,7 @@ impl Conditions {
         let could = |host: &&HostId| {
             let on = &self.hosts[host.index()].could_serve_on;
             on.iter().any(|name| public.interfaces.contains(name))
-                && node(world, **host)
-                    .is_some_and(|(machine, _)| machine.knows_public_address(public.address))
+                && node_is(world, **host, |machine| machine.knows_public_address(public.address))
         };
         majority.iter().filter(|_| !excused).filter(could).copied().collect()
     }

@@ -34,8 +34,22 @@ impl Strangers {
             self.seen += 1;
         }
     }
+}
 
-    fn look_at(&mut self, world: &World<Ctdb>) -> Result<(), Violation> {
+impl Checker<Ctdb> for Strangers {
+    name_and_promise!("strangers", "A host that is not in the nodes file is turned away.");
+
+    fn news(&mut self, world: &World<Ctdb>, _: &News<Ctdb>) -> Result<(), Violation> {
+        self.watch(world);
+        self.look(world)
+    }
+
+    fn due(&self) -> Option<Moment> {
+        let first = self.open.values().min()?;
+        Some(*first + TOLERATED + Duration::from_millis(1))
+    }
+
+    fn look(&mut self, world: &World<Ctdb>) -> Result<(), Violation> {
         let now = world.now();
         // A daemon that stands still, or cannot be reached, cannot turn a host away.
         let able = |host: HostId| world.host(host).brisk() || !world.host(host).runs();
@@ -48,34 +62,12 @@ impl Strangers {
                 *since = now;
             }
             self.looked += 1;
-            if now.since(*since) > TOLERATED {
-                let what = format!(
-                    "a stranger's connection ({:?}) is {:?} for {}",
-                    id,
-                    connection.standing,
-                    now.since(*since)
-                );
+            let (open_for, standing) = (now.since(*since), &connection.standing);
+            if open_for > TOLERATED {
+                let what = format!("a stranger's connection ({id:?}) is {standing:?} for {open_for}");
                 return Err(Violation::safety("foreign-host-is-refused", what));
             }
         }
         Ok(())
-    }
-}
-
-impl Checker<Ctdb> for Strangers {
-    name_and_promise!("strangers", "A host that is not in the nodes file is turned away.");
-
-    fn news(&mut self, world: &World<Ctdb>, _: &News<Ctdb>) -> Result<(), Violation> {
-        self.watch(world);
-        self.look_at(world)
-    }
-
-    fn due(&self) -> Option<Moment> {
-        let first = self.open.values().min()?;
-        Some(*first + TOLERATED + Duration::from_millis(1))
-    }
-
-    fn look(&mut self, world: &World<Ctdb>) -> Result<(), Violation> {
-        self.look_at(world)
     }
 }

@@ -11,9 +11,8 @@ use standin_core::ctdb::types::RecoveryMode;
 
 use super::super::build::Cluster;
 use super::super::facts::counts_connected;
-use super::failure_detection::host_of;
 use super::operator_log::Hands;
-use super::view::node;
+use super::view::{held, host_of};
 use crate::check::{Checker, Violation};
 use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
@@ -98,14 +97,11 @@ impl Order {
         for host in world.members() {
             let asked = host == leader
                 || (counts_connected(&self.cluster, world, leader, host) && !run.changed.contains(&host));
-            let Some((machine, own)) = node(world, host).filter(|_| asked) else { continue };
-            for public in machine.public_addresses().filter(|public| public.holder == Some(own)) {
+            for address in held(world, host).filter(|_| asked) {
                 self.looked += 1;
-                if let Some(other) = holders.insert(public.address, host) {
-                    let what = format!(
-                        "a run of {leader}'s is over, and {other} and {host} both hold {}",
-                        public.address
-                    );
+                if let Some(other) = holders.insert(address, host) {
+                    let what =
+                        format!("a run of {leader}'s is over, and {other} and {host} both hold {address}");
                     return Err(Violation::safety("one-holder-after-a-run", what));
                 }
             }
@@ -121,14 +117,10 @@ impl Checker<Ctdb> for Order {
     );
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
-        let (host, notice) = match news {
-            News::Started(host) | News::Exited(host, _) => {
-                self.gone(*host);
-                return Ok(());
-            }
-            News::Notice(host, notice) => (*host, notice),
-            _ => return Ok(()),
-        };
+        if let News::Started(host) | News::Exited(host, _) = news {
+            self.gone(*host);
+        }
+        let &News::Notice(host, ref notice) = news else { return Ok(()) };
         match notice {
             Notice::RecoveryModeChanged { to: RecoveryMode::Normal } => {
                 self.normal.insert(host);
@@ -147,10 +139,8 @@ impl Checker<Ctdb> for Order {
                 self.runs.remove(&host);
             }
             Notice::NodeDead { pnn, .. } | Notice::NodeConnected { pnn } => {
-                if let (Some(run), Some(other)) =
-                    (self.runs.get_mut(&host), host_of(world, &self.cluster, host, *pnn))
-                {
-                    run.changed.insert(other);
+                if let Some(run) = self.runs.get_mut(&host) {
+                    run.changed.extend(host_of(world, &self.cluster, host, *pnn));
                 }
             }
             Notice::Releasing { address } => {

@@ -1,7 +1,7 @@
 //! Moves: in a cluster at peace a takeover run plans what the allocation of the nodes' own
 //! tables comes to, and nothing else.
 
-use standin_core::sorted::{SortedMap, SortedSet};
+use standin_core::sorted::SortedSet;
 use std::net::IpAddr;
 use std::rc::Rc;
 
@@ -30,13 +30,13 @@ pub(super) const SETTLING: Duration = Duration::from_secs(5);
 type Move = (IpAddr, Option<Pnn>, Option<Pnn>);
 
 /// The checker.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Moves {
     cluster: Rc<Cluster>,
     truth: Shared,
     hands: Hands,
-    /// Runs under way that can be judged, by leader.
-    runs: SortedMap<HostId, Run>,
+    /// The run that began last, while it is under way and can be judged: two leaders see different things.
+    run: Option<Run>,
     /// When a node last found another.
     connected: Moment,
     looked: u64,
@@ -45,6 +45,7 @@ pub(super) struct Moves {
 /// A run under way.
 #[derive(Debug)]
 struct Run {
+    leader: HostId,
     since: Moment,
     /// What the nodes said when it began.
     problem: Problem,
@@ -54,14 +55,7 @@ struct Run {
 
 impl Moves {
     pub(super) fn new(cluster: Rc<Cluster>, truth: Shared) -> Self {
-        Self {
-            cluster,
-            truth,
-            hands: Hands::default(),
-            runs: SortedMap::new(),
-            connected: Moment::START,
-            looked: 0,
-        }
+        Self { cluster, truth, ..Self::default() }
     }
 
     /// What the nodes say to `leader` now; nothing if a node may be about to say something else.
@@ -127,19 +121,15 @@ impl Moves {
     /// Whether all that were asked have answered at once.
     fn is_calm(&self, world: &World<Ctdb>, leader: HostId, since: Moment) -> bool {
         let truth = self.truth.borrow();
-        let asked = |host: &HostId| counts_connected(&self.cluster, world, leader, *host);
+        let asked = |host: &HostId| *host != leader && counts_connected(&self.cluster, world, leader, *host);
         truth.steady_since(leader, since)
-            && world
-                .members()
-                .filter(|host| *host != leader && asked(host))
-                .all(|host| truth.in_touch_since(leader, host, since))
+            && world.members().filter(asked).all(|host| truth.in_touch_since(leader, host, since))
     }
 
     /// The plan is made: what should it be?
     fn reckon(&mut self, world: &World<Ctdb>, leader: HostId) {
-        let Some(run) = self.runs.get(&leader).filter(|run| run.left.is_none()) else { return };
+        let Some(run) = self.run.take_if(|run| run.leader == leader && run.left.is_none()) else { return };
         if !self.is_calm(world, leader, run.since) {
-            self.runs.remove(&leader);
             return;
         }
         let problem = &run.problem;
@@ -153,12 +143,13 @@ impl Moves {
         let plan = allocate_with_homes(problem, &homes).assignments.into_iter();
         let moves = plan.map(|(address, to)| (address, from(address), to)).filter(|(_, from, to)| from != to);
         let left = Some(moves.collect());
-        self.runs.entry(leader).and_modify(|run| run.left = left);
+        self.run = Some(Run { left, ..run });
     }
 
     fn planned(&mut self, world: &World<Ctdb>, leader: HostId, planned: Move) -> Result<(), Violation> {
         self.reckon(world, leader);
-        let Some(left) = self.runs.get_mut(&leader).and_then(|run| run.left.as_mut()) else { return Ok(()) };
+        let run = self.run.as_mut().filter(|run| run.leader == leader);
+        let Some(left) = run.and_then(|run| run.left.as_mut()) else { return Ok(()) };
         self.looked += 1;
         if left.remove(&planned) {
             return Ok(());
@@ -176,32 +167,26 @@ impl Checker<Ctdb> for Moves {
     );
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
-        let (host, notice) = match news {
-            News::Started(_) | News::Exited(..) => {
-                self.runs.clear();
-                return Ok(());
-            }
-            News::Notice(host, notice) => (*host, notice),
-            _ => return Ok(()),
-        };
+        if let News::Started(_) | News::Exited(..) = news {
+            self.run = None;
+        }
+        let &News::Notice(host, ref notice) = news else { return Ok(()) };
         match notice {
             Notice::TakeoverStarted => {
-                // Two leaders see different things.
-                self.runs.clear();
-                if let Some(problem) = self.problem(world, host) {
-                    self.runs.insert(host, Run { since: world.now(), problem, left: None });
-                }
+                let problem = self.problem(world, host);
+                self.run =
+                    problem.map(|problem| Run { leader: host, since: world.now(), problem, left: None });
             }
             Notice::NodeConnected { .. } => {
                 self.connected = world.now();
-                self.runs.retain(|_, run| run.left.is_some());
+                self.run.take_if(|run| run.left.is_none());
             }
             Notice::AddressPlanned { address, from, to } => {
                 return self.planned(world, host, (*address, *from, *to));
             }
             Notice::TakeoverFinished { .. } => {
                 self.reckon(world, host);
-                if let Some(left) = self.runs.remove(&host).and_then(|run| run.left)
+                if let Some(left) = self.run.take_if(|run| run.leader == host).and_then(|run| run.left)
                     && !left.is_empty()
                 {
                     let what = format!("{host} should have moved {left:?} too");
@@ -218,7 +203,7 @@ impl Checker<Ctdb> for Moves {
             | Notice::TakeFailed { .. }
             | Notice::AddressesReloaded { .. }
             | Notice::Leaving { .. }
-            | Notice::TakeoverFailed { .. } => self.runs.retain(|_, run| run.left.is_some()),
+            | Notice::TakeoverFailed { .. } => drop(self.run.take_if(|run| run.left.is_none())),
             _ => {}
         }
         Ok(())

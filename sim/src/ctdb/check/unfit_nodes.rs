@@ -17,7 +17,7 @@ use super::busy_leaders::Busy;
 use super::operator_log::Hands;
 use super::reachability::Shared;
 use super::takeover_plans::SETTLING;
-use super::view::{is_inactive, node, stretched};
+use super::view::{held, is_inactive, node, node_is, stretched};
 use crate::check::{Checker, Violation};
 use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
@@ -111,11 +111,8 @@ impl Unfit {
     fn just_met(&self, world: &World<Ctdb>, leader: HostId) -> Vec<Pnn> {
         let waits =
             |at: &Moment| self.cluster.config.fixes.offer_when_ready && world.now().since(*at) < SETTLING;
-        self.connected
-            .iter()
-            .filter(|((by, _), at)| *by == leader && waits(at))
-            .map(|((_, pnn), _)| *pnn)
-            .collect()
+        let met = self.connected.iter().filter(|((by, _), at)| *by == leader && waits(at));
+        met.map(|((_, pnn), _)| *pnn).collect()
     }
 
     fn run_over(&mut self, world: &World<Ctdb>, leader: HostId) -> Result<(), Violation> {
@@ -127,55 +124,18 @@ impl Unfit {
         }
         for (&host, &since) in &self.unfit {
             self.looked += 1;
-            let Some((machine, own)) = node(world, host) else { continue };
+            let Some((_, own)) = node(world, host) else { continue };
             let there =
                 host == leader || counts_connected(&self.cluster, world, leader, host) && !met.contains(&own);
             let steady = self.truth.borrow().steady_since(host, began);
             if since >= began || !there || !steady || !world.host(host).caught_up() {
                 continue;
             }
-            if let Some(kept) = machine.public_addresses().find(|public| public.holder == Some(own)) {
+            if let Some(kept) = held(world, host).next() {
                 let flags = own_flags(world, host).unwrap_or_default();
-                let what = format!(
-                    "a takeover run of {leader}'s is over, and {host}, {flags}, has {} still",
-                    kept.address
-                );
+                let what =
+                    format!("a takeover run of {leader}'s is over, and {host}, {flags}, has {kept} still");
                 return Err(Violation::safety("inactive-node-serves-nothing", what));
-            }
-        }
-        Ok(())
-    }
-
-    fn look_at_all(&mut self, world: &World<Ctdb>) -> Result<(), Violation> {
-        let now = world.now();
-        let (normal_max, recovering_max) = (self.normal_max(), self.recovering_max());
-        if let Some((host, since)) = self.dropping.iter().find(|(_, since)| **since < now) {
-            let what = format!("{host} takes no part since {since} and does not drop its addresses");
-            return Err(Violation::safety("inactive-node-releases-all", what));
-        }
-        let recovers = "is in recovery mode and has not dropped its addresses";
-        for (watched, most, seen_by_itself, what) in [
-            (&mut self.normal, normal_max, true, "takes no part and is in normal mode"),
-            (&mut self.recovering, recovering_max, false, recovers),
-        ] {
-            for (host, since) in watched {
-                if now.since(*since) < most {
-                    continue;
-                }
-                let serves = node(world, *host).is_some_and(|(machine, own)| {
-                    machine.public_addresses().any(|public| public.holder == Some(own))
-                });
-                // Amid an election no node looks.
-                let electing = node(world, *host).is_some_and(|(machine, _)| machine.is_electing());
-                let looks = !electing
-                    && !self.busy.is(*host)
-                    && self.truth.borrow().hears_all_since(world, *host, *since);
-                let counts = if seen_by_itself { looks } else { serves };
-                if counts && self.truth.borrow().steady_since(*host, *since) {
-                    let what = format!("{host} {what} for {}", now.since(*since));
-                    return Err(Violation::safety("inactive-node-releases-all", what));
-                }
-                *since = now;
             }
         }
         Ok(())
@@ -187,26 +147,21 @@ impl Checker<Ctdb> for Unfit {
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         self.busy.watch(news);
-        let (host, notice) = match news {
-            News::Started(host) | News::Exited(host, _) => {
-                self.gone(*host);
-                return Ok(());
-            }
+        match news {
+            News::Started(host) | News::Exited(host, _) => self.gone(*host),
             News::Changed => {
-                let gone = |host: &HostId| !world.host(*host).runs();
-                world.members().filter(gone).for_each(|host| self.gone(host));
-                return Ok(());
+                world.members().filter(|host| !world.host(*host).runs()).for_each(|host| self.gone(host));
             }
-            News::Notice(host, notice) => (*host, notice),
-            News::Meddled(..) | News::Spins(..) => return Ok(()),
-        };
+            _ => {}
+        }
+        let &News::Notice(host, ref notice) = news else { return Ok(()) };
         match notice {
             Notice::FlagsChanged { pnn, from, to, .. }
                 if node(world, host).is_some_and(|(_, own)| own == *pnn) =>
             {
                 self.observe(world, host);
                 let stops = !from.is_inactive() && to.is_inactive();
-                let ends = node(world, host).is_some_and(|(it, _)| it.runstate() == RunState::Shutdown);
+                let ends = node_is(world, host, |it| it.runstate() == RunState::Shutdown);
                 if stops && !ends && !self.cluster.config.failover_disabled {
                     self.dropping.insert(host, world.now());
                 }
@@ -253,7 +208,7 @@ impl Checker<Ctdb> for Unfit {
             Notice::ScriptFailed { event: "monitor", .. } => {
                 self.looked += 1;
                 let well = own_flags(world, host).is_some_and(|flags| !flags.contains(NodeFlags::UNHEALTHY));
-                let runs = node(world, host).is_some_and(|(it, _)| it.runstate() == RunState::Running);
+                let runs = node_is(world, host, |it| it.runstate() == RunState::Running);
                 if well && runs {
                     let what = format!("{host}'s monitor event failed and it counts as healthy");
                     return Err(Violation::safety("failed-monitor-is-unhealthy", what));
@@ -272,6 +227,34 @@ impl Checker<Ctdb> for Unfit {
     }
 
     fn look(&mut self, world: &World<Ctdb>) -> Result<(), Violation> {
-        self.look_at_all(world)
+        let now = world.now();
+        let (normal_max, recovering_max) = (self.normal_max(), self.recovering_max());
+        if let Some((host, since)) = self.dropping.iter().find(|(_, since)| **since < now) {
+            let what = format!("{host} takes no part since {since} and does not drop its addresses");
+            return Err(Violation::safety("inactive-node-releases-all", what));
+        }
+        let recovers = "is in recovery mode and has not dropped its addresses";
+        for (watched, most, seen_by_itself, what) in [
+            (&mut self.normal, normal_max, true, "takes no part and is in normal mode"),
+            (&mut self.recovering, recovering_max, false, recovers),
+        ] {
+            for (host, since) in watched {
+                if now.since(*since) < most {
+                    continue;
+                }
+                let serves = held(world, *host).next().is_some();
+                // Amid an election no node looks.
+                let looks = !node_is(world, *host, Ctdb::is_electing)
+                    && !self.busy.is(*host)
+                    && self.truth.borrow().hears_all_since(world, *host, *since);
+                let counts = if seen_by_itself { looks } else { serves };
+                if counts && self.truth.borrow().steady_since(*host, *since) {
+                    let what = format!("{host} {what} for {}", now.since(*since));
+                    return Err(Violation::safety("inactive-node-releases-all", what));
+                }
+                *since = now;
+            }
+        }
+        Ok(())
     }
 }

@@ -1,5 +1,7 @@
 //! How a node is looked at.
 
+use std::net::IpAddr;
+
 use standin_core::ctdb::types::{Capabilities, NodeFlags, Pnn};
 use standin_core::ctdb::{Ctdb, config};
 use standin_core::time::Duration;
@@ -24,15 +26,41 @@ pub(super) fn node(world: &World<Ctdb>, host: HostId) -> Option<(&Ctdb, Pnn)> {
     Some((machine, machine.pnn()?))
 }
 
+/// Which other member a number means to a daemon.
+pub(super) fn host_of(world: &World<Ctdb>, cluster: &Cluster, at: HostId, pnn: Pnn) -> Option<HostId> {
+    let address = world.host(at).machine()?.address(pnn)?;
+    cluster.host_at(address).filter(|host| host.0 < cluster.members && *host != at)
+}
+
+/// Whether a host's daemon runs, knows its number, and is so.
+pub(super) fn node_is(world: &World<Ctdb>, host: HostId, so: impl FnOnce(&Ctdb) -> bool) -> bool {
+    node(world, host).is_some_and(|(machine, _)| so(machine))
+}
+
+/// The public addresses that a node holds, in its own eyes.
+pub(super) fn held(world: &World<Ctdb>, host: HostId) -> impl Iterator<Item = IpAddr> {
+    node(world, host).into_iter().flat_map(|(machine, own)| {
+        machine
+            .public_addresses()
+            .filter(move |public| public.holder == Some(own))
+            .map(|public| public.address)
+    })
+}
+
+/// Whether a node keeps any database.
+pub(super) fn keeps_data(world: &World<Ctdb>, host: HostId) -> bool {
+    node_is(world, host, |machine| machine.databases().next().is_some())
+}
+
 /// Whether a host's daemon runs and may be this: as configured, less what it has given up.
 pub(super) fn may_be(world: &World<Ctdb>, host: HostId, role: Capabilities) -> bool {
-    node(world, host).is_some_and(|(machine, _)| machine.capabilities().contains(role))
+    node_is(world, host, |machine| machine.capabilities().contains(role))
 }
 
 /// Whether a host's daemon runs and has to be able to lead: as configured, unless it can recover no
 /// databases and there are some, whatever it says itself.
 pub(super) fn can_lead(cluster: &Cluster, world: &World<Ctdb>, host: HostId) -> bool {
-    let keeps = |host| node(world, host).is_some_and(|(machine, _)| machine.databases().next().is_some());
+    let keeps = |host| keeps_data(world, host);
     let stub = cluster.role(host) == config::Databases::None && world.members().any(keeps);
     let has_to = cluster.capabilities(host).contains(Capabilities::LEADER) && !stub;
     may_be(world, host, Capabilities::LEADER) || (has_to && node(world, host).is_some())

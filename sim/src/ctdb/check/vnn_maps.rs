@@ -1,7 +1,7 @@
 //! Generation and location masters: they change in recovery mode alone, and a cluster at peace
 //! agrees on them.
 
-use standin_core::sorted::SortedMap;
+use standin_core::sorted::SortedSet;
 use std::rc::Rc;
 
 use standin_core::ctdb::notice::Notice;
@@ -9,7 +9,7 @@ use standin_core::ctdb::types::{Capabilities, Generation, Pnn, RecoveryMode};
 use standin_core::ctdb::{Ctdb, config};
 
 use super::super::build::Cluster;
-use super::view::{is_active, leads, may_be, node, out_of_reach};
+use super::view::{is_active, keeps_data, leads, may_be, node, node_is, out_of_reach};
 use crate::check::{Checker, Violation};
 use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
@@ -19,14 +19,14 @@ use crate::world::{News, World};
 #[derive(Debug)]
 pub(super) struct Maps {
     cluster: Rc<Cluster>,
-    /// Whether each node said last that its mode is normal.
-    normal: SortedMap<HostId, bool>,
+    /// Nodes that said last that their mode is normal.
+    normal: SortedSet<HostId>,
     looked: u64,
 }
 
 impl Maps {
     pub(super) const fn new(cluster: Rc<Cluster>) -> Self {
-        Self { cluster, normal: SortedMap::new(), looked: 0 }
+        Self { cluster, normal: SortedSet::new(), looked: 0 }
     }
 
     fn at_peace(&self, world: &World<Ctdb>) -> Result<(), Violation> {
@@ -38,10 +38,8 @@ impl Maps {
             return Ok(());
         }
         let masters = || active.iter().filter(|host| may_be(world, **host, Capabilities::LMASTER));
-        let volatile = |host: &HostId| {
-            let kept = node(world, *host).into_iter().flat_map(|(machine, _)| machine.databases());
-            kept.filter(|kept| kept.flags.is_empty()).count() > 0
-        };
+        let volatile =
+            |host: &HostId| node_is(world, *host, |it| it.databases().any(|kept| kept.flags.is_empty()));
         if let Some(stub) = masters().find(|host| self.cluster.role(**host) == config::Databases::None)
             && let Some(keeper) = active.iter().find(|host| volatile(host))
         {
@@ -51,9 +49,7 @@ impl Maps {
         map.sort_unstable();
         if map.is_empty() {
             // A node that keeps data stands in, else the leader.
-            let keepers = active.iter().filter(|host| {
-                node(world, **host).is_some_and(|(machine, _)| machine.databases().next().is_some())
-            });
+            let keepers = active.iter().filter(|host| keeps_data(world, **host));
             let keepers: Vec<_> = keepers.filter_map(|host| self.cluster.number_of(chief, *host)).collect();
             let standing = chief.vnn_map().first().filter(|pnn| keepers.contains(pnn));
             map.push(standing.copied().unwrap_or(own));
@@ -66,11 +62,9 @@ impl Maps {
             if machine.generation() != chief.generation() || machine.generation() == Generation::INVALID {
                 return fail(format!("healed, but {host} and {leader} have other generations"));
             }
-            if machine.vnn_map() != map {
-                return fail(format!(
-                    "healed, but {host} has the map {:?} and not {map:?}",
-                    machine.vnn_map()
-                ));
+            let has = machine.vnn_map();
+            if has != map {
+                return fail(format!("healed, but {host} has the map {has:?} and not {map:?}"));
             }
         }
         Ok(())
@@ -85,15 +79,15 @@ impl Checker<Ctdb> for Maps {
 
     fn news(&mut self, _: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         match news {
-            News::Started(host) => {
-                self.normal.insert(*host, false);
+            News::Notice(host, Notice::RecoveryModeChanged { to: RecoveryMode::Normal }) => {
+                self.normal.insert(*host);
             }
-            News::Notice(host, Notice::RecoveryModeChanged { to }) => {
-                self.normal.insert(*host, *to == RecoveryMode::Normal);
+            News::Started(host) | News::Notice(host, Notice::RecoveryModeChanged { .. }) => {
+                self.normal.remove(host);
             }
             News::Notice(host, Notice::VnnMapSet { generation, .. }) => {
                 self.looked += 1;
-                if self.normal.get(host).is_some_and(|normal| *normal) {
+                if self.normal.contains(host) {
                     let what = format!("{host} took generation {generation} in normal mode");
                     return Err(Violation::safety("vnn-map-changes-in-recovery", what));
                 }
