@@ -92,6 +92,14 @@ impl Cluster {
         self.places[host.index()].1
     }
 
+    /// The first and the last slot of each master in the beginning.
+    pub(super) fn first_ranges(&self) -> impl Iterator<Item = (u16, u16)> {
+        self.places.iter().filter_map(|(_, place)| match *place {
+            InitialRole::Master(first, last) => Some((first, last)),
+            InitialRole::Replica(_) | InitialRole::Witness(_) | InitialRole::Spare => None,
+        })
+    }
+
     /// The members of a member's cluster.
     pub(super) fn companions(&self, host: HostId) -> impl Iterator<Item = HostId> {
         let first = self.places[host.index()].0;

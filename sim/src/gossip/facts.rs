@@ -8,6 +8,7 @@ use standin_core::gossip::notice::ClusterState;
 use standin_core::gossip::slots::SLOTS;
 use standin_core::gossip::table::Node;
 use standin_core::gossip::types::{Epoch, NodeFlags, NodeId};
+use standin_core::sorted::SortedMap;
 
 use super::cluster_setup::Cluster;
 pub use crate::former_names::gossip_facts::*;
@@ -150,35 +151,32 @@ pub(super) fn all_up(world: &World<Gossip>) -> impl Iterator<Item = (HostId, &Go
     world.members().filter_map(|host| Some((host, up(world, host)?)))
 }
 
+/// Whether a node owns a slot by its own table.
+pub(super) fn owns(machine: &Gossip, slot: u16) -> bool {
+    machine.owner_of(slot) == Some(machine.id())
+}
+
 /// Whether a host serves a slot to clients: its daemon owns it and finds the cluster served.
 pub(super) fn serves(world: &World<Gossip>, host: HostId, slot: u16) -> bool {
     let machine = up(world, host).filter(|machine| world.host(host).brisk() && machine.state().is_ok());
-    machine.is_some_and(|machine| machine.owner_of(slot) == Some(machine.id()))
+    machine.is_some_and(|machine| owns(machine, slot))
 }
 
-/// Whether two running daemons agree on every slot.
-pub(super) fn agree(one: &Gossip, other: &Gossip) -> Result<(), u16> {
-    agree_but(one, other, &|_| false)
-}
-
-/// The same, but for some slots.
-pub(super) fn agree_but(one: &Gossip, other: &Gossip, but: &dyn Fn(u16) -> bool) -> Result<(), u16> {
-    let owned = |machine: &Gossip| {
+/// The first slot on whose owner two running daemons disagree, but for some.
+pub(super) fn disputed_slot(one: &Gossip, other: &Gossip, but: &dyn Fn(u16) -> bool) -> Option<u16> {
+    let owned = |machine: &Gossip| -> SortedMap<_, _> {
         let owners = machine.table().iter().filter(|(_, node)| !node.slots().is_empty());
-        owners
-            .map(|(_, node)| (node.id, node.slots().clone()))
-            .collect::<standin_core::sorted::SortedMap<_, _>>()
+        owners.map(|(_, node)| (node.id, node.slots().clone())).collect()
     };
     if owned(one) == owned(other) {
-        return Ok(());
+        return None;
     }
-    let apart = (0..SLOTS).find(|&slot| one.owner_of(slot) != other.owner_of(slot) && !but(slot));
-    apart.map_or(Ok(()), Err)
+    (0..SLOTS).find(|&slot| one.owner_of(slot) != other.owner_of(slot) && !but(slot))
 }
 
 /// Whether every slot has an owner that runs and knows it.
 pub(super) fn covered(world: &World<Gossip>) -> bool {
-    let names: standin_core::sorted::SortedMap<NodeId, &Gossip> =
+    let names: SortedMap<NodeId, &Gossip> =
         all_up(world).map(|(_, machine)| (machine.id(), machine)).collect();
     let whole = |machine: &Gossip| {
         let table = machine.table();
@@ -209,6 +207,10 @@ pub(super) fn holds(
             |one: &(HostId, &Gossip), other: &(HostId, &Gossip)| one.0 != other.0 && same(one.0, other.0);
         !up.is_empty() && up.iter().all(|one| up.iter().all(|other| !apart(one, other) || so(one.1, other.1)))
     };
+    let in_the_eyes_of = |who: &Target, so: &dyn Fn(&Gossip) -> bool| match who {
+        Target::One(host) => up(world, *host).is_some_and(so),
+        Target::All => all_up(world).count() > 0 && all_up(world).all(|(_, machine)| so(machine)),
+    };
     match fact {
         Fact::Master(host) => up(world, *host).is_some_and(|machine| machine.table().me().is_master()),
         Fact::Replica(host, of) => up(world, *host).is_some_and(|machine| {
@@ -220,11 +222,7 @@ pub(super) fn holds(
             known(one, &other.id()).is_some_and(|node| node.has_link() && !node.is_failing())
         }),
         Fact::State(who, state) => {
-            let is = |machine: &Gossip| (machine.state() == ClusterState::Ok) == (*state == State::Ok);
-            match who {
-                Target::One(host) => up(world, *host).is_some_and(is),
-                Target::All => all_up(world).count() > 0 && all_up(world).all(|(_, machine)| is(machine)),
-            }
+            in_the_eyes_of(who, &|machine| (machine.state() == ClusterState::Ok) == (*state == State::Ok))
         }
         Fact::Sees(host, other, sight) => node(*host, *other).is_some_and(|node| match sight {
             PeerState::Well => !node.is_failing(),
@@ -232,12 +230,7 @@ pub(super) fn holds(
             PeerState::Fail => node.flags.contains(NodeFlags::FAIL),
         }),
         Fact::Slot(slot, owner, on) => {
-            let owner = name(*owner);
-            let so = |machine: &Gossip| machine.owner_of(*slot) == Some(owner);
-            match on {
-                Target::One(host) => up(world, *host).is_some_and(so),
-                Target::All => all_up(world).count() > 0 && all_up(world).all(|(_, machine)| so(machine)),
-            }
+            in_the_eyes_of(on, &|machine| machine.owner_of(*slot) == Some(name(*owner)))
         }
         Fact::Epoch(host, epoch) => {
             up(world, *host).is_some_and(|machine| machine.current_epoch() == Epoch(*epoch))
@@ -247,12 +240,12 @@ pub(super) fn holds(
         }
         Fact::EpochsUnique => pairs(&|one, other| {
             let (mine, theirs) = (one.table().me(), other.table().me());
-            !(mine.is_master()
-                && theirs.is_master()
-                && mine.epoch == theirs.epoch
-                && known(one, &theirs.id).is_some())
+            let same = mine.is_master() && theirs.is_master() && mine.epoch == theirs.epoch;
+            !same || known(one, &theirs.id).is_none()
         }),
-        Fact::Agreed => pairs(&|one, other| known(one, &other.id()).is_none() || agree(one, other).is_ok()),
+        Fact::Agreed => pairs(&|one, other| {
+            known(one, &other.id()).is_none() || disputed_slot(one, other, &|_| false).is_none()
+        }),
         Fact::Covered => covered(world),
         Fact::Value(host, slot, value) => {
             let register = up(world, *host).and_then(|machine| machine.register(*slot));

@@ -28,7 +28,6 @@ use standin_core::text::{Piece, Problem};
 use standin_core::time::Duration;
 
 pub use self::cluster_setup::Cluster;
-use self::cluster_setup::InitialRole;
 use self::facts::Fact;
 use self::verbs::Action;
 use crate::check::{Checker, Promise};
@@ -152,20 +151,15 @@ impl Kit for GossipKit {
     /// To serve the slots that each first master began with, judged by the first of them. Two clusters have
     /// each slot twice, and are not shown.
     fn duties(&self, world: &World<Gossip>) -> Vec<Duty> {
-        let places = &self.cluster.places;
-        if places.iter().any(|(first, _)| *first != 0) {
+        if self.cluster.places.iter().any(|(first, _)| *first != 0) {
             return Vec::new();
         }
-        let served = |first, last| Duty {
+        let served = |(first, last)| Duty {
             name: format!("slots {first}-{last}"),
             for_clients: true,
             hosts: world.members().filter(|&host| facts::serves(world, host, first)).collect(),
         };
-        let ranges = places.iter().filter_map(|(_, place)| match *place {
-            InitialRole::Master(first, last) => Some(served(first, last)),
-            InitialRole::Replica(_) | InitialRole::Witness(_) | InitialRole::Spare => None,
-        });
-        ranges.collect()
+        self.cluster.first_ranges().map(served).collect()
     }
 
     /// A letter for what the node is in its own eyes, large where it finds the cluster served:

@@ -1,7 +1,10 @@
 //! What operators and clients did: checkers compare the nodes with it.
 
+use standin_core::gossip::Gossip;
 use standin_core::sorted::SortedSet;
 
+use super::client_requests::acknowledged;
+use crate::world::World;
 use crate::world::ids::HostId;
 use crate::world::scripted_connection::ScriptedConnectionId;
 
@@ -35,4 +38,11 @@ pub(super) struct ClientWrite {
     pub(super) times: u32,
     /// The node that was asked, and how often the register had been written there.
     pub(super) asked: Option<(HostId, u64)>,
+}
+
+impl ClientWrite {
+    /// How many of them were acknowledged so far.
+    pub(super) fn acknowledged(&self, world: &World<Gossip>) -> u64 {
+        acknowledged(&world.scripted_connection(self.connection).heard).min(self.times.into())
+    }
 }

@@ -48,22 +48,31 @@ struct ClusterShape {
     random_names: bool,
 }
 
-impl Cluster {
-    /// Reads the settings.
-    pub(crate) fn new(setup: &Setup) -> Result<Self, WrongSetting> {
+/// A cluster without members, configured as where nothing is set.
+impl Default for Cluster {
+    fn default() -> Self {
         let mut config = Config::new([0, 0, 0, 0].into(), 6379);
         config.node_timeout = Duration::from_secs(5);
         config.role = Role::Register;
-        let mut cluster = Self {
-            members: setup.nodes,
+        let (places, names, no_failover, operator_log) = Default::default();
+        Self {
+            members: 0,
             config,
-            places: Vec::new(),
-            dictionary: Names::new(setup.seed),
-            names: Vec::new(),
+            places,
+            dictionary: Names::new(0),
+            names,
             fresh: false,
-            no_failover: Vec::new(),
-            operator_log: std::cell::RefCell::default(),
-        };
+            no_failover,
+            operator_log,
+        }
+    }
+}
+
+impl Cluster {
+    /// Reads the settings.
+    pub(crate) fn new(setup: &Setup) -> Result<Self, WrongSetting> {
+        let mut cluster =
+            Self { members: setup.nodes, dictionary: Names::new(setup.seed), ..Self::default() };
         let mut shape =
             ClusterShape { masters: 3, replicas: None, witnesses: 0, clusters: 1, random_names: false };
         for (name, value) in &setup.settings {

@@ -15,17 +15,17 @@ use standin_core::gossip::slots::SlotSet;
 use standin_core::gossip::types::NodeId;
 use standin_core::gossip::{Gossip, Notice};
 
-use super::super::client_requests::acknowledged;
 use super::super::cluster_setup::Cluster;
-use super::super::facts::up;
+use super::super::facts::{owns, up};
 use super::super::operator_log::ClientWrite;
+use super::observation::owner_in_words;
 use crate::check::{Checker, Violation};
 use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
 use crate::world::{News, World};
 
 /// The checker.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct AcknowledgedWrites {
     cluster: Rc<Cluster>,
     /// Writes that are not for their first master to keep any more, by their places among all.
@@ -37,8 +37,7 @@ pub(super) struct AcknowledgedWrites {
 
 impl AcknowledgedWrites {
     pub(super) fn new(cluster: Rc<Cluster>) -> Self {
-        let (over, risen) = (SortedSet::new(), SortedMap::new());
-        Self { cluster, over, risen, looked: 0 }
+        Self { cluster, ..Self::default() }
     }
 
     /// A life is over, and the data with it.
@@ -60,9 +59,8 @@ impl AcknowledgedWrites {
             if asked != host || self.over.contains(&place) {
                 continue;
             }
-            let heard =
-                acknowledged(&world.scripted_connection(write.connection).heard).min(write.times.into());
-            if machine.table().me().is_master() && machine.owner_of(write.slot) == Some(machine.id()) {
+            let heard = write.acknowledged(world);
+            if machine.table().me().is_master() && owns(machine, write.slot) {
                 *least.entry(write.slot).or_insert(before) += heard;
                 continue;
             }
@@ -77,7 +75,7 @@ impl AcknowledgedWrites {
                 || operator_log.emptied.iter().any(by_hand);
             let risen = owner.and_then(|owner| self.risen.get(&owner));
             if heard > 0 && !wanted && !risen.is_some_and(|slots| slots.contains(write.slot)) {
-                let owner = owner.map_or("no node".to_owned(), |owner| format!("{owner:.8}"));
+                let owner = owner_in_words(machine, write.slot);
                 let what = format!(
                     "{host} acknowledged {heard} writes to slot {} and lost it to {owner} without a failover",
                     write.slot
@@ -106,32 +104,27 @@ impl Checker<Gossip> for AcknowledgedWrites {
     );
 
     fn news(&mut self, world: &World<Gossip>, news: &News<Gossip>) -> Result<(), Violation> {
-        match news {
-            News::Started(host) | News::Exited(host, _) => self.forget(*host),
-            News::Notice(host, notice) => {
-                let told = [EpochCause::Import, EpochCause::Bump, EpochCause::Takeover];
-                let rises = match notice {
-                    Notice::Promoted { .. } => true,
-                    Notice::EpochTaken { cause, .. } => told.contains(cause),
-                    _ => false,
-                };
-                if rises && let Some(machine) = world.host(*host).machine() {
+        if let News::Started(host) | News::Exited(host, _) = news {
+            self.forget(*host);
+        }
+        let &News::Notice(host, ref notice) = news else { return Ok(()) };
+        match notice {
+            Notice::Promoted { .. }
+            | Notice::EpochTaken {
+                cause: EpochCause::Import | EpochCause::Bump | EpochCause::Takeover,
+                ..
+            } => {
+                if let Some(machine) = world.host(host).machine() {
                     let slots = self.risen.entry(machine.id()).or_default();
                     machine.table().me().slots().iter().for_each(|slot| slots.insert(slot));
                 }
-                let moves = matches!(
-                    notice,
-                    Notice::SlotsMoved { .. }
-                        | Notice::SlotsEdited { .. }
-                        | Notice::SlotsDirty { .. }
-                        | Notice::Follows { .. }
-                        | Notice::Forgotten { .. }
-                        | Notice::Reset { .. }
-                );
-                if moves {
-                    return self.survey(world, *host);
-                }
             }
+            Notice::SlotsMoved { .. }
+            | Notice::SlotsEdited { .. }
+            | Notice::SlotsDirty { .. }
+            | Notice::Follows { .. }
+            | Notice::Forgotten { .. }
+            | Notice::Reset { .. } => self.survey(world, host)?,
             _ => {}
         }
         Ok(())

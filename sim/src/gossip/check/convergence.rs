@@ -10,7 +10,8 @@ use standin_core::gossip::slots::SLOTS;
 use standin_core::gossip::types::{Epoch, NodeId};
 
 use super::super::cluster_setup::Cluster;
-use super::super::facts::{agree_but, known, up};
+use super::super::facts::{disputed_slot, known, up};
+use super::observation::{Groups, owner_in_words};
 use crate::check::{Checker, Violation};
 use crate::kit_helpers::name_and_promise;
 use crate::world::ids::HostId;
@@ -36,29 +37,19 @@ impl Convergence {
     fn circles(machines: &SortedMap<HostId, &Gossip>, unmet: &SortedSet<HostId>) -> Vec<Vec<HostId>> {
         let names: SortedMap<NodeId, HostId> =
             machines.iter().map(|(host, machine)| (machine.id(), *host)).collect();
-        let mut circle: SortedMap<HostId, HostId> = machines.keys().map(|host| (*host, *host)).collect();
-        let root = |circle: &SortedMap<HostId, HostId>, mut at: HostId| {
-            while circle[&at] != at {
-                at = circle[&at];
-            }
-            at
-        };
+        let mut groups = Groups::default();
         for (host, machine) in machines {
-            for (_, node) in machine.table().iter().filter(|(_, node)| !node.in_handshake()) {
-                let other = names.get(&node.id);
-                let other = other.filter(|other| {
-                    let met = !unmet.contains(host) && !unmet.contains(other);
-                    met || known(machines[other], &machine.id()).is_some()
-                });
-                if let Some(other) = other {
-                    let (one, other) = (root(&circle, *host), root(&circle, *other));
-                    circle.insert(one.max(other), one.min(other));
+            let acquainted = machine.table().iter().filter(|(_, node)| !node.in_handshake());
+            for other in acquainted.filter_map(|(_, node)| names.get(&node.id)) {
+                let met = !unmet.contains(host) && !unmet.contains(other);
+                if met || known(machines[other], &machine.id()).is_some() {
+                    groups.merge(*host, *other);
                 }
             }
         }
         let mut circles: SortedMap<HostId, Vec<HostId>> = SortedMap::new();
         for host in machines.keys() {
-            circles.entry(root(&circle, *host)).or_default().push(*host);
+            circles.entry(groups.lowest(*host)).or_default().push(*host);
         }
         circles.into_iter().map(|(_, circle)| circle).collect()
     }
@@ -74,15 +65,14 @@ impl Convergence {
         for host in circle {
             for other in circle.iter().filter(|other| *other != host) {
                 self.looked += 1;
-                match known(machines[host], &machines[other].id()) {
-                    None => return broken(format!("{host} does not know {other}")),
-                    Some(node) if node.is_failing() => {
-                        return broken(format!("{host} holds {other} for {}", node.flags));
-                    }
-                    Some(node) if !node.has_link() => {
-                        return broken(format!("{host} has no link to {other}"));
-                    }
-                    Some(_) => {}
+                let Some(node) = known(machines[host], &machines[other].id()) else {
+                    return broken(format!("{host} does not know {other}"));
+                };
+                if node.is_failing() {
+                    return broken(format!("{host} holds {other} for {}", node.flags));
+                }
+                if !node.has_link() {
+                    return broken(format!("{host} has no link to {other}"));
                 }
             }
         }
@@ -93,16 +83,11 @@ impl Convergence {
         let Some((first, others)) = circle.split_first() else { return Ok(()) };
         for other in others {
             self.looked += 1;
-            if let Err(slot) =
-                agree_but(machines[first], machines[other], &|slot| self.lost_by_hand(machines, circle, slot))
-            {
-                let owner = |host: &HostId| {
-                    machines[host].owner_of(slot).map_or("no node".to_owned(), |owner| format!("{owner:.8}"))
-                };
+            let lost = |slot| self.lost_by_hand(machines, circle, slot);
+            if let Some(slot) = disputed_slot(machines[first], machines[other], &lost) {
+                let [one, another] = [first, other].map(|host| owner_in_words(machines[host], slot));
                 return broken(format!(
-                    "slot {slot} is {}'s in the eyes of {first}, {}'s in those of {other}",
-                    owner(first),
-                    owner(other)
+                    "slot {slot} is {one}'s in the eyes of {first}, {another}'s in those of {other}"
                 ));
             }
         }

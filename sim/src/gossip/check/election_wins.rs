@@ -21,7 +21,7 @@ const DELAY: (Duration, Duration) = (Duration::from_millis(500), Duration::from_
 const PER_RANK: Duration = Duration::from_secs(1);
 
 /// The checker.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct ElectionWins {
     cluster: Rc<Cluster>,
     /// By cluster (its first host) and epoch: the winner, and the nodes that it took for the owners of slots.
@@ -43,15 +43,7 @@ struct Candidacy {
 
 impl ElectionWins {
     pub(super) fn new(cluster: Rc<Cluster>) -> Self {
-        let suspicion = Suspicion::default();
-        Self {
-            cluster,
-            won: SortedMap::new(),
-            stands: SortedMap::new(),
-            granted: SortedMap::new(),
-            suspicion,
-            looked: 0,
-        }
+        Self { cluster, ..Self::default() }
     }
 
     fn planned(&mut self, world: &World<Gossip>, host: HostId, after: Duration, rank: u32) {
@@ -81,20 +73,13 @@ impl ElectionWins {
         voters(one).any(|voter| voters(other).any(|also| also == voter))
     }
 
-    fn promoted(
-        &mut self,
-        machine: &Gossip,
-        host: HostId,
-        epoch: Epoch,
-        votes: u32,
-    ) -> Result<(), Violation> {
+    fn promoted(&mut self, node: &Gossip, host: HostId, epoch: Epoch, votes: u32) -> Result<(), Violation> {
         let Some(stand) = self.stands.remove(&host) else { return Ok(()) };
         if votes == 0 {
             return Ok(()); // `FAILOVER TAKEOVER` needs no votes.
         }
         self.looked += 1;
-        let me = machine.id();
-        let size = machine.size();
+        let (me, size) = (node.id(), node.size());
         let quorum = size / 2 + 1;
         let given = self.granted.get(&(stand.epoch, me)).map_or(0, SortedSet::len) as u32;
         if votes < quorum || given < quorum {
@@ -133,18 +118,11 @@ impl Checker<Gossip> for ElectionWins {
     );
 
     fn news(&mut self, world: &World<Gossip>, news: &News<Gossip>) -> Result<(), Violation> {
-        let (host, notice) = match news {
-            News::Notice(host, notice) => (*host, notice),
-            News::Started(host) => {
-                self.stands.remove(host);
-                return Ok(());
-            }
-            News::Changed => {
-                self.suspicion.changed(world);
-                return Ok(());
-            }
-            _ => return Ok(()),
-        };
+        self.suspicion.watch(world, news);
+        if let News::Started(host) = news {
+            self.stands.remove(host);
+        }
+        let &News::Notice(host, ref notice) = news else { return Ok(()) };
         let Some(machine) = world.host(host).machine() else { return Ok(()) };
         match notice {
             Notice::ElectionPlanned { after, rank, manual: false } => {

@@ -22,7 +22,7 @@ use crate::world::{News, World};
 const JUST: Duration = Duration::from_millis(100);
 
 /// The checker.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct FailureDetection {
     cluster: Rc<Cluster>,
     names: SharedNames,
@@ -58,22 +58,7 @@ struct MissingReports {
 
 impl FailureDetection {
     pub(super) fn new(cluster: Rc<Cluster>, names: SharedNames) -> Self {
-        Self {
-            cluster,
-            names,
-            failed: SortedMap::new(),
-            ever: SortedSet::new(),
-            suspicion: Suspicion::default(),
-            few: None,
-            early: None,
-            silent: SortedMap::new(),
-            suspected: SortedMap::new(),
-            agreed: SortedMap::new(),
-            pfail_to_fail: Vec::new(),
-            fail_to_promoted: Vec::new(),
-            power_to_promoted: Vec::new(),
-            looked: 0,
-        }
+        Self { cluster, names, ..Self::default() }
     }
 
     /// By reports: as many as a majority needs of the owners of slots it knows, by our own count of those
@@ -120,7 +105,7 @@ impl FailureDetection {
     /// A FAIL message: its sender must have held the node for failed once.
     fn told(&mut self, world: &World<Gossip>, host: HostId, id: NodeId, by: NodeId) -> Result<(), Violation> {
         self.looked += 1;
-        let teller = self.names.borrow().host(&by);
+        let teller = self.names.borrow().get(&by).copied();
         if let Some(teller) = teller
             && !self.ever.contains(&(teller, id))
         {
@@ -162,14 +147,9 @@ impl FailureDetection {
         let Some(machine) = world.host(host).machine() else { return };
         let failed = machine.table().iter().filter(|(_, node)| node.is_failing() && node.slots().is_empty());
         for (_, node) in failed {
-            let since = |times: &mut SortedMap<NodeId, Moment>| times.remove(&node.id);
-            let now = world.now();
-            if let Some(agreed) = since(&mut self.agreed) {
-                self.fail_to_promoted.push(now.since(agreed).0);
-            }
-            if let Some(silent) = since(&mut self.silent) {
-                self.power_to_promoted.push(now.since(silent).0);
-            }
+            let lasted = |since: Moment| world.now().since(since).0;
+            self.fail_to_promoted.extend(self.agreed.remove(&node.id).map(lasted));
+            self.power_to_promoted.extend(self.silent.remove(&node.id).map(lasted));
         }
     }
 
@@ -194,15 +174,10 @@ impl FailureDetection {
         }
     }
 
-    /// Masters that lost power, and those that have it again.
+    /// Notes since when hosts are without power.
     fn powers(&mut self, world: &World<Gossip>) {
-        for host in world.members() {
-            let there = world.host(host);
-            let name = self.cluster.names[host.index()];
-            if there.powered {
-                continue;
-            }
-            self.silent.entry(name).or_insert(world.now());
+        for host in world.members().filter(|host| !world.host(*host).powered) {
+            self.silent.entry(self.cluster.names[host.index()]).or_insert(world.now());
         }
     }
 }
@@ -214,16 +189,12 @@ impl Checker<Gossip> for FailureDetection {
     );
 
     fn news(&mut self, world: &World<Gossip>, news: &News<Gossip>) -> Result<(), Violation> {
-        let (host, notice) = match news {
-            News::Notice(host, notice) => (*host, notice),
-            News::Changed => {
-                self.powers(world);
-                self.suspicion.changed(world);
-                self.early.take_if(|(at, ..)| *at == world.now());
-                return Ok(());
-            }
-            _ => return Ok(()),
-        };
+        self.suspicion.watch(world, news);
+        if let News::Changed = news {
+            self.powers(world);
+            self.early.take_if(|(at, ..)| *at == world.now());
+        }
+        let &News::Notice(host, ref notice) = news else { return Ok(()) };
         self.timed(world, notice);
         match notice {
             Notice::Fail { id, reports, told_by: None, .. } => {

@@ -9,7 +9,7 @@ use standin_core::sorted::SortedMap;
 
 use super::super::client_requests::acknowledged;
 use super::super::cluster_setup::Cluster;
-use super::super::facts::{all_up, serves};
+use super::super::facts::{all_up, owns, serves};
 use crate::check::{Checker, Violation};
 use crate::history::{History, Register};
 use crate::world::ids::HostId;
@@ -59,9 +59,7 @@ impl Writes {
     fn acknowledged(&self, world: &World<Gossip>, slot: Option<u16>) -> u64 {
         let log = self.cluster.operator_log.borrow();
         let writes = log.writes.iter().filter(|write| slot.is_none_or(|slot| slot == write.slot));
-        writes
-            .map(|it| acknowledged(&world.scripted_connection(it.connection).heard).min(it.times.into()))
-            .sum()
+        writes.map(|write| write.acknowledged(world)).sum()
     }
 
     /// A slot's writes, and a read of this value now. Of a client's writes in a row two can matter: the last that
@@ -150,7 +148,7 @@ impl Checker<Gossip> for Writes {
         } else if settled {
             let mut count = 0;
             self.each_slot(|number, slot| {
-                let owner = all_up(world).find(|(_, machine)| machine.owner_of(number) == Some(machine.id()));
+                let owner = all_up(world).find(|(_, machine)| owns(machine, number));
                 if self.what == NOT_LINEARIZABLE {
                     let value =
                         owner.and_then(|(_, machine)| machine.register(number)).unwrap_or_default().value;

@@ -3,7 +3,6 @@
 
 use standin_core::sorted::SortedMap;
 use std::collections::VecDeque;
-use std::net::IpAddr;
 use std::rc::Rc;
 
 use standin_core::gossip::notice::ForgetCause;
@@ -12,7 +11,8 @@ use standin_core::gossip::{Gossip, Notice};
 use standin_core::time::{Duration, Instant};
 
 use super::super::cluster_setup::Cluster;
-use super::observation::{SharedNames, Suspicion};
+use super::super::facts::known;
+use super::observation::{Groups, SharedNames, Suspicion};
 use super::{SLACK, stretched};
 use crate::check::{Checker, Violation};
 use crate::kit_helpers::{daemon, name_and_promise};
@@ -26,12 +26,12 @@ const AWAY: Duration = Duration::from_secs(60);
 const STRIKES: u8 = 3;
 
 /// The checker.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Membership {
     cluster: Rc<Cluster>,
     names: SharedNames,
-    /// A host of each host's camp, itself at the root: those whom operators have brought together.
-    camps: Vec<HostId>,
+    /// The hosts that operators have brought together.
+    camps: Groups,
     /// The nodes that each host was told to forget, and until when by its clock.
     away: SortedMap<(HostId, NodeId), Instant>,
     /// When a host has to have done with a handshake, and how often it had not.
@@ -44,35 +44,18 @@ pub(super) struct Membership {
 
 impl Membership {
     pub(super) fn new(cluster: Rc<Cluster>, names: SharedNames) -> Self {
-        let camp =
-            |host: u32| if cluster.fresh { HostId(host) } else { HostId(cluster.places[host as usize].0) };
-        let camps = (0..cluster.members).map(camp).collect();
-        for (host, name) in (0..).zip(&cluster.names).filter(|_| !cluster.fresh) {
-            names.borrow_mut().learn(*name, HostId(host));
+        let mut camps = Groups::default();
+        for (host, name) in (0..).map(HostId).zip(&cluster.names).filter(|_| !cluster.fresh) {
+            camps.merge(host, HostId(cluster.places[host.index()].0));
+            names.borrow_mut().insert(*name, host);
         }
-        let (away, greetings) = (SortedMap::new(), VecDeque::new());
-        Self { cluster, names, camps, away, greetings, suspicion: Suspicion::default(), looked: 0 }
-    }
-
-    fn camp(&self, host: HostId) -> HostId {
-        let mut at = host;
-        while self.camps[at.index()] != at {
-            at = self.camps[at.index()];
-        }
-        at
-    }
-
-    fn joined(&mut self, world: &World<Gossip>, host: HostId, at: IpAddr) {
-        if let Some(other) = world.members().find(|other| world.host(*other).kernel.holds(at)) {
-            let (one, other) = (self.camp(host), self.camp(other));
-            self.camps[one.max(other).index()] = one.min(other);
-        }
+        Self { cluster, names, camps, ..Self::default() }
     }
 
     fn acquainted(&mut self, host: HostId, id: NodeId) -> Result<(), Violation> {
         self.looked += 1;
-        let Some(other) = self.names.borrow().host(&id) else { return Ok(()) };
-        if self.camp(host) == self.camp(other) {
+        let Some(other) = self.names.borrow().get(&id).copied() else { return Ok(()) };
+        if self.camps.lowest(host) == self.camps.lowest(other) {
             return Ok(());
         }
         let what = format!("{host} knows {other} ({id:.8}), and no operator had their clusters meet");
@@ -87,8 +70,7 @@ impl Membership {
         of: NodeId,
     ) -> Result<(), Violation> {
         let Some((machine, now)) = daemon(world, host) else { return Ok(()) };
-        let known = machine.table().find(&of).is_some_and(|at| !machine.table().get(at).in_handshake());
-        if of == machine.id() || !known {
+        if of == machine.id() || known(machine, &of).is_none() {
             let what = format!("{host} took in {id:.8} on the word of a stranger");
             self.suspicion.raise(world, host, Violation::safety("unknown-sender-is-ignored", what));
         }
@@ -105,28 +87,22 @@ impl Checker<Gossip> for Membership {
     name_and_promise!("membership", "Nodes become known by MEET or by the gossip of a known node only.");
 
     fn news(&mut self, world: &World<Gossip>, news: &News<Gossip>) -> Result<(), Violation> {
-        let (host, notice) = match news {
-            News::Notice(host, notice) => (*host, notice),
-            News::Started(host) => {
-                self.away.retain(|(at, _), _| at != host);
-                return Ok(());
-            }
-            News::Changed => {
-                self.suspicion.changed(world);
-                return Ok(());
-            }
-            _ => return Ok(()),
-        };
+        self.suspicion.watch(world, news);
+        if let News::Started(host) = news {
+            self.away.retain(|(at, _), _| at != host);
+        }
+        let &News::Notice(host, ref notice) = news else { return Ok(()) };
         match notice {
-            Notice::Listening { id, .. } => self.names.borrow_mut().learn(*id, host),
+            Notice::Listening { id, .. } => drop(self.names.borrow_mut().insert(*id, host)),
             Notice::Reset { .. } => {
                 if let Some(machine) = world.host(host).machine() {
-                    self.names.borrow_mut().learn(machine.id(), host);
+                    self.names.borrow_mut().insert(machine.id(), host);
                 }
             }
             Notice::Handshake { address, ours } => {
-                if *ours {
-                    self.joined(world, host, address.ip());
+                let is_there = |other: &HostId| world.host(*other).kernel.holds(address.ip());
+                if *ours && let Some(other) = world.members().find(is_there) {
+                    self.camps.merge(host, other);
                 }
                 let limit = stretched(self.cluster.config.handshake_timeout()) + SLACK;
                 self.greetings.push_back((world.now() + limit, host, 0));

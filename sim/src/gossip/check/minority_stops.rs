@@ -21,7 +21,7 @@ use crate::world::time::Moment;
 use crate::world::{News, World};
 
 /// The checker.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct MinorityStops {
     cluster: Rc<Cluster>,
     names: SharedNames,
@@ -42,9 +42,7 @@ pub(super) struct MinorityStops {
 
 impl MinorityStops {
     pub(super) fn new(cluster: Rc<Cluster>, names: SharedNames) -> Self {
-        let (silent, deaf, again) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        let (backlogs, late, lateness) = (BTreeMap::new(), BTreeSet::new(), Duration::ZERO);
-        Self { cluster, names, silent, backlogs, deaf, again, late, lateness, looked: 0 }
+        Self { cluster, names, ..Self::default() }
     }
 
     /// A ping is due, is not answered, and a tick sees that.
@@ -115,13 +113,13 @@ impl MinorityStops {
         let speaks = |name: &NodeId, from: HostId| {
             heard.contains(&from) && up(world, from).is_none_or(|machine| machine.id() == *name)
         };
-        let is_heard = |name: &NodeId| names.host(name).is_some_and(|from| speaks(name, from));
+        let is_heard = |name: &NodeId| names.get(name).copied().is_some_and(|from| speaks(name, from));
         self.silent.retain(|(at, name), _| *at != host || !is_heard(name));
         let machine = up(world, host).filter(|_| world.host(host).brisk())?;
         let (mut size, mut silent) = (0, Vec::new());
         for (_, owner) in machine.table().iter().filter(|(_, node)| node.is_owner()) {
             size += 1;
-            let Some(from) = names.host(&owner.id).filter(|from| *from != host) else { continue };
+            let Some(from) = names.get(&owner.id).copied().filter(|from| *from != host) else { continue };
             if !speaks(&owner.id, from) {
                 let since = *self.silent.entry((host, owner.id)).or_insert(world.now());
                 silent.push(since.max(self.told_until(world, from)));

@@ -23,7 +23,6 @@ mod slot_ownership;
 mod slot_updates;
 mod votes;
 
-use std::cell::RefCell;
 use std::rc::Rc;
 
 use standin_core::gossip::Gossip;
@@ -46,7 +45,7 @@ const fn stretched(span: Duration) -> Duration {
 
 /// Every checker.
 pub(super) fn all(cluster: &Rc<Cluster>) -> Vec<Box<dyn Checker<Gossip>>> {
-    let names = Rc::new(RefCell::new(observation::NodeNames::default()));
+    let names = observation::SharedNames::default();
     let (cluster, names) = (|| cluster.clone(), || names.clone());
     let mut all: Vec<Box<dyn Checker<Gossip>>> = vec![
         // First: it learns who is who.

@@ -9,29 +9,36 @@ use standin_core::gossip::types::{Epoch, NodeId};
 
 use super::super::cluster_setup::STATE;
 use crate::check::Violation;
-use crate::world::World;
 use crate::world::host::Pace;
 use crate::world::ids::{HostId, Net};
 use crate::world::time::Moment;
+use crate::world::{News, World};
 
-/// Every name that a host ever had.
+/// Every name that a host ever had. Shared by all checkers; the first of them fills it.
+pub(super) type SharedNames = Rc<RefCell<SortedMap<NodeId, HostId>>>;
+
+/// Hosts in groups that only ever merge.
 #[derive(Debug, Default)]
-pub(super) struct NodeNames {
-    hosts: SortedMap<NodeId, HostId>,
+pub(super) struct Groups {
+    /// Each host's link towards the lowest host of its group, which has none.
+    lower: SortedMap<HostId, HostId>,
 }
 
-/// Shared by all checkers; the first of them fills it.
-pub(super) type SharedNames = Rc<RefCell<NodeNames>>;
-
-impl NodeNames {
-    /// A host goes by a name.
-    pub(super) fn learn(&mut self, name: NodeId, host: HostId) {
-        self.hosts.insert(name, host);
+impl Groups {
+    /// The lowest host of a host's group.
+    pub(super) fn lowest(&self, mut host: HostId) -> HostId {
+        while let Some(&lower) = self.lower.get(&host) {
+            host = lower;
+        }
+        host
     }
 
-    /// The host that goes, or went, by a name.
-    pub(super) fn host(&self, name: &NodeId) -> Option<HostId> {
-        self.hosts.get(name).copied()
+    /// Makes one group of those of two hosts.
+    pub(super) fn merge(&mut self, one: HostId, other: HostId) {
+        let (one, other) = (self.lowest(one), self.lowest(other));
+        if one != other {
+            self.lower.insert(one.max(other), one.min(other));
+        }
     }
 }
 
@@ -52,6 +59,11 @@ pub(super) fn saved_claim(world: &World<Gossip>, host: HostId) -> Option<(NodeId
     let line = state_file(world, host)?.lines().find(|line| line.contains("myself"))?;
     let words: Vec<&str> = line.split(' ').collect();
     Some((NodeId::new(words.first()?.as_bytes())?, Epoch(words.get(6)?.parse().ok()?)))
+}
+
+/// The owner of a slot in a node's table, for a sentence.
+pub(super) fn owner_in_words(machine: &Gossip, slot: u16) -> String {
+    machine.owner_of(slot).map_or("no node".to_owned(), |owner| format!("{owner:.8}"))
 }
 
 /// Whether a daemon may say something by itself.
@@ -96,10 +108,12 @@ impl Suspicion {
         world.host(host).brisk() && self.changed != Some(world.now())
     }
 
-    /// Conditions changed.
-    pub(super) fn changed(&mut self, world: &World<Gossip>) {
-        self.changed = Some(world.now());
-        self.held.take_if(|(at, ..)| *at == world.now());
+    /// Takes in what happened: a change of conditions clears what was raised at the same moment.
+    pub(super) fn watch(&mut self, world: &World<Gossip>, news: &News<Gossip>) {
+        if matches!(news, News::Changed) {
+            self.changed = Some(world.now());
+            self.held.take_if(|(at, ..)| *at == world.now());
+        }
     }
 
     /// The same moment brought this host more: what the machine is now does not tell what it was.

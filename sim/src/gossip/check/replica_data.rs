@@ -9,7 +9,7 @@ use standin_core::sorted::SortedMap;
 use standin_core::gossip::notice::FailoverMode;
 use standin_core::gossip::{Gossip, Notice};
 
-use super::super::facts::{all_up, up};
+use super::super::facts::{all_up, owns, up};
 use super::observation::{SharedNames, Suspicion};
 use crate::check::{Checker, Violation};
 use crate::kit_helpers::name_and_promise;
@@ -18,7 +18,7 @@ use crate::world::time::Moment;
 use crate::world::{News, World};
 
 /// The checker.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct ReplicaData {
     names: SharedNames,
     /// Each replica that takes over with its master's help, and that master.
@@ -32,8 +32,7 @@ pub(super) struct ReplicaData {
 
 impl ReplicaData {
     pub(super) fn new(names: SharedNames) -> Self {
-        let (deleted, synced) = (SortedMap::new(), SortedMap::new());
-        Self { names, helped: SortedMap::new(), deleted, synced, suspicion: Suspicion::default(), looked: 0 }
+        Self { names, ..Self::default() }
     }
 
     /// Whether a replica was told of all that its master did since it got everything.
@@ -44,8 +43,7 @@ impl ReplicaData {
     /// The first slot of the master's, or of those it had, of which the copy is another.
     fn apart(master: &Gossip, copy: &Gossip, owner: &Gossip) -> Option<u16> {
         let mine = |machine: &Gossip| -> SortedMap<u16, _> {
-            let owned = |slot: &u16| owner.owner_of(*slot) == Some(owner.id());
-            machine.registers().filter(|(slot, _)| owned(slot)).collect()
+            machine.registers().filter(|(slot, _)| owns(owner, *slot)).collect()
         };
         let (kept, copied) = (mine(master), mine(copy));
         kept.keys().chain(copied.keys()).find(|slot| kept.get(slot) != copied.get(slot)).copied()
@@ -79,22 +77,15 @@ impl Checker<Gossip> for ReplicaData {
     );
 
     fn news(&mut self, world: &World<Gossip>, news: &News<Gossip>) -> Result<(), Violation> {
-        let (host, notice) = match news {
-            News::Notice(host, notice) => (*host, notice),
-            News::Changed => {
-                self.suspicion.changed(world);
-                return Ok(());
-            }
-            News::Started(host) | News::Exited(host, _) => {
-                self.helped.retain(|by, from| by != host && from != host);
-                return Ok(());
-            }
-            _ => return Ok(()),
-        };
+        self.suspicion.watch(world, news);
+        if let News::Started(host) | News::Exited(host, _) = news {
+            self.helped.retain(|by, from| by != host && from != host);
+        }
+        let &News::Notice(host, ref notice) = news else { return Ok(()) };
         match notice {
             Notice::ManualStarted { how: FailoverMode::Default } => {
                 let master = world.host(host).machine().and_then(Gossip::master);
-                let from = master.and_then(|master| self.names.borrow().host(&master));
+                let from = master.and_then(|master| self.names.borrow().get(&master).copied());
                 self.helped.extend(from.map(|from| (host, from)));
             }
             Notice::ManualStarted { .. } | Notice::ManualExpired | Notice::Follows { .. } => {

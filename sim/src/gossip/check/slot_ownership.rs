@@ -6,8 +6,8 @@ use std::rc::Rc;
 use standin_core::gossip::types::{Epoch, NodeId};
 use standin_core::gossip::{Gossip, Notice};
 
-use super::super::cluster_setup::{Cluster, InitialRole};
-use super::super::facts::all_up;
+use super::super::cluster_setup::Cluster;
+use super::super::facts::{all_up, owns};
 use super::observation::Suspicion;
 use crate::check::{Checker, Violation};
 use crate::kit_helpers::name_and_promise;
@@ -20,13 +20,7 @@ const PROBES_MAX: usize = 64;
 
 /// A slot of each of the first masters.
 pub(super) fn probes(cluster: &Cluster) -> Vec<u16> {
-    let first = (0..cluster.members).map(|host| cluster.place(HostId(host)));
-    let mut slots: Vec<u16> = first
-        .filter_map(|place| match place {
-            InitialRole::Master(first, _) => Some(first),
-            InitialRole::Replica(_) | InitialRole::Witness(_) | InitialRole::Spare => None,
-        })
-        .collect();
+    let mut slots: Vec<u16> = cluster.first_ranges().map(|(first, _)| first).collect();
     slots.sort_unstable();
     slots.dedup();
     slots.truncate(PROBES_MAX);
@@ -70,7 +64,7 @@ impl SlotOwnership {
             let known = machine.table().get(at).epoch;
             // It may have stopped to claim the slot.
             let claims = owner == machine.id()
-                || all_up(world).any(|(_, other)| other.id() == owner && other.owner_of(slot) == Some(owner));
+                || all_up(world).any(|(_, other)| other.id() == owner && owns(other, slot));
             if known >= epoch && claims {
                 let what = format!(
                     "{host} gives slot {slot} to {to:.8} by epoch {epoch}, though {owner:.8} has it by {known}"
@@ -85,9 +79,7 @@ impl Checker<Gossip> for SlotOwnership {
     name_and_promise!("slot-ownership", "A slot changes its owner only by a later config epoch.");
 
     fn news(&mut self, world: &World<Gossip>, news: &News<Gossip>) -> Result<(), Violation> {
-        if matches!(news, News::Changed) {
-            self.suspicion.changed(world);
-        }
+        self.suspicion.watch(world, news);
         let News::Notice(host, notice) = news else { return Ok(()) };
         match notice {
             Notice::SlotsMoved { to, epoch, .. } => self.moved(world, *host, *to, *epoch),

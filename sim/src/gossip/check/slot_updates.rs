@@ -5,11 +5,11 @@ use standin_core::sorted::SortedMap;
 use std::rc::Rc;
 
 use standin_core::gossip::Gossip;
-use standin_core::gossip::types::{Epoch, NodeId};
+use standin_core::gossip::table::Node;
 use standin_core::time::Duration;
 
 use super::super::cluster_setup::Cluster;
-use super::super::facts::{all_up, known};
+use super::super::facts::{all_up, known, owns};
 use super::{SLACK, observation, slot_ownership, stretched};
 use crate::check::{Checker, Violation};
 use crate::kit_helpers::name_and_promise;
@@ -29,13 +29,6 @@ pub(super) struct SlotUpdates {
     looked: u64,
 }
 
-/// A node that owns a slot by its own table.
-struct Owner<'w> {
-    host: HostId,
-    machine: &'w Gossip,
-    epoch: Epoch,
-}
-
 impl SlotUpdates {
     pub(super) fn new(cluster: Rc<Cluster>) -> Self {
         let probes = slot_ownership::probes(&cluster);
@@ -48,33 +41,28 @@ impl SlotUpdates {
         stretched(self.cluster.config.node_timeout.times(2)) + SLACK
     }
 
-    /// The nodes that could tell `stale` that `slot` is not its own any more.
-    fn tellers<'w>(
-        world: &'w World<Gossip>,
-        stale: &Owner<'w>,
+    /// Whether `teller` could tell `stale` that `slot` is not its own any more.
+    fn could_tell(
+        world: &World<Gossip>,
+        teller: (HostId, &Gossip),
+        stale: (HostId, &Gossip),
         slot: u16,
-    ) -> impl Iterator<Item = HostId> + use<'w> {
-        let (x, mine, me) = (stale.host, stale.epoch, stale.machine.id());
-        let knows = stale.machine;
-        let newer = move |machine: &Gossip| -> Option<NodeId> {
-            let owner = machine.table().owner(slot)?;
-            let owner = machine.table().get(owner);
-            (owner.id != me && owner.epoch > mine).then_some(owner.id)
-        };
-        all_up(world).filter(move |(_, machine)| machine.id() != me).filter_map(move |(host, machine)| {
-            let owner = newer(machine)?;
-            let touch = observation::hears(world, host, x) && observation::hears(world, x, host);
-            // In bad weather links do not live long enough to say anything.
-            let weather = world.network().weather(Net::Private, host, x);
-            let calm = weather == Weather::CALM && world.host(host).caught_up();
-            // Without a disk to promise on, a node says nothing.
-            let mute = world.host(host).disk.full || world.host(x).disk.full;
-            let touch = touch && calm && !mute;
-            let links = known(machine, &me)?.has_link() && known(knows, &machine.id())?.has_link();
-            // It hears of owners it knows, if their epoch is news to it.
-            let news = known(knows, &owner)?.epoch <= mine;
-            (touch && links && news).then_some(host)
-        })
+    ) -> bool {
+        let ((from, teller), (to, stale)) = (teller, stale);
+        let (name, claim) = (stale.id(), stale.table().me().epoch);
+        let owner = teller.table().owner(slot).map(|at| teller.table().get(at));
+        let Some(owner) = owner.filter(|owner| owner.id != name && owner.epoch > claim) else { return false };
+        let touch = observation::hears(world, from, to) && observation::hears(world, to, from);
+        // In bad weather links do not live long enough to say anything.
+        let weather = world.network().weather(Net::Private, from, to);
+        let calm = weather == Weather::CALM && world.host(from).caught_up();
+        // Without a disk to promise on, a node says nothing.
+        let mute = world.host(from).disk.full || world.host(to).disk.full;
+        let has_link = |one: &Gossip, other: &Gossip| known(one, &other.id()).is_some_and(Node::has_link);
+        let links = has_link(teller, stale) && has_link(stale, teller);
+        // A node hears of owners it knows, if their epoch is news to it.
+        let news = known(stale, &owner.id).is_some_and(|owner| owner.epoch <= claim);
+        teller.id() != name && touch && calm && !mute && links && news
     }
 }
 
@@ -100,28 +88,22 @@ impl Checker<Gossip> for SlotUpdates {
         self.next = now + self.cluster.config.node_timeout;
         let mut since = SortedMap::new();
         for &slot in &self.probes {
-            let owns = |(host, machine): (HostId, &'_ Gossip)| {
-                machine.owner_of(slot).filter(|owner| *owner == machine.id()).map(|_| host)
-            };
-            let owners: Vec<HostId> = all_up(world).filter_map(owns).collect();
+            let owners: Vec<_> = all_up(world).filter(|(_, machine)| owns(machine, slot)).collect();
             if owners.len() < 2 {
                 continue;
             }
             self.looked += 1;
-            for &host in &owners {
-                let Some(machine) = world.host(host).machine().filter(|_| world.host(host).caught_up())
-                else {
-                    continue;
-                };
-                let stale = Owner { host, machine, epoch: machine.table().me().epoch };
-                for teller in Self::tellers(world, &stale, slot) {
+            for (host, stale) in owners.into_iter().filter(|(host, _)| world.host(*host).caught_up()) {
+                let tellers =
+                    all_up(world).filter(|teller| Self::could_tell(world, *teller, (host, stale), slot));
+                for (teller, _) in tellers {
                     let key = (host, teller, slot);
                     let first = self.since.get(&key).copied().unwrap_or(now);
                     if now.since(first) > self.bound() {
                         let what = format!(
                             "{host} claims slot {slot} by epoch {}, and {teller}, in touch with it since {first}, \
                              knows better",
-                            stale.epoch
+                            stale.table().me().epoch
                         );
                         return Err(Violation::liveness("stale-owner-gets-update", what));
                     }

@@ -36,7 +36,7 @@ impl Votes {
             let what = format!("{of:.8} voted for {former} and for {candidate} in epoch {epoch}");
             return Err(Violation::safety("one-vote-per-epoch", what));
         }
-        let Some(voter) = self.names.borrow().host(&of) else { return Ok(()) };
+        let Some(voter) = self.names.borrow().get(&of).copied() else { return Ok(()) };
         // Under another name now, it has nothing to hold to.
         let same = observation::saved_claim(world, voter).is_some_and(|(name, _)| name == of);
         let saved = observation::saved_vote(world, voter).unwrap_or_default();
