@@ -1,16 +1,17 @@
 //! The cluster: who is what, names, addresses, state files, and how a daemon is born from them.
 
 use std::cell::RefCell;
-use std::fmt::Write;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::rc::Rc;
 
 use standin_core::gossip::config::Role;
 use standin_core::gossip::types::NodeId;
 use standin_core::gossip::{Config, Gossip, Names};
+use standin_core::time::Duration;
 
 use super::operator_log::OperatorLog;
 use super::packet_text;
+use super::verbs::Ranges;
 use crate::plan::Setup;
 use crate::world::disk::Disk;
 use crate::world::fault::interface_name;
@@ -108,8 +109,8 @@ impl Cluster {
 
     /// How long a silence has to be before it is noticed, at most: a ping that is due after half
     /// the node timeout, and the whole of it without an answer.
-    pub(super) const fn silence_max(&self) -> standin_core::time::Duration {
-        standin_core::time::Duration(self.config.node_timeout.0 + self.config.node_timeout.0 / 2)
+    pub(super) const fn silence_max(&self) -> Duration {
+        Duration(self.config.node_timeout.0 + self.config.node_timeout.0 / 2)
     }
 
     /// A claim's version in the beginning: masters and witnesses are numbered from 1.
@@ -120,57 +121,38 @@ impl Cluster {
             .count() as u64
     }
 
-    /// The lines of a formed cluster's state file, without `myself`.
-    fn lines(&self, first: HostId) -> Vec<(HostId, String, String)> {
-        let epochs: Vec<u64> = (0..self.members).map(|host| self.epoch(HostId(host))).collect();
-        let port = self.config.port;
-        let bus = self.config.bus_port;
-        let line = |host: HostId| {
-            let id = self.names[host.index()];
-            let ip = usual_address(Net::Private, host.0);
-            let shard = match self.place(host) {
-                InitialRole::Replica(of) => self.names[of.index()],
-                InitialRole::Master(..) | InitialRole::Witness(_) | InitialRole::Spare => id,
-            };
-            let head = format!("{id} {ip}:{port}@{bus},,shard-id={shard} ");
-            let (flags, master, epoch, slots) = match self.place(host) {
-                InitialRole::Master(from, to) if from == to => {
-                    ("master", None, epochs[host.index()], format!(" {from}"))
-                }
-                InitialRole::Master(from, to) => {
-                    ("master", None, epochs[host.index()], format!(" {from}-{to}"))
-                }
-                InitialRole::Witness(slot) => ("master", None, epochs[host.index()], format!(" {slot}")),
-                InitialRole::Spare => ("master", None, 0, String::new()),
-                InitialRole::Replica(of) => ("slave", Some(of), epochs[of.index()], String::new()),
-            };
-            let master = master.map_or("-".to_owned(), |of| self.names[of.index()].to_string());
-            (host, head, format!("{flags} {master} 0 1 {epoch} connected{slots}\n"))
+    /// A member's line in the state files of a formed cluster: what stands before `myself,`, and what behind.
+    fn line(&self, host: HostId) -> [String; 2] {
+        let id = self.names[host.index()];
+        let owner = |first, last| {
+            format!("master - 0 1 {} connected {}\n", self.epoch(host), Ranges(vec![(first, last)]))
         };
-        self.companions(first).map(line).collect()
+        let (shard, tail) = match self.place(host) {
+            InitialRole::Master(first, last) => (id, owner(first, last)),
+            InitialRole::Witness(slot) => (id, owner(slot, slot)),
+            InitialRole::Spare => (id, "master - 0 1 0 connected\n".to_owned()),
+            InitialRole::Replica(of) => {
+                let master = self.names[of.index()];
+                (master, format!("slave {master} 0 1 {} connected\n", self.epoch(of)))
+            }
+        };
+        let (ip, port, bus) = (usual_address(Net::Private, host.0), self.config.port, self.config.bus_port);
+        [format!("{id} {ip}:{port}@{bus},,shard-id={shard} "), tail]
     }
 
     /// The state files of all nodes in a formed cluster.
     fn state_files(&self) -> Vec<String> {
-        let mut files = Vec::new();
-        let mut lines: Vec<(HostId, String, String)> = Vec::new();
-        for host in (0..self.members).map(HostId) {
-            if lines.first().is_none_or(|(first, ..)| first.0 != self.places[host.index()].0) {
-                lines = self.lines(host);
-            }
+        let lines: Vec<_> = (0..self.members).map(|host| self.line(HostId(host))).collect();
+        let file = |host| {
             let mut file = String::new();
-            for (of, head, tail) in &lines {
-                file.push_str(head);
-                if *of == host {
-                    file.push_str("myself,");
-                }
-                file.push_str(tail);
+            for other in self.companions(host) {
+                let [head, tail] = &lines[other.index()];
+                file.extend([head.as_str(), if other == host { "myself," } else { "" }, tail]);
             }
-            let last = self.companions(host).map(|host| self.epoch(host)).max().unwrap_or_default();
-            let _ = writeln!(file, "vars currentEpoch {last} lastVoteEpoch 0");
-            files.push(file);
-        }
-        files
+            let latest = self.companions(host).last().map_or(0, |last| self.epoch(last));
+            file + &format!("vars currentEpoch {latest} lastVoteEpoch 0\n")
+        };
+        (0..self.members).map(HostId).map(file).collect()
     }
 }
 
