@@ -1,11 +1,8 @@
 //! `allocate`: a problem from a file, CTDB's answer on one line.
 
-use std::fs;
-use std::io::{self, Read};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-use serde::Serialize;
 use standin_core::ctdb::ipalloc::{Plan, Problem, allocate};
 use standin_core::ctdb::types::Pnn;
 use standin_sim::ctdb::problem;
@@ -52,16 +49,9 @@ pub(crate) fn run(args: &Allocate) -> Result<u8, Refusal> {
 
 /// What is in a file, and what to call it.
 fn read(file: &Path) -> Result<(PathBuf, Vec<u8>), Refusal> {
-    let (name, read) = if file == Path::new("-") {
-        let mut text = Vec::new();
-        (PathBuf::from("<stdin>"), io::stdin().lock().read_to_end(&mut text).map(|_| text))
-    } else {
-        (file.to_owned(), fs::read(file))
-    };
-    match read {
-        Ok(text) => Ok((name, text)),
-        Err(why) => Err(Refusal::file(&name, &why.to_string())),
-    }
+    let name = if file == Path::new("-") { Path::new("<stdin>") } else { file };
+    let text = crate::read_input(file).map_err(|why| Refusal::file(name, &why.to_string()))?;
+    Ok((name.to_owned(), text))
 }
 
 /// The problem a file describes.
@@ -77,13 +67,10 @@ fn parse(name: &Path, text: &[u8]) -> Result<Problem, Refusal> {
 
 /// The line that is printed.
 fn answer(plan: &Plan) -> String {
-    #[derive(Serialize)]
-    struct Answer {
-        assignments: Vec<(IpAddr, i64)>,
-    }
     let owner = |holder: Option<Pnn>| holder.map_or(-1, |Pnn(pnn)| pnn.into());
-    let assignments = plan.assignments.iter().map(|&(address, holder)| (address, owner(holder))).collect();
-    format!("{}\n", serde_json::json!(Answer { assignments }))
+    let assignments: Vec<(IpAddr, i64)> =
+        plan.assignments.iter().map(|&(address, holder)| (address, owner(holder))).collect();
+    format!("{}\n", serde_json::json!({ "assignments": assignments }))
 }
 
 #[cfg(test)]
@@ -109,7 +96,7 @@ mod tests {
     #[test]
     fn recorded_allocations_are_repeated_word_by_word() {
         let folder = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/captures/ipalloc"));
-        for entry in fs::read_dir(folder).unwrap() {
+        for entry in std::fs::read_dir(folder).unwrap() {
             let (name, text) = read(&entry.unwrap().path()).unwrap();
             let case: Value = serde_json::from_slice(&text).unwrap();
             let expected = serde_json::json!({ "assignments": case["expected"] });

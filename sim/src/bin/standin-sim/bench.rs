@@ -132,7 +132,7 @@ pub(crate) fn run(args: &Bench) -> Result<u8, Refusal> {
         return Ok(0);
     }
     let file = args.json.as_deref().map(AtomicFile::begin).transpose()?;
-    let (cpu, cores) = machine();
+    let (cpu, cores) = (processor(), crate::cores());
     let machine = format!("{cpu}, {cores} cores");
     let (status, all) = if args.allocation {
         allocation::run(&machine)
@@ -353,13 +353,11 @@ fn peak_kib() -> Option<u64> {
     line.trim().strip_suffix("kB")?.trim().parse().ok()
 }
 
-/// The processor's name and how many of it this program may use.
-fn machine() -> (String, usize) {
-    let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
+/// The processor's name.
+fn processor() -> String {
     let told = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let model = told.lines().find_map(|line| line.strip_prefix("model name")?.split_once(':'));
-    let model = model.map_or("an unknown processor", |(_, name)| name.trim());
-    (model.to_owned(), cores)
+    model.map_or("an unknown processor", |(_, name)| name.trim()).to_owned()
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! `standin-sim`: simulates CTDB and Redis Cluster, and measures the simulator.
 
-use std::io;
+use std::io::{self, Read as _};
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -54,6 +54,30 @@ fn main() -> ExitCode {
         Cli::Allocate(args) => allocate::run(&args),
         Cli::Rehearse(args) => rehearse::run(&args),
     })
+}
+
+/// What is in a file; `-` is standard input.
+fn read_input(file: &Path) -> io::Result<Vec<u8>> {
+    if file != Path::new("-") {
+        return std::fs::read(file);
+    }
+    let mut text = Vec::new();
+    io::stdin().lock().read_to_end(&mut text).map(|_| text)
+}
+
+/// How many cores this program may use.
+fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
+}
+
+/// Works on items side by side; `each` hears what came of them, in their order.
+fn side_by_side<I: Sync, T: Send>(items: &[I], work: impl Fn(&I) -> T + Sync, mut each: impl FnMut(&I, T)) {
+    let work = |place: u64| (place as usize, work(&items[place as usize]));
+    let each = |(place, done): (usize, T)| {
+        each(&items[place], done);
+        true
+    };
+    cli::campaign::fan_out(items.len() as u64, cores(), || false, work, each);
 }
 
 /// Writes manual pages and completions into a folder that is there.

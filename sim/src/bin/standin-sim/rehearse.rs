@@ -1,14 +1,10 @@
 //! `rehearse`: what clients of one cluster meet when something breaks there.
 
 use std::fs;
-use std::io::{self, Read as _};
-use std::num::NonZero;
 use std::path::{Path, PathBuf};
-use std::thread;
 
 use standin_core::text::{Problems, decode, parse_duration};
 use standin_core::time::Duration;
-use standin_sim::cli::campaign::fan_out;
 use standin_sim::cli::output_file::AtomicFile;
 use standin_sim::cli::{BAD_FILE, Refusal, print};
 use standin_sim::ctdb::rehearsal::report::{self, Report, aligned, in_words, rounded};
@@ -57,13 +53,7 @@ fn time(text: &str) -> Result<Duration, String> {
 
 /// Does what `rehearse` was asked for.
 pub(crate) fn run(args: &Rehearse) -> Result<u8, Refusal> {
-    let read = if args.file == Path::new("-") {
-        let mut text = Vec::new();
-        io::stdin().lock().read_to_end(&mut text).map(|_| text)
-    } else {
-        fs::read(&args.file)
-    };
-    let bytes = read.map_err(|why| Refusal::file(&args.file, &why.to_string()))?;
+    let bytes = crate::read_input(&args.file).map_err(|why| Refusal::file(&args.file, &why.to_string()))?;
     let text = decode(&bytes);
     let name = args.file.display().to_string();
     let refuse = |problems: Problems| Refusal {
@@ -75,14 +65,14 @@ pub(crate) fn run(args: &Rehearse) -> Result<u8, Refusal> {
         let outcome = play(&text).map_err(refuse)?;
         return one_question(&cluster, &text, &outcome, since, args);
     }
-    let report = rehearse(&cluster, args.service_noticed_after);
+    let (all, sampled) = troubles::all(&cluster, args.service_noticed_after.is_some());
+    let report = Report { sampled, ..played(&cluster, &all, args.service_noticed_after) };
     let helps = if args.no_advice { Vec::new() } else { what_helps(&cluster, &report, args) };
     if let Some(folder) = &args.html {
         write_pages(folder, &cluster, &report)?;
     }
     if args.json {
-        let mut json = report.0.json(&cluster);
-        json["sampled"] = report.1.into();
+        let mut json = report.json(&cluster);
         json["helps"] = helps
             .iter()
             .map(|(what, gain, then)| {
@@ -95,39 +85,21 @@ pub(crate) fn run(args: &Rehearse) -> Result<u8, Refusal> {
     } else {
         print(&told(&cluster, &report, &helps, args));
     }
-    let (report, _) = report;
     let fails = args.at_most.is_some_and(|most| {
         report.twice() > Duration::ZERO || report.worst().is_some_and(|row| row.worst.out > Outage::For(most))
     });
     Ok(fails.into())
 }
 
-/// Plays all that can break. The second value says whether some of it was only sampled.
-fn rehearse(cluster: &Cluster, noticed_after: Option<Duration>) -> (Report, bool) {
-    let (all, sampled) = troubles::all(cluster, noticed_after.is_some());
-    (played(cluster, &all, noticed_after), sampled)
-}
-
 fn played(cluster: &Cluster, all: &[troubles::Trouble], noticed_after: Option<Duration>) -> Report {
     let mut report = Report { noticed_after: noticed_after.unwrap_or_default(), ..Report::default() };
-    let jobs = thread::available_parallelism().map_or(1, NonZero::get);
-    let play = |place: u64| {
-        let trouble = &all[place as usize];
+    let play = |trouble: &troubles::Trouble| {
         // The head has been read, and the steps are ours.
         let mut rehearsed = cluster.rehearse(trouble).expect("what we write can be played");
         (rehearsed.outcome.lines, rehearsed.outcome.recording) = (Vec::new(), None);
-        (trouble, rehearsed)
+        rehearsed
     };
-    fan_out(
-        all.len() as u64,
-        jobs,
-        || false,
-        play,
-        |(trouble, rehearsed)| {
-            report.add(trouble, &rehearsed);
-            true
-        },
-    );
+    crate::side_by_side(all, play, |trouble, rehearsed| report.add(trouble, &rehearsed));
     report
 }
 
@@ -136,7 +108,7 @@ type Help = (&'static str, advice::Gain, Report);
 
 /// Each change that makes a single fault cost less, the best first. With many hosts it is tried on the faults that it is
 /// meant for, and on the worst.
-fn what_helps(cluster: &Cluster, (now, _): &(Report, bool), args: &Rehearse) -> Vec<Help> {
+fn what_helps(cluster: &Cluster, now: &Report, args: &Rehearse) -> Vec<Help> {
     let Some(worst) = now.worst().map(|row| row.kind) else { return Vec::new() };
     let few = cluster.setup.nodes <= troubles::ALL_HOSTS;
     let tried = advice::changes(cluster, args.service_noticed_after).into_iter().filter_map(|change| {
@@ -152,11 +124,11 @@ fn what_helps(cluster: &Cluster, (now, _): &(Report, bool), args: &Rehearse) -> 
     helps
 }
 
-fn told(cluster: &Cluster, (report, sampled): &(Report, bool), helps: &[Help], args: &Rehearse) -> String {
+fn told(cluster: &Cluster, report: &Report, helps: &[Help], args: &Rehearse) -> String {
     let mut text = [report.summary(cluster), aligned(&report.cells(cluster)), report.by_address()].join("\n");
     let runs: usize = report.rows.iter().map(|row| row.runs).sum();
     text += &format!("\n{runs} faults were simulated, each on every host or link that it can meet");
-    text += if *sampled { "; of links, partitions and pairs of faults a part.\n" } else { ".\n" };
+    text += if report.sampled { "; of links, partitions and pairs of faults a part.\n" } else { ".\n" };
     if args.service_noticed_after.is_none() {
         text += "No check looks at a service: one that stops stays out unnoticed.\n";
     }
@@ -194,11 +166,9 @@ fn one_question(
             let (out, twice) = (report::outage_json(seen.out), seen.twice.as_micros());
             serde_json::json!({ "address": seen.address, "out": out, "twice_us": twice })
         });
-        let addresses: Vec<_> = addresses.collect();
-        print(&format!(
-            "{}\n",
-            serde_json::json!({ "version": 1, "addresses": addresses, "scenario": text })
-        ));
+        let json =
+            serde_json::json!({ "version": 1, "addresses": Vec::from_iter(addresses), "scenario": text });
+        print(&format!("{json}\n"));
     } else {
         print(&format!("{}\nThe scenario:\n\n{text}", report::what_clients_saw(cluster, outcome, since)));
     }
@@ -213,7 +183,7 @@ fn write_page(file: &Path, title: &str, outcome: &Outcome) -> Result<(), Refusal
 }
 
 /// A page for the worst run of each row, and one that leads to them.
-fn write_pages(folder: &Path, cluster: &Cluster, (report, _): &(Report, bool)) -> Result<(), Refusal> {
+fn write_pages(folder: &Path, cluster: &Cluster, report: &Report) -> Result<(), Refusal> {
     fs::create_dir_all(folder).map_err(|why| Refusal::file(folder, &why.to_string()))?;
     let cells = report.cells(cluster);
     let mut links = format!("<tr><th>{}\n", cells[0].join("<th>"));
@@ -221,11 +191,8 @@ fn write_pages(folder: &Path, cluster: &Cluster, (report, _): &(Report, bool)) -
         let rehearsed = cluster.rehearse(&row.trouble).expect("it was played before");
         let (title, page) = (cluster.name_hosts(&row.trouble.what), format!("{}.html", place + 1));
         write_page(&folder.join(&page), &title, &rehearsed.outcome)?;
-        links += &format!(
-            "<tr><td><a href=\"{page}\">{}</a><td>{}\n",
-            row.kind.name,
-            cells[place + 1][1..].join("<td>")
-        );
+        let (name, cells) = (row.kind.name, cells[place + 1][1..].join("<td>"));
+        links += &format!("<tr><td><a href=\"{page}\">{name}</a><td>{cells}\n");
     }
     let summary = report.summary(cluster);
     let index = format!(

@@ -54,6 +54,8 @@ pub struct Report {
     pub bugs: Vec<String>,
     /// How long a check needs to find out that its service has stopped.
     pub noticed_after: Duration,
+    /// Of some kinds of trouble only a part was played.
+    pub sampled: bool,
 }
 
 impl Report {
@@ -73,30 +75,21 @@ impl Report {
             *worst = one.out.max(*worst);
         }
         let Some(worst) = seen.iter().max_by_key(|seen| seen.out).copied() else { return };
-        let twice = seen.iter().map(|seen| seen.twice).max().unwrap_or_default();
-        let twice_until_mended = seen.iter().any(|seen| seen.twice_until_mended);
-        let moves = seen.iter().map(|seen| seen.moves).max().unwrap_or_default();
-        match self.rows.iter_mut().find(|row| row.kind == trouble.kind) {
-            Some(row) => {
-                row.runs += 1;
-                row.twice = row.twice.max(twice);
-                row.twice_until_mended |= twice_until_mended;
-                row.moves = row.moves.max(moves);
-                if worst.out > row.worst.out {
-                    (row.worst, row.trouble) = (worst, trouble.clone());
-                }
-            }
-            None => {
-                self.rows.push(Row {
-                    kind: trouble.kind,
-                    runs: 1,
-                    worst,
-                    trouble: trouble.clone(),
-                    twice,
-                    twice_until_mended,
-                    moves,
-                });
-            }
+        let kind = trouble.kind;
+        let place = self.rows.iter().position(|row| row.kind == kind).unwrap_or_else(|| {
+            let (trouble, twice) = (trouble.clone(), Duration::ZERO);
+            self.rows.push(Row { kind, runs: 0, worst, trouble, twice, twice_until_mended: false, moves: 0 });
+            self.rows.len() - 1
+        });
+        let row = &mut self.rows[place];
+        row.runs += 1;
+        for seen in &seen {
+            row.twice = row.twice.max(seen.twice);
+            row.twice_until_mended |= seen.twice_until_mended;
+            row.moves = row.moves.max(seen.moves);
+        }
+        if worst.out > row.worst.out {
+            (row.worst, row.trouble) = (worst, trouble.clone());
         }
     }
 
@@ -145,14 +138,8 @@ impl Report {
         let heading = ["if this happens", "an address is out", "on two hosts", "moves", "worst case"]
             .map(str::to_owned);
         let rows = self.rows.iter().map(|row| {
-            let worst = cluster.name_hosts(&row.trouble.what);
-            [
-                row.kind.name.to_owned(),
-                in_words(row.worst.out),
-                row.twice_in_words(),
-                row.moves.to_string(),
-                worst,
-            ]
+            let (name, worst) = (row.kind.name.to_owned(), cluster.name_hosts(&row.trouble.what));
+            [name, in_words(row.worst.out), row.twice_in_words(), row.moves.to_string(), worst]
         });
         [heading].into_iter().chain(rows).collect()
     }
@@ -162,13 +149,11 @@ impl Report {
     pub fn by_address(&self) -> String {
         let mut all: Vec<_> = self.addresses.iter().map(|(address, out)| (in_words(*out), address)).collect();
         all.sort();
-        let lines =
-            all.chunk_by(|one, next| one.0 == next.0).flat_map(|alike| alike.chunks(5)).map(|alike| {
-                [
-                    alike[0].0.clone(),
-                    alike.iter().map(|(_, address)| address.to_string()).collect::<Vec<_>>().join(", "),
-                ]
-            });
+        let lines = all.chunk_by(|one, next| one.0 == next.0).flat_map(|alike| alike.chunks(5));
+        let lines = lines.map(|alike| {
+            let addresses: Vec<_> = alike.iter().map(|(_, address)| address.to_string()).collect();
+            [alike[0].0.clone(), addresses.join(", ")]
+        });
         let heading = ["out by the worst single fault", "addresses"].map(str::to_owned);
         aligned(&[heading].into_iter().chain(lines).collect::<Vec<_>>())
     }
@@ -190,15 +175,13 @@ impl Report {
                 "scenario": cluster.scenario(&row.trouble),
             })
         });
-        let addresses = self
-            .addresses
-            .iter()
-            .map(|(address, out)| json!({ "address": address, "out": outage_json(*out) }));
+        let address = |(address, out): (_, &Outage)| json!({ "address": address, "out": outage_json(*out) });
         json!({
             "version": 1,
             "faults": rows.collect::<Vec<_>>(),
-            "addresses": addresses.collect::<Vec<_>>(),
+            "addresses": self.addresses.iter().map(address).collect::<Vec<_>>(),
             "bugs": self.bugs,
+            "sampled": self.sampled,
         })
     }
 }

@@ -2,13 +2,10 @@
 //! what the mended faults gain.
 
 use std::fmt::Write as _;
-use std::num::NonZero;
-use std::thread;
 
 use serde_json::{Value, json};
 use standin_sim::ctdb::figures::{Figure, Missed, Real, SITUATIONS, Situation, Unit};
 
-use standin_sim::cli::campaign::fan_out;
 use standin_sim::cli::print;
 use standin_sim::cli::report::{Paint, columns, indented, seeds as seeds_of};
 
@@ -59,6 +56,11 @@ enum Mark {
     Unmeasured,
 }
 
+/// ctdbd as it is and with its faults mended, and the place of each in a pair of samples.
+const KINDS: [&str; 2] = ["strict", "fixed"];
+const STRICT: usize = 0;
+const FIXED: usize = 1;
+
 /// Every figure of every situation, strict and fixed, in their order.
 type Table = Vec<Vec<[Samples; 2]>>;
 
@@ -67,57 +69,27 @@ pub(super) fn run(seeds: u64) -> Measured {
     let message = format!("{} situations, {} each", SITUATIONS.len(), seeds_of(seeds));
     let (table, missed) = with_spinner(&message, || play(SITUATIONS, seeds));
     print(&report(Paint::stdout(), SITUATIONS, seeds, &table));
-    for Missing { situation, seed, strict, missed } in &missed {
-        let kind = if *strict { "strict" } else { "fixed" };
-        let name = SITUATIONS[*situation].name;
-        eprintln!("{name}, seed {seed}, {kind}: could not be arranged: {}", missed.what);
-    }
+    missed.iter().for_each(|why| eprintln!("{why}"));
     (if missed.is_empty() { 0 } else { NOT_ARRANGED }, as_json(SITUATIONS, seeds, &table))
 }
 
-/// A run that came to nothing.
-#[derive(Debug, PartialEq, Eq)]
-struct Missing {
-    situation: usize,
-    seed: u64,
-    strict: bool,
-    missed: Missed,
-}
-
-/// All runs side by side; what comes of them does not depend on how many run at once.
-fn play(situations: &[Situation], seeds: u64) -> (Table, Vec<Missing>) {
-    let each = seeds * 2;
-    let what = |place: u64| ((place / each) as usize, place % each / 2 + 1, place.is_multiple_of(2));
-    let mut table: Table = situations
-        .iter()
-        .map(|situation| vec![[Samples::default(), Samples::default()]; situation.figures.len()])
-        .collect();
-    let (mut missing, mut place) = (Vec::new(), 0);
-    let work = |place: u64| {
-        let (situation, seed, strict) = what(place);
-        situations[situation].play(seed, strict)
-    };
-    let jobs = thread::available_parallelism().map_or(1, NonZero::get);
-    fan_out(
-        each * situations.len() as u64,
-        jobs,
-        || false,
-        work,
-        |ended| {
-            let (situation, seed, strict) = what(place);
-            place += 1;
-            match ended {
-                Ok(figures) => {
-                    for (samples, figure) in table[situation].iter_mut().zip(figures) {
-                        samples[usize::from(!strict)].add(figure);
-                    }
-                }
-                Err(missed) => missing.push(Missing { situation, seed, strict, missed }),
-            }
-            true
-        },
-    );
-    (table, missing)
+/// All runs side by side, and why some came to nothing. Neither depends on how many run at once.
+fn play(situations: &[Situation], seeds: u64) -> (Table, Vec<String>) {
+    let empty = |situation: &Situation| vec![Default::default(); situation.figures.len()];
+    let (mut table, mut missed): (Table, _) = (situations.iter().map(empty).collect(), Vec::new());
+    let runs_of = |place| (1..=seeds).flat_map(move |seed| [(place, seed, STRICT), (place, seed, FIXED)]);
+    let runs: Vec<(usize, u64, usize)> = (0..situations.len()).flat_map(runs_of).collect();
+    let play = |&(place, seed, kind): &(usize, u64, usize)| situations[place].play(seed, kind == STRICT);
+    crate::side_by_side(&runs, play, |&(place, seed, kind), ended| match ended {
+        Ok(figures) => {
+            table[place].iter_mut().zip(figures).for_each(|(samples, figure)| samples[kind].add(figure));
+        }
+        Err(Missed { what }) => {
+            let (name, kind) = (situations[place].name, KINDS[kind]);
+            missed.push(format!("{name}, seed {seed}, {kind}: could not be arranged: {what}"));
+        }
+    });
+    (table, missed)
 }
 
 impl Samples {
@@ -177,23 +149,19 @@ impl Mark {
 
 fn report(paint: Paint, situations: &[Situation], seeds: u64, table: &Table) -> String {
     let mut rows = vec![HEADINGS.map(str::to_owned).to_vec()];
-    let (mut notes, mut tally) = (Vec::new(), [0; 4]);
+    let (mut notes, mut marks) = (Vec::new(), Vec::new());
     for (situation, samples) in situations.iter().zip(table) {
         rows.push(vec![situation.name.to_owned()]);
         for (figure, samples) in situation.figures.iter().zip(samples) {
             rows.push(row(figure, samples, &mut notes));
-            match samples[0].compare(figure.unit, figure.real) {
-                Mark::InRange => tally[0] += 1,
-                Mark::Near => tally[1] += 1,
-                Mark::Overlaps => tally[2] += 1,
-                Mark::Differs => tally[3] += 1,
-                Mark::Unmeasured => {}
-            }
+            marks.push(samples[STRICT].compare(figure.unit, figure.real));
         }
     }
     let heading = paint.bold("ctdb, real and simulated");
     let mut text = format!("{heading}\n{INTRODUCTION}\n{} each\n\n{}", seeds_of(seeds), columns(&rows));
-    let [within, near, overlap, differ] = tally;
+    let count = |mark| marks.iter().filter(|one| **one == mark).count();
+    let [within, near, overlap, differ] =
+        [Mark::InRange, Mark::Near, Mark::Overlaps, Mark::Differs].map(count);
     let _ = writeln!(text, "\n{within} in range, {near} near, {overlap} overlap, {differ} differ");
     text += &nevers(situations, table);
     for (number, note) in notes.iter().enumerate() {
@@ -207,7 +175,7 @@ fn nevers(situations: &[Situation], table: &Table) -> String {
     let mut text = String::new();
     for (situation, samples) in situations.iter().zip(table) {
         for (figure, kinds) in situation.figures.iter().zip(samples) {
-            for (kind, samples) in ["strict", "fixed"].iter().zip(kinds) {
+            for (kind, samples) in KINDS.iter().zip(kinds) {
                 let Samples { never, .. } = samples;
                 if *never > 0 {
                     let (all, name) = (samples.count(), situation.name);
@@ -237,7 +205,7 @@ fn row(figure: &Figure, samples: &[Samples; 2], notes: &mut Vec<&'static str>) -
         None => cells.extend([""; 4].map(str::to_owned)),
     }
     cells.extend(samples.iter().flat_map(|samples| samples.ends().map(|end| told(figure.unit, end))));
-    let mark = samples[0].compare(figure.unit, figure.real);
+    let mark = samples[STRICT].compare(figure.unit, figure.real);
     let mut word = mark.word().to_owned();
     if let (Mark::Near | Mark::Overlaps | Mark::Differs, Some(note)) = (mark, figure.note) {
         let known = notes.iter().position(|held| *held == note);
@@ -280,7 +248,7 @@ fn as_json(situations: &[Situation], seeds: u64, table: &Table) -> Value {
             Unit::Count => "thousandths",
         };
         let [strict, fixed] = samples.each_ref().map(simulated);
-        let mark = samples[0].compare(figure.unit, figure.real).word();
+        let mark = samples[STRICT].compare(figure.unit, figure.real).word();
         json!({"figure": figure.name, "unit": unit, "real": real, "strict": strict, "fixed": fixed,
                "strict_is": mark, "note": figure.note})
     };
@@ -306,7 +274,7 @@ mod tests {
         let few = &SITUATIONS[..3];
         let told = || {
             let (table, missing) = play(few, 2);
-            assert_eq!(missing, []);
+            assert_eq!(missing, [""; 0]);
             report(Paint::PLAIN, few, 2, &table)
         };
         let once = told();
