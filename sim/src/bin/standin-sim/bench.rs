@@ -159,10 +159,15 @@ fn with_spinner<T>(message: &str, work: impl FnOnce() -> T) -> T {
     done
 }
 
+/// A cell of a table: its column's heading, and its text.
+type Cell = (&'static str, String);
+
 /// Rows in columns under their headings.
-fn table(headings: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> String {
-    let headings = headings.iter().map(|&heading| heading.to_owned()).collect();
-    columns(&[headings].into_iter().chain(rows).collect::<Vec<_>>())
+fn table<const N: usize>(rows: impl IntoIterator<Item = [Cell; N]>) -> String {
+    let mut rows = rows.into_iter().peekable();
+    let headings = rows.peek().map(|row| row.iter().map(|(heading, _)| (*heading).to_owned()).collect());
+    let texts = rows.map(|row| row.map(|(_, text)| text).to_vec());
+    columns(&headings.into_iter().chain(texts).collect::<Vec<_>>())
 }
 
 /// Measures the simulator's speed at each size and prints the tables.
@@ -176,8 +181,8 @@ fn speed(args: &Bench, cpu: &str, cores: usize) -> Result<Measured, Refusal> {
     let sizes = if args.nodes.is_empty() { &[3, 16, 64] } else { &args.nodes[..] };
     let rows = sizes.iter().map(|&nodes| with_spinner(&format!("{nodes} nodes run"), || child(args, nodes)));
     let rows: Vec<Row> = rows.collect::<Result<_, _>>()?;
-    print(&table(&HEADINGS, rows.iter().map(cells)));
-    let idle = table(&IDLE_HEADINGS, rows.iter().map(idle_cells));
+    print(&table(rows.iter().map(cells)));
+    let idle = table(rows.iter().map(idle_cells));
     print(&section(paint, "packets a second between idle nodes", &idle));
     let mut status = 0;
     for row in &rows {
@@ -208,49 +213,37 @@ fn span(args: &Bench, nodes: u32) -> Duration {
 
 const DAY: Duration = Duration::from_secs(86_400);
 
-const HEADINGS: [&str; 11] = [
-    "nodes",
-    "simulated",
-    "events",
-    "events/s",
-    "sim s/CPU s",
-    "CPU s",
-    "24h take",
-    "peak MiB",
-    "alloc/event",
-    "bare loop/s",
-    "trace hash",
-];
-
-const IDLE_HEADINGS: [&str; 4] = ["nodes", "simulated", "reckoned", "captured"];
-
 fn tenths(tenths: u64) -> String {
     format!("{}.{}", grouped(tenths / 10), tenths % 10)
 }
 
-fn idle_cells(row: &Row) -> Vec<String> {
+fn idle_cells(row: &Row) -> [Cell; 4] {
     let or_dash = |rate: Option<u64>| rate.map_or_else(|| "-".to_owned(), tenths);
-    let rates = [tenths(row.idle_tenths), or_dash(row.reckoned_tenths), or_dash(row.captured_tenths)];
-    [row.nodes.to_string()].into_iter().chain(rates).collect()
+    [
+        ("nodes", row.nodes.to_string()),
+        ("simulated", tenths(row.idle_tenths)),
+        ("reckoned", or_dash(row.reckoned_tenths)),
+        ("captured", or_dash(row.captured_tenths)),
+    ]
 }
 
-fn cells(row: &Row) -> Vec<String> {
+fn cells(row: &Row) -> [Cell; 11] {
     let day_tenths = u128::from(row.cpu_ns) * u128::from(DAY.as_micros())
         / u128::from(row.simulated_us.max(1))
         / 100_000_000;
     let ten_thousandths = u128::from(row.allocations) * 10_000 / u128::from(row.events.max(1));
-    vec![
-        row.nodes.to_string(),
-        long(Duration(row.simulated_us)),
-        grouped(row.events),
-        grouped(row.events_per_second),
-        grouped(row.simulated_per_cpu_second),
-        format!("{}.{:02}", row.cpu_ns / 1_000_000_000, row.cpu_ns / 10_000_000 % 100),
-        tenths(u64::try_from(day_tenths).unwrap_or(u64::MAX)) + "s",
-        row.peak_kib.map_or_else(|| "?".to_owned(), |kib| tenths((kib * 10 + 512) / 1_024)),
-        format!("{}.{:04}", ten_thousandths / 10_000, ten_thousandths % 10_000),
-        grouped(row.bare_per_second),
-        row.hash.clone(),
+    [
+        ("nodes", row.nodes.to_string()),
+        ("simulated", long(Duration(row.simulated_us))),
+        ("events", grouped(row.events)),
+        ("events/s", grouped(row.events_per_second)),
+        ("sim s/CPU s", grouped(row.simulated_per_cpu_second)),
+        ("CPU s", format!("{}.{:02}", row.cpu_ns / 1_000_000_000, row.cpu_ns / 10_000_000 % 100)),
+        ("24h take", tenths(u64::try_from(day_tenths).unwrap_or(u64::MAX)) + "s"),
+        ("peak MiB", row.peak_kib.map_or_else(|| "?".to_owned(), |kib| tenths((kib * 10 + 512) / 1_024))),
+        ("alloc/event", format!("{}.{:04}", ten_thousandths / 10_000, ten_thousandths % 10_000)),
+        ("bare loop/s", grouped(row.bare_per_second)),
+        ("trace hash", row.hash.clone()),
     ]
 }
 
@@ -265,11 +258,8 @@ fn child(args: &Bench, nodes: u32) -> Result<Row, Refusal> {
     } else if let Some(hours) = &args.hours {
         command.args(["--hours", &hours.text]);
     }
-    let done = command
-        .stdin(Stdio::null())
-        .stderr(Stdio::inherit())
-        .output()
-        .map_err(|why| refuse(why.to_string()))?;
+    command.stdin(Stdio::null()).stderr(Stdio::inherit());
+    let done = command.output().map_err(|why| refuse(why.to_string()))?;
     serde_json::from_slice(&done.stdout).map_err(|_| refuse(format!("ended with {}", done.status)))
 }
 
@@ -280,10 +270,7 @@ fn measure<K: Kit>(nodes: u32, span: Duration) -> Result<Row, Refusal> {
     let timed = timed?;
     let mut counted = None;
     let allocated = allocation_counter::measure(|| counted = Some(run_plan::<K>(&plan, false)));
-    let hash_again = match counted {
-        Some(again) => again?.hash,
-        None => timed.hash,
-    };
+    let hash_again = counted.expect("it was measured")?.hash;
     let nanos = cpu.as_nanos();
     let ((bare, _), bare_cpu) = wall_clock::cpu_of(|| std::hint::black_box(baseline::bare_loop(nodes, span)));
     let reckoned = K::idle_rate(nodes);
@@ -379,8 +366,8 @@ mod tests {
         let row = measure::<TickerKit>(2, Duration::from_secs(3_600)).unwrap();
         assert_eq!((row.status, row.hash.clone()), (0, row.hash_again.clone()));
         assert!(row.events > 7_000 && row.allocations > 0);
-        assert_eq!(cells(&row).len(), HEADINGS.len());
-        assert_eq!(idle_cells(&row), ["2", "0.0", "-", "-"]);
+        assert_eq!(cells(&row).last(), Some(&("trace hash", row.hash.clone())));
+        assert_eq!(idle_cells(&row).map(|(_, text)| text), ["2", "0.0", "-", "-"]);
         assert_eq!(row.hash, measure::<TickerKit>(2, Duration::from_secs(3_600)).unwrap().hash);
     }
 }

@@ -10,10 +10,11 @@ use standin_core::ctdb::types::Pnn;
 use standin_sim::cli::report::Paint;
 use standin_sim::cli::{print, wall_clock};
 
-use super::{Measured, table};
+use super::{Cell, Measured, table};
 
 /// A cluster's size, and the seconds CTDB takes for it: its own allocation code (samba 4.17.12) on
 /// one core, as measured when its behaviour was recorded. `~` marks an estimate.
+#[derive(Clone, Copy, Serialize)]
 struct Size {
     nodes: u32,
     addresses: u32,
@@ -31,15 +32,13 @@ const SIZES: [Size; 4] = [
 /// The least of so many is told: what disturbs a measurement only ever adds to it.
 const REPEATS: u32 = 5;
 
-/// What was measured of a size, in microseconds of CPU time; CTDB's in seconds.
-#[derive(Clone, Copy, Debug, Serialize)]
+/// What was measured of a size, in microseconds of CPU time.
+#[derive(Serialize)]
 struct Row {
-    nodes: u32,
-    addresses: u32,
+    #[serde(flatten)]
+    size: Size,
     first_us: u64,
-    ctdb_first: &'static str,
     loss_us: u64,
-    ctdb_loss: &'static str,
 }
 
 /// Measures every size and prints the table.
@@ -49,21 +48,19 @@ pub(super) fn run(machine: &str) -> Measured {
         Paint::stdout().bold("allocation bench"),
     ));
     let rows: Vec<Row> = SIZES.iter().map(measure).collect();
-    print(&table(&HEADINGS, rows.iter().map(cells)));
+    print(&table(rows.iter().map(cells)));
     (0, serde_json::json!({ "machine": machine, "repeats": REPEATS, "rows": rows }))
 }
 
-const HEADINGS: [&str; 6] = ["nodes", "addresses", "from nothing", "CTDB", "after a loss", "CTDB"];
-
-fn cells(row: &Row) -> Vec<String> {
+fn cells(row: &Row) -> [Cell; 6] {
     let ours = |us: u64| format!("{}.{:05}", us / 1_000_000, us % 1_000_000 / 10);
-    vec![
-        row.nodes.to_string(),
-        row.addresses.to_string(),
-        ours(row.first_us),
-        row.ctdb_first.to_owned(),
-        ours(row.loss_us),
-        row.ctdb_loss.to_owned(),
+    [
+        ("nodes", row.size.nodes.to_string()),
+        ("addresses", row.size.addresses.to_string()),
+        ("from nothing", ours(row.first_us)),
+        ("CTDB", row.size.ctdb_first.to_owned()),
+        ("after a loss", ours(row.loss_us)),
+        ("CTDB", row.size.ctdb_loss.to_owned()),
     ]
 }
 
@@ -77,14 +74,7 @@ fn measure(size: &Size) -> Row {
     let left: Vec<Pnn> = all_nodes.iter().copied().filter(|&node| node != lost).collect();
     let (_, loss_took) = least(&problem(&all_nodes, &left, &assignments));
     let micros = |took: Duration| u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
-    Row {
-        nodes: size.nodes,
-        addresses: size.addresses,
-        first_us: micros(first_took),
-        ctdb_first: size.ctdb_first,
-        loss_us: micros(loss_took),
-        ctdb_loss: size.ctdb_loss,
-    }
+    Row { size: *size, first_us: micros(first_took), loss_us: micros(loss_took) }
 }
 
 /// The answer, and the least CPU time it took.
@@ -132,7 +122,7 @@ mod tests {
     fn an_allocation_time_prints_in_seconds() {
         let size = Size { nodes: 3, addresses: 30, ctdb_first: "~1", ctdb_loss: "0.013" };
         let row = Row { first_us: 1_234_567, loss_us: 42, ..measure(&size) };
-        assert_eq!(cells(&row), ["3", "30", "1.23456", "~1", "0.00004", "0.013"]);
-        assert_eq!(cells(&row).len(), HEADINGS.len());
+        assert_eq!(cells(&row).map(|(_, text)| text), ["3", "30", "1.23456", "~1", "0.00004", "0.013"]);
+        assert_eq!(table([cells(&row)]).lines().count(), 2, "the headings, and the row");
     }
 }

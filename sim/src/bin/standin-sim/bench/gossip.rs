@@ -20,7 +20,7 @@ use standin_sim::world::{News, World};
 use standin_sim::cli::report::{Paint, grouped, section};
 use standin_sim::cli::{print, wall_clock};
 
-use super::{Measured, table, with_spinner};
+use super::{Cell, Measured, table, with_spinner};
 
 /// A load as it was measured on real nodes: nodes, node timeout in seconds, messages a second sent
 /// by a node, bytes a message, kB a second on the wire.
@@ -115,7 +115,7 @@ pub(super) fn run(machine: &str, parts: &[Part], args: &super::Bench) -> Measure
         let loads = sizes.into_iter().map(|(nodes, timeout)| load(nodes, timeout));
         let loads: Vec<Load> = with_spinner("clusters at rest", || loads.collect());
         let title = "the bus at rest, sent by a node; Redis as measured";
-        print(&section(paint, title, &load_table(&loads)));
+        print(&section(paint, title, &table(loads.iter().map(load_cells))));
         print(&claim(&loads));
         all["loads"] = serde_json::json!(loads);
     }
@@ -123,19 +123,19 @@ pub(super) fn run(machine: &str, parts: &[Part], args: &super::Bench) -> Measure
         let deaths = with_spinner("masters die", || DEATHS.map(|(timeout, ..)| death(timeout, seeds)));
         let title =
             format!("a master is killed, 3 masters with a replica each, {seeds} seeds: min / median / max");
-        print(&section(paint, &title, &death_table(&deaths)));
+        print(&section(paint, &title, &table(deaths.iter().zip(DEATHS).map(death_cells))));
         all["deaths"] = serde_json::json!(deaths);
     }
     if wanted(Part::Packets) {
-        let packets: Vec<(usize, f64)> = [6, 100, 200].into_iter().map(packet).collect();
-        print(&section(paint, "a PONG: decoded and handled", &packet_table(&packets)));
+        let packets = [6, 100, 200].map(packet);
+        print(&section(paint, "a PONG: decoded and handled", &table(packets.map(packet_cells))));
         all["packets"] = serde_json::json!(packets);
     }
     if wanted(Part::Large) {
         let sizes = [(300, false), (300, true), (600, false), (600, true)];
         let large = with_spinner("large clusters", || sizes.map(|(nodes, sparing)| large(nodes, sparing)));
         let title = "large clusters, node timeout 15 s: sent by a node; 3 masters killed one after another";
-        print(&section(paint, title, &large_table(&large)));
+        print(&section(paint, title, &table(large.iter().map(large_cells))));
         all["large"] = serde_json::json!(large);
     }
     if wanted(Part::Thousand) {
@@ -148,11 +148,8 @@ pub(super) fn run(machine: &str, parts: &[Part], args: &super::Bench) -> Measure
 
 /// A formed cluster as it was measured of Redis, on one machine. Every daemon is started at a moment
 /// of its own: their ticks are spread over the second in which each pings one other.
-fn cluster(seed: u64, masters: u32, replicas: u32, timeout: u64) -> World<Gossip> {
-    started(seed, unstarted(seed, masters, replicas, timeout, None))
-}
-
-fn started(seed: u64, mut world: World<Gossip>) -> World<Gossip> {
+fn cluster(seed: u64, masters: u32, replicas: u32, timeout: u64, sparing: Option<bool>) -> World<Gossip> {
+    let mut world = unstarted(seed, masters, replicas, timeout, sparing);
     world.agree_on_time();
     let mut moments = Rng::new(seed, 0);
     let mut members: Vec<(Duration, HostId)> =
@@ -160,28 +157,21 @@ fn started(seed: u64, mut world: World<Gossip>) -> World<Gossip> {
     members.sort_unstable();
     let begin = world.now();
     for (after, host) in members {
-        let until = begin + after;
-        let wait = until.since(world.now());
-        pass(&mut world, wait, |_, _| {});
+        let left = (begin + after).since(world.now());
+        wait(&mut world, left);
         world.start(host);
     }
     world.inject(&Fault::Slow(Target::All, LATE));
     world
 }
 
-/// A formed cluster, no daemon started.
-fn unstarted(
-    seed: u64,
-    masters: u32,
-    replicas: u32,
-    timeout: u64,
-    sparing_from: Option<u32>,
-) -> World<Gossip> {
+/// A formed cluster, no daemon started. Unless `sparing` says so, its size decides whether it gossips sparingly.
+fn unstarted(seed: u64, masters: u32, replicas: u32, timeout: u64, sparing: Option<bool>) -> World<Gossip> {
     let settings = [
         ("masters", Some(masters.to_string())),
         ("replicas", Some(replicas.to_string())),
         ("node-timeout", Some((timeout * 1_000).to_string())),
-        ("sparing-from", sparing_from.map(|nodes| nodes.to_string())),
+        ("sparing-from", sparing.map(|on| u32::from(on).to_string())),
     ];
     let settings = settings.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect();
     let setup = Setup { seed, nodes: masters * (replicas + 1), settings, plant: None };
@@ -198,6 +188,18 @@ fn pass(world: &mut World<Gossip>, span: Duration, mut each: impl FnMut(Moment, 
     }
 }
 
+fn wait(world: &mut World<Gossip>, span: Duration) {
+    pass(world, span, |_, _| {});
+}
+
+/// Messages and bytes that all nodes send in the next so many seconds.
+fn traffic_in(world: &mut World<Gossip>, seconds: u64) -> (u64, u64) {
+    let before = traffic(world);
+    wait(world, Duration::from_secs(seconds));
+    let after = traffic(world);
+    (after.0 - before.0, after.1 - before.1)
+}
+
 fn traffic(world: &World<Gossip>) -> (u64, u64) {
     let machines = world.members().filter_map(|host| world.host(host).machine());
     machines.fold((0, 0), |(messages, bytes), machine| {
@@ -207,14 +209,11 @@ fn traffic(world: &World<Gossip>) -> (u64, u64) {
 }
 
 fn load(nodes: u32, timeout: u64) -> Load {
-    let mut world = cluster(1, nodes, 0, timeout);
+    let mut world = cluster(1, nodes, 0, timeout, None);
     // A cluster needs some node timeouts to settle.
-    pass(&mut world, Duration::from_secs(120.max(2 * timeout)), |_, _| {});
-    let before = traffic(&world);
+    wait(&mut world, Duration::from_secs(120.max(2 * timeout)));
     let span = 90.max(timeout);
-    pass(&mut world, Duration::from_secs(span), |_, _| {});
-    let after = traffic(&world);
-    let (messages, bytes) = (after.0 - before.0, after.1 - before.1);
+    let (messages, bytes) = traffic_in(&mut world, span);
     let each = |total: u64| total as f64 / f64::from(nodes) / span as f64;
     let length = bytes / messages.max(1);
     // An ACK for every second segment, and at least one a message.
@@ -229,24 +228,19 @@ fn load(nodes: u32, timeout: u64) -> Load {
     }
 }
 
-fn load_table(loads: &[Load]) -> String {
-    let head =
-        ["nodes", "node timeout", "messages/s", "Redis", "bytes each", "Redis", "kB/s on the wire", "Redis"];
-    let row = |load: &Load| {
-        let measured = LOADS.into_iter().find(|it| (it.0, it.1) == (load.nodes, load.node_timeout_s));
-        let (.., messages, bytes, wire) = measured.unwrap_or((0, 0, "-", "-", "-"));
-        vec![
-            load.nodes.to_string(),
-            format!("{} s", load.node_timeout_s),
-            format!("{:.2}", load.messages_a_second),
-            messages.to_owned(),
-            format!("{:.0}", load.bytes_a_message),
-            bytes.to_owned(),
-            format!("{:.1}", load.wire_kb_a_second),
-            wire.to_owned(),
-        ]
-    };
-    table(&head, loads.iter().map(row))
+fn load_cells(load: &Load) -> [Cell; 8] {
+    let measured = LOADS.into_iter().find(|it| (it.0, it.1) == (load.nodes, load.node_timeout_s));
+    let (.., messages, bytes, wire) = measured.unwrap_or((0, 0, "-", "-", "-"));
+    [
+        ("nodes", load.nodes.to_string()),
+        ("node timeout", format!("{} s", load.node_timeout_s)),
+        ("messages/s", format!("{:.2}", load.messages_a_second)),
+        ("Redis", messages.to_owned()),
+        ("bytes each", format!("{:.0}", load.bytes_a_message)),
+        ("Redis", bytes.to_owned()),
+        ("kB/s on the wire", format!("{:.1}", load.wire_kb_a_second)),
+        ("Redis", wire.to_owned()),
+    ]
 }
 
 /// The claim that the project began with, unit by unit.
@@ -261,7 +255,11 @@ fn claim(loads: &[Load]) -> String {
             "Mbit/s" => format!("{:.2} {unit}", bytes * 8.0 * times / 1e6),
             _ => format!("{:.1} {unit}", bytes * times / 1e6),
         };
-        vec![what.to_owned(), figure(node), figure(bound)]
+        [
+            ("reading", what.to_owned()),
+            ("simulated", figure(node)),
+            ("upper bound of the ping rule", figure(bound)),
+        ]
     };
     let rows = [
         row("a node, sent", 1.0, "Mbit/s"),
@@ -270,17 +268,20 @@ fn claim(loads: &[Load]) -> String {
         row("the cluster, counted once", 200.0, "MB/s"),
         row("the cluster, sent and received", 400.0, "MB/s"),
     ];
-    let table = table(&["reading", "simulated", "upper bound of the ping rule"], rows);
-    section(Paint::stdout(), "\"200 nodes on 20 machines, 15 s heartbeat: about 25 M\", payload", &table)
+    section(
+        Paint::stdout(),
+        "\"200 nodes on 20 machines, 15 s heartbeat: about 25 M\", payload",
+        &table(rows),
+    )
 }
 
 fn death(timeout: u64, seeds: u64) -> Death {
     let mut fails = Vec::new();
     let mut promotions = Vec::new();
     for seed in 1..=seeds {
-        let mut world = cluster(seed, 3, 1, timeout);
+        let mut world = cluster(seed, 3, 1, timeout, None);
         let phase = Duration::from_millis(20_000 + seed * 7_919 % 10_000 + timeout * 2_000);
-        pass(&mut world, phase, |_, _| {});
+        wait(&mut world, phase);
         let victim = world.host(HostId(0)).machine().map(Gossip::id);
         world.inject(&Fault::Crash(Target::One(HostId(0))));
         let died = world.now();
@@ -303,19 +304,15 @@ fn death(timeout: u64, seeds: u64) -> Death {
     Death { node_timeout_s: timeout, fail_us: fails, promoted_us: promotions }
 }
 
-fn death_table(deaths: &[Death]) -> String {
-    let head = ["node timeout", "FAIL at all five", "Redis", "promoted", "Redis", "of"];
-    let row = |(death, (_, fail, promoted)): (&Death, (u64, &str, &str))| {
-        vec![
-            format!("{} s", death.node_timeout_s),
-            spread(&death.fail_us),
-            fail.to_owned(),
-            spread(&death.promoted_us),
-            promoted.to_owned(),
-            death.promoted_us.len().to_string(),
-        ]
-    };
-    table(&head, deaths.iter().zip(DEATHS).map(row))
+fn death_cells((death, (_, fail, promoted)): (&Death, (u64, &str, &str))) -> [Cell; 6] {
+    [
+        ("node timeout", format!("{} s", death.node_timeout_s)),
+        ("FAIL at all five", spread(&death.fail_us)),
+        ("Redis", fail.to_owned()),
+        ("promoted", spread(&death.promoted_us)),
+        ("Redis", promoted.to_owned()),
+        ("of", death.promoted_us.len().to_string()),
+    ]
 }
 
 /// Seconds, of sorted microseconds: the least, the middle one and the most.
@@ -327,8 +324,8 @@ fn spread(all: &[u64]) -> String {
 
 /// What a PONG costs the one who hears it, in nanoseconds, in a cluster of so many.
 fn packet(nodes: usize) -> (usize, f64) {
-    let mut world = cluster(1, nodes as u32, 0, 15);
-    pass(&mut world, Duration::from_secs(5), |_, _| {});
+    let mut world = cluster(1, nodes as u32, 0, 15, None);
+    wait(&mut world, Duration::from_secs(5));
     let mut machine = world.host(HostId(0)).machine().expect("it runs").clone();
     let table = machine.table();
     let sender = world.host(HostId(1)).machine().map(Gossip::id).expect("it runs");
@@ -362,8 +359,7 @@ fn packet(nodes: usize) -> (usize, f64) {
         plain_port: 0,
         flags: NodeFlags::MASTER,
     };
-    let told: Vec<NewEntry> = told.map(|(_, other)| entry(other)).collect();
-    wire::push_entries(&mut bytes, told);
+    wire::push_entries(&mut bytes, told.map(|(_, other)| entry(other)));
     wire::finish(&mut bytes);
     let mut out = Outbox::new();
     let now = Instant(60_000_000);
@@ -377,10 +373,8 @@ fn packet(nodes: usize) -> (usize, f64) {
     (nodes, took.as_nanos() as f64 / f64::from(rounds))
 }
 
-fn packet_table(packets: &[(usize, f64)]) -> String {
-    let row =
-        |&(nodes, ns): &(usize, f64)| vec![nodes.to_string(), entries(nodes).to_string(), format!("{ns:.0}")];
-    table(&["nodes", "gossip entries", "ns"], packets.iter().map(row))
+fn packet_cells((nodes, ns): (usize, f64)) -> [Cell; 3] {
+    [("nodes", nodes.to_string()), ("gossip entries", entries(nodes).to_string()), ("ns", format!("{ns:.0}"))]
 }
 
 /// How many nodes a packet tells of.
@@ -389,26 +383,18 @@ fn entries(nodes: usize) -> usize {
 }
 
 fn large(nodes: u32, sparing: bool) -> Large {
-    let mut world = started(1, unstarted(1, nodes, 0, 15, Some(u32::from(sparing))));
-    pass(&mut world, Duration::from_secs(120), |_, _| {});
-    let before = traffic(&world);
+    let mut world = cluster(1, nodes, 0, 15, Some(sparing));
+    wait(&mut world, Duration::from_secs(120));
     let span = 60;
-    pass(&mut world, Duration::from_secs(span), |_, _| {});
-    let after = traffic(&world);
+    let (messages, bytes) = traffic_in(&mut world, span);
     let each = |total: u64| total as f64 / f64::from(nodes) / span as f64;
     let mut fails = Vec::new();
     for victim in 0..3 {
         fails.extend(until_failed(&mut world, HostId(victim), nodes - 1 - victim));
-        pass(&mut world, Duration::from_millis(33_300), |_, _| {});
+        wait(&mut world, Duration::from_millis(33_300));
     }
     fails.sort_unstable();
-    Large {
-        nodes,
-        sparing,
-        messages_a_second: each(after.0 - before.0),
-        bytes_a_second: each(after.1 - before.1),
-        fail_us: fails,
-    }
+    Large { nodes, sparing, messages_a_second: each(messages), bytes_a_second: each(bytes), fail_us: fails }
 }
 
 /// Kills a daemon's host: how long until so many others hold it for failed, if they ever do.
@@ -428,18 +414,14 @@ fn until_failed(world: &mut World<Gossip>, host: HostId, others: u32) -> Option<
     last.map(|at| at.since(died).as_micros())
 }
 
-fn large_table(all: &[Large]) -> String {
-    let head = ["nodes", "rules", "messages/s", "payload kB/s", "FAIL at all others"];
-    let row = |large: &Large| {
-        vec![
-            large.nodes.to_string(),
-            if large.sparing { "sparing" } else { "Redis'" }.to_owned(),
-            format!("{:.1}", large.messages_a_second),
-            format!("{:.0}", large.bytes_a_second / 1e3),
-            spread(&large.fail_us),
-        ]
-    };
-    table(&head, all.iter().map(row))
+fn large_cells(large: &Large) -> [Cell; 5] {
+    [
+        ("nodes", large.nodes.to_string()),
+        ("rules", if large.sparing { "sparing" } else { "Redis'" }.to_owned()),
+        ("messages/s", format!("{:.1}", large.messages_a_second)),
+        ("payload kB/s", format!("{:.0}", large.bytes_a_second / 1e3)),
+        ("FAIL at all others", spread(&large.fail_us)),
+    ]
 }
 
 fn thousand(nodes: u32, seconds: u64) -> Thousand {
@@ -451,10 +433,10 @@ fn thousand(nodes: u32, seconds: u64) -> Thousand {
     let ((), took) = wall_clock::cpu_of(|| {
         for host in members {
             world.start(host);
-            pass(&mut world, apart, |_, _| {});
+            wait(&mut world, apart);
         }
         let left = end.since(world.now());
-        pass(&mut world, left, |_, _| {});
+        wait(&mut world, left);
     });
     let (messages, bytes) = traffic(&world);
     Thousand {

@@ -41,28 +41,28 @@ pub(super) fn run(sizes: &[u32]) -> Result<Measured, Refusal> {
 
 /// Prints the table of the ways to look one node up, and returns its rows.
 fn searches(sizes: &[u32]) -> Result<Vec<serde_json::Value>, Refusal> {
-    let head =
-        "way,nodes,joined,sent till then,at rest,busiest,a search,found,10 % loss,20 % dead,60 s later";
     let (mut lines, mut rows) = (Vec::new(), Vec::new());
     for (way, &nodes) in WAYS.iter().flat_map(|way| sizes.iter().map(move |nodes| (way, nodes))) {
         let it = with_spinner(&format!("{way}, {nodes} nodes"), || search(way, nodes, 1))?;
         let joined = it.joined_s.map_or("never".to_owned(), |seconds| format!("{seconds} s"));
         let [mean, most] = it.idle_bytes_a_second.map(|bytes| size(bytes) + "/s");
-        let mut cells = vec![
-            way.to_string(),
-            nodes.to_string(),
-            joined,
-            size(it.joining_bytes),
-            mean,
-            most,
-            size(it.search_bytes),
-        ];
-        cells.extend(it.found.map(|found| format!("{found} %")));
-        lines.push(cells);
+        let [at_rest, under_loss, after_deaths, later] = it.found.map(|found| format!("{found} %"));
+        lines.push([
+            ("way", way.to_string()),
+            ("nodes", nodes.to_string()),
+            ("joined", joined),
+            ("sent till then", size(it.joining_bytes)),
+            ("at rest", mean),
+            ("busiest", most),
+            ("a search", size(it.search_bytes)),
+            ("found", at_rest),
+            ("10 % loss", under_loss),
+            ("20 % dead", after_deaths),
+            ("60 s later", later),
+        ]);
         rows.push(serde_json::json!({ "way": way, "nodes": nodes, "measured": it }));
     }
-    let table = table(&Vec::from_iter(head.split(',')), lines);
-    print(&section(Paint::stdout(), "membership bench: one node looks another up", &table));
+    print(&section(Paint::stdout(), "membership bench: one node looks another up", &table(lines)));
     Ok(rows)
 }
 
