@@ -95,6 +95,10 @@ impl From<WrongSetting> for Missed {
 }
 
 impl Situation {
+    const fn with(self, figures: &'static [Figure]) -> Self {
+        Self { figures, ..self }
+    }
+
     /// Plays it once: the seed draws when each daemon starts, when the fault happens and whom it
     /// meets. `strict` is ctdbd as it is; else its faults are mended. Answers with as many as
     /// there are [`figures`](Self::figures); nothing for what did not come about.

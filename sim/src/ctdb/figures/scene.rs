@@ -39,12 +39,11 @@ pub(super) struct Scene {
     kit: CtdbKit,
     pub(super) world: World<Ctdb>,
     rng: Rng,
-    addresses: Vec<IpAddr>,
     /// Figures count from here.
     mark: Moment,
     /// What was noticed since.
     noticed: Vec<(Moment, HostId, Notice)>,
-    /// The gaps of each address since, in the order of `addresses`.
+    /// The gaps of each address since, in the order in which the world watches them.
     gaps: Vec<Gap>,
     /// When an address was first hosted twice since, and the most that were at once.
     twice_since: Option<Moment>,
@@ -71,13 +70,11 @@ impl Scene {
     pub(super) fn new(setup: &Setup) -> Result<Self, WrongSetting> {
         let kit = CtdbKit::new(setup)?;
         let world = kit.build(setup);
-        let addresses: Vec<IpAddr> = world.watched().to_vec();
         Ok(Self {
-            gaps: vec![Gap::default(); addresses.len()],
+            gaps: vec![Gap::default(); world.watched().len()],
             kit,
             world,
             rng: Rng::new(setup.seed, STREAM),
-            addresses,
             mark: Moment::START,
             noticed: Vec::new(),
             twice_since: None,
@@ -245,7 +242,7 @@ impl Scene {
     /// How many addresses two or more hosts have.
     pub(super) fn twice(&self) -> usize {
         let twice = |address: &&IpAddr| self.world.public_holders(**address).count() > 1;
-        self.addresses.iter().filter(twice).count()
+        self.world.watched().iter().filter(twice).count()
     }
 
     /// When after the mark an address was first hosted twice.
@@ -261,7 +258,7 @@ impl Scene {
     /// The addresses that this host has.
     pub(super) fn held_by(&self, host: HostId) -> Vec<IpAddr> {
         let held = |address: &&IpAddr| self.world.public_holders(**address).any(|holder| holder == host);
-        self.addresses.iter().filter(held).copied().collect()
+        self.world.watched().iter().filter(held).copied().collect()
     }
 
     /// Whether each of these is on another host than this one.
@@ -277,13 +274,10 @@ impl Scene {
 
     /// When after the mark each other node marked one as dead for the first time, in order of time.
     pub(super) fn marked_dead(&self, dead: HostId) -> Vec<Duration> {
-        let mut times: Vec<Duration> = Vec::new();
-        for observer in self.world.members().filter(|host| *host != dead) {
-            let first = self.noticed.iter().find(|(_, host, notice)| {
-                *host == observer && matches!(notice, Notice::NodeDead { pnn, .. } if *pnn == Pnn(dead.0))
-            });
-            times.extend(first.map(|(at, ..)| at.since(self.mark)));
-        }
+        let is_it = |notice: &Notice| matches!(notice, Notice::NodeDead { pnn, .. } if *pnn == Pnn(dead.0));
+        let first = |by| self.noticed.iter().find(|(_, host, notice)| *host == by && is_it(notice));
+        let firsts = self.world.members().filter(|host| *host != dead).filter_map(first);
+        let mut times: Vec<Duration> = firsts.map(|(at, ..)| at.since(self.mark)).collect();
         times.sort_unstable();
         times
     }

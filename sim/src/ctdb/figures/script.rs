@@ -59,10 +59,14 @@ fn rejoin(scene: &mut Scene, how: &Fault, node: HostId) -> [Option<u64>; 2] {
     [times(holds), times(scene.outage())]
 }
 
-/// A node loses power.
-pub(super) fn power_loss(scene: &mut Scene, role: Role) -> Figures {
-    let node = scene.settled(role)?;
-    Ok(lose_power(scene, node))
+/// The leader loses power.
+pub(super) fn leader_loses_power(scene: &mut Scene) -> Figures {
+    scene.settled(Role::Leader).map(|node| lose_power(scene, node))
+}
+
+/// A follower loses power.
+pub(super) fn follower_loses_power(scene: &mut Scene) -> Figures {
+    scene.settled(Role::Follower).map(|node| lose_power(scene, node))
 }
 
 /// A follower loses power, and returns a minute later.

@@ -3,7 +3,7 @@
 //! thousandths of the figure's unit.
 
 use super::scene::Role;
-use super::{Figure, Real, Situation, Unit, script};
+use super::{Figure, Real, Script, Situation, Unit, script};
 
 type Settings = &'static [(&'static str, &'static str)];
 
@@ -12,6 +12,10 @@ const STOCK: Settings = &[];
 const LOCK: Settings = &[("lock", "1")];
 /// As an administrator in a hurry would set it.
 const TUNED: Settings = &[("KeepaliveInterval", "1"), ("KeepaliveLimit", "3")];
+
+const fn situation(name: &'static str, settings: Settings, script: Script) -> Situation {
+    Situation { name, figures: &[], settings, script }
+}
 
 const fn seconds(name: &'static str, n: u32, [min, median, max]: [u64; 3]) -> Figure {
     Figure { name, unit: Unit::Seconds, real: Some(Real { n, min, median, max }), note: None }
@@ -54,197 +58,104 @@ const KILLED: &str = "\
 A process of the rehearsal dies in no time, and its sockets close with it.";
 
 /// Every situation.
+#[rustfmt::skip]
 pub const SITUATIONS: &[Situation] = &[
-    Situation {
-        name: "cold start",
-        figures: &[
-            seconds("all addresses answer", 16, [25_000, 26_500, 28_000]),
-            seconds("all nodes are OK", 16, [25_300, 27_200, 29_600]),
-        ],
-        settings: STOCK,
-        script: script::cold_start,
-    },
-    Situation {
-        name: "cold start, lock",
-        figures: &[
-            seconds("all addresses answer", 10, [22_400, 22_800, 25_700]).but(SCRIPTS),
-            seconds("all nodes are OK", 10, [22_300, 22_700, 25_700]),
-        ],
-        settings: LOCK,
-        script: script::cold_start,
-    },
-    Situation {
-        name: "clean stop, start again",
-        figures: &[
-            seconds("marked dead by both", 7, [100, 150, 330]).but(SCRIPTS),
-            seconds("worst outage", 7, [780, 1_070, 1_220]),
-            seconds("holds addresses again", 7, [18_900, 19_000, 20_600]).but(JOIN),
-            seconds("worst outage by that", 7, [80, 160, 270]),
-        ],
-        settings: STOCK,
-        script: script::clean_stop,
-    },
-    Situation {
-        name: "power loss of a follower, return",
-        figures: &[
-            seconds("first survivor marks it dead", 6, [27_800, 29_200, 29_900]).but(DETECTION),
-            seconds("last survivor marks it dead", 6, [27_900, 29_700, 29_900]).but(DETECTION),
-            seconds("worst outage", 6, [28_000, 29_800, 30_800]).but(DETECTION),
-            seconds("holds addresses again", 3, [18_200, 18_600, 19_500]).but(JOIN),
-            seconds("worst outage by that", 3, [140, 140, 600]).but(SCRIPTS),
-        ],
-        settings: STOCK,
-        script: script::power_loss_and_return,
-    },
-    Situation {
-        name: "`ip addr del` of one address",
-        figures: &[seconds("outage", 7, [300, 900, 1_140])],
-        settings: STOCK,
-        script: script::address_deleted,
-    },
-    Situation {
-        name: "public interface flushed, down for 1 s",
-        figures: &[seconds("worst outage", 3, [720, 780, 1_200])],
-        settings: STOCK,
-        script: script::interface_restarted,
-    },
-    Situation {
-        name: "public cable pulled, put back",
-        figures: &[
-            seconds("worst outage", 3, [4_400, 10_500, 13_300]),
-            seconds("holds addresses again", 3, [1_700, 1_800, 2_700]).but(CABLE),
-        ],
-        settings: STOCK,
-        script: script::cable,
-    },
-    Situation {
-        name: "private network of a follower cut for 60 s",
-        figures: &[
-            seconds("first node marks another dead", 3, [27_900, 28_900, 29_800]).but(DETECTION),
-            seconds("double hosting starts", 3, [28_300, 30_300, 30_400]).but(DETECTION),
-            number("addresses hosted twice, of 6", 3, [6_000, 6_000, 6_000]),
-            seconds("healed: double hosting ends", 3, [2_500, 3_300, 12_200]).but(RECONNECTED),
-            seconds("healed: worst outage by that", 3, [7_700, 9_600, 21_800]).but(NEIGHBOURS),
-        ],
-        settings: STOCK,
-        script: script::follower_cut,
-    },
-    Situation {
-        name: "private network of the leader cut for 60 s",
-        figures: &[
-            number("addresses hosted twice, of 6", 3, [6_000, 6_000, 6_000]),
-            seconds("healed: worst outage by that", 3, [9_800, 16_200, 27_700]).but(NEIGHBOURS),
-        ],
-        settings: STOCK,
-        script: script::leader_cut,
-    },
-    Situation {
-        name: "the follower's for 60 s, lock",
-        figures: &[
-            unmeasured("first node marks another dead"),
-            seconds("double hosting starts", 6, [26_300, 28_800, 30_100]),
-            number("addresses hosted twice, of 6", 6, [2_000, 2_000, 2_000]),
-            unmeasured("healed: double hosting ends"),
-            seconds("healed: worst outage by that", 3, [4_000, 15_000, 17_900]).but(NEIGHBOURS),
-        ],
-        settings: LOCK,
-        script: script::follower_cut,
-    },
-    Situation {
-        name: "the follower's for 160 s, lock",
-        figures: &[
-            seconds("double hosting starts", 6, [26_300, 28_800, 30_100]),
-            number("addresses hosted twice, of 6", 6, [2_000, 2_000, 2_000]),
-            seconds("double hosting ends by itself", 3, [125_400, 125_400, 125_500]).but(DROPPED),
-            seconds("healed: worst outage by that", 3, [80, 280, 460]).but(SCRIPTS),
-        ],
-        settings: LOCK,
-        script: script::follower_cut_long,
-    },
-    Situation {
-        name: "the leader's for 60 s, lock",
-        figures: &[
-            number("addresses hosted twice, of 6", 6, [4_000, 4_000, 4_000]),
-            seconds("healed: worst outage by that", 3, [600, 4_600, 11_300]).but(NEIGHBOURS),
-        ],
-        settings: LOCK,
-        script: script::leader_cut,
-    },
-    Situation {
-        name: "the leader's for 160 s, lock",
-        figures: &[
-            number("addresses hosted twice, of 6", 6, [4_000, 4_000, 4_000]),
-            seconds("double hosting ends by itself", 3, [125_400, 125_600, 125_600]).but(DROPPED),
-            number("majority then serves, of 6", 3, [0, 0, 0]),
-            seconds("healed: worst outage by that", 3, [300, 320, 460]).but(SCRIPTS),
-        ],
-        settings: LOCK,
-        script: script::leader_cut_long,
-    },
-    Situation {
-        name: "power loss of the leader",
-        figures: &[
-            unmeasured("first survivor marks it dead"),
-            seconds("last survivor marks it dead", 3, [26_900, 29_100, 29_200]),
-            seconds("worst outage", 3, [34_300, 36_000, 36_500]),
-        ],
-        settings: STOCK,
-        script: |scene| script::power_loss(scene, Role::Leader),
-    },
-    Situation {
-        name: "power loss of the leader, lock",
-        figures: &[
-            unmeasured("first survivor marks it dead"),
-            unmeasured("last survivor marks it dead"),
-            seconds("worst outage", 3, [31_000, 35_200, 35_400]),
-        ],
-        settings: LOCK,
-        script: |scene| script::power_loss(scene, Role::Leader),
-    },
-    Situation {
-        name: "leader's daemon killed",
-        figures: &[
-            seconds("marked dead by both", 5, [20, 40, 80]).but(KILLED),
-            seconds("its addresses taken by others", 5, [8_100, 8_300, 8_800]),
-            number("hosted twice 40 s later, of 2", 8, [2_000, 2_000, 2_000]),
-        ],
-        settings: STOCK,
-        script: |scene| script::killed(scene, Role::Leader),
-    },
-    Situation {
-        name: "follower's daemon killed",
-        figures: &[
-            unmeasured("marked dead by both"),
-            seconds("its addresses taken by others", 4, [500, 1_200, 1_500]),
-            number("hosted twice 40 s later, of 2", 8, [2_000, 2_000, 2_000]),
-        ],
-        settings: STOCK,
-        script: |scene| script::killed(scene, Role::Follower),
-    },
-    Situation {
-        name: "tuned: power loss of a follower",
-        figures: &[
-            unmeasured("first survivor marks it dead"),
-            seconds("last survivor marks it dead", 3, [3_900, 4_000, 4_000]).but(DETECTION),
-            seconds("worst outage", 3, [3_900, 4_000, 4_100]).but(DETECTION),
-        ],
-        settings: TUNED,
-        script: |scene| script::power_loss(scene, Role::Follower),
-    },
-    Situation {
-        name: "tuned: power loss of the leader",
-        figures: &[
-            unmeasured("first survivor marks it dead"),
-            seconds("last survivor marks it dead", 3, [3_100, 3_600, 4_000]).but(DETECTION),
-            seconds("worst outage", 3, [8_100, 8_100, 8_200]).but(DETECTION),
-        ],
-        settings: TUNED,
-        script: |scene| script::power_loss(scene, Role::Leader),
-    },
-    Situation {
-        name: "idle",
-        figures: &[number("messages a second, all nodes", 1, [27_000, 27_000, 27_000])],
-        settings: STOCK,
-        script: script::idle,
-    },
+    situation("cold start", STOCK, script::cold_start).with(&[
+        seconds("all addresses answer", 16, [25_000, 26_500, 28_000]),
+        seconds("all nodes are OK", 16, [25_300, 27_200, 29_600]),
+    ]),
+    situation("cold start, lock", LOCK, script::cold_start).with(&[
+        seconds("all addresses answer", 10, [22_400, 22_800, 25_700]).but(SCRIPTS),
+        seconds("all nodes are OK", 10, [22_300, 22_700, 25_700]),
+    ]),
+    situation("clean stop, start again", STOCK, script::clean_stop).with(&[
+        seconds("marked dead by both", 7, [100, 150, 330]).but(SCRIPTS),
+        seconds("worst outage", 7, [780, 1_070, 1_220]),
+        seconds("holds addresses again", 7, [18_900, 19_000, 20_600]).but(JOIN),
+        seconds("worst outage by that", 7, [80, 160, 270]),
+    ]),
+    situation("power loss of a follower, return", STOCK, script::power_loss_and_return).with(&[
+        seconds("first survivor marks it dead", 6, [27_800, 29_200, 29_900]).but(DETECTION),
+        seconds("last survivor marks it dead", 6, [27_900, 29_700, 29_900]).but(DETECTION),
+        seconds("worst outage", 6, [28_000, 29_800, 30_800]).but(DETECTION),
+        seconds("holds addresses again", 3, [18_200, 18_600, 19_500]).but(JOIN),
+        seconds("worst outage by that", 3, [140, 140, 600]).but(SCRIPTS),
+    ]),
+    situation("`ip addr del` of one address", STOCK, script::address_deleted).with(&[
+        seconds("outage", 7, [300, 900, 1_140]),
+    ]),
+    situation("public interface flushed, down for 1 s", STOCK, script::interface_restarted).with(&[
+        seconds("worst outage", 3, [720, 780, 1_200]),
+    ]),
+    situation("public cable pulled, put back", STOCK, script::cable).with(&[
+        seconds("worst outage", 3, [4_400, 10_500, 13_300]),
+        seconds("holds addresses again", 3, [1_700, 1_800, 2_700]).but(CABLE),
+    ]),
+    situation("private network of a follower cut for 60 s", STOCK, script::follower_cut).with(&[
+        seconds("first node marks another dead", 3, [27_900, 28_900, 29_800]).but(DETECTION),
+        seconds("double hosting starts", 3, [28_300, 30_300, 30_400]).but(DETECTION),
+        number("addresses hosted twice, of 6", 3, [6_000, 6_000, 6_000]),
+        seconds("healed: double hosting ends", 3, [2_500, 3_300, 12_200]).but(RECONNECTED),
+        seconds("healed: worst outage by that", 3, [7_700, 9_600, 21_800]).but(NEIGHBOURS),
+    ]),
+    situation("private network of the leader cut for 60 s", STOCK, script::leader_cut).with(&[
+        number("addresses hosted twice, of 6", 3, [6_000, 6_000, 6_000]),
+        seconds("healed: worst outage by that", 3, [9_800, 16_200, 27_700]).but(NEIGHBOURS),
+    ]),
+    situation("the follower's for 60 s, lock", LOCK, script::follower_cut).with(&[
+        unmeasured("first node marks another dead"),
+        seconds("double hosting starts", 6, [26_300, 28_800, 30_100]),
+        number("addresses hosted twice, of 6", 6, [2_000, 2_000, 2_000]),
+        unmeasured("healed: double hosting ends"),
+        seconds("healed: worst outage by that", 3, [4_000, 15_000, 17_900]).but(NEIGHBOURS),
+    ]),
+    situation("the follower's for 160 s, lock", LOCK, script::follower_cut_long).with(&[
+        seconds("double hosting starts", 6, [26_300, 28_800, 30_100]),
+        number("addresses hosted twice, of 6", 6, [2_000, 2_000, 2_000]),
+        seconds("double hosting ends by itself", 3, [125_400, 125_400, 125_500]).but(DROPPED),
+        seconds("healed: worst outage by that", 3, [80, 280, 460]).but(SCRIPTS),
+    ]),
+    situation("the leader's for 60 s, lock", LOCK, script::leader_cut).with(&[
+        number("addresses hosted twice, of 6", 6, [4_000, 4_000, 4_000]),
+        seconds("healed: worst outage by that", 3, [600, 4_600, 11_300]).but(NEIGHBOURS),
+    ]),
+    situation("the leader's for 160 s, lock", LOCK, script::leader_cut_long).with(&[
+        number("addresses hosted twice, of 6", 6, [4_000, 4_000, 4_000]),
+        seconds("double hosting ends by itself", 3, [125_400, 125_600, 125_600]).but(DROPPED),
+        number("majority then serves, of 6", 3, [0, 0, 0]),
+        seconds("healed: worst outage by that", 3, [300, 320, 460]).but(SCRIPTS),
+    ]),
+    situation("power loss of the leader", STOCK, script::leader_loses_power).with(&[
+        unmeasured("first survivor marks it dead"),
+        seconds("last survivor marks it dead", 3, [26_900, 29_100, 29_200]),
+        seconds("worst outage", 3, [34_300, 36_000, 36_500]),
+    ]),
+    situation("power loss of the leader, lock", LOCK, script::leader_loses_power).with(&[
+        unmeasured("first survivor marks it dead"),
+        unmeasured("last survivor marks it dead"),
+        seconds("worst outage", 3, [31_000, 35_200, 35_400]),
+    ]),
+    situation("leader's daemon killed", STOCK, |scene| script::killed(scene, Role::Leader)).with(&[
+        seconds("marked dead by both", 5, [20, 40, 80]).but(KILLED),
+        seconds("its addresses taken by others", 5, [8_100, 8_300, 8_800]),
+        number("hosted twice 40 s later, of 2", 8, [2_000, 2_000, 2_000]),
+    ]),
+    situation("follower's daemon killed", STOCK, |scene| script::killed(scene, Role::Follower)).with(&[
+        unmeasured("marked dead by both"),
+        seconds("its addresses taken by others", 4, [500, 1_200, 1_500]),
+        number("hosted twice 40 s later, of 2", 8, [2_000, 2_000, 2_000]),
+    ]),
+    situation("tuned: power loss of a follower", TUNED, script::follower_loses_power).with(&[
+        unmeasured("first survivor marks it dead"),
+        seconds("last survivor marks it dead", 3, [3_900, 4_000, 4_000]).but(DETECTION),
+        seconds("worst outage", 3, [3_900, 4_000, 4_100]).but(DETECTION),
+    ]),
+    situation("tuned: power loss of the leader", TUNED, script::leader_loses_power).with(&[
+        unmeasured("first survivor marks it dead"),
+        seconds("last survivor marks it dead", 3, [3_100, 3_600, 4_000]).but(DETECTION),
+        seconds("worst outage", 3, [8_100, 8_100, 8_200]).but(DETECTION),
+    ]),
+    situation("idle", STOCK, script::idle).with(&[
+        number("messages a second, all nodes", 1, [27_000, 27_000, 27_000]),
+    ]),
 ];
