@@ -285,12 +285,10 @@ impl Cluster {
         let lines = file.lines().map(str::trim).filter(|line| !line.is_empty());
         lines.zip(0..).find(|(line, _)| *line == own).map(|(_, number)| number)
     }
-}
 
-impl Cluster {
     /// Whether a host's daemon is started without `--quorum`.
     pub(super) fn lacks_leases(&self, host: HostId, disk: &Disk) -> bool {
-        match disk.read(QUORUM).map(<[u8]>::to_vec).unwrap_or_default().as_slice() {
+        match disk.read(QUORUM).unwrap_or_default() {
             b"" => self.no_quorum.contains(&host.0),
             said => said == b"off",
         }

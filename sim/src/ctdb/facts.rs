@@ -132,16 +132,9 @@ impl fmt::Display for Fact {
             Self::Number(host, number) => write!(f, "pnn {host} {number}"),
             Self::Nodes(host, count) => write!(f, "nodes {host} {count}"),
             Self::Flags(from, to, flags) => {
-                write!(f, "flags {from} {to} ")?;
-                let mut words =
-                    FLAG_WORDS.iter().filter(|(flag, _)| !flag.is_empty() && flags.contains(*flag));
-                match words.next() {
-                    None => f.write_str("ok"),
-                    Some((_, first)) => {
-                        f.write_str(first)?;
-                        words.try_for_each(|(_, word)| write!(f, "|{word}"))
-                    }
-                }
+                let set = FLAG_WORDS.iter().filter(|(flag, _)| !flag.is_empty() && flags.contains(*flag));
+                let words = set.map(|(_, word)| *word).collect::<Vec<_>>().join("|");
+                write!(f, "flags {from} {to} {}", if words.is_empty() { "ok" } else { &words })
             }
             Self::Healthy(host, true) => write!(f, "healthy {host}"),
             Self::Healthy(host, false) => write!(f, "unhealthy {host}"),
@@ -332,7 +325,7 @@ impl ClusterView for Simulated<'_> {
 
     fn names_holder(&self, at: HostId, address: IpAddr, holder: Option<HostId>) -> bool {
         self.machine(at).is_some_and(|machine| {
-            let known = machine.public_addresses().any(|public| public.address == address);
+            let known = machine.knows_public_address(address);
             let wanted = holder.and_then(|holder| self.cluster.number_of(machine, holder));
             known && machine.holder_of(address) == wanted && holder.is_some() == wanted.is_some()
         })

@@ -23,6 +23,12 @@ fn on_one(rng: &mut Rng, setup: &Setup, operator: Operator) -> Option<StepAction
     drawn(at(Whom::Who(one(rng, setup)), operator))
 }
 
+/// All hosts, so many times in a million; else one. That host is drawn either way.
+fn all_or_one(rng: &mut Rng, setup: &Setup, all_ppm: u32) -> Target {
+    let (all, one) = (rng.chance(all_ppm), one(rng, setup));
+    if all { Target::All } else { one }
+}
+
 /// One of the public addresses the cluster begins with.
 fn public(rng: &mut Rng, cluster: &Cluster) -> Option<PublicAddress> {
     let at = rng.bits().checked_rem(cluster.public().len() as u64)?;
@@ -130,22 +136,16 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
     Family::new("moveip", (s(0), s(0)), |rng, setup| move_ip(rng, setup).and_then(drawn)),
     Family::new("addip", (s(5), s(120)), |rng, setup| {
         let added = fresh(rng);
-        let everywhere = rng.chance(600_000);
-        let who = one(rng, setup);
-        drawn(at(Whom::Who(if everywhere { Target::All } else { who }), Operator::AddIp(added)))
+        drawn(at(Whom::Who(all_or_one(rng, setup, 600_000)), Operator::AddIp(added)))
     }),
     Family::new("delip", (s(5), s(120)), |rng, setup| {
         let gone = public(rng, &Cluster::new(setup).ok()?);
-        let everywhere = rng.chance(400_000);
-        let who = one(rng, setup);
-        let whom = Whom::Who(if everywhere { Target::All } else { who });
+        let whom = Whom::Who(all_or_one(rng, setup, 400_000));
         drawn(at(whom, Operator::DelIp(gone?.address)))
     }),
     Family::new("reloadips", (s(5), s(180)), |rng, setup| {
         let file = edited(rng, &Cluster::new(setup).ok()?);
-        let everywhere = rng.chance(600_000);
-        let who = one(rng, setup);
-        drawn(Action::Readdress(if everywhere { Target::All } else { who }, file))
+        drawn(Action::Readdress(all_or_one(rng, setup, 600_000), file))
     }),
     Family::new("ipreallocate", (s(0), s(0)), |rng, setup| on_one(rng, setup, Operator::IpReallocate)),
     Family::new("recover", (s(0), s(0)), |rng, setup| on_one(rng, setup, Operator::Recover)),
@@ -183,8 +183,8 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
     }),
     // A node that is upgraded, or all at once; and back.
     Family::new("upgrade", (s(20), s(600)), |rng, setup| {
-        let (everywhere, who, minor) = (rng.chance(300_000), one(rng, setup), rng.between(18, 25));
-        drawn(Action::Upgrade(if everywhere { Target::All } else { who }, 0x0004_0000 | minor as u32))
+        let (who, minor) = (all_or_one(rng, setup, 300_000), rng.between(18, 25));
+        drawn(Action::Upgrade(who, 0x0004_0000 | minor as u32))
     }),
     // A node that goes by a nodes file of its own.
     Family::new("other-nodes", (s(20), s(300)), |rng, setup| {

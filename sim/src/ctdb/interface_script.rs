@@ -7,7 +7,6 @@ use std::net::IpAddr;
 use std::rc::Rc;
 
 use standin_core::ctdb::files::public_addresses::{PublicAddress, PublicAddresses};
-use standin_core::ctdb::types::Pnn;
 use standin_core::ctdb::wire::{AddrInfo, Interface, InterfaceName, RequestData, Text, WireAddr};
 use standin_core::host::Placed;
 use standin_core::machine::Endpoint;
@@ -168,7 +167,7 @@ fn monitor(found: &Found<'_>) -> Outcome {
 }
 
 fn say(found: &Found<'_>, data: &RequestData) -> ScriptAction {
-    let bytes = Packets::new().ask(Pnn::CURRENT_NODE, data).into_bytes();
+    let bytes = Packets::new().ask_here(data).into_bytes();
     ScriptAction::Say(Endpoint::Unix(found.socket.into()), bytes)
 }
 
@@ -191,12 +190,8 @@ mod tests {
 
     fn kernel(held: &[Placed]) -> Kernel {
         let own = |text: &str| text.parse().unwrap();
-        let mut kernel = Kernel::new().plugged("eth1", Net::Public, own("198.18.0.1"), 16).plugged(
-            "eth2",
-            Net::Public,
-            own("198.18.100.1"),
-            16,
-        );
+        let mut kernel = Kernel::new().plugged("eth1", Net::Public, own("198.18.0.1"), 16);
+        kernel = kernel.plugged("eth2", Net::Public, own("198.18.100.1"), 16);
         for placed in held {
             kernel.add_address(placed).unwrap();
         }

@@ -65,13 +65,11 @@ struct File {
 }
 
 #[derive(Deserialize)]
+#[serde(rename_all = "lowercase")]
 enum Name {
-    #[serde(rename = "lcp2")]
     Lcp2,
-    #[serde(rename = "nondet")]
-    NonDeterministic,
-    #[serde(rename = "det")]
-    Deterministic,
+    Nondet,
+    Det,
 }
 
 #[derive(Default, Deserialize)]
@@ -92,8 +90,8 @@ impl File {
         Ok(Problem {
             algorithm: match self.algorithm {
                 Name::Lcp2 => Algorithm::Lcp2,
-                Name::NonDeterministic => Algorithm::NonDeterministic,
-                Name::Deterministic => Algorithm::Deterministic,
+                Name::Nondet => Algorithm::NonDeterministic,
+                Name::Det => Algorithm::Deterministic,
             },
             no_ip_takeover: self.tunables.no_ip_takeover != 0,
             no_ip_failback: self.tunables.no_ip_failback != 0,
@@ -220,10 +218,8 @@ impl<'de> Deserialize<'de> for Owner {
 
             fn visit_u64<E: Error>(self, number: u64) -> Result<Owner, E> {
                 let pnn = u32::try_from(number).ok().and_then(|pnn| Pnn(pnn).known());
-                pnn.map_or_else(
-                    || Err(E::invalid_value(Unexpected::Unsigned(number), &self)),
-                    |pnn| Ok(Owner(Some(pnn))),
-                )
+                pnn.map(|pnn| Owner(Some(pnn)))
+                    .ok_or_else(|| E::invalid_value(Unexpected::Unsigned(number), &self))
             }
 
             fn visit_i64<E: Error>(self, number: i64) -> Result<Owner, E> {

@@ -80,19 +80,15 @@ impl Wish {
                     nearest: None,
                 });
             }
-            return Ok(listed
-                .iter()
-                .map(|(address, bits, hosts)| public(*address, *bits, hosts.clone()))
-                .collect());
+            let listed = listed.iter().map(|(address, bits, hosts)| public(*address, *bits, hosts.clone()));
+            return Ok(listed.collect());
         }
         let count = self.count.unwrap_or(members * self.per_node).min(PUBLIC_MAX);
         let six = self.six.min(count);
         let fours = (0..).map(four).filter(|address| !taken(*address)).take((count - six) as usize);
         let sixes = (0..).map(six_of).filter(|address| !taken(*address)).take(six as usize);
-        Ok(fours
-            .map(|address| public(address, 16, None))
-            .chain(sixes.map(|address| public(address, 64, None)))
-            .collect())
+        let fours = fours.map(|address| public(address, 16, None));
+        Ok(fours.chain(sixes.map(|address| public(address, 64, None))).collect())
     }
 }
 

@@ -23,6 +23,11 @@ impl Packets {
         self
     }
 
+    /// Then a control for the daemon that the client is connected to.
+    pub(super) fn ask_here(self, data: &RequestData) -> Self {
+        self.ask(Pnn::CURRENT_NODE, data)
+    }
+
     /// Then a message.
     pub(super) fn say(mut self, to: Pnn, data: &MessageData) -> Self {
         let header = self.header(to);

@@ -43,17 +43,12 @@ pub(super) fn forge(
         Forgery::ForeignVersion => return packet(header, keepalive(0x0004_0012, 1_000_000)),
         Forgery::UnknownOperation => honest[16..20].copy_from_slice(&99u32.to_le_bytes()),
         Forgery::ShortControl => {
-            let request = ControlRequest {
-                client: ClientId(1),
-                ..ControlRequest::new(Opcode::MODIFY_FLAGS, &[1, 2, 3])
-            };
-            return packet(header, Body::ControlRequest(request));
+            let request = ControlRequest::new(Opcode::MODIFY_FLAGS, &[1, 2, 3]);
+            return packet(header, Body::ControlRequest(ControlRequest { client: ClientId(1), ..request }));
         }
         Forgery::UnaskedReply => {
-            return packet(
-                Header { reqid: RequestId(77), ..header },
-                Body::ControlReply(ControlReply::status(0)),
-            );
+            let reply = Body::ControlReply(ControlReply::status(0));
+            return packet(Header { reqid: RequestId(77), ..header }, reply);
         }
     }
     honest

@@ -39,12 +39,12 @@ pub(super) fn act(cluster: &Cluster, world: &mut World<Ctdb>, action: &Action) {
         }
         Action::WriteTunables(who, all) => configure::write_tunables(cluster, world, *who, all),
         Action::ReloadNodes { on } => operator::reload_nodes(cluster, world, *on),
-        Action::Ping(from, to) => {
-            let number = world.host(*from).machine().and_then(|machine| cluster.number_of(machine, *to));
-            if let Some(number) = number {
-                operator::write(cluster, world, *from, Packets::new().ask(number, &RequestData::Ping));
-            }
-        }
+        Action::Ping(from, to) => program(cluster, world, *from, |machine| {
+            cluster
+                .number_of(machine, *to)
+                .map(|to| Packets::new().ask(to, &RequestData::Ping))
+                .unwrap_or_default()
+        }),
         Action::StartAs(who, how) => configure::start_as(world, *who, *how),
         Action::Version(who, version) => configure::version(world, *who, *version),
         Action::Quorum(who, on) => configure::quorum(world, *who, *on),
@@ -75,11 +75,20 @@ pub(super) fn act(cluster: &Cluster, world: &mut World<Ctdb>, action: &Action) {
                 }
             }
         }
-        Action::Record { host, key, number, deleted } => {
-            databases::record(cluster, world, *host, *key, *number, *deleted);
+        &Action::Record { host, key, number, deleted } => {
+            program(cluster, world, host, |machine| databases::record(machine, host, key, number, deleted));
         }
-        Action::Transaction(host, number) => databases::transaction(cluster, world, *host, *number),
+        &Action::Transaction(host, number) => {
+            program(cluster, world, host, |machine| databases::transaction(machine, host, number));
+        }
         Action::Together(all) => all.iter().for_each(|one| act(cluster, world, one)),
+    }
+}
+
+/// A program on a host looks at the daemon there, if one runs, and writes to it.
+fn program(cluster: &Cluster, world: &mut World<Ctdb>, host: HostId, says: impl FnOnce(&Ctdb) -> Packets) {
+    if let Some(packets) = world.host(host).machine().map(says) {
+        operator::write(cluster, world, host, packets);
     }
 }
 

@@ -48,7 +48,7 @@ pub(super) fn operate(cluster: &Cluster, world: &mut World<Ctdb>, whom: Whom, op
 
 /// What the tool writes on the node it is about, whose number is `own` once it is known.
 fn own(operator: &Operator, own: Option<Pnn>) -> Packets {
-    let ask = |data: &RequestData| Packets::new().ask(Pnn::CURRENT_NODE, data);
+    let ask = |data: &RequestData| Packets::new().ask_here(data);
     match operator {
         Operator::Disable => then_reallocate(ask(&RequestData::DisableNode), own),
         Operator::Enable => then_reallocate(ask(&RequestData::EnableNode), own),
@@ -86,13 +86,13 @@ fn then_reallocate(packets: Packets, own: Option<Pnn>) -> Packets {
 
 fn ban(packets: Packets, own: Option<Pnn>, seconds: u32) -> Packets {
     let Some(pnn) = own else { return packets };
-    packets.ask(Pnn::CURRENT_NODE, &RequestData::SetBanState(BanState { pnn, seconds }))
+    packets.ask_here(&RequestData::SetBanState(BanState { pnn, seconds }))
 }
 
 fn link(packets: Packets, interface: &str, up: bool) -> Packets {
     let Some(name) = InterfaceName::new(interface) else { return packets };
     let interface = Interface { name, link_state: up.into(), references: 0 };
-    packets.ask(Pnn::CURRENT_NODE, &RequestData::SetIfaceLinkState(interface))
+    packets.ask_here(&RequestData::SetIfaceLinkState(interface))
 }
 
 fn info(PublicAddress { address, bits, interfaces }: &PublicAddress) -> AddrInfo {
@@ -104,12 +104,14 @@ fn bare(address: IpAddr, interface: Option<&str>) -> AddrInfo {
     AddrInfo { address: WireAddr::public(address), mask: 0, interfaces: interface.map(Text::from) }
 }
 
-/// Where an operator sits who may sit anywhere: the first host with a daemon that knows its number.
-fn seat(world: &World<Ctdb>, on: Option<HostId>) -> Option<HostId> {
-    let fit = |host: &HostId| {
-        able(world, *host) && world.host(*host).machine().is_some_and(|machine| machine.pnn().is_some())
-    };
-    on.filter(fit).or_else(|| world.members().find(fit).filter(|_| on.is_none()))
+/// Where an operator sits, with the daemon there and its number: on this host, or on the first whose daemon
+/// knows its number.
+fn seat(world: &World<Ctdb>, on: Option<HostId>) -> Option<(HostId, &Ctdb, Pnn)> {
+    let seats = world.members().filter(|host| on.is_none_or(|on| on == *host));
+    seats.filter(|host| able(world, *host)).find_map(|host| {
+        let machine = world.host(host).machine()?;
+        Some((host, machine, machine.pnn()?))
+    })
 }
 
 /// The nodes a machine counts as connected, itself among them.
@@ -130,8 +132,7 @@ pub(super) fn move_ip(
     to: HostId,
     on: Option<HostId>,
 ) {
-    let Some(host) = seat(world, on) else { return };
-    let Some(machine) = world.host(host).machine() else { return };
+    let Some((host, machine, _)) = seat(world, on) else { return };
     let Some(pnn) = cluster.number_of(machine, to) else { return };
     let ip = PublicIp { pnn, address: WireAddr::public(address) };
     let mut packets =
@@ -145,9 +146,7 @@ pub(super) fn move_ip(
 /// `ctdb reloadips` for these nodes: on the node itself, or anywhere for all.
 pub(super) fn reload_ips(cluster: &Cluster, world: &mut World<Ctdb>, who: Target) {
     let on = if let Target::One(host) = who { Some(host) } else { None };
-    let Some(host) = seat(world, on) else { return };
-    let Some(machine) = world.host(host).machine() else { return };
-    let Some(own) = machine.pnn() else { return };
+    let Some((host, machine, own)) = seat(world, on) else { return };
     let chosen: Vec<Pnn> = active(machine).filter(|pnn| who == Target::All || *pnn == own).collect();
     let mut packets = disable(Packets::new(), machine, own, MessageData::DisableTakeoverRuns, OFF);
     for pnn in chosen {
@@ -159,9 +158,7 @@ pub(super) fn reload_ips(cluster: &Cluster, world: &mut World<Ctdb>, who: Target
 
 /// `ctdb reloadnodes`.
 pub(super) fn reload_nodes(cluster: &Cluster, world: &mut World<Ctdb>, on: Option<HostId>) {
-    let Some(host) = seat(world, on) else { return };
-    let Some(machine) = world.host(host).machine() else { return };
-    let Some(own) = machine.pnn() else { return };
+    let Some((host, machine, own)) = seat(world, on) else { return };
     let mut packets = disable(Packets::new(), machine, own, MessageData::DisableRecoveries, OFF);
     for pnn in connected(machine) {
         packets = packets.ask(pnn, &RequestData::ReloadNodesFile);
@@ -201,16 +198,16 @@ pub(super) fn restore(cluster: &Cluster, world: &mut World<Ctdb>) {
         };
         // Even if a flag is not set: the operator who sets it may be on the way.
         let mut packets = ban(Packets::new(), Some(own), 0)
-            .ask(Pnn::CURRENT_NODE, &RequestData::ContinueNode)
-            .ask(Pnn::CURRENT_NODE, &RequestData::EnableNode)
+            .ask_here(&RequestData::ContinueNode)
+            .ask_here(&RequestData::EnableNode)
             // Without the tool's questions: a number that was added has to go too.
-            .ask(Pnn::CURRENT_NODE, &RequestData::ReloadNodesFile);
+            .ask_here(&RequestData::ReloadNodesFile);
         let (now, configured) = (&machine.config().tunables, cluster.tunables());
         for tunable in &standin_core::ctdb::tunables::TUNABLES {
             let value = configured.get(tunable.name).filter(|value| now.get(tunable.name) != Some(*value));
             if let Some(value) = value {
                 let set = TunableSet { value, name: Text::from(tunable.name) };
-                packets = packets.ask(Pnn::CURRENT_NODE, &RequestData::SetTunable(set));
+                packets = packets.ask_here(&RequestData::SetTunable(set));
             }
         }
         if cluster.public_file(host).is_some() {
@@ -218,7 +215,7 @@ pub(super) fn restore(cluster: &Cluster, world: &mut World<Ctdb>) {
                 packets = link(packets, &interface, true);
             }
         }
-        packets = packets.ask(Pnn::CURRENT_NODE, &RequestData::ReloadPublicIps);
+        packets = packets.ask_here(&RequestData::ReloadPublicIps);
         if asks && able(world, host) {
             asks = false;
             packets = then_reallocate(packets, Some(own));

@@ -81,28 +81,29 @@ fn one_action(words: &[Piece<'_>], hosts: u32) -> Result<Action, Problem> {
 
 /// What an operator does to the node he sits at.
 fn operator(verb: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Action, Problem> {
-    let plain = OPERATORS.iter().find(|(_, name)| *name == verb.text).map(|(operator, _)| operator.clone());
-    if plain.is_none() && !VERBS.contains(&verb.text) {
+    if !VERBS.contains(&verb.text) {
         return Err(unknown(verb, "a verb", VERBS));
     }
     let whom = if words.take_if("leader") { Whom::Leader } else { Whom::Who(words.who()?) };
-    let operator = match (plain, verb.text) {
-        (Some(operator), _) => operator,
-        (None, "ban") => Operator::Ban(whole_seconds(words)?),
-        (None, "addip") => Operator::AddIp(addresses::two_words(words)?),
-        (None, "delip") => Operator::DelIp(addresses::address(words)?),
-        (None, "gratarp") => Operator::GratArp(addresses::address(words)?, addresses::interface(words)?),
-        (None, "setifacelink") => {
+    let operator = match verb.text {
+        "ban" => Operator::Ban(whole_seconds(words)?),
+        "addip" => Operator::AddIp(addresses::two_words(words)?),
+        "delip" => Operator::DelIp(addresses::address(words)?),
+        "gratarp" => Operator::GratArp(addresses::address(words)?, addresses::interface(words)?),
+        "setifacelink" => {
             let interface = addresses::interface(words)?;
             Operator::SetIfaceLink(interface, words.one_of("a link's state", &LINKS)?)
         }
-        (None, "set-tunable") => {
+        "set-tunable" => {
             let name = tunable(words)?;
             let range = tunable_range(name);
             let value = words.number((*range.start()).into(), (*range.end()).into())?;
             Operator::SetTunable(name, u32::try_from(value).unwrap_or(u32::MAX))
         }
-        (None, _) => return Err(unknown(verb, "a verb", VERBS)),
+        _ => {
+            let plain = OPERATORS.into_iter().find(|(_, name)| *name == verb.text);
+            plain.ok_or_else(|| unknown(verb, "a verb", VERBS))?.0
+        }
     };
     Ok(Action::Operator(whom, operator))
 }
@@ -131,12 +132,11 @@ pub(super) fn fact(words: &[Piece<'_>], hosts: u32) -> Result<Fact, Problem> {
         "generation-agreed" => Fact::GenerationAgreed,
         "address" => {
             let address = addresses::address(&mut words)?;
-            let on = if words.take_if("on") { Some(Served::On(words.host()?)) } else { None };
-            let served = match on {
-                Some(on) => on,
-                None => words.one_of("`on` and a host, or how it is served", &SERVED)?,
-            };
-            Fact::Address(address, served)
+            if words.take_if("on") {
+                Fact::Address(address, Served::On(words.host()?))
+            } else {
+                Fact::Address(address, words.one_of("`on` and a host, or how it is served", &SERVED)?)
+            }
         }
         "all-served" => Fact::AllServed,
         "balanced" => Fact::Balanced,
@@ -173,17 +173,13 @@ fn tunable(words: &mut Words<'_, '_>) -> Result<&'static str, Problem> {
 }
 
 fn whole_seconds(words: &mut Words<'_, '_>) -> Result<u32, Problem> {
-    let word = words.peek();
-    let span = words.span()?;
+    let (rest, span) = (words.rest(), words.span()?);
+    let word = rest[0];
     let seconds = u32::try_from(span.0 / 1_000_000).ok();
     let whole = seconds.filter(|&seconds| seconds > 0 && Duration::from_secs(seconds.into()) == span);
-    match (whole, word) {
-        (Some(seconds), _) => Ok(seconds),
-        (None, Some(word)) => {
-            Err(word.problem(format!("{} is not a ban's length", word.quoted()), "whole seconds: `60s`"))
-        }
-        (None, None) => Err(words.missing("whole seconds: `60s`")),
-    }
+    whole.ok_or_else(|| {
+        word.problem(format!("{} is not a ban's length", word.quoted()), "whole seconds: `60s`")
+    })
 }
 
 /// What a public addresses file becomes: all words that are left.
