@@ -37,7 +37,6 @@ pub enum Way {
 pub struct Spread {
     way: Way,
     me: u32,
-    listen: SocketAddr,
     /// Where a member lives.
     address_of: fn(u32) -> SocketAddr,
     /// The nodes that it knows before it starts.
@@ -88,7 +87,6 @@ impl Spread {
         Self {
             way,
             me,
-            listen: address_of(me),
             address_of,
             bootstrap,
             known: BTreeSet::from([me]),
@@ -133,20 +131,20 @@ impl Spread {
         out.push(Effect::Dial { link, from: None, to: (self.address_of)(member) });
     }
 
+    /// A known member, drawn at random.
+    fn any(&mut self) -> u32 {
+        self.list[self.rng.index(self.list.len()).unwrap_or_default()]
+    }
+
     fn some(&mut self, entries: u32) -> Vec<u32> {
         if entries == 0 {
             return self.list.clone();
         }
-        let mut some = vec![self.me];
-        for _ in 1..entries {
-            let at = self.rng.index(self.list.len()).unwrap_or_default();
-            some.push(self.list[at]);
-        }
-        some
+        [self.me].into_iter().chain((1..entries).map(|_| self.any())).collect()
     }
 
     fn start(&mut self, now: Instant, out: &mut Outbox<Self>) {
-        out.push(Effect::Listen { port: PortId(0), on: Endpoint::Tcp(self.listen) });
+        out.push(Effect::Listen { port: PortId(0), on: Endpoint::Tcp((self.address_of)(self.me)) });
         let bootstrap = std::mem::take(&mut self.bootstrap);
         for &member in &bootstrap {
             match self.way {
@@ -160,8 +158,7 @@ impl Spread {
 
     fn round(&mut self, out: &mut Outbox<Self>, peers: u32, entries: u32) {
         for _ in 0..peers {
-            let at = self.rng.index(self.list.len()).unwrap_or_default();
-            let peer = self.list[at];
+            let peer = self.any();
             if peer != self.me {
                 let some = self.some(entries);
                 self.dial(out, peer, Self::message(&some, true));
@@ -172,8 +169,7 @@ impl Spread {
     fn heard(&mut self, out: &mut Outbox<Self>, link: LinkId, bytes: &[u8]) {
         let Some(buffer) = self.links.get_mut(&link) else { return };
         buffer.held.extend_from_slice(bytes);
-        loop {
-            let Some(buffer) = self.links.get_mut(&link) else { return };
+        while let Some(buffer) = self.links.get_mut(&link) {
             let Some(&head) = buffer.held.first_chunk::<HEAD>() else { return };
             let [a, b, c, d, .., wants] = head;
             let length = HEAD + u32::from_be_bytes([a, b, c, d]) as usize * ENTRY;

@@ -44,16 +44,13 @@ pub fn changes(cluster: &Cluster, noticed_after: Option<Duration>) -> Vec<Change
     add("one more node that serves addresses", &[SPLIT, POWER], &|cluster| _ = cluster.add_host());
     if !cluster.has_leases() {
         let two = cluster.setup.nodes == 2;
-        add(
-            if two { "a third node, and leases (`--quorum`)" } else { "leases (`--quorum`)" },
-            &[POWER, SPLIT],
-            &|cluster| {
-                if two {
-                    cluster.add_host();
-                }
-                cluster.set("quorum", "1");
-            },
-        );
+        let what = if two { "a third node, and leases (`--quorum`)" } else { "leases (`--quorum`)" };
+        add(what, &[POWER, SPLIT], &|cluster| {
+            if two {
+                cluster.add_host();
+            }
+            cluster.set("quorum", "1");
+        });
     } else if cluster.setting("quorum") != Some("fast") {
         add("`timing = \"fast\"`, on quiet hosts", &[POWER], &|cluster| cluster.set("quorum", "fast"));
     }
@@ -72,12 +69,8 @@ pub fn changes(cluster: &Cluster, noticed_after: Option<Duration>) -> Vec<Change
         }
         if noticed_after > Some(SOON) {
             let what = "checks with `every = \"1s\"`, `down-after = 2`";
-            all.push(Change {
-                what,
-                against: &[SERVICE],
-                cluster: cluster.clone(),
-                noticed_after: Some(SOON),
-            });
+            let cluster = cluster.clone();
+            all.push(Change { what, against: &[SERVICE], cluster, noticed_after: Some(SOON) });
         }
     }
     // There is a limit to nodes.

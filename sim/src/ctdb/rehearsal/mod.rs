@@ -199,13 +199,8 @@ pub fn seen(outcome: &Outcome, since: Moment, mended: Option<Moment>) -> Vec<See
         let before = Moment(since.0.saturating_sub(1));
         let mut hosts: Vec<_> = stretches(history, before, end).filter_map(|(.., seen)| seen.by).collect();
         hosts.dedup();
-        Seen {
-            address: *address,
-            out: worst,
-            twice,
-            twice_until_mended,
-            moves: hosts.len().saturating_sub(1),
-        }
+        let moves = hosts.len().saturating_sub(1);
+        Seen { address: *address, out: worst, twice, twice_until_mended, moves }
     };
     outcome.recording.iter().flat_map(|recording| &recording.addresses).map(of_one).collect()
 }
@@ -222,12 +217,8 @@ mod tests {
     /// What the first trouble of this name does to the only address.
     fn worst(cluster: &Cluster, name: &str) -> Seen {
         let (all, _) = troubles::all(cluster, true);
-        let rehearsed = all.iter().filter(|trouble| trouble.kind.name == name).take(1).map(|trouble| {
-            let rehearsed =
-                cluster.rehearse(trouble).unwrap_or_else(|why| panic!("{}: {why:?}", trouble.steps));
-            rehearsed.seen[0]
-        });
-        rehearsed.last().expect("there is such a trouble")
+        let trouble = all.iter().find(|trouble| trouble.kind.name == name).expect("there is such a trouble");
+        cluster.rehearse(trouble).unwrap_or_else(|why| panic!("{}: {why:?}", trouble.steps)).seen[0]
     }
 
     #[test]

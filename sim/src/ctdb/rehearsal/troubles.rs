@@ -113,12 +113,8 @@ impl Times {
         if cluster.goes_by_one_file() {
             let home = (1 - number("NoIPFailback", 0)) * number("return-home-after", 0).min(AT) * 1_000;
             let settles = if cluster.setting("fence") == Some("kernel") { 15_000 } else { 6_000 };
-            return Self {
-                at: if cluster.before.is_empty() { settles } else { AT * 1_000 },
-                settles,
-                heartbeat,
-                home,
-            };
+            let at = if cluster.before.is_empty() { settles } else { AT * 1_000 };
+            return Self { at, settles, heartbeat, home };
         }
         let notices =
             (keepalive * (number("KeepaliveLimit", 5) + 1)).max(number("MonitorInterval", 15) * 1_000);
@@ -168,12 +164,8 @@ impl OfOne {
         let guard: String =
             gone.map(|address| step(times.at, &format!("address-del n# {address}"), host)).collect();
         let over = times.at + soon * 1_000;
-        times.passing(
-            kind,
-            what,
-            &(step(times.at, self.does, host) + &guard + &step(over, self.undo, host)),
-            over,
-        )
+        let steps = step(times.at, self.does, host) + &guard + &step(over, self.undo, host);
+        times.passing(kind, what, &steps, over)
     }
 }
 
@@ -257,11 +249,8 @@ fn partitions(times: Times, hosts: &[u32], few: bool) -> Vec<Trouble> {
     }
     // Halves come first, so that every sample has them: they leave no majority.
     let shapes = (1..=count / 2).rev().flat_map(|size| (0..count.min(8)).map(move |first| (size, first)));
-    shapes
-        .map(|(size, first)| (0..count).map(|at| (at + first) % count < size).collect())
-        .zip(0..)
-        .map(split)
-        .collect()
+    let sides = shapes.map(|(size, first)| (0..count).map(|at| (at + first) % count < size).collect());
+    sides.zip(0..).map(split).collect()
 }
 
 /// Two faults soon after each other, each of which lasts.
@@ -272,11 +261,8 @@ fn pairs(times: Times, cluster: &Cluster, service: bool) -> Vec<Trouble> {
     for (first, second) in two_of(&cluster.running()) {
         for (one, other) in of(first).flat_map(|one| of(second).map(move |other| (one, other))) {
             let faults = [(one.does, one.undo, first), (other.does, other.undo, second)];
-            all.push(times.shifted(0).lasting(
-                kind,
-                format!("{}, {}", one.on(first), other.on(second)),
-                &faults,
-            ));
+            let what = format!("{}, {}", one.on(first), other.on(second));
+            all.push(times.shifted(0).lasting(kind, what, &faults));
         }
     }
     all
@@ -287,12 +273,8 @@ fn restarts(times: Times, hosts: &[u32]) -> Trouble {
     let at = |place: usize| times.at + place as u64 * times.settles;
     let steps: String =
         hosts.iter().enumerate().map(|(place, host)| step(at(place), "restart-cleanly n#", *host)).collect();
-    times.passing(
-        single("all daemons are restarted in turn"),
-        "an upgrade, host by host".into(),
-        &steps,
-        at(hosts.len() - 1),
-    )
+    let kind = single("all daemons are restarted in turn");
+    times.passing(kind, "an upgrade, host by host".into(), &steps, at(hosts.len() - 1))
 }
 
 /// What counts is how soon addresses answer once there is power again.
