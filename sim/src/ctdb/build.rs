@@ -193,7 +193,7 @@ impl Cluster {
         &self.public
     }
 
-    /// Those a host has in its file, in the order of the file.
+    /// The public addresses that a host has in its file, in the order of the file.
     pub fn public_of(&self, host: HostId) -> impl Iterator<Item = &PublicAddress> {
         self.public.iter().filter(move |public| self.lists(host, public)).map(|public| &public.entry)
     }

@@ -39,7 +39,7 @@ pub const FACTS: &[&str] = &[
 /// What can be expected of a CTDB cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fact {
-    /// The first counts the second as connected.
+    /// The first node counts the second as connected.
     Connected(HostId, HostId),
     /// Every running daemon counts every other one as connected.
     AllConnected,
@@ -49,7 +49,7 @@ pub enum Fact {
     Number(HostId, u32),
     /// The node's nodes file has so many numbers.
     Nodes(HostId, u32),
-    /// The first knows these flags of the second (DISCONNECTED and UNHEALTHY left out).
+    /// The first node knows these flags of the second (DISCONNECTED and UNHEALTHY left out).
     Flags(HostId, HostId, NodeFlags),
     /// The node has, or has not, the UNHEALTHY flag of its own.
     Healthy(HostId, bool),
@@ -73,7 +73,7 @@ pub enum Fact {
     Balanced,
     /// The host's kernel has so many public addresses.
     Holds(HostId, u32),
-    /// The first's table says that the second holds the address, or that none does.
+    /// The first node's table says that the second holds the address, or that none does.
     Holder(HostId, IpAddr, Option<HostId>),
     /// What the host connects to at the first address sees it come from the second.
     Source(HostId, IpAddr, IpAddr),
@@ -86,11 +86,11 @@ pub enum Fact {
 /// How a public address stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Served {
-    /// This host's kernel has it, and no other's.
+    /// This host's kernel has the address, and no other's.
     On(HostId),
-    /// No host has it.
+    /// No host has the address.
     Nowhere,
-    /// Two hosts or more have it.
+    /// Two hosts or more have the address.
     Twice,
     /// A client gets answers.
     Answers,

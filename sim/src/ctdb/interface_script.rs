@@ -24,11 +24,11 @@ pub const DUPLICATE_DETECTION: Duration = Duration::from_millis(1_500);
 /// What comes of one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Outcome {
-    /// What it does, in order.
+    /// What the script does, in order.
     pub acts: Vec<ScriptAction>,
     /// Its exit status.
     pub status: u8,
-    /// How much longer than usual it takes.
+    /// How much longer than usual the script takes.
     pub longer: Duration,
 }
 

@@ -1,6 +1,6 @@
 //! CTDB's side of a rehearsal.
 //!
-//! `settings` says what the cluster is like, `public` what it serves; `build` wires the hosts and
+//! `settings` says what the cluster is like, `public_addresses` what it serves; `build` wires the hosts and
 //! boots machines from what their disks hold. `verbs` is what can be done and expected, `read`
 //! reads it, `act` does it in the words of `tool`, and `facts` sees whether it is so; `families`
 //! is what a seed may draw; `check` is what must hold; `figures` are held against those of a real

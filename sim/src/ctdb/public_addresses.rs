@@ -34,11 +34,11 @@ pub(super) type Listed = (IpAddr, u8, Option<Vec<u32>>);
 pub(super) struct Wish {
     pub(super) count: Option<u32>,
     pub(super) per_node: u32,
-    /// How many of them are IPv6.
+    /// How many addresses are IPv6.
     pub(super) six: u32,
-    /// They may be on two interfaces.
+    /// Addresses may be on two interfaces.
     pub(super) two: bool,
-    /// These and no others, with the hosts that have each.
+    /// These addresses and no others, with the hosts that have each.
     pub(super) listed: Option<Vec<Listed>>,
     /// Hosts without a file.
     pub(super) without: Vec<u32>,
@@ -60,7 +60,7 @@ impl Wish {
     /// The addresses of a cluster of so many nodes; none of them is `taken`.
     ///
     /// # Errors
-    /// If one that was listed is.
+    /// If an address that was listed is taken.
     pub(super) fn addresses(
         &self,
         members: u32,

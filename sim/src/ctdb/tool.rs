@@ -35,7 +35,7 @@ impl Packets {
         self
     }
 
-    /// All of them.
+    /// All packets.
     pub(super) fn into_bytes(self) -> Vec<u8> {
         self.bytes
     }

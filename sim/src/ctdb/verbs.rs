@@ -66,7 +66,7 @@ pub enum Action {
     Operator(Whom, Operator),
     /// An operator moves a public address.
     MoveIp {
-        /// Which.
+        /// The address.
         address: IpAddr,
         /// To this node.
         to: HostId,
@@ -102,20 +102,20 @@ pub enum Action {
     RestartCleanly(HostId, Option<u32>),
     /// The nodes file is edited and the daemon started anew: it goes by a file of its own.
     RestartNodes(Target, Vec<NodesLine>),
-    /// The first's daemon seems to write this to the second's.
+    /// The first host's daemon seems to write this packet to the second's.
     Forge(HostId, HostId, Forgery),
     /// A program on the host speaks another language to the daemon's control socket.
     Babble(Target),
     /// A program on the host leaves a record of the volatile database there.
     Record {
-        /// Where.
+        /// The host.
         host: HostId,
-        /// Which: `k0` and so on.
+        /// The record's key: `k0` and so on.
         key: u32,
         /// Its sequence number; nothing happens if the copy there has a higher one. It counts from
         /// what recoveries have added, and a data master deletes under the number there is.
         number: u32,
-        /// It is deleted.
+        /// The record is deleted.
         deleted: bool,
     },
     /// The host's copy of the persistent database is the one after so many transactions.
@@ -124,21 +124,21 @@ pub enum Action {
     Together(Vec<Self>),
 }
 
-/// Whose node.
+/// The nodes that an operator acts on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Whom {
-    /// Of these.
+    /// The nodes of these hosts.
     Who(Target),
-    /// Of the leader when it is done: the first host whose daemon thinks that it leads.
+    /// The leader at the time of the action: the first host whose daemon thinks that it leads.
     Leader,
 }
 
 /// What a public addresses file becomes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AddressesFile {
-    /// What it was at the beginning: `original`.
+    /// The file as at the beginning: `original`.
     Original,
-    /// There is none: `none`.
+    /// There is no file: `none`.
     Gone,
     /// These lines; at least one.
     Lines(Vec<AddressesLine>),
@@ -204,7 +204,7 @@ pub enum Operator {
 /// How a daemon starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StartAs {
-    /// As any.
+    /// Neither stopped nor disabled.
     Normal,
     /// `start as stopped`.
     Stopped,
@@ -250,7 +250,7 @@ impl Forgery {
     ];
 }
 
-/// What an operator can do that a word says all of.
+/// The operator's commands that take no arguments, with their words.
 pub(super) const OPERATORS: [(Operator, &str); 8] = [
     (Operator::Disable, "disable"),
     (Operator::Enable, "enable"),

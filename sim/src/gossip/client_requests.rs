@@ -14,7 +14,7 @@ impl Commands {
         Self { bytes: Vec::new() }
     }
 
-    /// Then this, in words.
+    /// Then a command, word by word.
     pub(super) fn then<W: AsRef<str>>(mut self, words: &[W]) -> Self {
         self.bytes.extend_from_slice(format!("*{}\r\n", words.len()).as_bytes());
         for word in words.iter().map(AsRef::as_ref) {
@@ -23,13 +23,13 @@ impl Commands {
         self
     }
 
-    /// Then this, with a blank between the words.
+    /// Then a command with a blank between the words.
     pub(super) fn say(self, line: &str) -> Self {
         let words: Vec<&str> = line.split(' ').collect();
         self.then(&words)
     }
 
-    /// All of them.
+    /// All commands.
     pub(super) fn into_bytes(self) -> Vec<u8> {
         self.bytes
     }

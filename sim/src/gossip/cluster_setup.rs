@@ -1,4 +1,4 @@
-//! The cluster: who is what, names, addresses, state files, and how a daemon is born from them.
+//! The cluster: roles, names, addresses, state files, and how a daemon is born from them.
 
 use std::cell::RefCell;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};

@@ -42,17 +42,17 @@ pub const FACTS: &[&str] = &[
 pub enum Fact {
     /// The node is a master in its own eyes.
     Master(HostId),
-    /// It is a replica; of this one, if said.
+    /// The node is a replica; of this master, if said.
     Replica(HostId, Option<HostId>),
-    /// The first knows the second, by its own name.
+    /// The first node knows the second, by its own name.
     Knows(HostId, HostId),
     /// Every running daemon knows every other one of its cluster.
     AllKnow,
     /// The same, with a link between any two, and no node is suspected.
     Mesh,
-    /// The cluster is served, or not, in the eyes of these.
+    /// The cluster is served, or not, in the eyes of these nodes.
     State(Target, State),
-    /// How the first sees the second.
+    /// How the first node sees the second.
     Sees(HostId, HostId, PeerState),
     /// The slot's owner, in the eyes of these running daemons.
     Slot(u16, HostId, Target),
@@ -79,9 +79,9 @@ pub enum Fact {
 /// Whether the cluster is served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
-    /// It is.
+    /// The cluster is served.
     Ok,
-    /// It is not.
+    /// The cluster is not served.
     Down,
 }
 

@@ -28,13 +28,13 @@ pub(super) struct OperatorLog {
 /// Writes of a client to a slot's register, one behind the other.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ClientWrite {
-    /// Whose connection.
+    /// The client's connection.
     pub(super) connection: ScriptedConnectionId,
-    /// Which register.
+    /// The slot whose register is written.
     pub(super) slot: u16,
     /// The first value; each next is one more.
     pub(super) value: u64,
-    /// How many.
+    /// How many writes there are.
     pub(super) times: u32,
     /// The node that was asked, and how often the register had been written there.
     pub(super) asked: Option<(HostId, u64)>,

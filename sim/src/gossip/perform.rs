@@ -1,4 +1,4 @@
-//! Doing a gossip cluster's actions to a world: operators and clients, in the words of `tool`.
+//! Doing a gossip cluster's actions to a world: operators and clients, by `client_requests`.
 
 use standin_core::sorted::SortedSet;
 

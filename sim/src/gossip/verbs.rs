@@ -1,4 +1,4 @@
-//! What can be done to a gossip cluster, each action printing as its words. `read` is the way
+//! What can be done to a gossip cluster, each action printing as its words. `parse` is the way
 //! back; the manual is `scenarios/README.md`.
 
 use std::fmt;
@@ -31,17 +31,17 @@ pub const VERBS: &[&str] = &[
 /// What can be done to a gossip cluster. Operators sit at the first host named.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
-    /// The first is told to meet the second.
+    /// The first node is told to meet the second.
     Meet(HostId, HostId),
     /// A node is given these slots.
     AddSlots(HostId, Ranges),
     /// A node's table loses these slots.
     DelSlots(HostId, Ranges),
-    /// The first becomes a replica of the second.
+    /// The first node becomes a replica of the second.
     Replicate(HostId, HostId),
     /// A replica takes its master's place.
     Failover(HostId, FailoverMode),
-    /// These forget that one.
+    /// These nodes forget that node.
     Forget(Target, HostId),
     /// A node forgets everything; if so told, its name too.
     Reset(HostId, bool),
@@ -49,7 +49,7 @@ pub enum Action {
     Retire(HostId, bool),
     /// A slot of the node's table.
     SetSlot(HostId, u16, Slot),
-    /// The second takes the slot over from its owner.
+    /// The node takes the slot over from its owner.
     Import(u16, HostId),
     /// A node takes a new config epoch.
     BumpEpoch(HostId),
@@ -63,18 +63,18 @@ pub enum Action {
     Enlist,
     /// The daemons are told to stop.
     Stop(Target),
-    /// Anything.
+    /// Any command, to this node.
     Command(HostId, String),
 }
 
 /// A client's writes to the register of a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Write {
-    /// Whose register.
+    /// The slot whose register is written.
     pub slot: u16,
     /// What the first write writes; each further one writes one more.
     pub value: u64,
-    /// How many.
+    /// How many writes there are.
     pub times: u32,
     /// Where the client runs; with the first daemon that runs, unless said.
     pub at: Option<HostId>,
@@ -89,7 +89,7 @@ pub struct Ranges(pub Vec<(u16, u16)>);
 pub enum FailoverMode {
     /// With the master's help.
     Default,
-    /// Without it.
+    /// Without the master's help.
     Force,
     /// Without votes.
     Takeover,
@@ -98,13 +98,13 @@ pub enum FailoverMode {
 /// What becomes of a slot in a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Slot {
-    /// It comes from there.
+    /// The slot comes from this node.
     Importing(HostId),
-    /// It goes there.
+    /// The slot goes to this node.
     Migrating(HostId),
-    /// It belongs there.
+    /// The slot belongs to this node.
     Node(HostId),
-    /// It neither comes nor goes.
+    /// The slot neither comes nor goes.
     Stable,
 }
 

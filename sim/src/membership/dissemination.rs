@@ -39,10 +39,10 @@ pub struct Spread {
     me: u32,
     /// Where a member lives.
     address_of: fn(u32) -> SocketAddr,
-    /// The nodes that it knows before it starts.
+    /// The nodes that this member knows before it starts.
     bootstrap: Vec<u32>,
     known: BTreeSet<u32>,
-    /// The same, to draw from.
+    /// The known members again, to draw from.
     list: Vec<u32>,
     links: BTreeMap<LinkId, Buffer>,
     next: u64,
@@ -58,7 +58,7 @@ struct Buffer {
     open: bool,
 }
 
-/// It has no notices: read [`Spread::known`].
+/// A member has no notices: read [`Spread::known`].
 #[derive(Clone, Debug)]
 pub struct Silent(Infallible);
 

@@ -39,12 +39,12 @@ impl Cluster {
         pass(&mut self.world, Duration::from_secs(seconds));
     }
 
-    /// By each node so far.
+    /// The bytes that each node has sent so far.
     fn sent(&self, for_searches: bool) -> Vec<u64> {
         PeerKit::peers(&self.world).iter().map(|(_, node)| node.sent[usize::from(for_searches)]).collect()
     }
 
-    /// How many of a hundred succeed within a second.
+    /// How many of a hundred searches succeed within a second.
     fn search(&mut self) -> usize {
         let living: Vec<HostId> = self.world.members().filter(|host| self.world.host(*host).runs()).collect();
         let (first, count) = (self.searches + 1, living.len() as u64);

@@ -37,14 +37,14 @@ const CONTACTS: u32 = 1;
 const QUERY: u32 = 2;
 const FOUND: u32 = 3;
 
-/// Kind, the search's number (0 for upkeep), who searches, for whom, and hops left; nodes follow it.
+/// Kind, the search's number (0 for upkeep), the node that searches, its target, and hops left; nodes follow it.
 type Head = [u32; 5];
 
 /// A node.
 pub(super) struct Seeker {
     way: Way,
     me: u32,
-    /// Where it registers, or joins.
+    /// Where this node registers, or joins.
     entry: u32,
     /// Contacts, and since when each owes a word.
     known: BTreeMap<u32, Option<Duration>>,

@@ -10,7 +10,7 @@ use crate::world::ids::HostId;
 
 /// The volatile database.
 const VOLATILE: &str = "locks.tdb";
-/// The persistent one.
+/// The persistent database.
 const PERSISTENT: &str = "secrets.tdb";
 /// The record with the number of a persistent database's last transaction.
 const SEQUENCE_NUMBER: &[u8] = b"__db_sequence_number__\0";

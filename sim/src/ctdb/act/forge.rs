@@ -9,7 +9,7 @@ use super::super::verbs::Forgery;
 use crate::world::World;
 use crate::world::ids::HostId;
 
-/// Its bytes, as `from`'s daemon would write them to `to`'s.
+/// A forgery's bytes, as `from`'s daemon would write them to `to`'s.
 pub(super) fn forge(
     cluster: &Cluster,
     world: &World<Ctdb>,

@@ -1,4 +1,4 @@
-//! Doing CTDB's actions to a world: `operator` with the stock tool, `files` on disks, `forge`
+//! Doing CTDB's actions to a world: `operator` with the stock tool, `configure` on disks, `forge`
 //! between daemons, `databases` as programs that keep data there.
 
 mod configure;
@@ -105,7 +105,7 @@ pub(super) fn undo(cluster: &Cluster, action: &Action) -> Option<Action> {
         }
         Action::Upgrade(who, _) => Some(Action::Upgrade(*who, cluster.config.version)),
         Action::Operator(whom, operator) => {
-            // By then another may lead.
+            // By then another node may lead.
             let who = if let Whom::Who(who) = whom { *who } else { Target::All };
             Some(Action::Operator(Whom::Who(who), undo_of(cluster, who, operator)?))
         }

@@ -119,7 +119,7 @@ fn connected(machine: &Ctdb) -> impl Iterator<Item = Pnn> {
     (0..machine.node_count()).map(Pnn).filter(|pnn| machine.is_connected(*pnn))
 }
 
-/// Those of them that take part.
+/// The connected nodes that take part.
 fn active(machine: &Ctdb) -> impl Iterator<Item = Pnn> {
     connected(machine).filter(|pnn| machine.flags(*pnn).is_some_and(|flags| !flags.is_inactive()))
 }
@@ -188,7 +188,7 @@ pub(super) fn restore(cluster: &Cluster, world: &mut World<Ctdb>) {
     for host in world.members() {
         let Some(machine) = world.host(host).machine() else { continue };
         let Some(own) = machine.pnn() else {
-            // It has just started, and hears no other node yet: what it was told to start as stays told,
+            // The daemon has just started, and hears no other node yet: what it was told to start as stays told,
             // unless it starts anew.
             let config = machine.config();
             if config.start_as_stopped || config.start_as_disabled {

@@ -22,7 +22,7 @@ use crate::world::{News, World};
 
 /// How often a difference is looked at, while there is one.
 const LOOK: Duration = Duration::from_secs(1);
-/// How long one may go unnoticed while nothing keeps the node from looking, where rounds are a second
+/// How long a difference may go unnoticed while nothing keeps the node from looking, where rounds are a second
 /// apart.
 const UNSEEN_MAX: Duration = Duration::from_secs(6);
 
@@ -123,7 +123,7 @@ impl Checker<Ctdb> for Repaired {
             News::Notice(host, Notice::RunStateReached { .. } | Notice::AddressesReloaded { .. }) => {
                 self.compare_all(world, *host);
             }
-            // It has been found; what comes of it is the leader's to decide.
+            // The difference has been found; what comes of it is the leader's to decide.
             News::Notice(host, Notice::AddressWrong { address, .. }) => {
                 self.wrong.remove(&(*host, *address));
             }

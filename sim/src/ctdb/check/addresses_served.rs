@@ -150,7 +150,7 @@ impl Checker<Ctdb> for Served {
             Notice::AddressPlanned { .. } => "an address to move",
             Notice::Taking { .. } => "an address to take",
             Notice::Releasing { .. } => "an address to release",
-            // It tells of the last minutes.
+            // This notice tells of the last minutes.
             Notice::ClockApart { .. } => return Ok(()),
             // An address that no node may take is one for ever.
             _ if notice.level() >= Level::Warn && !self.cluster.tunables().no_ip_takeover() => "an alarm",

@@ -21,7 +21,7 @@ use crate::world::{News, World};
 
 /// How often a recovery's databases have to fail at the same node.
 const DATABASE_TIMES: u32 = 3;
-/// What is a node's own part of it.
+/// The steps of a database's recovery that are a node's own part.
 const OWN_PARTS: [DatabaseStep; 4] =
     [DatabaseStep::Name, DatabaseStep::Attach, DatabaseStep::Freeze, DatabaseStep::Pull];
 

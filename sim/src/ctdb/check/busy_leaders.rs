@@ -9,7 +9,7 @@ use standin_core::ctdb::notice::Notice;
 use crate::world::News;
 use crate::world::ids::HostId;
 
-/// Those leaders.
+/// The leaders that are busy.
 #[derive(Debug, Default)]
 pub(super) struct Busy {
     leaders: SortedSet<HostId>,
@@ -37,7 +37,7 @@ impl Busy {
         }
     }
 
-    /// Whether a host is one.
+    /// Whether a host is a busy leader.
     pub(super) fn is(&self, host: HostId) -> bool {
         self.leaders.contains(&host)
     }

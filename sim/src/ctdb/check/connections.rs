@@ -17,7 +17,7 @@ use crate::world::{News, World};
 pub(super) struct Links {
     cluster: Rc<Cluster>,
     looked: u64,
-    /// How many links each host has accepted of each, while that is looked at.
+    /// How many links each host has accepted of each other host, while that is looked at.
     held: Vec<u32>,
 }
 
@@ -37,7 +37,7 @@ impl Links {
         for (at, &held) in self.held.iter().enumerate().filter(|&(_, &held)| held > 0) {
             self.looked += u64::from(held);
             let (from, host) = (HostId((at / hosts) as u32), HostId((at % hosts) as u32));
-            // What waits in its kernel it can do nothing about yet.
+            // A daemon can do nothing yet about links that wait in its kernel.
             if !world.host(host).caught_up() {
                 continue;
             }

@@ -126,7 +126,7 @@ impl Databases {
         self.cluster.role(host) == config::Databases::Rehearses
     }
 
-    /// Looks at a host whose programs wait: only recoveries change its databases now. One that does
+    /// Looks at a host whose programs wait: only recoveries change its databases now. A recovery that does
     /// not end has written what the next one finds, whether its leader got as far as to say so or not.
     fn look(&mut self, world: &World<Ctdb>, host: HostId) {
         let Some((machine, own)) = node(world, host) else { return };

@@ -24,8 +24,8 @@ use crate::world::ids::{HostId, Net};
 use crate::world::time::Moment;
 use crate::world::{News, World};
 
-/// How long nothing may allow it, where rounds are a second apart: the holders notice in their next
-/// round, the leader looks in its own, and the run takes its time.
+/// How long an address may be on two hosts by no rule, where rounds are a second apart: the holders notice in
+/// their next round, the leader looks in its own, and the run takes its time.
 const PATIENCE: Duration = Duration::from_secs(5);
 /// How often an address on two hosts is looked at.
 const LOOK: Duration = Duration::from_secs(1);
@@ -33,9 +33,9 @@ const LOOK: Duration = Duration::from_secs(1);
 /// What allows an address to be on two hosts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Rule {
-    /// One of them has no daemon any more.
+    /// One of the hosts has no daemon any more.
     LeftBehind,
-    /// They cannot talk to each other, or one of them stands still.
+    /// The hosts cannot talk to each other, or one of them stands still.
     Apart,
     /// A node cannot hear another at once, or could not lately, or stood still.
     OutOfTouch,
@@ -49,9 +49,9 @@ enum Rule {
     Busy,
     /// Takeover runs are off.
     RunsOff,
-    /// A script is busy with it.
+    /// A script is busy with an address.
     Script,
-    /// A holder's list does not have it: CTDB does not look there.
+    /// A holder's list does not have the address: CTDB does not look there.
     Unlisted,
     /// None: the next run will see to it.
     Nothing,
@@ -76,10 +76,10 @@ impl Rule {
 /// An address on two hosts.
 #[derive(Clone, Copy, Debug)]
 struct Double {
-    /// What allows it, and since when.
+    /// The rule that allows it, and since when.
     rule: Rule,
     since: Moment,
-    /// Since when nothing has.
+    /// Since when no rule has allowed it.
     unexcused: Moment,
 }
 

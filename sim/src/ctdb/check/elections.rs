@@ -29,22 +29,22 @@ const THERE_BEFORE: Duration = Duration::from_secs(1);
 pub(super) struct Elections {
     cluster: Rc<Cluster>,
     truth: Shared,
-    /// Since when each could lead, at the earliest and at the latest.
+    /// Since when each node could lead, at the earliest and at the latest.
     able: SortedMap<HostId, Able>,
-    /// When each last believed that an election began.
+    /// When each node last believed that an election began.
     began: SortedMap<HostId, Began>,
     /// The next leader as the last one that left has named it, and when.
     successor: Option<(HostId, Moment)>,
     looked: u64,
 }
 
-/// Since when a node could lead. One that took no part for a while counts from when it last saw
+/// Since when a node could lead. A node that took no part for a while counts from when it last saw
 /// that, which is its own business.
 #[derive(Clone, Copy, Debug)]
 struct Able {
-    /// The earliest it may say: a time of day in µs, as its daemon reckons it.
+    /// The earliest that the node may say: a time of day in µs, as its daemon reckons it.
     oldest: i64,
-    /// The latest it may say. None if the daemon was told the time anew while it took no part: it may
+    /// The latest that the node may say. None if the daemon was told the time anew while it took no part: it may
     /// have seen that for the last time before or after.
     youngest: Option<i64>,
     /// When the latter was, and what the daemon had been told of the time of day.
@@ -56,7 +56,7 @@ struct Able {
 #[derive(Clone, Copy, Debug)]
 struct Began {
     at: Moment,
-    /// It has met no other node since.
+    /// The node has met no other node since.
     met_nobody: bool,
 }
 
@@ -93,12 +93,12 @@ impl Elections {
     fn won(&mut self, world: &World<Ctdb>, winner: HostId) -> Result<(), Violation> {
         let Some(Began { at: began, met_nobody }) = self.began.remove(&winner) else { return Ok(()) };
         let Some(&Able { oldest: age, .. }) = self.able.get(&winner) else { return Ok(()) };
-        // The word of who left may come amid an election that began just then.
+        // The word of the leader that left may come amid an election that began just then.
         if self.successor.is_some_and(|(successor, at)| successor == winner && began < at + THERE_BEFORE) {
             return Ok(());
         }
         let there = Moment(began.0.saturating_sub(THERE_BEFORE.0));
-        // A node that it does not see, or did not when the votes were cast, may have been deferred
+        // A node that the winner does not see, or did not when the votes were cast, may have been deferred
         // to.
         let meets = |other: HostId| {
             counts_connected(&self.cluster, world, winner, other)
@@ -145,7 +145,7 @@ impl Checker<Ctdb> for Elections {
             News::Notice(host, Notice::RunStateReached { to: RunState::FirstRecovery }) => {
                 self.able_now(world, *host, false);
             }
-            // Until its next round it may still count the time before.
+            // Until its next round the node may still count the time before.
             News::Notice(host, Notice::FlagsChanged { pnn, from, to, .. })
                 if node(world, *host).is_some_and(|(_, own)| own == *pnn)
                     && (from.is_inactive() || to.is_inactive()) =>

@@ -38,7 +38,7 @@ pub(super) struct Detection {
     exits: SortedMap<HostId, u8>,
     /// When each pair last met.
     met: SortedMap<(HostId, HostId), Moment>,
-    /// Since when each counts silence: from the end of its `setup` event.
+    /// Since when each node counts silence: from the end of its `setup` event.
     counting: SortedMap<HostId, Moment>,
     /// Daemons that did not start because of their scripts.
     refused: SortedSet<HostId>,
@@ -156,7 +156,7 @@ impl Checker<Ctdb> for Detection {
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
         match news {
             News::Exited(host, status) => drop(self.exits.insert(*host, *status)),
-            // Its scripts would not have it start: an operator has to look after it.
+            // A daemon's scripts would not have it start: an operator has to look after it.
             News::Notice(host, Notice::StartRefused(StartRefusal::Event { .. })) => {
                 self.refused.insert(*host);
             }

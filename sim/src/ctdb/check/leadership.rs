@@ -74,7 +74,7 @@ impl Leadership {
         let unfit = !ends && !self.can_lead(world, host);
         let usurps = unfit && leads(world, host);
         let hoards = unfit && held.is_some();
-        // It is found out in a round, and one waits for all that count as connected.
+        // A node finds that out in a round, and a round waits for all nodes that count as connected.
         let idle = !self.busy.is(host) && !machine.is_electing();
         let steady = |since| {
             let truth = self.truth.borrow();
@@ -102,7 +102,7 @@ impl Leadership {
         Ok(())
     }
 
-    /// All is healed: one leader, followed by all who take part.
+    /// All is healed: one leader, followed by all nodes that take part.
     fn at_peace(&mut self, world: &World<Ctdb>) -> Result<(), Violation> {
         let hint = if self.cluster.config.leader_timeout <= WORD_EVERY {
             "; the leader's word comes once a second, and with this leader-timeout that is too late"
@@ -169,7 +169,7 @@ impl Checker<Ctdb> for Leadership {
             | Notice::TakeoverFinished { .. },
         ) = news
         {
-            // Until now it may have waited for an answer.
+            // Until now the node may have waited for an answer.
             for watched in [&mut self.usurping, &mut self.hoarding] {
                 watched.entry(*host).and_modify(|since| *since = world.now());
             }

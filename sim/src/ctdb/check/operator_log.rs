@@ -11,7 +11,7 @@ use crate::world::scripted_connection::ScriptedConnectionId;
 use crate::world::time::Moment;
 
 /// How long what an operator said may be on its way to a daemon that is slow, and have effects
-/// there: he puts takeover runs off for 20 s.
+/// there: the tool puts takeover runs off for 20 s.
 const AFTERMATH: Duration = Duration::from_secs(150);
 
 /// What operators have said.
@@ -23,7 +23,7 @@ pub(super) struct Hands {
     /// When an operator last moved addresses by hand, changed a list of them, or the runs that
     /// move them.
     addresses: Option<Moment>,
-    /// An operator took an address off a list. One that is held then is offered no more, which only
+    /// An operator took an address off a list. An address that is held then is offered no more, which only
     /// its node knows.
     pub(super) lists: bool,
 }

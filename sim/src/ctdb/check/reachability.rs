@@ -16,7 +16,7 @@ use crate::world::ids::{HostId, Net};
 use crate::world::network::Weather;
 use crate::world::time::Moment;
 
-/// One ordered pair: what the first can know of the second.
+/// One ordered pair of nodes: what the first can know of the second.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Pair {
     /// Since when not a byte of the second can reach the first, while the first's daemon runs

@@ -1,4 +1,4 @@
-//! Recoveries: a leader rests between two, and blames whom its trigger names.
+//! Recoveries: a leader rests between two, and blames the node that its trigger names.
 
 use standin_core::sorted::{SortedMap, SortedSet};
 use std::rc::Rc;
@@ -85,7 +85,7 @@ impl Checker<Ctdb> for Recoveries {
             {
                 self.resting.insert(*host, world.now());
             }
-            // An operator says that it may begin.
+            // An operator says that a recovery may begin.
             News::Notice(host, Notice::RecoveriesDisabled { .. }) => {
                 self.resting.remove(host);
             }

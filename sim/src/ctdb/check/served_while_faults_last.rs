@@ -43,14 +43,14 @@ struct Standing {
     clock_jumps: u32,
     brisk: bool,
     flags: Option<NodeFlags>,
-    /// It can vote, and is heard at once by all to whom the network is open.
+    /// The node can vote, and is heard at once by all to whom the network is open.
     talks: bool,
-    /// It goes by CTDB's rules, or by another nodes file than the cluster's: then others may have to.
+    /// The node goes by CTDB's rules, or by another nodes file than the cluster's: then others may have to.
     is_odd: bool,
     /// Nothing is delayed or lost at its port.
     calm: bool,
     scripts_fail: bool,
-    /// Interfaces on which it could serve public addresses.
+    /// Interfaces on which the node could serve public addresses.
     could_serve_on: Vec<String>,
     /// How many public addresses are in its file.
     known: usize,
@@ -120,7 +120,7 @@ struct Conditions {
     hosts: Vec<Standing>,
     /// Ways that are cut.
     cut: Vec<(HostId, HostId)>,
-    /// The node that last said who serves what.
+    /// The node that last said which node serves which address.
     leader: Option<HostId>,
 }
 

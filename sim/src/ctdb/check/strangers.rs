@@ -1,4 +1,4 @@
-//! Strangers: who is in no nodes file is shown the door, and never counts.
+//! Strangers: a host that is in no nodes file is turned away, and never counts.
 
 use standin_core::sorted::SortedMap;
 

@@ -37,7 +37,7 @@ pub(super) struct Order {
 
 #[derive(Debug)]
 struct Run {
-    /// Another leader has had one meanwhile.
+    /// Another leader has had a run meanwhile.
     disputed: bool,
     /// Nodes that its leader lost or met since: they may not have been asked.
     changed: SortedSet<HostId>,
@@ -86,7 +86,7 @@ impl Order {
     }
 
     /// Every release was answered, and every take: each address has one holder at most among
-    /// those who were asked.
+    /// the nodes that were asked.
     fn finished(&mut self, world: &World<Ctdb>, leader: HostId) -> Result<(), Violation> {
         let Some(run) = self.runs.remove(&leader).filter(|run| !run.disputed) else { return Ok(()) };
         self.hands.watch(world);

@@ -26,7 +26,7 @@ use crate::world::{News, World};
 /// How long after a split moves are put off, by a clock that may be slow.
 pub(super) const SETTLING: Duration = Duration::from_secs(5);
 
-/// An address, from whom and to whom.
+/// An address, from which node and to which.
 type Move = (IpAddr, Option<Pnn>, Option<Pnn>);
 
 /// The checker.
@@ -76,7 +76,7 @@ impl Moves {
             if self.cluster.number_of(chief, host) != Some(own) {
                 return None;
             }
-            // A leader that waits for an answer hears late who takes part again.
+            // A leader that waits for an answer hears late which node takes part again.
             if chief.flags(own).is_some_and(NodeFlags::is_inactive) != is_inactive(world, host) {
                 return None;
             }
@@ -118,7 +118,7 @@ impl Moves {
         })
     }
 
-    /// Whether all that were asked have answered at once.
+    /// Whether all nodes that were asked have answered at once.
     fn is_calm(&self, world: &World<Ctdb>, leader: HostId, since: Moment) -> bool {
         let truth = self.truth.borrow();
         let asked = |host: &HostId| *host != leader && counts_connected(&self.cluster, world, leader, *host);

@@ -58,7 +58,7 @@ struct Run {
     since: Moment,
     /// Nodes that its leader has met since, or of whose flags it cannot be sure.
     met: Vec<Pnn>,
-    /// Another leader has had one meanwhile.
+    /// Another leader has had a run meanwhile.
     disputed: bool,
 }
 
@@ -166,7 +166,7 @@ impl Checker<Ctdb> for Unfit {
                     self.dropping.insert(host, world.now());
                 }
             }
-            // Until now it may have waited for an answer, or for the end of an election.
+            // Until now the node may have waited for an answer, or for the end of an election.
             Notice::ElectionStarted | Notice::LeaderChanged { .. } | Notice::NodeDead { .. } => {
                 self.normal.entry(host).and_modify(|since| *since = world.now());
             }

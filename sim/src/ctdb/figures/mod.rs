@@ -31,11 +31,11 @@ pub enum Unit {
 /// What was measured of real ctdbd.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Real {
-    /// How often.
+    /// How often it was measured.
     pub n: u32,
     /// The least, in thousandths of the figure's unit.
     pub min: u64,
-    /// The one in the middle.
+    /// The median.
     pub median: u64,
     /// The most.
     pub max: u64,
@@ -44,18 +44,18 @@ pub struct Real {
 /// One figure of a situation.
 #[derive(Clone, Copy, Debug)]
 pub struct Figure {
-    /// What it is.
+    /// What the figure is.
     pub name: &'static str,
-    /// What it counts.
+    /// What the figure counts.
     pub unit: Unit,
     /// What real ctdbd did, if it was measured.
     pub real: Option<Real>,
-    /// Why the simulated ones lie elsewhere, if they do.
+    /// Why the simulated figures lie elsewhere, if they do.
     pub note: Option<&'static str>,
 }
 
 impl Figure {
-    /// With the reason why the simulated ones lie elsewhere.
+    /// With the reason why the simulated figures lie elsewhere.
     const fn but(self, note: &'static str) -> Self {
         Self { note: Some(note), ..self }
     }
@@ -64,7 +64,7 @@ impl Figure {
 /// Something that befalls a small cluster.
 #[derive(Debug)]
 pub struct Situation {
-    /// What befalls it.
+    /// What befalls the cluster.
     pub name: &'static str,
     /// Its figures, in the order of the script's answers.
     pub figures: &'static [Figure],
@@ -99,7 +99,7 @@ impl Situation {
         Self { figures, ..self }
     }
 
-    /// Plays it once: the seed draws when each daemon starts, when the fault happens and whom it
+    /// Plays the situation once: the seed draws when each daemon starts, when the fault happens and whom it
     /// meets. `strict` is ctdbd as it is; else its faults are mended. Answers with as many as
     /// there are [`figures`](Self::figures); nothing for what did not come about.
     ///

@@ -26,7 +26,7 @@ const LOOK: Duration = Duration::from_millis(20);
 const START_WITHIN: Duration = Duration::from_secs(1);
 /// A cluster is settled this long after all is well: no timer of its start runs any more.
 const CALM: Duration = Duration::from_secs(40);
-/// What befalls it does so within this, each moment as likely.
+/// The fault comes within this time, each moment as likely.
 const FAULT_WITHIN: Duration = Duration::from_secs(30);
 /// How long anything is waited for.
 const PATIENCE: Duration = Duration::from_secs(180);
@@ -60,7 +60,7 @@ pub(super) enum Role {
 /// The time without an answer of one address.
 #[derive(Clone, Copy, Debug, Default)]
 struct Gap {
-    /// All of it, when the address last answered.
+    /// Its total, when the address last answered.
     before: Duration,
     longest: Duration,
 }
@@ -261,7 +261,7 @@ impl Scene {
         self.world.watched().iter().filter(held).copied().collect()
     }
 
-    /// Whether each of these is on another host than this one.
+    /// Whether each of these addresses is on another host than this one.
     pub(super) fn elsewhere(&self, addresses: &[IpAddr], than: HostId) -> bool {
         let there = |address: &IpAddr| self.world.public_holders(*address).any(|holder| holder != than);
         addresses.iter().all(there)

@@ -77,7 +77,7 @@ pub(super) fn power_loss_and_return(scene: &mut Scene) -> Figures {
     Ok(figures)
 }
 
-/// When the first and the last survivor mark it dead, and what that costs clients.
+/// When the first and the last survivor mark a node dead, and what that costs clients.
 fn lose_power(scene: &mut Scene, node: HostId) -> Vec<Option<u64>> {
     scene.inject(&Fault::PowerOff(Target::One(node)));
     scene.wait(WATCHED);
@@ -130,7 +130,7 @@ fn cut(scene: &mut Scene, node: HostId) -> Fault {
     Fault::Mend(Net::Private, ways)
 }
 
-/// It is mended: when no address is hosted twice any more, and what that costs clients.
+/// The cut is mended: when no address is hosted twice any more, and what that costs clients.
 fn heal(scene: &mut Scene, mend: &Fault) -> [Option<u64>; 2] {
     let was = scene.twice() > 0;
     scene.mark();

@@ -79,7 +79,7 @@ fn one_action(words: &[Piece<'_>], hosts: u32) -> Result<Action, Problem> {
     Ok(action)
 }
 
-/// What an operator does to the node he sits at.
+/// What an operator does to the node of their own host.
 fn operator(verb: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Action, Problem> {
     if !VERBS.contains(&verb.text) {
         return Err(unknown(verb, "a verb", VERBS));

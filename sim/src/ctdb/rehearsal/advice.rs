@@ -16,9 +16,9 @@ const SOON: Duration = Duration::from_secs(2);
 pub struct Change {
     /// What to change.
     pub what: &'static str,
-    /// The kinds of trouble that it is meant for.
+    /// The kinds of trouble that the change is meant for.
     pub against: &'static [&'static str],
-    /// The cluster with it.
+    /// The cluster with the change.
     pub cluster: Cluster,
     /// How long its checks take to find that a service has stopped.
     pub noticed_after: Option<Duration>,

@@ -29,7 +29,7 @@ pub struct Cluster {
     pub setup: Setup,
     /// The hosts' own addresses, which people know them by.
     pub hosts: Vec<IpAddr>,
-    /// The addresses that it serves.
+    /// The addresses that the cluster serves.
     pub public: Vec<IpAddr>,
     /// Hosts that serve nothing.
     pub witnesses: Vec<u32>,
@@ -40,7 +40,7 @@ pub struct Cluster {
 /// How long clients of an address got no answer, the least first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Outage {
-    /// So long, until another host served it.
+    /// So long, until another host served the address.
     For(Duration),
     /// Until the fault was mended.
     UntilMended,
@@ -57,9 +57,9 @@ pub struct Seen {
     pub out: Outage,
     /// How long two hosts answered.
     pub twice: Duration,
-    /// They did until the fault was mended.
+    /// Two hosts answered until the fault was mended.
     pub twice_until_mended: bool,
-    /// How often it went to another host.
+    /// How often the address went to another host.
     pub moves: usize,
 }
 

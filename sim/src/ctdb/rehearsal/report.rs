@@ -25,7 +25,7 @@ pub struct Row {
     pub trouble: Trouble,
     /// The longest time that an address was on two hosts.
     pub twice: Duration,
-    /// One was until the fault was mended.
+    /// An address was on two hosts until the fault was mended.
     pub twice_until_mended: bool,
     /// How often an address went to another host, at most.
     pub moves: usize,
@@ -43,7 +43,7 @@ impl Row {
     }
 }
 
-/// What came of all.
+/// What came of all troubles.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
     /// In the order in which they were played.
@@ -105,7 +105,7 @@ impl Report {
         self.rows.iter().filter(|row| row.kind.single).map(|row| row.twice).max().unwrap_or_default()
     }
 
-    /// The worst of it in a sentence or two.
+    /// The worst outage and double hosting in a sentence or two.
     #[must_use]
     pub fn summary(&self, cluster: &Cluster) -> String {
         let Some(worst) = self.worst() else { return "There is no address to serve.\n".into() };

@@ -10,13 +10,13 @@ pub(super) const AT: u64 = 60;
 pub const ALL_HOSTS: u32 = 4;
 /// Above, so many of each.
 const SAMPLED: usize = 12;
-/// What only silence tells of is tried at so many moments between two heartbeats.
+/// A fault that only silence tells of is tried at so many moments between two heartbeats.
 const PHASES: u64 = 8;
 
 /// One thing, or several, that breaks.
 #[derive(Clone, Debug)]
 pub struct Trouble {
-    /// What it is an example of.
+    /// The kind that this trouble is an example of.
     pub kind: Kind,
     /// What happens, with hosts as `n2`.
     pub what: String,
@@ -24,7 +24,7 @@ pub struct Trouble {
     pub steps: String,
     /// From when on clients are watched.
     pub since: Moment,
-    /// When it is mended, if it lasts.
+    /// When the fault is mended, if it lasts.
     pub mended: Option<Moment>,
 }
 
@@ -37,7 +37,7 @@ pub struct Kind {
     pub single: bool,
 }
 
-/// What a check finds.
+/// The one kind of trouble that only a check of a service finds.
 pub const SERVICE: &str = "a service stops";
 pub(super) const POWER: &str = "a host loses power";
 pub(super) const CABLE: &str = "a cable to the clients is pulled";
@@ -53,7 +53,7 @@ struct OfOne {
     undo: &'static str,
     /// Seconds until systemd undoes it; else it lasts.
     soon: Option<u64>,
-    /// It means something to a host that serves nothing.
+    /// The fault means something to a host that serves nothing.
     to_witnesses: bool,
 }
 

@@ -1,10 +1,10 @@
 //! What a master acknowledged it has, as long as it lives and is the slot's master; and it ceases to be
 //! that only by a failover, or because an operator wanted so. Replication does not wait: what a failover
-//! or a lost life costs is a figure (`service`), and no promise.
+//! or a lost life costs is a figure (`lost_writes`), and no promise.
 //!
 //! An operator who has a master take an epoch without a vote (`SETSLOT NODE`, `BUMPEPOCH`, `TAKEOVER`) may
 //! want more than is meant: should an election elsewhere have had the same epoch, the two masters'
-//! names settle who has all of its slots. Real Redis does the same. And where two clusters were made
+//! names settle which of them has all of its slots. Real Redis does the same. And where two clusters were made
 //! one, the later epoch has the slot.
 
 use standin_core::sorted::{SortedMap, SortedSet};
@@ -48,7 +48,7 @@ impl AcknowledgedWrites {
         self.over.extend(writes.map(|(place, _)| place));
     }
 
-    /// Looks whether a host has what it acknowledged, and whose slots it lost to whom.
+    /// Looks whether a host has what it acknowledged, and which slots it lost to which node.
     fn survey(&mut self, world: &World<Gossip>, host: HostId) -> Result<(), Violation> {
         let Some(machine) = up(world, host) else { return Ok(()) };
         let operator_log = self.cluster.operator_log.borrow();

@@ -100,7 +100,7 @@ impl Convergence {
                 let what = format!("{host} and {other} both claim by epoch {}", me.epoch);
                 return Err(Violation::liveness("epochs-unique", what));
             }
-            // Its master may have forgotten it, and no operator had them meet again.
+            // A replica's master may have forgotten it, and no operator had them meet again.
             let met = !self.cluster.operator_log.borrow().unmet.contains(host);
             let master = machines[host].master().filter(|_| met && !me.is_master());
             let leads = |name: &NodeId| {

@@ -26,7 +26,7 @@ pub(super) struct ElectionWins {
     cluster: Rc<Cluster>,
     /// By cluster (its first host) and epoch: the winner, and the nodes that it took for the owners of slots.
     won: SortedMap<(u32, Epoch), (NodeId, SortedSet<NodeId>)>,
-    /// Each candidate's epoch, whom it means to replace, by which epoch that one claimed.
+    /// Each candidate's epoch, the master that it means to replace, and by which epoch that master claimed.
     stands: SortedMap<HostId, Candidacy>,
     /// By epoch and candidate: the hosts that voted for it.
     granted: SortedMap<(Epoch, NodeId), SortedSet<HostId>>,

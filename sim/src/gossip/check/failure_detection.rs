@@ -65,7 +65,7 @@ impl FailureDetection {
     /// still young.
     fn agreed_here(&mut self, world: &World<Gossip>, host: HostId, id: NodeId, said: u32) {
         self.looked += 1;
-        // It may have been told to forget the node at the same moment.
+        // The host may have been told to forget the node at the same moment.
         self.ever.insert((host, id));
         let Some((machine, now)) = daemon(world, host) else { return };
         let Some(at) = machine.table().find(&id) else { return };
@@ -202,7 +202,7 @@ impl Checker<Gossip> for FailureDetection {
             }
             Notice::Fail { id, told_by: Some(by), .. } => return self.told(world, host, *id, *by),
             Notice::FailCleared { id } => self.cleared(world, host, *id),
-            // The same packet gave it slots, or made it a master again.
+            // The same packet gave the node slots, or made it a master again.
             Notice::SlotsMoved { to: id, .. } | Notice::RoleChanged { id, .. } => {
                 if matches!(notice, Notice::SlotsMoved { .. }) {
                     self.one_owner_less(world, host);

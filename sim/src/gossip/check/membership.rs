@@ -20,7 +20,7 @@ use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
 
-/// How long gossip does not bring back who was forgotten.
+/// How long gossip does not bring back a node that was forgotten.
 const AWAY: Duration = Duration::from_secs(60);
 /// Looks at a handshake that should have ended, before it is said.
 const STRIKES: u8 = 3;

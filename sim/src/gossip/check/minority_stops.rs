@@ -31,9 +31,9 @@ pub(super) struct MinorityStops {
     backlogs: BTreeMap<(HostId, HostId), Backlog>,
     /// Since when a host hears of too few owners of slots.
     deaf: BTreeMap<HostId, Moment>,
-    /// When it is looked at again.
+    /// When each such host is looked at again.
     again: BTreeMap<HostId, Moment>,
-    /// Whose daemons take their inputs late, or not at all for now.
+    /// Hosts whose daemons take their inputs late, or not at all for now.
     late: BTreeSet<HostId>,
     /// How late, at most.
     lateness: Duration,
@@ -51,7 +51,7 @@ impl MinorityStops {
     }
 
     /// As with Redis, an answer counts from when it is read: a slow host reports late that a node is well.
-    /// One that has just caught up may have reported so of any node.
+    /// A host that has just caught up may have reported so of any node.
     fn survey_late(&mut self, world: &World<Gossip>) {
         let late = world.members().filter(|host| world.host(*host).runs() && !world.host(*host).brisk());
         let late: BTreeSet<HostId> = late.collect();
@@ -109,7 +109,7 @@ impl MinorityStops {
     fn deaf_since(&mut self, world: &World<Gossip>, host: HostId) -> Option<Moment> {
         let heard = Self::heard_of(world, host);
         let names = self.names.borrow();
-        // Whose daemon goes by another name by now speaks for that one.
+        // A host whose daemon goes by another name by now speaks for that name.
         let speaks = |name: &NodeId, from: HostId| {
             heard.contains(&from) && up(world, from).is_none_or(|machine| machine.id() == *name)
         };
@@ -157,7 +157,7 @@ impl Checker<Gossip> for MinorityStops {
                     if world.host(host).brisk() { self.survey(world, host) } else { self.forget(host) }
                 }
             }
-            // It may count other owners now.
+            // The node may count other owners now.
             News::Notice(
                 host,
                 Notice::SlotsMoved { .. }

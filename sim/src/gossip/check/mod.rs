@@ -1,7 +1,7 @@
 //! What must hold in a Redis Cluster, one family of promises a file.
 //!
 //! Elections: `votes`, `election_wins`, `config_epochs`. PFAIL and FAIL: `failure_detection`. Slots:
-//! `slot_ownership`, `slot_updates`. Who serves, and who may be known: `minority_stops`, `membership`.
+//! `slot_ownership`, `slot_updates`. Which nodes serve, and which may be known: `minority_stops`, `membership`.
 //! After the heal: `convergence`. Data: `replica_data`, `acknowledged_writes`, `slot_availability`.
 //! `observation` is how checkers look at a node, `promises` the names of all.
 
@@ -48,7 +48,7 @@ pub(super) fn all(cluster: &Rc<Cluster>) -> Vec<Box<dyn Checker<Gossip>>> {
     let names = observation::SharedNames::default();
     let (cluster, names) = (|| cluster.clone(), || names.clone());
     let mut all: Vec<Box<dyn Checker<Gossip>>> = vec![
-        // First: it learns who is who.
+        // First: it learns which host goes by which name.
         Box::new(membership::Membership::new(cluster(), names())),
         Box::new(votes::Votes::new(names())),
         Box::new(election_wins::ElectionWins::new(cluster())),

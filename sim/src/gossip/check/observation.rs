@@ -1,4 +1,4 @@
-//! How a node is looked at, and who goes by which name.
+//! How a node is looked at, and which host goes by which name.
 
 use standin_core::sorted::SortedMap;
 use std::cell::RefCell;
@@ -72,12 +72,12 @@ fn speaks(world: &World<Gossip>, host: HostId) -> bool {
     there.awake() && there.process.as_ref().is_some_and(|process| process.pace != Pace::Stopped)
 }
 
-/// Whether what the second says may reach the first.
+/// Whether what the second host says may reach the first.
 pub(super) fn hears(world: &World<Gossip>, host: HostId, from: HostId) -> bool {
     speaks(world, from) && is_way(world, host, from)
 }
 
-/// Whether what the second's kernel sends may reach the first's.
+/// Whether what the second host's kernel sends may reach the first's.
 pub(super) fn is_way(world: &World<Gossip>, host: HostId, from: HostId) -> bool {
     let wired = |host: HostId| world.host(host).kernel.answers_on(Net::Private).next().is_some();
     world.network().open(Net::Private, from, host) && wired(host) && wired(from)
@@ -93,8 +93,8 @@ pub(super) struct Suspicion {
 }
 
 impl Suspicion {
-    /// It looks so, at a host that takes its inputs one by one. Whether this is what is held now: one at
-    /// a time is.
+    /// A promise looks broken at a host. Whether the suspicion is held now: only at a host that takes its inputs
+    /// one by one, and only one at a time.
     pub(super) fn raise(&mut self, world: &World<Gossip>, host: HostId, violation: Violation) -> bool {
         let raised = self.is_plain(world, host) && self.held.is_none();
         if raised {
@@ -121,12 +121,12 @@ impl Suspicion {
         self.held.take_if(|(at, of, _)| *of == host && *at == world.now());
     }
 
-    /// When it is certain.
+    /// When the suspicion becomes certain.
     pub(super) fn due(&self) -> Option<Moment> {
         self.held.as_ref().map(|(at, ..)| Moment(at.0 + 1))
     }
 
-    /// It is.
+    /// That time has come: the violation, if one is still held.
     pub(super) fn look(&mut self) -> Result<(), Violation> {
         self.held.take().map_or(Ok(()), |(.., violation)| Err(violation))
     }

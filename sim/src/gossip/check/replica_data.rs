@@ -52,7 +52,7 @@ impl ReplicaData {
     fn took_over(&mut self, world: &World<Gossip>, host: HostId) {
         let Some(from) = self.helped.remove(&host) else { return };
         let Some((machine, master)) = world.host(host).machine().zip(up(world, from)) else { return };
-        // Its writes wait for a time only, and longer than a replica tries; but who slept knows no time.
+        // A master's writes wait for a time only, and longer than a replica tries; but a host that slept knows no time.
         let now = world.host(from).machine_time(world.now());
         if !now.is_some_and(|now| master.holds_writes(now)) || !self.was_told(host, from) {
             return;

@@ -62,7 +62,7 @@ impl SlotOwnership {
             self.looked += 1;
             let Some(at) = machine.table().find(&owner) else { continue };
             let known = machine.table().get(at).epoch;
-            // It may have stopped to claim the slot.
+            // The former owner may have stopped to claim the slot.
             let claims = owner == machine.id()
                 || all_up(world).any(|(_, other)| other.id() == owner && owns(other, slot));
             if known >= epoch && claims {

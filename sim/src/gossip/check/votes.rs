@@ -37,7 +37,7 @@ impl Votes {
             return Err(Violation::safety("one-vote-per-epoch", what));
         }
         let Some(voter) = self.names.borrow().get(&of).copied() else { return Ok(()) };
-        // Under another name now, it has nothing to hold to.
+        // A voter that has another name by now is not bound by its vote.
         let same = observation::saved_claim(world, voter).is_some_and(|(name, _)| name == of);
         let saved = observation::saved_vote(world, voter).unwrap_or_default();
         if same && saved < epoch {

@@ -29,7 +29,7 @@ const SIZES: [Size; 4] = [
     Size { nodes: 100, addresses: 2_000, ctdb_first: "~870", ctdb_loss: "1.15" },
 ];
 
-/// The least of so many is told: what disturbs a measurement only ever adds to it.
+/// The least of so many times is told: what disturbs a measurement only ever adds to it.
 const REPEATS: u32 = 5;
 
 /// What was measured of a size, in microseconds of CPU time.
@@ -69,7 +69,7 @@ fn measure(size: &Size) -> Row {
     let unassigned: Vec<_> = addresses(size.addresses).map(|address| (address, None)).collect();
     let first = problem(&all_nodes, &all_nodes, &unassigned);
     let (Plan { assignments }, first_took) = least(&first);
-    // The one in the middle loses power, and no node reports its addresses as held.
+    // The node in the middle loses power, and no node reports its addresses as held.
     let lost = Pnn(size.nodes / 2);
     let left: Vec<Pnn> = all_nodes.iter().copied().filter(|&node| node != lost).collect();
     let (_, loss_took) = least(&problem(&all_nodes, &left, &assignments));

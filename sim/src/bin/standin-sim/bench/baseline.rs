@@ -16,13 +16,13 @@ const WIRE: u64 = 60;
 const JITTER: u64 = 120;
 /// How often every node polls every other one.
 const ROUND: u64 = 1_000_000;
-/// How often it says that it lives.
+/// How often every node says that it lives.
 const TICK: u64 = 5_000_000;
 /// The node that leads, and how often it polls in a round.
 const LEADER: u32 = 0;
 const LEADERS_POLLS: u32 = 4;
 
-/// What comes to a node.
+/// A timer or a message that comes to a node.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum What {
     Round,

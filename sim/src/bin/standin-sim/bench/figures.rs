@@ -47,12 +47,12 @@ struct Samples {
 enum Mark {
     /// Its median lies between the real least and most.
     InRange,
-    /// It lies as near to them as [`NEAR`] says.
+    /// Its median lies as near to them as [`NEAR`] says.
     Near,
-    /// It does not, but the ranges overlap.
+    /// Its median lies further off, but the ranges overlap.
     Overlaps,
     Differs,
-    /// The real one was not measured.
+    /// Real ctdbd was not measured.
     Unmeasured,
 }
 
@@ -109,7 +109,7 @@ impl Samples {
         self.came.get(place).copied()
     }
 
-    /// The one in the middle, or between the two there; nothing if that never came.
+    /// The figure in the middle, or between the two there; nothing if that never came.
     fn median(&self) -> Option<u64> {
         let count = self.count();
         let low = self.at(count.checked_sub(1)? / 2)?;
@@ -170,7 +170,7 @@ fn report(paint: Paint, situations: &[Situation], seeds: u64, table: &Table) -> 
     text
 }
 
-/// In how many runs what came in others did not.
+/// For each figure that did not come about in every run, in how many it did not.
 fn nevers(situations: &[Situation], table: &Table) -> String {
     let mut text = String::new();
     for (situation, samples) in situations.iter().zip(table) {

@@ -322,7 +322,7 @@ fn spread(all: &[u64]) -> String {
     format!("{} / {} / {}", at(0), at(all.len() / 2), at(all.len().wrapping_sub(1)))
 }
 
-/// What a PONG costs the one who hears it, in nanoseconds, in a cluster of so many.
+/// What a PONG costs the node that receives it, in nanoseconds, in a cluster of so many.
 fn packet(nodes: usize) -> (usize, f64) {
     let mut world = cluster(1, nodes as u32, 0, 15, None);
     wait(&mut world, Duration::from_secs(5));
