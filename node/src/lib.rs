@@ -48,6 +48,8 @@ pub mod manual;
 #[cfg(feature = "tokio")]
 pub mod metrics;
 #[cfg(feature = "tokio")]
+mod mutex;
+#[cfg(feature = "tokio")]
 pub mod net;
 #[cfg(feature = "tokio")]
 pub mod other_programs;

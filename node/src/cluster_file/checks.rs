@@ -3,7 +3,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -16,6 +16,7 @@ use super::processes::NamedProcess;
 use super::{Check, IfDown, Test};
 use crate::jobs::files::write_json;
 use crate::jobs::scripts::{Outcome, run_command};
+use crate::mutex::lock;
 
 /// The file below [`RUN`](super::RUN) that says how the checks went.
 pub const STATES: &str = "checks.json";
@@ -247,10 +248,6 @@ pub(super) fn failure(outcome: Outcome, output: &[u8]) -> Option<String> {
     let words: Vec<&str> = line.split_whitespace().collect();
     let line: String = words.join(" ").chars().take(TOLD_MAX).map(escape).collect();
     Some(if line.is_empty() { why } else { format!("{why}: {line}") })
-}
-
-fn lock<T>(it: &Mutex<T>) -> MutexGuard<'_, T> {
-    it.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

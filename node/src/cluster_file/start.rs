@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use standin_core::ctdb::config::ClusterConfig;
 use standin_core::ctdb::files::public_addresses::PublicAddress;
@@ -23,6 +23,7 @@ use crate::ctdb::start::{Extension, Reread, StartOptions, start};
 use crate::jobs::scripts::{BuiltIn, Outcome};
 use crate::log::Form;
 use crate::metrics::Metrics;
+use crate::mutex::lock;
 use crate::net::routes::keeper::{RouteKeeper, WithAddress};
 use crate::net::routes::remove_left_over;
 use crate::startup_error::StartupError;
@@ -311,8 +312,4 @@ impl BuiltIn for Events {
     fn checks(&self) -> Vec<(String, bool)> {
         self.checks.up()
     }
-}
-
-fn lock<T>(it: &Mutex<T>) -> MutexGuard<'_, T> {
-    it.lock().unwrap_or_else(PoisonError::into_inner)
 }

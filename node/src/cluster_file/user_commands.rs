@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::sync::Mutex as Turn;
@@ -10,6 +10,7 @@ use tokio::sync::Mutex as Turn;
 use super::Commands;
 use super::checks::failure;
 use crate::jobs::scripts::run_command;
+use crate::mutex::lock;
 
 /// The turns of commands, by address: they run in the order of events. Those of the whole node have one of their own.
 #[derive(Debug, Default)]
@@ -108,8 +109,4 @@ impl UserCommands {
             drop(turn.lock().await);
         }
     }
-}
-
-fn lock<T>(it: &Mutex<T>) -> MutexGuard<'_, T> {
-    it.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io::{self, PipeWriter, Read as _, Write as _};
 use std::net::IpAddr;
 use std::os::fd::{AsFd as _, AsRawFd as _};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
@@ -18,6 +18,7 @@ use nix::sys::socket::{MsgFlags, recv};
 use super::super::netlink::{ANSWER_BYTES, Message, messages};
 use super::in_kernel::OwnRoutes;
 use super::{OWN_NUMBER, Route, Rule};
+use crate::mutex::lock;
 
 /// What could not be put on is tried again after this: an interface may be down, or a gateway not be reached yet.
 const AGAIN: Duration = Duration::from_secs(1);
@@ -150,8 +151,4 @@ fn is_news(message: &Message<'_>) -> bool {
         libc::RTM_NEWROUTE | libc::RTM_NEWRULE | libc::RTM_NEWADDR => false,
         _ => true,
     }
-}
-
-fn lock(wanted: &Mutex<Wanted>) -> MutexGuard<'_, Wanted> {
-    wanted.lock().unwrap_or_else(PoisonError::into_inner)
 }
