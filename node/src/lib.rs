@@ -71,13 +71,15 @@ pub mod syslog;
 pub mod systemd;
 #[cfg(any(feature = "tokio", madsim))]
 mod timer;
-
-/// The version of this release, with the commit it was built from.
-pub const VERSION: &str = env!("STANDIN_VERSION");
 #[cfg(feature = "tokio")]
 mod toml_options;
 #[cfg(feature = "tokio")]
 mod toml_value;
+#[cfg(feature = "tokio")]
+pub mod words;
+
+/// The version of this release, with the commit it was built from.
+pub const VERSION: &str = env!("STANDIN_VERSION");
 
 #[cfg(feature = "tokio")]
 pub use self::former_names::root::*;

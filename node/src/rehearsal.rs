@@ -1,5 +1,6 @@
 //! A cluster as the simulator knows it: the head of a scenario, from `standin.toml` or from CTDB's folder.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
@@ -8,8 +9,9 @@ use standin_core::ctdb::files::public_addresses::{PublicAddress, PublicAddresses
 use standin_core::ctdb::files::{ctdb_conf, nodes::Nodes, tunables};
 use standin_core::text::decode;
 
-use crate::cluster_file::{ClusterFile, IfDown, Profile};
+use crate::cluster_file::{Check, ClusterFile, IfDown, Profile};
 use crate::jobs::files::{read_if_there, read_now, tunables_files};
+use crate::words::joined;
 
 /// So many addresses tell what all do; with thousands a rehearsal would take hours.
 const ADDRESSES_MAX: usize = 50;
@@ -30,13 +32,11 @@ pub struct Rehearsal {
 impl Rehearsal {
     fn new(nodes: Vec<(u32, IpAddr)>, public: &[PublicAddress]) -> Self {
         let mut new = Self { head: format!("nodes {}\n", nodes.len()), nodes, ..Self::default() };
-        new.set("addresses", joined(&new.nodes.iter().map(|(_, address)| *address).collect::<Vec<_>>(), ","));
+        new.set("addresses", joined(new.nodes.iter().map(|(_, address)| address), ","));
         let some = &public[..public.len().min(ADDRESSES_MAX)];
         if some.len() < public.len() {
-            new.assumed.push(format!(
-                "the other {} addresses do as these {ADDRESSES_MAX}",
-                public.len() - some.len()
-            ));
+            let others = public.len() - some.len();
+            new.assume(format!("the other {others} addresses do as these {ADDRESSES_MAX}"));
         }
         let listed: Vec<_> = some.iter().map(|one| format!("{}/{}", one.address, one.bits)).collect();
         match &listed[..] {
@@ -47,13 +47,17 @@ impl Rehearsal {
             new.set("public-interfaces", 2);
         }
         if some.iter().any(|one| one.interfaces != some[0].interfaces) {
-            new.assumed.push("a host's cables to the clients' networks fail together".into());
+            new.assume("a host's cables to the clients' networks fail together");
         }
         new
     }
 
     fn set(&mut self, name: &str, value: impl std::fmt::Display) {
         self.head += &format!("set {name} {value}\n");
+    }
+
+    fn assume(&mut self, what: impl Into<String>) {
+        self.assumed.push(what.into());
     }
 
     /// What a cluster by `standin.toml` does.
@@ -72,39 +76,34 @@ impl Rehearsal {
         new.set("return-home-after", file.return_home_after.as_secs().min(3_600));
         match file.fence {
             Some(fence) => new.set("fence", fence.name()),
-            None => new
-                .assumed
-                .push("the hosts' kernels can drop packets when a lease ends (`standin check` says)".into()),
+            None => {
+                new.assume("the hosts' kernels can drop packets when a lease ends (`standin check` says)");
+            }
         }
         if file.checks.iter().any(|check| check.if_down == IfDown::ServeLast) {
-            new.assumed.push("an address is out while its service is, also with `serve-last`".into());
+            new.assume("an address is out while its service is, also with `serve-last`");
         }
         if !file.witnesses.is_empty() {
-            new.set("publicless", joined(&numbers(&file.witnesses), ","));
+            new.set("publicless", joined(numbers(&file.witnesses), ","));
         }
         let some = &file.addresses[..file.addresses.len().min(ADDRESSES_MAX)];
         let preferring = some.iter().filter(|one| !one.prefer.is_empty());
         let prefer: Vec<_> = preferring
-            .map(|one| format!("{}@{}", one.public.address, joined(&numbers(&one.prefer), "+")))
+            .map(|one| format!("{}@{}", one.public.address, joined(numbers(&one.prefer), "+")))
             .collect();
         if !prefer.is_empty() {
             new.set("prefer", prefer.join(","));
         }
-        let mut groups: Vec<_> = some.iter().filter_map(|one| one.group.as_ref()).collect();
-        groups.sort_unstable();
-        groups.dedup();
+        let groups: BTreeSet<_> = some.iter().filter_map(|one| one.group.as_ref()).collect();
         let members = |group: &&String| {
             let members = some.iter().filter(|one| one.group.as_ref() == Some(*group));
-            joined(&members.map(|one| one.public.address).collect::<Vec<_>>(), "+")
+            joined(members.map(|one| one.public.address), "+")
         };
         if !groups.is_empty() {
-            new.set("groups", groups.iter().map(members).collect::<Vec<_>>().join(","));
+            new.set("groups", joined(groups.iter().map(members), ","));
         }
-        let noticed = |every: u64, times: u32| Duration::from_micros(every) * times;
-        let checks = file.checks.iter();
-        new.checks = checks
-            .map(|check| (check.name.clone(), noticed(check.every.as_micros(), check.down_after)))
-            .collect();
+        let noticed = |check: &Check| Duration::from_micros(check.every.as_micros()) * check.down_after;
+        new.checks = file.checks.iter().map(|check| (check.name.clone(), noticed(check))).collect();
         new
     }
 
@@ -149,24 +148,18 @@ impl Rehearsal {
         }
         if conf.lock().is_some() {
             new.set("lock", 1);
-            new.assumed
-                .push("a host that is cut off keeps the cluster lock, one without power does not".into());
+            new.assume("a host that is cut off keeps the cluster lock, one without power does not");
         }
         let every = Duration::from_secs(tuned.get("MonitorInterval").unwrap_or_default().into());
         new.checks = vec![("monitor".to_owned(), every)];
-        new.assumed.push("every node has this host's files, and event scripts succeed".to_owned());
+        new.assume("every node has this host's files, and event scripts succeed");
         if quorum {
             new.set("quorum", 1);
         } else {
-            new.assumed
-                .push("the daemons run without `--quorum` (expected --quorum if they have it)".to_owned());
+            new.assume("the daemons run without `--quorum` (expected --quorum if they have it)");
         }
         Ok(new)
     }
-}
-
-fn joined(all: &[impl ToString], by: &str) -> String {
-    all.iter().map(ToString::to_string).collect::<Vec<_>>().join(by)
 }
 
 #[cfg(test)]

@@ -4,10 +4,12 @@ use std::borrow::Cow;
 use std::fmt::Display;
 use std::ops::{Range, RangeInclusive};
 
-use standin_core::text::{Piece, Problem, Problems, decode, nearest, parse_duration};
+use standin_core::text::{Problem, Problems, decode, nearest, parse_duration};
 use standin_core::time::Duration;
 use toml::Spanned;
 use toml::de::DeValue;
+
+use crate::words::quoted;
 
 /// A value, and how it is written.
 #[derive(Debug)]
@@ -64,16 +66,10 @@ impl<'a> Value<'a> {
         problem(text, span, what, expected).or_nearest(nearest)
     }
 
-    /// As it is written, for a sentence.
-    pub(crate) fn quoted(&self) -> String {
-        let text = self.value.as_str().unwrap_or(self.written);
-        let text = text.lines().next().unwrap_or_default();
-        Piece { text, line: 1, column: 1 }.quoted()
-    }
-
     /// The value as it is written, and what is wrong with it: `is too long`.
     pub(crate) fn wrong(&self, what: impl Display) -> InvalidValue {
-        InvalidValue::says(format!("{} {what}", self.quoted()))
+        let text = self.value.as_str().unwrap_or(self.written);
+        InvalidValue::says(format!("{} {what}", quoted(text.lines().next().unwrap_or_default())))
     }
 
     pub(crate) fn is_no(&self, kind: &str) -> InvalidValue {
@@ -97,23 +93,14 @@ impl<'a> Value<'a> {
     }
 
     pub(crate) fn yes_no(&self) -> Result<bool, InvalidValue> {
-        match self.value {
-            DeValue::Boolean(yes) => Ok(*yes),
-            DeValue::String(text) => {
-                let wrong = self.is_no("true or false");
-                let text = text.to_ascii_lowercase();
-                Err(match text.as_str() {
-                    "yes" | "true" | "on" | "1" => wrong.meant("true"),
-                    "no" | "false" | "off" | "0" => wrong.meant("false"),
-                    _ => wrong,
-                })
+        self.value.as_bool().ok_or_else(|| {
+            let wrong = self.is_no("true or false");
+            match self.value.as_str().map(str::to_ascii_lowercase).as_deref() {
+                Some("yes" | "true" | "on" | "1") => wrong.meant("true"),
+                Some("no" | "false" | "off" | "0") => wrong.meant("false"),
+                _ => wrong,
             }
-            DeValue::Integer(_)
-            | DeValue::Float(_)
-            | DeValue::Datetime(_)
-            | DeValue::Array(_)
-            | DeValue::Table(_) => Err(self.is_no("true or false")),
-        }
+        })
     }
 
     pub(crate) fn number(&self, within: RangeInclusive<u64>) -> Result<u64, InvalidValue> {
@@ -213,8 +200,8 @@ pub(crate) fn problem(
     what: impl Into<String>,
     expected: impl Into<String>,
 ) -> Problem {
-    let start = floor(text, span.start);
-    let end = floor(text, span.end).max(start);
+    let start = text.floor_char_boundary(span.start);
+    let end = text.floor_char_boundary(span.end).max(start);
     let before = &text[..start];
     let line_start = before.rfind('\n').map_or(0, |at| at + 1);
     // Between the two bytes of a line's end is behind the line.
@@ -229,8 +216,4 @@ pub(crate) fn problem(
         expected: expected.into(),
         nearest: None,
     }
-}
-
-fn floor(text: &str, at: usize) -> usize {
-    (0..=at.min(text.len())).rev().find(|&at| text.is_char_boundary(at)).unwrap_or(0)
 }

@@ -10,6 +10,7 @@ use nix::net::if_::InterfaceFlags;
 use standin_core::ctdb::files::public_addresses::PublicAddress;
 
 use super::{Address, ClusterFile};
+use crate::words::joined;
 
 /// The network of a host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -149,10 +150,10 @@ impl Role<'_> {
     /// the line of the file.
     #[must_use]
     pub fn complaints(&self, host: &Host) -> Vec<String> {
-        let all: Vec<_> = host.interfaces.keys().map(String::as_str).collect();
+        let all = joined(host.interfaces.keys(), ", ");
         let complaint = |address: &&Address| {
             let (line, names) = (address.line, address.public.interfaces.join(", "));
-            format!("{line}: there is no interface {names} here (expected one of {})", all.join(", "))
+            format!("{line}: there is no interface {names} here (expected one of {all})")
         };
         self.unplaced.iter().map(complaint).collect()
     }

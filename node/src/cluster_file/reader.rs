@@ -11,6 +11,7 @@ use super::options::{self, Parsed, Section, Spec};
 use super::{CHECKS_MAX, ClusterFile};
 use crate::jobs::files;
 use crate::toml_value::{Value, in_order, problem, text_of};
+use crate::words::{joined, quoted};
 
 /// Reads the file.
 ///
@@ -162,7 +163,7 @@ impl<'a> Reading<'a> {
         value: &Spanned<DeValue<'_>>,
     ) -> Option<&'static str> {
         let text = name.get_ref().as_ref();
-        let quoted = Piece { text, line: 1, column: 1 }.quoted();
+        let quoted = quoted(text);
         let is_section = section == Section::Top && (value.get_ref().is_table() || is_list_of_tables(value));
         let lower = text.to_ascii_lowercase().replace('_', "-");
         let (what, expected, meant) = if is_section {
@@ -180,10 +181,7 @@ impl<'a> Reading<'a> {
             let expected = match elsewhere {
                 Some(Section::Top) => "it above the first section".into(),
                 Some(section) => format!("it in the section {}", section.header()),
-                None => {
-                    let names: Vec<_> = options::of(section).map(|option| option.name).collect();
-                    format!("one of {}", names.join(", "))
-                }
+                None => format!("one of {}", joined(options::of(section).map(|option| option.name), ", ")),
             };
             let meant = nearest(&lower, options::of(section).map(|option| option.name));
             (format!("{quoted} is no option{here}"), expected, meant.filter(|_| elsewhere.is_none()))

@@ -14,6 +14,7 @@ use toml::de::{DeTable, DeValue};
 use super::options::{self, ParsedOptions, ParsedTlsOptions};
 use super::tls::{self, AUTHORITY, Auth, CERTIFICATE, Files, KEY};
 use crate::toml_value::{self, Value, in_order, problem, text_of};
+use crate::words::{joined, quoted};
 
 /// What a daemon goes by.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -155,11 +156,9 @@ fn take(
     parsed: &mut ParsedOptions,
 ) -> Result<(), Problem> {
     let Some(choice) = options::find(name.get_ref()) else {
-        let piece = standin_core::text::Piece { text: name.get_ref(), line: 1, column: 1 };
-        let what = if value.get_ref().is_table() {
-            format!("there are no sections, and no {}", piece.quoted())
-        } else {
-            format!("{} is no option", piece.quoted())
+        let what = match value.get_ref().is_table() {
+            true => format!("there are no sections, and no {}", quoted(name.get_ref())),
+            false => format!("{} is no option", quoted(name.get_ref())),
         };
         let problem = problem(text, name.span(), what, "one that `standind --gossip-template` lists");
         return Err(problem.or_nearest(options::meant(name.get_ref())));
@@ -236,20 +235,13 @@ fn agree_on_tls(
             }
         }
         (Some(_), None) => {
-            let missing: Vec<&str> =
-                named.iter().filter(|(_, path)| path.is_none()).map(|(name, _)| *name).collect();
-            wrong(
-                asked,
-                format!("there is no {}", missing.join(" and no ")),
-                "a certificate and its key beside it",
-            );
+            let missing = named.iter().filter(|(_, path)| path.is_none()).map(|(name, _)| name);
+            let what = format!("there is no {}", joined(missing, " and no "));
+            wrong(asked, what, "a certificate and its key beside it");
         }
         (Some(_), Some(files)) if files.authority.is_none() && (*cluster || *clients != Auth::No) => {
-            wrong(
-                asked,
-                format!("there is no {AUTHORITY}: no certificate could be accepted"),
-                "tls-ca-cert-file beside it",
-            );
+            let what = format!("there is no {AUTHORITY}: no certificate could be accepted");
+            wrong(asked, what, "tls-ca-cert-file beside it");
         }
         (Some(_), Some(files)) => {
             if let Err(unfit) = tls::load(&files) {

@@ -7,7 +7,7 @@ use standin_core::leases::lists::expected_instead_of;
 use standin_core::time::Duration;
 
 use super::commands::commands;
-use super::draft::{Draft, Section, addresses, duration, interfaces, list, name, quoted};
+use super::draft::{Draft, Section, duration, interfaces, list, name, quoted};
 use super::keepalived::addresses::Address;
 use super::keepalived::host::{Host, Instance};
 use super::keepalived::tracking::{Check, Test};
@@ -53,7 +53,7 @@ pub(super) fn cluster(hosts: &[Host], named: &[IpAddr], notes: &mut Notes) -> Re
             Section::new("[[address]]", first.place)
                 .required("address", address)
                 .required("interface", interfaces(&one.interfaces))
-                .optional("prefer", (!prefer.is_empty()).then(|| addresses(&prefer)))
+                .optional("prefer", (!prefer.is_empty()).then(|| list(&prefer)))
                 .optional("group", groups.get(group_of(one.instance)).map(|group| quoted(group)))
                 .optional("label", first.label.as_deref().map(quoted))
                 .optional("routes", of_instance(&one.instance.routes))

@@ -10,7 +10,7 @@ use standin_core::ctdb::files::{ctdb_conf, home_nodes, nodes::Nodes, tunables};
 use standin_core::text::decode;
 use standin_core::time::Duration;
 
-use super::draft::{Draft, Section, addresses, duration, interfaces, name, quoted};
+use super::draft::{Draft, Section, duration, interfaces, list, name, quoted};
 use super::keepalived::scripts::word;
 use super::notes::{Kind, Notes, Place, quoted as shown};
 use crate::jobs::files::{read_if_there, read_now, tunables_files};
@@ -86,7 +86,7 @@ pub(super) fn cluster(folders: &[PathBuf], notes: &mut Notes) -> Result<Draft, S
             Section::new("[[address]]", place)
                 .required("address", quoted(&format!("{}/{}", one.address, one.bits)))
                 .required("interface", interfaces(&one.interfaces))
-                .optional("prefer", home.get(&one.address).map(|node| addresses(&[*node])))
+                .optional("prefer", home.get(&one.address).map(|node| list(&[node])))
         })
         .collect();
     if returns {

@@ -8,6 +8,7 @@ use standin_core::time::Duration;
 
 use super::notes::{Kind, Notes, Place, quoted as shown};
 use crate::cluster_file;
+use crate::words::joined;
 
 /// A section, and where it comes from.
 #[derive(Debug)]
@@ -52,7 +53,7 @@ impl Draft {
     /// # Errors
     /// If it would describe no cluster: too many nodes, addresses or checks.
     pub(super) fn write(&self, notes: &mut Notes) -> Result<String, String> {
-        let top = format!("nodes = {}\n", addresses(&self.nodes));
+        let top = format!("nodes = {}\n", list(&self.nodes));
         refused(&top).map_or(Ok(()), Err)?;
         let mut text = top.clone();
         for section in &self.sections {
@@ -120,18 +121,13 @@ fn is_odd(letter: char) -> bool {
 }
 
 /// A list of texts.
-pub(super) fn list<T: AsRef<str>>(texts: &[T]) -> String {
-    let texts: Vec<_> = texts.iter().map(|text| quoted(text.as_ref())).collect();
-    format!("[{}]", texts.join(", "))
+pub(super) fn list(texts: &[impl ToString]) -> String {
+    format!("[{}]", joined(texts.iter().map(|text| quoted(&text.to_string())), ", "))
 }
 
 /// The interfaces of an address: most have one.
-pub(super) fn interfaces<T: AsRef<str>>(names: &[T]) -> String {
-    if let [name] = names { quoted(name.as_ref()) } else { list(names) }
-}
-
-pub(super) fn addresses(addresses: &[IpAddr]) -> String {
-    list(&addresses.iter().map(ToString::to_string).collect::<Vec<_>>())
+pub(super) fn interfaces(names: &[impl ToString]) -> String {
+    if let [name] = names { quoted(&name.to_string()) } else { list(names) }
 }
 
 /// A span of time, in quotes.

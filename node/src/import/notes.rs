@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::Serialize;
-use standin_core::text::Piece;
 
 /// Where something stands: which of the files that were read, and the line, from 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -141,5 +140,5 @@ pub fn report(notes: &[Note]) -> String {
 
 /// A word of a file, for a sentence.
 pub(super) fn quoted(text: &str) -> String {
-    Piece { text: text.lines().next().unwrap_or_default(), line: 1, column: 1 }.quoted()
+    crate::words::quoted(text.lines().next().unwrap_or_default())
 }

@@ -16,6 +16,7 @@ use standin_node::ctdb::fence::Fence;
 use standin_node::ctdb::settings::service_port;
 use standin_node::other_programs::{self, OtherProgram};
 use standin_node::realtime::has_capabilities;
+use standin_node::words::joined;
 
 use crate::client::Client;
 use crate::cluster::Cluster;
@@ -119,10 +120,8 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Cluster>) -> F
     }
     let role = file.role_of(&host);
     let Some(own) = role.node else {
-        let nodes: Vec<_> = file.nodes.iter().map(ToString::to_string).collect();
-        findings
-            .wrong
-            .push(format!("this host has the address of no node (expected one of {})", nodes.join(", ")));
+        let nodes = joined(&file.nodes, ", ");
+        findings.wrong.push(format!("this host has the address of no node (expected one of {nodes})"));
         return findings;
     };
     let located = |what: &String| format!("{}:{what}", path.display());
@@ -178,7 +177,7 @@ fn look_for_programs(file: &ClusterFile, host: &Host, findings: &mut Findings) -
         let here: Vec<_> = addresses.iter().filter(|address| host.addresses.contains_key(address)).collect();
         let serves = match &here[..] {
             [] => "serves no address here now".to_owned(),
-            here => format!("serves {}", here.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")),
+            here => format!("serves {}", joined(here, ", ")),
         };
         if common.is_empty() {
             findings.warnings.push(format!("{name} runs here too, and {serves}"));

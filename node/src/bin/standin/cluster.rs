@@ -7,6 +7,7 @@ use serde::Serialize;
 use standin_core::ctdb::types::{ControlFlags, NodeFlags, Pnn, RunState};
 use standin_core::ctdb::wire::{NodeReport, PublicIp, ReplyData, RequestData};
 use standin_node::cluster_file::checks::SERVES_WHAT_IS_LEFT;
+use standin_node::words::joined;
 
 use crate::client::Client;
 use crate::failure::{Failure, Outcome};
@@ -116,11 +117,9 @@ fn unhealthy_because(report: Option<&NodeReport>) -> String {
             (None, false) => format!("{UNHEALTHY}: check {check} fails"),
         };
     }
-    let links: Vec<_> = report.links_down.iter().map(ToString::to_string).collect();
-    if links.is_empty() {
-        UNHEALTHY.to_owned()
-    } else {
-        format!("{UNHEALTHY}: no link on {}", links.join(", "))
+    match report.links_down.is_empty() {
+        true => UNHEALTHY.to_owned(),
+        false => format!("{UNHEALTHY}: no link on {}", joined(&report.links_down, ", ")),
     }
 }
 
@@ -220,8 +219,8 @@ impl Cluster {
             Err(_) => named.parse() == Ok(node.number),
         };
         self.nodes.iter().find(is_meant).ok_or_else(|| {
-            let all: Vec<_> = self.nodes.iter().map(Node::name).collect();
-            Failure::usage(format!("no node is called {named}; there are {}", all.join(", ")))
+            let all = joined(self.nodes.iter().map(Node::name), ", ");
+            Failure::usage(format!("no node is called {named}; there are {all}"))
         })
     }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde_json::json;
 use standin_core::ctdb::types::{ControlFlags, Pnn};
 use standin_core::ctdb::wire::{MessageData, PublicIp, ReplyData, RequestData, Seconds, WireAddr};
+use standin_node::words::joined;
 
 use crate::client::Client;
 use crate::cluster::{Cluster, Node};
@@ -24,11 +25,8 @@ pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as
     let node = before.node(named)?;
     let address = address.to_canonical();
     let Some(held) = before.addresses.iter().find(|held| held.address == address) else {
-        let all: Vec<_> = before.addresses.iter().map(|held| held.address.to_string()).collect();
-        return Err(Failure::usage(format!(
-            "{address} is no address of this cluster; there are {}",
-            all.join(", ")
-        )));
+        let all = joined(before.addresses.iter().map(|held| held.address), ", ");
+        return Err(Failure::usage(format!("{address} is no address of this cluster; there are {all}")));
     };
     let (to, name) = (node.number, node.name());
     let mut after = None;

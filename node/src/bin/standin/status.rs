@@ -2,6 +2,7 @@
 
 use serde_json::json;
 use standin_node::cluster_file::RUN;
+use standin_node::words::joined;
 
 use crate::client::Client;
 use crate::cluster::{Cluster, Node};
@@ -61,8 +62,7 @@ pub(crate) fn nagios(client: Outcome<Client>) -> u8 {
             let ill = ill.map(|node| format!("node {}: {}", node.name(), node.problems.join("; ")));
             let mut all: Vec<String> = ill.chain(troubles).chain(cluster.risks()).collect();
             if !unserved.is_empty() {
-                let unserved: Vec<_> = unserved.iter().map(ToString::to_string).collect();
-                all.insert(0, format!("not served: {}", unserved.join(", ")));
+                all.insert(0, format!("not served: {}", joined(unserved, ", ")));
                 (2, "CRITICAL", all.join("; "))
             } else if all.is_empty() && is_well(&cluster) {
                 (0, "OK", format!("{} addresses are served", cluster.addresses.len()))

@@ -9,11 +9,12 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-use standin_core::text::{Piece, nearest};
+use standin_core::text::nearest;
 
 pub(super) use self::route::route;
 pub(super) use self::rule::rule;
 use crate::toml_value::InvalidValue;
+use crate::words::quoted;
 
 /// An address and how many bits of it count.
 type Prefix = (IpAddr, u8);
@@ -106,10 +107,6 @@ impl<'a> Words<'a> {
         }
         Ok((address, bits))
     }
-}
-
-fn quoted(text: &str) -> String {
-    Piece { text, line: 1, column: 1 }.quoted()
 }
 
 fn number<T: TryFrom<u64>>(word: &str) -> Option<T> {

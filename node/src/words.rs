@@ -1,0 +1,13 @@
+//! Parts of sentences for people: lists, and quoted words of a file.
+
+use standin_core::text::Piece;
+
+/// The items as one text, with a separator between them.
+pub fn joined(items: impl IntoIterator<Item: ToString>, separator: &str) -> String {
+    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(separator)
+}
+
+/// A word of a file in backticks, shortened if it is long.
+pub(crate) fn quoted(text: &str) -> String {
+    Piece { text, line: 1, column: 1 }.quoted()
+}
