@@ -1,6 +1,8 @@
 //! Questions to the daemon on this host, through its socket, and through it to the other nodes.
 
+use std::collections::BTreeSet;
 use std::env;
+use std::fmt::Display;
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::net::IpAddr;
 use std::os::unix::net::UnixStream;
@@ -13,6 +15,7 @@ use standin_core::ctdb::wire::{
     Asked, Body, Header, MessageData, NodeReport, PACKET_CEILING, Pdu, ReplyData, RequestData, WireAddr,
     encode_message, encode_request,
 };
+use standin_node::cluster_file::RUN;
 use standin_node::ctdb::host_state::HostState;
 use standin_node::ctdb::moves::{self, Move};
 use standin_node::ctdb::paths::installed_socket;
@@ -60,10 +63,8 @@ impl Reply {
 
 /// The sockets to try, the first that answers wins.
 pub(crate) fn sockets(given: Option<&Path>) -> Vec<PathBuf> {
-    let named = given.map(Path::to_path_buf).or_else(|| {
-        let set = env::var_os("CTDB_SOCKET").filter(|set| !set.is_empty());
-        set.map(PathBuf::from)
-    });
+    let set = env::var_os("CTDB_SOCKET").filter(|set| !set.is_empty());
+    let named = given.map(PathBuf::from).or(set.map(PathBuf::from));
     named.map_or_else(|| vec![SOCKET.into(), installed_socket()], |named| vec![named])
 }
 
@@ -76,16 +77,12 @@ impl Client {
         let mut tried = Vec::new();
         for socket in sockets(given) {
             match UnixStream::connect(&socket) {
-                Ok(stream) => {
-                    stream.set_write_timeout(Some(PATIENCE)).map_err(Failure::no_daemon)?;
-                    return Ok(Self { stream, socket, last: 0 });
-                }
+                Ok(stream) => return Self::new(stream, socket),
                 Err(error) if error.kind() == ErrorKind::PermissionDenied => {
                     // Its neighbour takes questions only.
                     let status = socket.with_file_name(STATUS_SOCKET);
                     if let Ok(stream) = UnixStream::connect(&status) {
-                        stream.set_write_timeout(Some(PATIENCE)).map_err(Failure::no_daemon)?;
-                        return Ok(Self { stream, socket: status, last: 0 });
+                        return Self::new(stream, status);
                     }
                     let socket = socket.display();
                     return Err(Failure::no_daemon(format!(
@@ -99,6 +96,16 @@ impl Client {
         Err(Failure::no_daemon(format!("no daemon answers on this host; is standind running?\n{tried}")))
     }
 
+    fn new(stream: UnixStream, socket: PathBuf) -> Outcome<Self> {
+        stream.set_write_timeout(Some(PATIENCE)).map_err(Failure::no_daemon)?;
+        Ok(Self { stream, socket, last: 0 })
+    }
+
+    /// Whether the daemon goes by `standin.toml`, and not by CTDB's files.
+    pub(crate) fn is_by_cluster_file(&self) -> bool {
+        self.socket.starts_with(RUN)
+    }
+
     /// Asks a node, or with [`Pnn::CURRENT_NODE`] the daemon here.
     ///
     /// # Errors
@@ -107,16 +114,16 @@ impl Client {
         self.ask_as(to, data, ControlFlags::empty())
     }
 
-    /// The same with flags.
-    ///
-    /// # Errors
-    /// If the daemon does not answer.
-    pub(crate) fn ask_as(&mut self, to: Pnn, data: &RequestData, flags: ControlFlags) -> Outcome<Reply> {
+    /// The addresses that a node knows, or by a flag those that it could serve now; none if it does not say.
+    pub(crate) fn public_ips(&mut self, of: Pnn, flags: ControlFlags) -> Outcome<Option<BTreeSet<IpAddr>>> {
+        let reply = self.ask_as(of, &RequestData::GetPublicIps, flags)?;
+        let ReplyData::PublicIps(list) = reply.data else { return Ok(None) };
+        Ok(Some(list.ips.iter().map(|ip| ip.address.ip()).collect()))
+    }
+
+    fn ask_as(&mut self, to: Pnn, data: &RequestData, flags: ControlFlags) -> Outcome<Reply> {
         self.question(to, data, flags, PATIENCE)?.ok_or_else(|| match to {
-            Pnn::CURRENT_NODE => {
-                let socket = self.socket.display();
-                Failure::no_daemon(format!("{socket}: the daemon does not answer, it may still be starting"))
-            }
+            Pnn::CURRENT_NODE => self.failure("the daemon does not answer, it may still be starting"),
             Pnn(node) => Failure::refused(format!("node {node} does not answer")),
         })
     }
@@ -125,15 +132,7 @@ impl Client {
     ///
     /// # Errors
     /// If the daemon here is gone.
-    pub(crate) fn state(&mut self, of: Pnn, data: &RequestData) -> Outcome<Option<Reply>> {
-        self.state_as(of, data, ControlFlags::empty())
-    }
-
-    /// The same with flags.
-    ///
-    /// # Errors
-    /// If the daemon here is gone.
-    pub(crate) fn state_as(
+    pub(crate) fn state(
         &mut self,
         of: Pnn,
         data: &RequestData,
@@ -173,10 +172,8 @@ impl Client {
     /// # Errors
     /// If the daemon does not answer.
     pub(crate) fn report(&mut self, of: Pnn) -> Outcome<Option<NodeReport>> {
-        let question = RequestData::Raw { opcode: Opcode::NODE_REPORT, data: Vec::new() };
-        let Some(reply) = self.state(of, &question)? else { return Ok(None) };
-        let ReplyData::Raw(bytes) = reply.data else { return Ok(None) };
-        Ok(NodeReport::from_bytes(&bytes).ok().filter(|_| reply.status == 0))
+        let told = self.raw(of, Opcode::NODE_REPORT, Vec::new())?;
+        Ok(told.and_then(|told| NodeReport::from_bytes(&told).ok()))
     }
 
     /// What a node's host knows; nothing if an older daemon or ctdbd runs there.
@@ -184,7 +181,7 @@ impl Client {
     /// # Errors
     /// If the daemon does not answer.
     pub(crate) fn host_state(&mut self, of: Pnn) -> Outcome<HostState> {
-        let told = self.raw(of, Opcode::HOST_STATE, Vec::new())?;
+        let told = self.raw(of, Opcode::HOST_STATE, Vec::new())?.unwrap_or_default();
         Ok(serde_json::from_slice(&told).unwrap_or_default())
     }
 
@@ -194,15 +191,14 @@ impl Client {
     /// If the daemon does not answer.
     pub(crate) fn moves_of(&mut self, address: IpAddr, on: Pnn) -> Outcome<Vec<Move>> {
         let asked = WireAddr::public(address).to_bytes();
-        Ok(moves::parse(&self.raw(on, Opcode::ADDRESS_MOVES, asked)?))
+        Ok(moves::parse(&self.raw(on, Opcode::ADDRESS_MOVES, asked)?.unwrap_or_default()))
     }
 
-    /// The answer to a control that only this daemon knows; empty if there is none.
-    fn raw(&mut self, of: Pnn, opcode: Opcode, data: Vec<u8>) -> Outcome<Vec<u8>> {
-        let reply = self.state(of, &RequestData::Raw { opcode, data })?;
-        Ok(match reply {
-            Some(Reply { status: 0, data: ReplyData::Raw(bytes), .. }) => bytes,
-            _ => Vec::new(),
+    /// The answer to a control that only this daemon knows, if there is one.
+    fn raw(&mut self, of: Pnn, opcode: Opcode, data: Vec<u8>) -> Outcome<Option<Vec<u8>>> {
+        Ok(match self.state(of, &RequestData::Raw { opcode, data }, ControlFlags::empty())? {
+            Some(Reply { status: 0, data: ReplyData::Raw(bytes), .. }) => Some(bytes),
+            _ => None,
         })
     }
 
@@ -222,8 +218,11 @@ impl Client {
     }
 
     fn write(&mut self, bytes: &[u8]) -> Outcome<()> {
-        let socket = self.socket.display();
-        self.stream.write_all(bytes).map_err(|error| Failure::no_daemon(format!("{socket}: {error}")))
+        self.stream.write_all(bytes).map_err(|error| self.failure(error))
+    }
+
+    fn failure(&self, what: impl Display) -> Failure {
+        Failure::no_daemon(format!("{}: {what}", self.socket.display()))
     }
 
     /// The next packet; none if none comes in time.
@@ -238,10 +237,7 @@ impl Client {
         match read() {
             Ok(()) => Ok(Some(frame)),
             Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => Ok(None),
-            Err(error) => {
-                let socket = self.socket.display();
-                Err(Failure::no_daemon(format!("{socket}: the daemon has hung up ({error})")))
-            }
+            Err(error) => Err(self.failure(format!("the daemon has hung up ({error})"))),
         }
     }
 }

@@ -313,18 +313,25 @@ struct Told {
 impl Told {
     /// None if it does not answer.
     fn ask(client: &mut Client, node: Pnn) -> Outcome<Option<Self>> {
-        let state = client.state(node, &RequestData::GetRunState)?;
-        let Some(ReplyData::RunState(state)) = state.map(|reply| reply.data) else { return Ok(None) };
-        let known = client.state(node, &RequestData::GetPublicIps)?;
-        let Some(ReplyData::PublicIps(known)) = known.map(|reply| reply.data) else { return Ok(None) };
-        let able = client.state_as(node, &RequestData::GetPublicIps, ControlFlags::AVAILABLE_ONLY)?;
-        let Some(ReplyData::PublicIps(able)) = able.map(|reply| reply.data) else { return Ok(None) };
-        let able = able.ips.iter().map(|ip| ip.address.ip()).collect();
-        let map = client.state(node, &RequestData::GetNodemap)?;
-        let Some(ReplyData::NodeMap(map)) = map.map(|reply| reply.data) else { return Ok(None) };
-        let Some(own) = map.nodes.iter().find(|entry| entry.pnn == node) else { return Ok(None) };
-        let (serves, addresses) = (state == RunState::Running, known.ips);
-        Ok(Some(Self { serves, flags: own.flags, report: client.report(node)?, addresses, able }))
+        let mut ask = |data, flags| Outcome::Ok(client.state(node, &data, flags)?.map(|reply| reply.data));
+        let (all, available) = (ControlFlags::empty(), ControlFlags::AVAILABLE_ONLY);
+        if let Some(ReplyData::RunState(state)) = ask(RequestData::GetRunState, all)?
+            && let Some(ReplyData::PublicIps(known)) = ask(RequestData::GetPublicIps, all)?
+            && let Some(ReplyData::PublicIps(able)) = ask(RequestData::GetPublicIps, available)?
+            && let Some(ReplyData::NodeMap(map)) = ask(RequestData::GetNodemap, all)?
+            && let Some(own) = map.nodes.iter().find(|entry| entry.pnn == node)
+        {
+            let (serves, addresses) = (state == RunState::Running, known.ips);
+            let able = able.ips.iter().map(|ip| ip.address.ip()).collect();
+            return Ok(Some(Self {
+                serves,
+                flags: own.flags,
+                report: client.report(node)?,
+                addresses,
+                able,
+            }));
+        }
+        Ok(None)
     }
 
     /// Which addresses it knows, and which of them it says it has itself: of others it may be wrong.

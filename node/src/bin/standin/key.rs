@@ -40,7 +40,7 @@ pub(crate) fn make(file: Option<&Path>, existing: Existing, as_json: bool) -> Ou
 
 /// Which nodes have the cluster's key, as the daemon here knows; none where there can be no key.
 pub(crate) fn known(client: &Client) -> Option<Peers> {
-    client.socket.starts_with(RUN).then(|| Peers::read(Path::new(RUN)).ok()).flatten()
+    client.is_by_cluster_file().then(|| Peers::read(Path::new(RUN)).ok()).flatten()
 }
 
 /// A node that is not heard for want of the key has that problem.

@@ -57,11 +57,8 @@ fn may_serve(client: &mut Client, node: &Node, address: IpAddr) -> Outcome<()> {
     if !node.is_well() {
         return Err(refused(&node.problems.join("; ")));
     }
-    let reply = client.ask_as(Pnn(node.number), &RequestData::GetPublicIps, ControlFlags::AVAILABLE_ONLY)?;
-    let ReplyData::PublicIps(list) = reply.data else {
-        return Err(refused("it does not say what it could serve"));
-    };
-    if list.ips.iter().any(|ip| ip.address.ip() == address) {
+    let able = client.public_ips(Pnn(node.number), ControlFlags::AVAILABLE_ONLY)?;
+    if able.ok_or_else(|| refused("it does not say what it could serve"))?.contains(&address) {
         return Ok(());
     }
     Err(refused("it does not have this address in its configuration, or no interface with a link for it"))

@@ -9,7 +9,6 @@ use standin_core::ctdb::ipalloc::NodeView;
 use standin_core::ctdb::plan_by_leases;
 use standin_core::ctdb::tunables::Tunables;
 use standin_core::ctdb::types::{ControlFlags, Pnn};
-use standin_core::ctdb::wire::{ReplyData, RequestData};
 use standin_node::cluster_file::last_reload::LastReload;
 use standin_node::cluster_file::{self, ClusterFile};
 
@@ -92,8 +91,9 @@ fn views(client: &mut Client, file: &ClusterFile, cluster: &Cluster) -> Outcome<
         let mut available = Vec::new();
         if node.is_well() && !file.witnesses.contains(address) {
             // It says which of those it knows it cannot serve now; new ones it can, as far as is known.
-            let all = listed(client, node.number, ControlFlags::empty())?;
-            let able = listed(client, node.number, ControlFlags::AVAILABLE_ONLY)?;
+            let mut listed =
+                |flags| client.public_ips(Pnn(node.number), flags).map(Option::unwrap_or_default);
+            let (all, able) = (listed(ControlFlags::empty())?, listed(ControlFlags::AVAILABLE_ONLY)?);
             let unable = |address: &&IpAddr| all.contains(*address) && !able.contains(*address);
             available = wanted.iter().filter(|address| !unable(address)).copied().collect();
         }
@@ -106,20 +106,10 @@ fn views(client: &mut Client, file: &ClusterFile, cluster: &Cluster) -> Outcome<
 fn moved_by_hand(file: &ClusterFile, cluster: &Cluster) -> BTreeMap<IpAddr, Pnn> {
     let number = |node: u32| {
         let node = cluster.by_number(node)?;
-        (0..)
-            .map(Pnn)
-            .zip(&file.nodes)
-            .find(|(_, address)| **address == node.address)
-            .map(|(number, _)| number)
+        file.nodes.iter().position(|address| *address == node.address).map(|place| Pnn(place as u32))
     };
     let moved = cluster.addresses.iter().filter(|held| held.moved_by_hand);
     moved.filter_map(|held| Some((held.address, number(held.node?)?))).collect()
-}
-
-fn listed(client: &mut Client, node: u32, flags: ControlFlags) -> Outcome<BTreeSet<IpAddr>> {
-    let reply = client.ask_as(Pnn(node), &RequestData::GetPublicIps, flags)?;
-    let ReplyData::PublicIps(list) = reply.data else { return Ok(BTreeSet::new()) };
-    Ok(list.ips.iter().map(|ip| ip.address.ip()).collect())
 }
 
 /// Where the addresses go by the daemon's own rules.

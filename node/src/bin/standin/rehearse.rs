@@ -67,9 +67,7 @@ pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) ->
     let cluster = match (&args.base, &args.file, &daemon) {
         (Some(folder), ..) => Rehearsal::of_folder(folder, quorum),
         (_, Some(file), _) => of_file(file),
-        (.., Some(daemon)) if daemon.socket.starts_with(cluster_file::RUN) => {
-            of_file(&daemon.socket.with_file_name(IN_FORCE))
-        }
+        (.., Some(daemon)) if daemon.is_by_cluster_file() => of_file(&daemon.socket.with_file_name(IN_FORCE)),
         (.., Some(_)) => Rehearsal::of_folder(&Paths::find(None).base, quorum),
         (.., None) => of_file(Path::new(cluster_file::PATH)),
     };

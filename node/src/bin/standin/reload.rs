@@ -29,7 +29,7 @@ pub(crate) fn reload(client: &mut Client, as_json: bool) -> Outcome {
         )
     };
     // Another daemon may have left its files.
-    let before = LastReload::read().ok().filter(|_| client.socket.starts_with(RUN)).ok_or_else(unheard)?;
+    let before = LastReload::read().ok().filter(|_| client.is_by_cluster_file()).ok_or_else(unheard)?;
     let path = &before.file;
     let file = cluster_file::read(path).map_err(|what| Failure { status: CONFIG, what })?;
     let pid = fs::read_to_string(Path::new(RUN).join("standind.pid")).unwrap_or_default();

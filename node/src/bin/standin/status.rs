@@ -1,7 +1,6 @@
 //! `standin status` and `standin addresses`.
 
 use serde_json::json;
-use standin_node::cluster_file::RUN;
 use standin_node::words::joined;
 
 use crate::client::Client;
@@ -78,7 +77,7 @@ pub(crate) fn nagios(client: Outcome<Client>) -> u8 {
 fn read(client: &mut Client) -> Outcome<Cluster> {
     let mut cluster = Cluster::read(client)?;
     // By CTDB's files each node may have addresses of its own.
-    if client.socket.starts_with(RUN) {
+    if client.is_by_cluster_file() {
         cluster.compare_files();
     }
     if let Some(keys) = key::known(client) {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use standin_core::ctdb::types::Pnn;
-use standin_node::cluster_file::{self, ClusterFile, RUN};
+use standin_node::cluster_file::{self, ClusterFile};
 use standin_node::ctdb::host_state::HostState;
 
 use crate::client::Client;
@@ -34,7 +34,7 @@ pub(crate) fn find(client: &mut Client, cluster: &Cluster) -> Outcome<Vec<String
             cluster.name_of(*node)
         ));
     }
-    let by_file = client.socket.starts_with(RUN).then(|| hosts.get(&cluster.here)).flatten();
+    let by_file = client.is_by_cluster_file().then(|| hosts.get(&cluster.here)).flatten();
     if let Some(here) = by_file.and_then(|host| host.file.as_ref()) {
         if let Ok(file) = cluster_file::read(&here.file) {
             troubles.extend(of_the_file(cluster, &file));
