@@ -68,18 +68,17 @@ pub(crate) fn check(file: Option<&Path>, no_host: bool, socket: Option<&Path>, a
     let right = wrong.is_empty();
     if as_json {
         let file = path.display().to_string();
-        table::print_json(&json!({
-            "version": 1, "file": file, "right": right, "wrong": wrong, "warnings": warnings,
+        table::print_json(json!({ "file": file, "right": right, "wrong": wrong, "warnings": warnings,
             "fence": fence, "key": key,
         }));
     } else {
         wrong.iter().for_each(table::say);
         warnings.iter().for_each(|warning| table::say(format_args!("warning: {warning}")));
-        if let Some(FenceHere { uses, why }) = fence.as_ref().filter(|_| right) {
-            let why = why.as_ref().map(|why| format!("; packets cannot be dropped: {why}"));
-            table::say(format_args!("fence: {uses}{}", why.unwrap_or_default()));
-        }
         if right {
+            if let Some(FenceHere { uses, why }) = fence {
+                let why = why.as_ref().map(|why| format!("; packets cannot be dropped: {why}"));
+                table::say(format_args!("fence: {uses}{}", why.unwrap_or_default()));
+            }
             match key {
                 Some(key) => table::say(format_args!("key: {}", key.display())),
                 None => table::say(format_args!("key: {}", key::NONE)),
@@ -135,9 +134,7 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Cluster>) -> F
         }
     }
     match running {
-        Some(cluster) => {
-            lost(file, cluster, &mut findings);
-        }
+        Some(cluster) => lost(file, cluster, &mut findings),
         None => {
             try_ports(own, &mut findings);
             if let Some(at) = file.metrics
@@ -161,9 +158,8 @@ fn look_for_links(file: &ClusterFile, host: &Host, role: &Role<'_>, findings: &m
         let mut here = interfaces.iter().filter_map(|name| host.interfaces.get(name)).peekable();
         if here.peek().is_some() && here.all(|up| !up) {
             let names = interfaces.join(", ");
-            findings
-                .warnings
-                .push(format!("{names} is down, or has no link: its addresses are not served here"));
+            let why = format!("{names} is down, or has no link: its addresses are not served here");
+            findings.warnings.push(why);
         }
     }
 }
@@ -172,14 +168,14 @@ fn look_for_links(file: &ClusterFile, host: &Host, role: &Role<'_>, findings: &m
 fn look_for_programs(file: &ClusterFile, host: &Host, findings: &mut Findings) -> BTreeSet<IpAddr> {
     let mut all = BTreeSet::new();
     for OtherProgram { name, addresses } in other_programs::running() {
-        let in_file = file.addresses.iter().map(|address| address.public.address);
-        let common: Vec<_> = in_file.filter(|address| addresses.contains(address)).collect();
+        let mut in_file = file.addresses.iter().map(|address| address.public.address);
+        let has_common = in_file.any(|address| addresses.contains(&address));
         let here: Vec<_> = addresses.iter().filter(|address| host.addresses.contains_key(address)).collect();
         let serves = match &here[..] {
             [] => "serves no address here now".to_owned(),
             here => format!("serves {}", joined(here, ", ")),
         };
-        if common.is_empty() {
+        if !has_common {
             findings.warnings.push(format!("{name} runs here too, and {serves}"));
         } else {
             findings.wrong.push(format!(

@@ -45,32 +45,21 @@ impl Node {
         let drained = up && flags.contains(NodeFlags::PERMANENTLY_DISABLED);
         let unhealthy = flags.contains(NodeFlags::UNHEALTHY);
         let left = report.and_then(|report| report.drained_for).filter(|_| drained);
-        let mut problems = Vec::new();
-        if !up {
-            problems.push("lost: it does not answer".to_owned());
-        }
-        if up && unhealthy {
-            problems.push(unhealthy_because(report));
-        }
-        if drained {
-            problems.push(
-                left.map_or_else(|| "drained".to_owned(), |left| format!("drained for {} more", span(left))),
-            );
-        }
-        if up && flags.contains(NodeFlags::STOPPED) {
-            problems.push("stopped by hand (ctdb continue ends that)".to_owned());
-        }
-        if up && flags.contains(NodeFlags::BANNED) {
-            problems.push("banned for a while after repeated errors, see its log".to_owned());
-        }
-        if report.is_some_and(|report| report.majority == Some(false)) {
-            problems.push("sees no majority".to_owned());
-        }
-        match told {
-            None if up => problems = vec![NO_ANSWER.to_owned()],
-            Some(Told { serves: false, .. }) => problems = vec![STARTING.to_owned()],
-            _ => {}
-        }
+        let for_how_long = left.map(|left| format!(" for {} more", span(left))).unwrap_or_default();
+        let (stopped, banned) = (flags.contains(NodeFlags::STOPPED), flags.contains(NodeFlags::BANNED));
+        let possible = [
+            (!up, "lost: it does not answer".to_owned()),
+            (up && unhealthy, unhealthy_because(report)),
+            (drained, format!("drained{for_how_long}")),
+            (up && stopped, "stopped by hand (ctdb continue ends that)".to_owned()),
+            (up && banned, "banned for a while after repeated errors, see its log".to_owned()),
+            (report.is_some_and(|report| report.majority == Some(false)), "sees no majority".to_owned()),
+        ];
+        let problems = match told {
+            None if up => vec![NO_ANSWER.to_owned()],
+            Some(Told { serves: false, .. }) => vec![STARTING.to_owned()],
+            _ => possible.into_iter().filter_map(|(applies, problem)| applies.then_some(problem)).collect(),
+        };
         Self {
             number: number.0,
             address,
@@ -88,6 +77,11 @@ impl Node {
     /// `2 (10.0.0.3)`.
     pub(crate) fn name(&self) -> String {
         format!("{} ({})", self.number, self.address)
+    }
+
+    /// `ok`, or its problems.
+    pub(crate) fn state(&self) -> String {
+        if self.is_well() { "ok".to_owned() } else { self.problems.join("; ") }
     }
 
     /// Whether it may have addresses.
@@ -132,6 +126,12 @@ pub(crate) fn span(seconds: u32) -> String {
     }
 }
 
+/// `192.0.2.10 and 2 more`; none without an address.
+pub(crate) fn first_and_more(addresses: &[IpAddr]) -> Option<String> {
+    let (first, more) = addresses.split_first()?;
+    Some(if more.is_empty() { first.to_string() } else { format!("{first} and {} more", more.len()) })
+}
+
 /// One address, and the node that serves it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Address {
@@ -173,10 +173,7 @@ impl Cluster {
         let majority = own.as_ref().and_then(|own| own.majority);
         let (mut nodes, mut holders, mut moved) = (Vec::new(), BTreeMap::new(), BTreeSet::new());
         let mut able: BTreeMap<IpAddr, BTreeSet<u32>> = BTreeMap::new();
-        for entry in map.nodes {
-            if entry.flags.contains(NodeFlags::DELETED) {
-                continue;
-            }
+        for entry in map.nodes.iter().filter(|entry| !entry.flags.contains(NodeFlags::DELETED)) {
             let told = match entry.flags.contains(NodeFlags::DISCONNECTED) {
                 true => None,
                 false => Told::ask(client, entry.pnn)?,
@@ -233,6 +230,19 @@ impl Cluster {
         self.nodes.iter().find(|node| node.number == number)
     }
 
+    pub(crate) fn address(&self, address: IpAddr) -> Option<&Address> {
+        self.addresses.iter().find(|held| held.address == address)
+    }
+
+    /// The node that serves an address.
+    pub(crate) fn holder(&self, address: IpAddr) -> Option<u32> {
+        self.address(address)?.node
+    }
+
+    pub(crate) fn answering(&self) -> impl Iterator<Item = &Node> {
+        self.nodes.iter().filter(|node| node.answers)
+    }
+
     /// The node behind a number, in words.
     pub(crate) fn name_of(&self, number: u32) -> String {
         self.by_number(number).map_or_else(|| number.to_string(), Node::name)
@@ -266,7 +276,7 @@ impl Cluster {
     /// What would be out if one more node were lost, a sentence each.
     pub(crate) fn risks(&self) -> Vec<String> {
         let mut risks = Vec::new();
-        let (up, all) = (self.nodes.iter().filter(|node| node.answers).count(), self.nodes.len());
+        let (up, all) = (self.answering().count(), self.nodes.len());
         if self.majority == Some(true) && all > 2 && up == all / 2 + 1 {
             risks.push(format!("{up} of {all} nodes are up: if one more is lost, no address is served"));
         }
@@ -274,18 +284,10 @@ impl Cluster {
         if self.nodes.iter().filter(|node| node.addresses > 0 || !node.up).count() < 2 {
             return risks;
         }
-        let mut alone: BTreeMap<u32, Vec<IpAddr>> = BTreeMap::new();
         for node in &self.nodes {
-            let addresses = self.only_on(node.number);
-            if !addresses.is_empty() {
-                alone.insert(node.number, addresses);
+            if let Some(addresses) = first_and_more(&self.only_on(node.number)) {
+                risks.push(format!("no other node than {} can serve {addresses} now", node.name()));
             }
-        }
-        for (node, addresses) in alone {
-            let more = addresses.len() - 1;
-            let more = if more == 0 { String::new() } else { format!(" and {more} more") };
-            let name = self.name_of(node);
-            risks.push(format!("no other node than {name} can serve {}{more} now", addresses[0]));
         }
         risks
     }

@@ -13,8 +13,8 @@ use standin_node::cluster_file::RUN;
 use standin_node::ctdb::settings::DRAINED;
 
 use crate::client::Client;
-use crate::cluster::{Cluster, span};
-use crate::failure::{Failure, OUT, Outcome, WELL};
+use crate::cluster::{Cluster, first_and_more, span};
+use crate::failure::{Failure, Outcome, WELL, well_if};
 use crate::{table, wait};
 
 /// By then addresses have moved, or there is no other node for them.
@@ -34,11 +34,9 @@ pub(crate) fn drain(
     if !node.up {
         return Err(Failure::refused(format!("node {name} is lost: it serves nothing, and cannot be told")));
     }
-    let last = before.only_on(number);
-    if let Some(address) = last.first().filter(|_| !force) {
-        let more = if last.len() == 1 { String::new() } else { format!(" and {} more", last.len() - 1) };
+    if let Some(last) = first_and_more(&before.only_on(number)).filter(|_| !force) {
         return Err(Failure::refused(format!(
-            "node {name} is not drained: no other node can serve {address}{more} now (`--force` drains it all the same)"
+            "node {name} is not drained: no other node can serve {last} now (`--force` drains it all the same)"
         )));
     }
     let question = match seconds {
@@ -64,19 +62,13 @@ pub(crate) fn drain(
         drained && now.served_by(number).next().is_none() && (!left || begin.elapsed() > PATIENCE / 6)
     })?;
     let (kept, unserved): (Vec<_>, Vec<_>) = (now.served_by(number).collect(), now.unserved());
-    let well = kept.is_empty() && unserved.is_empty();
+    let status = well_if(kept.is_empty() && unserved.is_empty());
     if as_json {
-        table::print_json(&json!({
-            "version": 1,
-            "node": number,
-            "drained": true,
-            "seconds": seconds,
-            "moved": moved,
-            "kept": kept,
-            "unserved": unserved,
-            "risks": now.risks(),
+        table::print_json(json!({
+            "node": number, "drained": true, "seconds": seconds, "moved": moved, "kept": kept,
+            "unserved": unserved, "risks": now.risks(),
         }));
-        return Ok(if well { WELL } else { OUT });
+        return Ok(status);
     }
     let until = match seconds {
         Some(seconds) => format!("for {}", span(seconds)),
@@ -84,14 +76,13 @@ pub(crate) fn drain(
     };
     table::say(format_args!("Node {name} is drained {until}."));
     for address in &moved {
-        let to = now.addresses.iter().find(|held| held.address == *address).and_then(|held| held.node);
-        match to {
+        match now.holder(*address) {
             Some(to) => table::say(format_args!("{address} is served by node {}", now.name_of(to))),
             None => table::say(format_args!("{address} is NOT SERVED: no other node can")),
         }
     }
     now.say_risks();
-    Ok(if well { WELL } else { OUT })
+    Ok(status)
 }
 
 /// Has the next start of the daemon here begin drained, if it is.
@@ -124,10 +115,9 @@ pub(crate) fn undrain(client: &mut Client, named: &str, as_json: bool) -> Outcom
     let serves: Vec<_> = now.served_by(number).collect();
     let problems = now.by_number(number).map(|node| node.problems.clone()).unwrap_or_default();
     if as_json {
-        let said = json!({
-            "version": 1, "node": number, "drained": false, "serves": serves, "problems": problems, "risks": now.risks(),
-        });
-        table::print_json(&said);
+        table::print_json(json!({
+            "node": number, "drained": false, "serves": serves, "problems": problems, "risks": now.risks(),
+        }));
     } else {
         table::say(format_args!("Node {name} may have addresses again; it serves {}.", serves.len()));
         if !problems.is_empty() {
@@ -135,11 +125,11 @@ pub(crate) fn undrain(client: &mut Client, named: &str, as_json: bool) -> Outcom
         }
         now.say_risks();
     }
-    Ok(if problems.is_empty() { WELL } else { OUT })
+    Ok(well_if(problems.is_empty()))
 }
 
 /// Has the leader look at once where addresses belong.
-pub(crate) fn reallocate(client: &mut Client, cluster: &Cluster) -> Outcome<()> {
+fn reallocate(client: &mut Client, cluster: &Cluster) -> Outcome<()> {
     let no_answer = SrvIdMessage { pnn: Pnn(cluster.here), srvid: SrvId(0) };
     client.tell(Pnn::BROADCAST_CONNECTED, &MessageData::TakeoverRun(no_answer))
 }

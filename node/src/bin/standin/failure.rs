@@ -13,6 +13,11 @@ pub(crate) const NO_DAEMON: u8 = 69;
 /// The configuration file is wrong, or this host is not as it needs it.
 pub(crate) const CONFIG: u8 = 78;
 
+/// The status of a command that has done its work.
+pub(crate) const fn well_if(is_well: bool) -> u8 {
+    if is_well { WELL } else { OUT }
+}
+
 /// What is printed, and the exit status.
 #[derive(Debug)]
 pub(crate) struct Failure {
@@ -31,6 +36,10 @@ impl Failure {
 
     pub(crate) fn usage(what: impl Display) -> Self {
         Self { status: USAGE, what: what.to_string() }
+    }
+
+    pub(crate) const fn config(what: String) -> Self {
+        Self { status: CONFIG, what }
     }
 
     pub(crate) fn no_daemon(what: impl Display) -> Self {

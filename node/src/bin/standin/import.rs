@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 use standin_node::import::{self, Imported};
 
-use crate::failure::{CONFIG, Failure, Outcome, WELL};
+use crate::failure::{Failure, Outcome, WELL};
 use crate::table;
 
 /// Writes the file, and what it leaves out to standard error.
@@ -19,13 +19,12 @@ pub(crate) fn import(
     overwrite: bool,
     as_json: bool,
 ) -> Outcome {
-    let Imported { toml, notes } =
-        import::import(files, nodes).map_err(|what| Failure { status: CONFIG, what })?;
+    let Imported { toml, notes } = import::import(files, nodes).map_err(Failure::config)?;
     if let Some(path) = output {
         write(path, &toml, overwrite)?;
     }
     if as_json {
-        table::print_json(&json!({ "version": 1, "toml": toml, "notes": notes }));
+        table::print_json(json!({ "toml": toml, "notes": notes }));
         return Ok(WELL);
     }
     if output.is_none() {

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use standin_node::cluster_file::RUN;
 use standin_node::cluster_key::key_file::{self, Existing};
 use standin_node::cluster_key::peers::{Has, Peers};
+use standin_node::words::joined;
 
 use crate::client::Client;
 use crate::cluster::{Cluster, Node};
@@ -22,7 +23,7 @@ pub(crate) fn make(file: Option<&Path>, existing: Existing, as_json: bool) -> Ou
     key_file::make(path, existing).map_err(Failure::refused)?;
     let shown = path.display();
     if as_json {
-        table::print_json(&json!({ "version": 1, "file": path }));
+        table::print_json(json!({ "file": path }));
         return Ok(WELL);
     }
     match existing {
@@ -79,7 +80,6 @@ pub(crate) fn in_words(cluster: &Cluster, keys: &Peers) -> Option<String> {
             "Key: all nodes have it. Take `accept-without-key` out of standin.toml, and run `standin reload` on each.".into()
         });
     }
-    let names: Vec<_> = lacking.iter().map(|node| node.name()).collect();
-    let (file, names) = (file.display(), names.join(", "));
+    let (file, names) = (file.display(), joined(lacking.iter().map(|node| node.name()), ", "));
     Some(format!("Key: still lacking on node {names}. Copy {file} there, and run `standin reload` there."))
 }

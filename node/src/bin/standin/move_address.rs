@@ -24,7 +24,7 @@ pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as
     let before = Cluster::read(client)?;
     let node = before.node(named)?;
     let address = address.to_canonical();
-    let Some(held) = before.addresses.iter().find(|held| held.address == address) else {
+    let Some(held) = before.address(address) else {
         let all = joined(before.addresses.iter().map(|held| held.address), ", ");
         return Err(Failure::usage(format!("{address} is no address of this cluster; there are {all}")));
     };
@@ -34,7 +34,7 @@ pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as
     if held.node != Some(to) || before.majority.is_some() {
         may_serve(client, node, address)?;
         ask_to_move(client, &before, to, address)?;
-        let arrived = |now: &Cluster| now.served_by(to).any(|held| held == address);
+        let arrived = |now: &Cluster| now.holder(address) == Some(to);
         let now = wait::until(client, Duration::from_secs(10), arrived)?;
         if !arrived(&now) {
             let why = "the node did not take it: see its log";
@@ -43,7 +43,7 @@ pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as
         after = Some(now);
     }
     if as_json {
-        table::print_json(&json!({ "version": 1, "address": address, "from": held.node, "to": to }));
+        table::print_json(json!({ "address": address, "from": held.node, "to": to }));
     } else {
         table::say(format_args!("{address} is served by node {name}."));
         after.as_ref().unwrap_or(&before).say_risks();
@@ -55,7 +55,7 @@ pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as
 fn may_serve(client: &mut Client, node: &Node, address: IpAddr) -> Outcome<()> {
     let refused = |why: &str| Failure::refused(format!("{address} cannot go to node {}: {why}", node.name()));
     if !node.is_well() {
-        return Err(refused(&node.problems.join("; ")));
+        return Err(refused(&node.state()));
     }
     let able = client.public_ips(Pnn(node.number), ControlFlags::AVAILABLE_ONLY)?;
     if able.ok_or_else(|| refused("it does not say what it could serve"))?.contains(&address) {

@@ -14,7 +14,7 @@ use standin_node::cluster_file::{self, ClusterFile};
 
 use crate::client::Client;
 use crate::cluster::Cluster;
-use crate::failure::{CONFIG, Failure, Outcome, WELL};
+use crate::failure::{Failure, Outcome, WELL};
 use crate::table;
 
 /// Nodes by their addresses: another file may number them otherwise.
@@ -22,7 +22,7 @@ type Holders = BTreeMap<IpAddr, Option<IpAddr>>;
 
 /// Compares the file with what the nodes do now. Nothing is changed.
 pub(crate) fn plan(client: &mut Client, path: &Path, as_json: bool) -> Outcome {
-    let file = cluster_file::read(path).map_err(|what| Failure { status: CONFIG, what })?;
+    let file = cluster_file::read(path).map_err(Failure::config)?;
     let cluster = Cluster::read(client)?;
     let address_of = |node: u32| cluster.by_number(node).map(|node| node.address);
     let now: Holders =
@@ -34,22 +34,18 @@ pub(crate) fn plan(client: &mut Client, path: &Path, as_json: bool) -> Outcome {
     let running: Vec<_> = cluster.nodes.iter().map(|node| node.address).collect();
     let added: Vec<_> = file.nodes.iter().filter(|node| !running.contains(node)).collect();
     let removed: Vec<_> = running.iter().filter(|node| !file.nodes.contains(node)).collect();
-    let restart = LastReload::read().map_or_else(|_| Vec::new(), |last| last.needs_restart(&file));
-    let restart = restart.into_iter().next();
+    let restart = LastReload::read().ok().and_then(|last| last.needs_restart(&file).into_iter().next());
     let held = |holders: &Holders, address: &IpAddr| holders.get(address).copied().flatten();
     if as_json {
         let one = |address: &IpAddr| {
-            let is_new = !now.contains_key(address);
-            let is_removed = !then.contains_key(address);
             json!({
                 "address": address, "from": held(&now, address), "to": held(&then, address),
-                "new": is_new, "removed": is_removed,
+                "new": !now.contains_key(address), "removed": !then.contains_key(address),
             })
         };
         let moves: Vec<_> = moves.iter().map(one).collect();
-        table::print_json(&json!({
-            "version": 1, "nodes_added": added, "nodes_removed": removed, "moves": moves,
-            "needs_restart": restart,
+        table::print_json(json!({
+            "nodes_added": added, "nodes_removed": removed, "moves": moves, "needs_restart": restart,
         }));
         return Ok(WELL);
     }
@@ -72,8 +68,7 @@ pub(crate) fn plan(client: &mut Client, path: &Path, as_json: bool) -> Outcome {
     let row = |address: &IpAddr| {
         [address.to_string(), name(&now, address, "(new)"), name(&then, address, "(removed)")]
     };
-    let rows: Vec<_> = moves.iter().map(row).collect();
-    table::print(["ADDRESS", "NOW ON NODE", "THEN ON NODE"], &rows);
+    table::print(["ADDRESS", "NOW ON NODE", "THEN ON NODE"], moves.iter().map(row));
     Ok(WELL)
 }
 
@@ -86,7 +81,7 @@ fn views(client: &mut Client, file: &ClusterFile, cluster: &Cluster) -> Outcome<
             views.push(NodeView::default());
             continue;
         };
-        let has = |address: &IpAddr| cluster.served_by(node.number).any(|held| held == *address);
+        let has = |address: &IpAddr| cluster.holder(*address) == Some(node.number);
         let known = wanted.iter().map(|address| (*address, has(address).then_some(number))).collect();
         let mut available = Vec::new();
         if node.is_well() && !file.witnesses.contains(address) {

@@ -15,10 +15,11 @@ use standin_node::cluster_file;
 use standin_node::cluster_file::last_reload::IN_FORCE;
 use standin_node::ctdb::paths::Paths;
 use standin_node::rehearsal::Rehearsal;
+use standin_node::words::joined;
 
 use crate::client::Client;
 use crate::cluster::Cluster;
-use crate::failure::{CONFIG, Failure, OUT, Outcome};
+use crate::failure::{Failure, OUT, Outcome};
 
 /// What to rehearse.
 #[derive(Debug, clap::Args)]
@@ -59,7 +60,6 @@ const AT: u64 = 60;
 
 /// Writes the scenario and has the simulator play it.
 pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) -> Outcome {
-    let refuse = |what| Failure { status: CONFIG, what };
     let mut daemon = args.live.then(|| Client::open(socket)).transpose()?;
     let now = daemon.as_mut().map(Cluster::read).transpose()?;
     let quorum = args.quorum || now.as_ref().is_some_and(|now| now.majority.is_some());
@@ -71,7 +71,7 @@ pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) ->
         (.., Some(_)) => Rehearsal::of_folder(&Paths::find(None).base, quorum),
         (.., None) => of_file(Path::new(cluster_file::PATH)),
     };
-    let mut cluster = cluster.map_err(refuse)?;
+    let mut cluster = cluster.map_err(Failure::config)?;
     if let Some(now) = &now {
         as_it_is(&mut cluster, now);
     }
@@ -107,7 +107,7 @@ fn as_it_is(rehearsal: &mut Rehearsal, now: &Cluster) {
         for step in steps {
             let _ = writeln!(rehearsal.head, "at 10s {}", step.replace('#', &host.to_string()));
         }
-        rehearsal.assumed.push(format!("node {} stays as it is ({})", node.name(), node.problems.join("; ")));
+        rehearsal.assumed.push(format!("node {} stays as it is ({})", node.name(), node.state()));
     }
 }
 
@@ -119,9 +119,8 @@ fn question(args: &Rehearse, cluster: &Rehearsal) -> Outcome<String> {
             Err(_) => cluster.nodes.iter().position(|(number, _)| named.parse() == Ok(*number)),
         };
         host.ok_or_else(|| {
-            let all: Vec<_> =
-                cluster.nodes.iter().map(|(number, address)| format!("{number} ({address})")).collect();
-            Failure::usage(format!("no node is called {named}; there are {}", all.join(", ")))
+            let all = cluster.nodes.iter().map(|(number, address)| format!("{number} ({address})"));
+            Failure::usage(format!("no node is called {named}; there are {}", joined(all, ", ")))
         })
     };
     let mut steps: Vec<(Duration, String)> = Vec::new();
@@ -140,9 +139,8 @@ fn question(args: &Rehearse, cluster: &Rehearsal) -> Outcome<String> {
     for pair in args.stop_service.chunks_exact(2) {
         let (check, node) = (&pair[0], node(&pair[1])?);
         let Some((_, noticed)) = cluster.checks.iter().find(|(name, _)| name == check) else {
-            let all: Vec<_> = cluster.checks.iter().map(|(name, _)| name.as_str()).collect();
-            let all =
-                if all.is_empty() { "there is none".into() } else { format!("there are {}", all.join(", ")) };
+            let all = joined(cluster.checks.iter().map(|(name, _)| name), ", ");
+            let all = if all.is_empty() { "there is none".into() } else { format!("there are {all}") };
             return Err(Failure::usage(format!("no check is called {check}; {all}")));
         };
         // Clients wait from when it stops on.
@@ -164,11 +162,8 @@ fn simulate(scenario: &str, options: &[OsString]) -> Outcome {
     let mut command = Command::new(&program);
     let started = command.arg("rehearse").arg("-").args(options).stdin(Stdio::piped()).spawn();
     let mut simulator = started.map_err(|error| {
-        let where_from = if error.kind() == ErrorKind::NotFound {
-            " (expected it beside this program, or in the PATH)"
-        } else {
-            ""
-        };
+        let is_missing = error.kind() == ErrorKind::NotFound;
+        let where_from = if is_missing { " (expected it beside this program, or in the PATH)" } else { "" };
         Failure::refused(format!("{}: {error}{where_from}", program.display()))
     })?;
     if let Some(mut input) = simulator.stdin.take() {

@@ -14,7 +14,7 @@ use standin_node::cluster_file::{self, RUN};
 
 use crate::client::Client;
 use crate::cluster::Cluster;
-use crate::failure::{CONFIG, Failure, OUT, Outcome, WELL};
+use crate::failure::{CONFIG, Failure, Outcome, well_if};
 use crate::{table, wait};
 
 /// How long the daemon may take to read it.
@@ -31,7 +31,7 @@ pub(crate) fn reload(client: &mut Client, as_json: bool) -> Outcome {
     // Another daemon may have left its files.
     let before = LastReload::read().ok().filter(|_| client.is_by_cluster_file()).ok_or_else(unheard)?;
     let path = &before.file;
-    let file = cluster_file::read(path).map_err(|what| Failure { status: CONFIG, what })?;
+    let file = cluster_file::read(path).map_err(Failure::config)?;
     let pid = fs::read_to_string(Path::new(RUN).join("standind.pid")).unwrap_or_default();
     let pid = pid.trim().parse().map_err(|_| unheard())?;
     kill(Pid::from_raw(pid), Signal::SIGHUP).map_err(|errno| Failure::no_daemon(errno.desc()))?;
@@ -51,9 +51,9 @@ pub(crate) fn reload(client: &mut Client, as_json: bool) -> Outcome {
         same(&wait::until(client, AGREED, same)?)
     };
     if as_json {
-        table::print_json(&json!({
-            "version": 1, "wrong": wrong, "needs_restart": needs_restart, "nodes_in_force": agreed,
-        }));
+        table::print_json(
+            json!({ "wrong": wrong, "needs_restart": needs_restart, "nodes_in_force": agreed }),
+        );
     } else if wrong.is_empty() {
         table::say(format_args!("The daemon goes by {}.", path.display()));
         needs_restart.iter().for_each(|what| table::say(format_args!("But {what}.")));
@@ -68,9 +68,5 @@ pub(crate) fn reload(client: &mut Client, as_json: bool) -> Outcome {
         wrong.iter().for_each(table::say);
         table::say("The daemon goes on as before.");
     }
-    Ok(match (wrong.is_empty(), needs_restart.is_empty()) {
-        (false, _) => CONFIG,
-        (true, false) => OUT,
-        (true, true) => WELL,
-    })
+    Ok(if wrong.is_empty() { well_if(needs_restart.is_empty()) } else { CONFIG })
 }

@@ -4,26 +4,23 @@ use serde_json::json;
 use standin_node::words::joined;
 
 use crate::client::Client;
-use crate::cluster::{Cluster, Node};
-use crate::failure::{OUT, Outcome, WELL};
+use crate::cluster::{Address, Cluster, Node};
+use crate::failure::{Outcome, well_if};
 use crate::{key, table, troubles};
 
 /// What everybody asks first: who is there, who serves what, and what is out.
 pub(crate) fn status(client: &mut Client, as_json: bool) -> Outcome {
-    let cluster = read(client)?;
+    let (cluster, troubles) = read(client)?;
     let keys = key::known(client);
-    let troubles = troubles::find(client, &cluster)?;
-    let (unserved, well, risks) =
-        (cluster.unserved(), is_well(&cluster) && troubles.is_empty(), cluster.risks());
+    let (well, risks) = (is_well(&cluster) && troubles.is_empty(), cluster.risks());
     if as_json {
-        table::print_json(&json!({
-            "version": 1,
+        table::print_json(json!({
             "well": well,
             "this_node": cluster.here,
             "majority": cluster.majority,
             "nodes": cluster.nodes,
             "addresses": cluster.addresses,
-            "unserved": unserved,
+            "unserved": cluster.unserved(),
             "troubles": troubles,
             "risks": risks,
             "key": key::to_json(&cluster, keys.as_ref()),
@@ -43,22 +40,17 @@ pub(crate) fn status(client: &mut Client, as_json: bool) -> Outcome {
             (false, _) => "Something is out, see above.",
         });
     }
-    Ok(if well { WELL } else { OUT })
+    Ok(well_if(well))
 }
 
 /// One line and the exit status that monitoring systems know from Nagios' plugins.
 pub(crate) fn nagios(client: Outcome<Client>) -> u8 {
-    let look = |mut client: Client| {
-        let cluster = read(&mut client)?;
-        let troubles = troubles::find(&mut client, &cluster)?;
-        Ok((cluster, troubles))
-    };
-    let (status, word, what) = match client.and_then(look) {
+    let (status, word, what) = match client.and_then(|mut client| read(&mut client)) {
         Err(failure) => (3, "UNKNOWN", failure.what),
         Ok((cluster, troubles)) => {
             let unserved = cluster.unserved();
             let ill = cluster.nodes.iter().filter(|node| !node.is_well());
-            let ill = ill.map(|node| format!("node {}: {}", node.name(), node.problems.join("; ")));
+            let ill = ill.map(|node| format!("node {}: {}", node.name(), node.state()));
             let mut all: Vec<String> = ill.chain(troubles).chain(cluster.risks()).collect();
             if !unserved.is_empty() {
                 all.insert(0, format!("not served: {}", joined(unserved, ", ")));
@@ -74,7 +66,8 @@ pub(crate) fn nagios(client: Outcome<Client>) -> u8 {
     status
 }
 
-fn read(client: &mut Client) -> Outcome<Cluster> {
+/// The cluster, and its troubles.
+fn read(client: &mut Client) -> Outcome<(Cluster, Vec<String>)> {
     let mut cluster = Cluster::read(client)?;
     // By CTDB's files each node may have addresses of its own.
     if client.is_by_cluster_file() {
@@ -83,7 +76,8 @@ fn read(client: &mut Client) -> Outcome<Cluster> {
     if let Some(keys) = key::known(client) {
         key::explain_lost(&mut cluster, &keys);
     }
-    Ok(cluster)
+    let troubles = troubles::find(client, &cluster)?;
+    Ok((cluster, troubles))
 }
 
 fn is_well(cluster: &Cluster) -> bool {
@@ -96,28 +90,21 @@ fn is_well(cluster: &Cluster) -> bool {
 pub(crate) fn addresses(client: &mut Client, as_json: bool) -> Outcome {
     let cluster = Cluster::read(client)?;
     if as_json {
-        table::print_json(&json!({ "version": 1, "addresses": cluster.addresses }));
+        table::print_json(json!({ "addresses": cluster.addresses }));
     } else {
         print_addresses(&cluster);
     }
-    Ok(if cluster.unserved().is_empty() { WELL } else { OUT })
+    Ok(well_if(cluster.unserved().is_empty()))
 }
 
 fn print_nodes(cluster: &Cluster) {
     let row = |node: &Node| {
-        let state = if node.is_well() { "ok".to_owned() } else { node.problems.join("; ") };
         let served = cluster.served_by(node.number).count().to_string();
-        let mut notes = Vec::new();
-        if node.leads {
-            notes.push("leads");
-        }
-        if node.number == cluster.here {
-            notes.push("this host");
-        }
-        [node.number.to_string(), node.address.to_string(), served, state, notes.join(", ")]
+        let notes = [node.leads.then_some("leads"), (node.number == cluster.here).then_some("this host")];
+        let notes = joined(notes.into_iter().flatten(), ", ");
+        [node.number.to_string(), node.address.to_string(), served, node.state(), notes]
     };
-    let rows: Vec<_> = cluster.nodes.iter().map(row).collect();
-    table::print(["NODE", "ADDRESS", "SERVES", "STATE", ""], &rows);
+    table::print(["NODE", "ADDRESS", "SERVES", "STATE", ""], cluster.nodes.iter().map(row));
 }
 
 fn print_addresses(cluster: &Cluster) {
@@ -126,24 +113,19 @@ fn print_addresses(cluster: &Cluster) {
     }
     let by = |node: Option<u32>| node.map_or_else(|| "NOT SERVED".to_owned(), |node| cluster.name_of(node));
     let note = |by_hand: bool| if by_hand { "moved there by hand" } else { "" };
-    let rows: Vec<_> = cluster
-        .addresses
-        .iter()
-        .map(|held| [held.address.to_string(), by(held.node), note(held.moved_by_hand).to_owned()])
-        .collect();
-    table::print(["ADDRESS", "SERVED BY NODE", ""], &rows);
+    let row = |held: &Address| [held.address.to_string(), by(held.node), note(held.moved_by_hand).to_owned()];
+    table::print(["ADDRESS", "SERVED BY NODE", ""], cluster.addresses.iter().map(row));
 }
 
 fn majority_in_words(cluster: &Cluster) -> String {
-    let (up, all) = (cluster.nodes.iter().filter(|node| node.answers).count(), cluster.nodes.len());
-    if cluster.majority == Some(true) && all == 2 {
-        let rule = match up {
-            2 => "neither is a majority, so while they cannot reach each other both serve all addresses",
-            _ => "this one serves all addresses; if the other is only cut off, it does so too",
-        };
-        return format!("{up} of 2 nodes are up: {rule}.");
-    }
+    let (up, all) = (cluster.answering().count(), cluster.nodes.len());
     let rule = match cluster.majority {
+        Some(true) if (up, all) == (2, 2) => {
+            "neither is a majority, so while they cannot reach each other both serve all addresses"
+        }
+        Some(true) if all == 2 => {
+            "this one serves all addresses; if the other is only cut off, it does so too"
+        }
         Some(true) => "a majority",
         Some(false) => "no majority, so this node serves no address",
         None => "addresses are served without asking for a majority (CTDB's rules)",

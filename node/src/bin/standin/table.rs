@@ -2,24 +2,23 @@
 
 use std::fmt::Display;
 use std::io::{self, Write as _};
+use std::iter::once;
 use std::process::exit;
 
 /// Rows of words below their titles, as wide as they have to be.
-pub(crate) fn print<const N: usize>(titles: [&str; N], rows: &[[String; N]]) {
-    let mut widths = titles.map(|title| title.chars().count());
-    for row in rows {
-        for (width, cell) in widths.iter_mut().zip(row) {
-            *width = (*width).max(cell.chars().count());
-        }
-    }
-    for row in [titles.map(str::to_owned)].iter().chain(rows) {
+pub(crate) fn print<const N: usize>(titles: [&str; N], rows: impl Iterator<Item = [String; N]>) {
+    let rows: Vec<_> = once(titles.map(str::to_owned)).chain(rows).collect();
+    let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
+    let widths: [usize; N] = std::array::from_fn(width);
+    for row in &rows {
         let cells: Vec<_> = row.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}")).collect();
         say(cells.join("  ").trim_end());
     }
 }
 
-/// One JSON object on a line of its own.
-pub(crate) fn print_json(object: &serde_json::Value) {
+/// One JSON object on a line of its own, with the version of its form.
+pub(crate) fn print_json(mut object: serde_json::Value) {
+    object["version"] = 1.into();
     say(object);
 }
 

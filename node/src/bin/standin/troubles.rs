@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use standin_core::ctdb::types::Pnn;
+use standin_node::cluster_file::last_reload::LastReload;
 use standin_node::cluster_file::{self, ClusterFile};
 use standin_node::ctdb::host_state::HostState;
 
@@ -14,7 +15,7 @@ use crate::failure::Outcome;
 pub(crate) fn find(client: &mut Client, cluster: &Cluster) -> Outcome<Vec<String>> {
     let mut hosts = BTreeMap::new();
     let mut troubles = Vec::new();
-    for node in cluster.nodes.iter().filter(|node| node.answers) {
+    for node in cluster.answering() {
         for other in client.report(Pnn(node.number))?.into_iter().flat_map(|report| report.unheard) {
             troubles.push(format!(
                 "heartbeats of node {} do not arrive at node {}: open UDP port 4379 between them",
@@ -39,8 +40,7 @@ pub(crate) fn find(client: &mut Client, cluster: &Cluster) -> Outcome<Vec<String
         if let Ok(file) = cluster_file::read(&here.file) {
             troubles.extend(of_the_file(cluster, &file));
         }
-        troubles
-            .extend(hosts.iter().filter_map(|(node, host)| differs(cluster, (*node, host), &here.sections)));
+        troubles.extend(hosts.iter().filter_map(|(node, host)| differs(cluster, *node, host, here)));
     }
     Ok(troubles)
 }
@@ -54,8 +54,7 @@ fn of_the_file(cluster: &Cluster, file: &ClusterFile) -> Vec<String> {
     }
     let mut groups: BTreeMap<&str, BTreeSet<u32>> = BTreeMap::new();
     for address in &file.addresses {
-        let held = cluster.addresses.iter().find(|held| held.address == address.public.address);
-        if let (Some(group), Some(node)) = (&address.group, held.and_then(|held| held.node)) {
+        if let (Some(group), Some(node)) = (&address.group, cluster.holder(address.public.address)) {
             groups.entry(group).or_default().insert(node);
         }
     }
@@ -70,12 +69,8 @@ fn of_the_file(cluster: &Cluster, file: &ClusterFile) -> Vec<String> {
 }
 
 /// Whether a node goes by another file than the one here.
-fn differs(
-    cluster: &Cluster,
-    (node, host): (u32, &HostState),
-    here: &BTreeMap<String, String>,
-) -> Option<String> {
-    let there = &host.file.as_ref()?.sections;
+fn differs(cluster: &Cluster, node: u32, host: &HostState, here: &LastReload) -> Option<String> {
+    let (here, there) = (&here.sections, &host.file.as_ref()?.sections);
     let names: BTreeSet<&String> = here.keys().chain(there.keys()).collect();
     let other: Vec<_> =
         names.into_iter().filter(|name| here.get(*name) != there.get(*name)).cloned().collect();

@@ -30,10 +30,7 @@ pub(crate) fn watch(mut client: Client, as_json: bool) -> Outcome {
     loop {
         sleep(PERIOD);
         let was_there = connection.is_some();
-        let read = match connection.take() {
-            Some(client) => Ok(client),
-            None => Client::open(Some(&socket)),
-        };
+        let read = connection.take().map_or_else(|| Client::open(Some(&socket)), Ok);
         let read = read.and_then(|mut client| Cluster::read(&mut client).map(|now| (client, now)));
         let known = read.ok().filter(|(_, now)| was_there || !now.is_starting());
         let Some((client, now)) = known else {
@@ -54,9 +51,8 @@ pub(crate) fn watch(mut client: Client, as_json: bool) -> Outcome {
 fn tell(as_json: bool, Change(mut object, line): Change) {
     let time = timestamp();
     if as_json {
-        object["version"] = json!(1);
         object["time"] = json!(time);
-        table::print_json(&object);
+        table::print_json(object);
     } else {
         table::say(format_args!("{}  {line}", table::moment(&time)));
     }
@@ -75,15 +71,11 @@ fn changes(before: &Cluster, now: &Cluster) -> Vec<Change> {
     }
     for node in &now.nodes {
         let was = before.by_number(node.number);
-        let state = |node: &Node| if node.is_well() { "ok".to_owned() } else { node.problems.join("; ") };
         // What is left of a drain is no news.
-        let same = |was: &Node| {
-            let kinds = |node: &Node| (node.up, node.healthy, node.drained, node.problems.len());
-            kinds(was) == kinds(node)
-        };
-        if !was.is_some_and(same) {
+        let kinds = |node: &Node| (node.up, node.healthy, node.drained, node.problems.len());
+        if was.map(kinds) != Some(kinds(node)) {
             let object = json!({ "kind": "node", "node": node.number, "problems": node.problems });
-            changes.push(Change(object, format!("node {}: {}", node.name(), state(node))));
+            changes.push(Change(object, format!("node {}: {}", node.name(), node.state())));
         }
         if node.leads && !was.is_some_and(|was| was.leads) {
             let object = json!({ "kind": "leader", "node": node.number });
@@ -91,7 +83,7 @@ fn changes(before: &Cluster, now: &Cluster) -> Vec<Change> {
         }
     }
     for held in &now.addresses {
-        let was = before.addresses.iter().find(|was| was.address == held.address).and_then(|was| was.node);
+        let was = before.holder(held.address);
         if was == held.node {
             continue;
         }

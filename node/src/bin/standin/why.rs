@@ -10,7 +10,7 @@ use standin_node::ctdb::moves::{self, Move};
 
 use crate::client::{Client, sockets};
 use crate::cluster::Cluster;
-use crate::failure::{Failure, OUT, Outcome, WELL};
+use crate::failure::{Failure, Outcome, well_if};
 use crate::table;
 
 /// Moves that are shown.
@@ -31,7 +31,7 @@ pub(crate) fn why(address: IpAddr, socket: Option<&Path>, as_json: bool) -> Outc
     let mut all: Vec<_> = all.into_iter().filter(|one| one.address == address).collect();
     theirs.into_iter().for_each(|one| complete(&mut all, one));
     let moves = all.split_off(all.len().saturating_sub(SHOWN));
-    let now = cluster.as_ref().and_then(|now| now.addresses.iter().find(|held| held.address == address));
+    let now = cluster.as_ref().and_then(|now| now.address(address));
     if now.is_none() && moves.is_empty() {
         return Err(Failure::refused(match cluster {
             Some(_) => format!("{address} is no address of this cluster"),
@@ -40,7 +40,7 @@ pub(crate) fn why(address: IpAddr, socket: Option<&Path>, as_json: bool) -> Outc
     }
     let node = now.and_then(|now| now.node);
     if as_json {
-        table::print_json(&json!({ "version": 1, "address": address, "node": node, "moves": moves }));
+        table::print_json(json!({ "address": address, "node": node, "moves": moves }));
     } else {
         if cluster.is_some() && now.is_none() {
             table::say(format_args!("{address} is no address of this cluster any more."));
@@ -50,14 +50,14 @@ pub(crate) fn why(address: IpAddr, socket: Option<&Path>, as_json: bool) -> Outc
             table::say("There is no record of moves on this host: ctdbd keeps none.");
         }
     }
-    Ok(if now.is_some() && node.is_none() { OUT } else { WELL })
+    Ok(well_if(now.is_none() || node.is_some()))
 }
 
 /// What the other nodes have written down of their own part: a node knows best why it gave an address up, and it alone
 /// knows of a repair.
 fn told_by_others(client: &mut Client, cluster: &Cluster, address: IpAddr) -> Vec<Move> {
     let mut told = Vec::new();
-    for node in cluster.nodes.iter().filter(|node| node.answers && node.number != cluster.here) {
+    for node in cluster.answering().filter(|node| node.number != cluster.here) {
         let moves = client.moves_of(address, Pnn(node.number)).unwrap_or_default();
         told.extend(moves.into_iter().filter(|one| one.from == Some(node.number)));
     }
@@ -105,6 +105,5 @@ fn print(address: IpAddr, cluster: Option<&Cluster>, node: Option<u32>, moves: &
     }
     table::say("");
     let row = |one: &Move| [table::moment(&one.time), name(one.from), name(one.to), one.why.clone()];
-    let rows: Vec<_> = moves.iter().map(row).collect();
-    table::print(["TIME (UTC)", "FROM NODE", "TO NODE", "WHY"], &rows);
+    table::print(["TIME (UTC)", "FROM NODE", "TO NODE", "WHY"], moves.iter().map(row));
 }
