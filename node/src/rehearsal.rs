@@ -10,7 +10,7 @@ use standin_core::ctdb::files::{ctdb_conf, nodes::Nodes, tunables};
 use standin_core::text::decode;
 
 use crate::cluster_file::{Check, ClusterFile, IfDown, Profile};
-use crate::jobs::files::{read_if_there, read_now, tunables_files};
+use crate::jobs::files::{parsed, parsed_if_there, read_if_there, tunables_files};
 use crate::words::joined;
 
 /// So many addresses tell what all do; with thousands a rehearsal would take hours.
@@ -112,28 +112,14 @@ impl Rehearsal {
     /// # Errors
     /// What is wrong with a file.
     pub fn of_folder(folder: &Path, quorum: bool) -> Result<Self, String> {
-        let path = folder.join("ctdb.conf");
-        let shown = path.display().to_string();
-        let bytes = read_if_there(&path).map_err(|error| format!("{shown}: {error}"))?.unwrap_or_default();
-        let conf = ctdb_conf::read(&bytes).into_conf().map_err(|problems| problems.render(&shown, &bytes))?;
+        let conf = parsed_if_there(&folder.join("ctdb.conf"), |bytes| ctdb_conf::read(bytes).into_conf())?;
+        let conf = conf.unwrap_or_default();
         // A command that prints the nodes is not run.
-        let path =
-            folder.join(conf.nodes_list.as_deref().filter(|list| !list.starts_with('!')).unwrap_or("nodes"));
-        let shown = path.display().to_string();
-        let bytes = read_now(&path).map_err(|error| format!("{shown}: {error}"))?;
-        let nodes = Nodes::parse(&bytes).map_err(|problems| problems.render(&shown, &bytes))?;
-        let path = folder.join("public_addresses");
-        let shown = path.display().to_string();
-        let public = match read_if_there(&path).map_err(|error| format!("{shown}: {error}"))? {
-            Some(bytes) => {
-                PublicAddresses::parse(&bytes).map_err(|problems| problems.render(&shown, &bytes))?
-            }
-            None => PublicAddresses::default(),
-        };
-        let mut new = Self::new(
-            nodes.iter().filter_map(|(number, address)| Some((number, address?))).collect(),
-            public.entries(),
-        );
+        let nodes = conf.nodes_list.as_deref().filter(|list| !list.starts_with('!')).unwrap_or("nodes");
+        let nodes = parsed(&folder.join(nodes), Nodes::parse)?;
+        let nodes = nodes.iter().filter_map(|(number, address)| Some((number, address?))).collect();
+        let public = parsed_if_there(&folder.join("public_addresses"), PublicAddresses::parse)?;
+        let mut new = Self::new(nodes, public.unwrap_or_default().entries());
         let files = tunables_files(folder).into_iter().filter_map(|path| read_if_there(&path).ok()?);
         let all: Vec<String> = files.map(|bytes| decode(&bytes).into_owned()).collect();
         let (tuned, _) = tunables::parse_lenient(all.join("\n").as_bytes());

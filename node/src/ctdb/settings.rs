@@ -15,9 +15,10 @@ use standin_core::ctdb::wire::DebugLevel;
 use standin_core::text::{Problems, decode};
 use standin_core::time::Duration;
 
+use super::log_level;
 use super::moves::lasting_folder;
 use super::paths::Paths;
-use super::{log_level, startup_checks};
+use super::startup_checks::{self, each_line};
 use crate::jobs::files;
 use crate::jobs::scripts::{Setting, is_enabled};
 
@@ -84,8 +85,7 @@ pub(super) fn read_at_start(
     let path = paths.base.join("ctdb.conf");
     let text = content(&path).map_err(refused)?;
     let reading = ctdb_conf::read(&text);
-    let told = |problem| format!("{}:{problem}", path.display());
-    warnings.extend(reading.warnings.iter().map(told));
+    warnings.extend(each_line(&path, &reading.warnings));
     let text = decode(&text);
     let conf = match reading.into_conf() {
         Ok(conf) => {
@@ -110,11 +110,11 @@ pub(super) fn read_at_start(
     }
     for path in files::script_options_files(&paths.base) {
         let problems = script_options::problems(&content(&path).map_err(refused)?);
-        warnings.extend(problems.iter().map(|problem| format!("{}:{problem}", path.display())));
+        warnings.extend(each_line(&path, &problems));
     }
     (config.tunables, _) = tunables::parse_lenient(&all);
     for (path, problems) in tunables_problems(&paths.base) {
-        warnings.extend(problems.iter().map(|problem| format!("{}:{problem}", path.display())));
+        warnings.extend(each_line(&path, &problems));
     }
 
     let nodes = startup_checks::nodes(paths, &config, &text).map_err(|what| wrong.push(what));
@@ -279,13 +279,12 @@ fn scripts_that_need_databases(events: &Path) -> Vec<String> {
         ("60.nfs.script", "lock recovery of NFSv3 (statd-callout)"),
     ];
     let enabled = |script: &Path| script.metadata().is_ok_and(|found| is_enabled(&found));
-    let needs = services.into_iter().filter(|(script, _)| enabled(&events.join(script)));
-    needs
-        .map(|(script, service)| {
-            let script = events.join(script);
-            format!("{}: {service} needs databases, and this node keeps none", script.display())
-        })
-        .collect()
+    let told = |(script, service)| {
+        let script = events.join(script);
+        let what = format!("{}: {service} needs databases, and this node keeps none", script.display());
+        enabled(&script).then_some(what)
+    };
+    services.into_iter().filter_map(told).collect()
 }
 
 /// The port that the services database (`/etc/services`) has for CTDB, if it names it.

@@ -4,7 +4,6 @@
 //! A complaint is one line, `file:line:column: what (expected …)`, without line and column where
 //! a whole file or folder is meant.
 
-use std::fmt;
 use std::fs;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -84,28 +83,24 @@ pub(super) fn comments(config: &Config) -> Vec<String> {
 /// What is wrong with the file that says where addresses are at home.
 pub(super) fn home_nodes(paths: &Paths, nodes: &Nodes) -> Vec<String> {
     let path = paths.base.join("home_nodes");
-    let told = |problem: &dyn fmt::Display| format!("{}:{problem}", path.display());
-    match files::read_if_there(&path) {
-        Ok(file) => {
-            let (_, problems) = home_nodes::parse(&file.unwrap_or_default(), nodes.count());
-            problems.iter().map(|problem| told(problem)).collect()
-        }
-        Err(error) => vec![told(&format!(" {error} (expected a file, or none)"))],
+    match if_there(&path) {
+        Ok(file) => each_line(&path, &home_nodes::parse(&file.unwrap_or_default(), nodes.count()).1),
+        Err(what) => vec![what],
     }
+}
+
+fn if_there(path: &Path) -> Result<Option<Vec<u8>>, String> {
+    files::read_if_there(path)
+        .map_err(|error| format!("{}: {error} (expected a file, or none)", path.display()))
 }
 
 /// The public addresses file, if there is one: right, without a node's own address, and outside of test
 /// mode with interfaces that are there. What is passed over of it, a line each.
 pub(super) fn public_addresses(paths: &Paths, nodes: Option<&Nodes>) -> Result<Vec<String>, String> {
     let path = paths.base.join("public_addresses");
-    let file = match files::read_if_there(&path) {
-        Ok(Some(file)) => file,
-        Ok(None) => return Ok(Vec::new()),
-        Err(error) => return Err(format!("{}: {error} (expected a file, or none)", path.display())),
-    };
+    let Some(file) = if_there(&path)? else { return Ok(Vec::new()) };
     let read = PublicAddresses::parse_warned(&file).map_err(|problems| lines(&path, &problems))?;
     let (addresses, warnings) = read;
-    let warnings = warnings.iter().map(|problem| format!("{}:{problem}", path.display())).collect();
     let text = decode(&file);
     let said = text.lines().enumerate().filter(|(_, line)| {
         let line = line.trim();
@@ -133,7 +128,7 @@ pub(super) fn public_addresses(paths: &Paths, nodes: Option<&Nodes>) -> Result<V
             }
         }
     }
-    if wrong.is_empty() { Ok(warnings) } else { Err(wrong.join("\n")) }
+    if wrong.is_empty() { Ok(each_line(&path, &warnings)) } else { Err(wrong.join("\n")) }
 }
 
 /// How many public addresses this node has, if they are few enough for leases. What else is wrong with them is told before.
@@ -185,11 +180,8 @@ pub(super) fn own_address(
             format!("{at}: {address} cannot be listened on (expected an address of this host)")
         }
         None => {
-            format!(
-                "{}: none of its addresses is ours (expected one of this host's); {}",
-                config.nodes_file,
-                tried.join("; ")
-            )
+            let (file, tried) = (&config.nodes_file, tried.join("; "));
+            format!("{file}: none of its addresses is ours (expected one of this host's); {tried}")
         }
     };
     Err((what, true))
@@ -237,9 +229,14 @@ pub(super) fn located(path: &Path, at: Option<(usize, usize)>) -> String {
     }
 }
 
+/// The problems of a file that were kept, each behind the file's name.
+pub(super) fn each_line(path: &Path, problems: &Problems) -> Vec<String> {
+    problems.iter().map(|problem| format!("{}:{problem}", path.display())).collect()
+}
+
 /// All problems of a file, a line each.
 pub(super) fn lines(path: &Path, problems: &Problems) -> String {
-    let mut told: Vec<_> = problems.iter().map(|problem| format!("{}:{problem}", path.display())).collect();
+    let mut told = each_line(path, problems);
     let more = problems.len() - told.len();
     if more > 0 {
         told.push(format!("{}: {more} more mistakes", path.display()));

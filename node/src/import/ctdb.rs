@@ -13,7 +13,7 @@ use standin_core::time::Duration;
 use super::draft::{Draft, Section, duration, interfaces, list, name, quoted};
 use super::keepalived::scripts::word;
 use super::notes::{Kind, Notes, Place, quoted as shown};
-use crate::jobs::files::{read_if_there, read_now, tunables_files};
+use crate::jobs::files::{parsed, parsed_if_there, read_if_there, tunables_files};
 use crate::jobs::scripts::is_enabled;
 
 /// Scripts that only serve CTDB itself.
@@ -49,32 +49,24 @@ pub(super) fn cluster(folders: &[PathBuf], notes: &mut Notes) -> Result<Draft, S
     let (mut returns, mut taken) = (true, Vec::new());
     for folder in folders {
         let path = folder.join("nodes");
-        let shown = path.display().to_string();
-        let bytes = read_now(&path).map_err(|error| format!("{shown}: {error}"))?;
-        let numbered = Nodes::parse(&bytes).map_err(|problems| problems.render(&shown, &bytes))?;
+        let numbered = parsed(&path, Nodes::parse)?;
         let all: Vec<IpAddr> = numbered.iter().filter_map(|(_, address)| address).collect();
         if !nodes.is_empty() && nodes != all {
-            return Err(format!("{shown}: it has other nodes than that of the first folder"));
+            return Err(format!("{}: it has other nodes than that of the first folder", path.display()));
         }
         nodes = all;
         let path = folder.join("public_addresses");
-        let shown = path.display().to_string();
-        match read_if_there(&path).map_err(|error| format!("{shown}: {error}"))? {
-            Some(bytes) => {
-                let read =
-                    PublicAddresses::parse(&bytes).map_err(|problems| problems.render(&shown, &bytes))?;
-                let file = notes.file(shown);
-                add(read.entries(), &decode(&bytes), file, &mut served);
-            }
+        let file = notes.file(&path);
+        let with_text = |bytes: &[u8]| Ok((PublicAddresses::parse(bytes)?, decode(bytes).into_owned()));
+        match parsed_if_there(&path, with_text)? {
+            Some((read, text)) => add(read.entries(), &text, file, &mut served),
             None => {
-                let file = notes.file(shown);
                 let what = "this node serves no address: name it in `witnesses`";
                 notes.add(Kind::Missing, Place { file, line: 1 }, what);
             }
         }
         if let Ok(Some(bytes)) = read_if_there(&folder.join("home_nodes")) {
-            let count = numbered.count();
-            let (homes, _) = home_nodes::parse(&bytes, count);
+            let (homes, _) = home_nodes::parse(&bytes, numbered.count());
             home.extend(homes.iter().filter_map(|(address, pnn)| Some((*address, numbered.address(*pnn)?))));
         }
         returns &= settings(folder, notes);
@@ -129,12 +121,10 @@ fn settings(folder: &Path, notes: &mut Notes) -> bool {
         let Ok(Some(bytes)) = read_if_there(&path) else { continue };
         let (read, problems) = tunables::parse_lenient(&bytes);
         returns &= read.get("NoIPFailback") != Some(1);
-        let file = notes.file(path.display().to_string());
+        let file = notes.file(&path);
         for problem in problems.iter() {
-            notes.mistake(
-                Place { file, line: problem.line },
-                format!("{}: CTDB ignores the line", problem.what),
-            );
+            let what = format!("{}: CTDB ignores the line", problem.what);
+            notes.mistake(Place { file, line: problem.line }, what);
         }
         for (line, number) in decode(&bytes).lines().zip(1..) {
             let name = line.split('=').next().unwrap_or_default().trim();
@@ -146,7 +136,7 @@ fn settings(folder: &Path, notes: &mut Notes) -> bool {
     }
     let path = folder.join("ctdb.conf");
     if let Ok(Some(bytes)) = read_if_there(&path) {
-        let file = notes.file(path.display().to_string());
+        let file = notes.file(&path);
         let conf = ctdb_conf::read(&bytes).conf;
         let place = |option: &str| {
             let line = decode(&bytes).lines().position(|line| line.trim_start().starts_with(option));
@@ -176,7 +166,7 @@ fn scripts(folder: &Path, taken: &mut Vec<String>, notes: &mut Notes) -> Vec<Sec
     let mut checks = Vec::new();
     for path in scripts {
         let script = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-        let place = Place { file: notes.file(path.display().to_string()), line: 1 };
+        let place = Place { file: notes.file(&path), line: 1 };
         if OWN.contains(&script.as_str()) || taken.contains(&script) {
             continue;
         }

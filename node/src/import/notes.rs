@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::path::Path;
 
 use serde::Serialize;
 
@@ -76,7 +77,8 @@ pub(super) struct Notes {
 
 impl Notes {
     /// The number of a file of this name.
-    pub(super) fn file(&mut self, name: String) -> usize {
+    pub(super) fn file(&mut self, path: &Path) -> usize {
+        let name = path.display().to_string();
         let known = self.files.iter().position(|known| *known == name);
         known.unwrap_or_else(|| {
             self.files.push(name);

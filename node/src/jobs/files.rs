@@ -14,7 +14,7 @@ use nix::unistd::Pid;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use standin_core::host::FileError;
-use standin_core::text::decode;
+use standin_core::text::{Problems, decode};
 use tokio::fs;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::sync::Mutex;
@@ -54,6 +54,23 @@ pub fn read_now(path: &Path) -> io::Result<Vec<u8>> {
         return Err(io::Error::other("it is larger than a configuration file (expected at most 16 MiB)"));
     }
     Ok(content)
+}
+
+/// Reads a file and parses it. The error is for a person to read.
+pub(crate) fn parsed<T>(path: &Path, parse: fn(&[u8]) -> Result<T, Problems>) -> Result<T, String> {
+    let bytes = read_now(path).map_err(|error| format!("{}: {error}", path.display()))?;
+    parse(&bytes).map_err(|problems| problems.render(&path.to_string_lossy(), &bytes))
+}
+
+/// The same of a file that need not be there.
+pub(crate) fn parsed_if_there<T>(
+    path: &Path,
+    parse: fn(&[u8]) -> Result<T, Problems>,
+) -> Result<Option<T>, String> {
+    let bytes = read_if_there(path).map_err(|error| format!("{}: {error}", path.display()))?;
+    let parse =
+        |bytes: Vec<u8>| parse(&bytes).map_err(|problems| problems.render(&path.to_string_lossy(), &bytes));
+    bytes.map(parse).transpose()
 }
 
 /// Reads what [`write_json`] wrote.

@@ -91,7 +91,7 @@ impl Source<'_> {
         if text.contains('\0') {
             return Err(format!("{shown}: this is no text"));
         }
-        let file = self.notes.file(shown.to_string());
+        let file = self.notes.file(path);
         let folder = path.parent().unwrap_or(Path::new("")).to_owned();
         let folder = std::mem::replace(&mut self.folder, folder);
         let mut lines = text.lines().map(|line| without_comment(line).trim()).zip(1..);
