@@ -141,6 +141,12 @@ pub fn lock_memory() -> Result<(), Errno> {
     mlockall(MlockAllFlags::MCL_CURRENT | MlockAllFlags::MCL_FUTURE | on_touch)
 }
 
+/// Whether this process has `CAP_NET_ADMIN` (12) and `CAP_NET_RAW` (13).
+#[must_use]
+pub fn may_change_addresses() -> bool {
+    has_capabilities(1 << 12 | 1 << 13)
+}
+
 /// Whether all of these, a bit each, are among the effective capabilities.
 #[must_use]
 pub fn has_capabilities(wanted: u64) -> bool {

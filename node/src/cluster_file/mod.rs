@@ -182,12 +182,6 @@ impl Address {
 }
 
 impl ClusterFile {
-    /// Whether anything comes along with an address.
-    #[must_use]
-    pub fn has_routes(&self) -> bool {
-        self.addresses.iter().any(Address::has_routes)
-    }
-
     /// How long leases last, and what fences them. Every node has to know how many addresses the others may have to take
     /// off, a witness too.
     #[must_use]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, OnceLock};
 
@@ -17,9 +17,10 @@ use super::last_reload::LastReload;
 use super::user_commands::{NodeEvent, UserCommands};
 use super::{Address, ClusterFile, RUN, late_network, read};
 use crate::cluster_key::ClusterKey;
+use crate::ctdb::fence::LeaseOptions;
 use crate::ctdb::paths::Paths;
-use crate::ctdb::settings::by_one_file;
-use crate::ctdb::start::{Extension, Reread, StartOptions, start};
+use crate::ctdb::settings::{Settings, by_one_file};
+use crate::ctdb::start::{ClusterSource, Extension, StartOptions, start};
 use crate::jobs::scripts::{BuiltIn, Outcome};
 use crate::log::Form;
 use crate::metrics::Metrics;
@@ -33,62 +34,28 @@ use crate::startup_error::StartupError;
 /// # Errors
 /// Why it does not start.
 pub fn begin(file: &Path, log: Form) -> Result<u8, StartupError> {
-    let run = Path::new(RUN);
-    let cluster = read(file).map_err(StartupError::config)?;
+    let cluster = Arc::new(read(file).map_err(StartupError::config)?);
     let warnings =
         cluster.warnings().iter().map(|warning| format!("{}: {warning}", file.display())).collect();
-    let leases = cluster.leases();
     late_network::wait(&cluster);
-    let cluster = Arc::new(cluster);
-    let checks_changed = Arc::new(Notify::new());
-    let key = ClusterKey::default();
-    let first_key = key.clone();
+    let (checks_changed, metrics, key) = (Arc::new(Notify::new()), Metrics::default(), ClusterKey::default());
     let events = Arc::new(Events {
         cluster: Mutex::new(Arc::clone(&cluster)),
-        checks: Checks::new(run, Arc::clone(&checks_changed)),
+        checks: Checks::new(Path::new(RUN), Arc::clone(&checks_changed)),
         commands: UserCommands::default(),
         here: Mutex::default(),
         routes: OnceLock::new(),
     });
-    let labelled = Arc::clone(&events);
-    let metrics = Metrics::default();
-    let (first, described) = (file.to_path_buf(), Arc::clone(&cluster));
-    let extension = Extension {
-        warnings,
-        script: events.clone(),
-        settings: Some(Box::new(move || {
-            first_key.replace(cluster.keys()?);
-            let (own, config) = here(&first, &cluster, run)?;
-            LastReload::none(&first, &cluster).write();
-            let mut settings = by_one_file(&paths(run), &first, own, config)?;
-            if let Err(error) = remove_left_over() {
-                settings
-                    .warnings
-                    .push(format!("routes that a daemon has left here that was killed stay: {error}"));
-            }
-            Ok(settings)
-        })),
-        reread: reader(file.into(), Arc::clone(&events), (metrics.clone(), key.clone())),
-        metrics,
-        key,
-        absent_interfaces: Box::new(move || events.absent_interfaces()),
-        labels: Box::new(move || labelled.labels()),
-        checks_changed,
-    };
-    let options = StartOptions {
-        base: None,
-        foreground: true,
-        log,
-        strict: false,
-        version: None,
-        recover_databases: None,
-        metrics: described.metrics,
-    };
-    let ended = start(paths(run), &options, Some(leases), Some(extension));
-    ended.map_err(|error| late_network::may_pass(&described, error))
+    let (script, last) = (events.clone(), LastReload::none(file, &cluster));
+    let file = Box::new(InForce { events, last, metrics: metrics.clone(), key: key.clone() });
+    let extension = Extension { file, warnings, script, metrics, checks_changed, key };
+    let options = StartOptions { foreground: true, log, metrics: cluster.metrics, ..StartOptions::default() };
+    let ended = start(paths(), &options, Some(cluster.leases()), Some(extension));
+    ended.map_err(|error| late_network::may_pass(&cluster, error))
 }
 
-fn paths(run: &Path) -> Paths {
+fn paths() -> Paths {
+    let run = Path::new(RUN);
     Paths {
         base: run.join("base"),
         socket: run.join("ctdbd.socket"),
@@ -100,7 +67,7 @@ fn paths(run: &Path) -> Paths {
 }
 
 /// Which node this host is, and what it is to do, if it can. CTDB's tools find it in a folder of their own.
-fn here(file: &Path, cluster: &ClusterFile, run: &Path) -> Result<(Option<IpAddr>, ClusterConfig), String> {
+fn here(file: &Path, cluster: &ClusterFile) -> Result<(Option<IpAddr>, ClusterConfig), String> {
     let host = Host::read().map_err(|error| format!("cannot list this host's addresses: {error}"))?;
     let role = cluster.role_of(&host);
     let wrong: Vec<_> =
@@ -108,60 +75,84 @@ fn here(file: &Path, cluster: &ClusterFile, run: &Path) -> Result<(Option<IpAddr
     if !wrong.is_empty() {
         return Err(wrong.join("\n"));
     }
-    let new = run.join("base.new");
-    let written =
-        cluster.write_base(&new, role.is_witness).and_then(|()| base::replace(&new, &run.join("base")));
+    let new = Path::new(RUN).join("base.new");
+    let written = cluster.write_base(&new, role.is_witness).and_then(|()| base::replace(&new, &paths().base));
     written.map_err(|error| format!("{}: {error}", new.display()))?;
     Ok((role.node, cluster.config(role.is_witness)))
 }
 
-/// Reads the file again. One that is wrong changes nothing.
-fn reader(file: PathBuf, events: Arc<Events>, (metrics, key): (Metrics, ClusterKey)) -> Reread {
-    let mut last = LastReload::none(&file, &events.cluster());
-    Box::new(move || {
-        let found = read(&file).and_then(|cluster| {
-            let keys = cluster.keys()?;
-            let (_, config) = here(&file, &cluster, Path::new(RUN))?;
-            Ok((cluster, config, keys))
-        });
-        last.count += 1;
-        match found {
-            Ok((cluster, config, keys)) => {
-                key.replace(keys);
-                let (before, leases) = (events.cluster(), cluster.leases());
-                (last.wrong, last.needs_restart) = (Vec::new(), last.needs_restart(&cluster));
-                for what in &last.needs_restart {
-                    tracing::warn!("{}: {what}", file.display());
-                }
-                for warning in cluster.warnings() {
-                    tracing::warn!("{}: {warning}", file.display());
-                }
-                if cluster.metrics != before.metrics {
-                    metrics.listen(cluster.metrics);
-                }
-                *lock(&events.cluster) = Arc::new(cluster);
-                events.follow_checks();
-                events.follow_commands(&before);
-                events.follow_routes();
-                open_status_socket(events.cluster());
-                tracing::info!("{}: read again", file.display());
-                last.note_sections();
-                last.write();
-                Some((Box::new(config), leases))
-            }
-            Err(wrong) => {
-                wrong.lines().for_each(|line| tracing::error!("{line}"));
-                last.wrong = wrong.lines().map(str::to_owned).collect();
-                last.write();
-                tracing::error!("{}: not taken over; the daemon goes on as before", file.display());
-                None
-            }
-        }
-    })
+/// The file that the daemon goes by, and what follows it at a reload.
+struct InForce {
+    events: Arc<Events>,
+    last: LastReload,
+    metrics: Metrics,
+    key: ClusterKey,
 }
 
-fn open_status_socket(cluster: Arc<ClusterFile>) {
-    tokio::task::spawn_blocking(move || cluster.open_status_socket(Path::new(RUN)));
+impl InForce {
+    /// Reads the file again. A wrong one changes nothing.
+    fn take_over(&mut self, file: &Path) -> Result<(ClusterConfig, LeaseOptions), String> {
+        let Self { events, last, metrics, key } = self;
+        let cluster = read(file)?;
+        let keys = cluster.keys()?;
+        let (_, config) = here(file, &cluster)?;
+        key.replace(keys);
+        let (before, leases) = (events.cluster(), cluster.leases());
+        (last.wrong, last.needs_restart) = (Vec::new(), last.needs_restart(&cluster));
+        for warning in last.needs_restart.iter().chain(&cluster.warnings()) {
+            tracing::warn!("{}: {warning}", file.display());
+        }
+        if cluster.metrics != before.metrics {
+            metrics.listen(cluster.metrics);
+        }
+        *lock(&events.cluster) = Arc::new(cluster);
+        events.follow_checks();
+        events.follow_commands(&before);
+        events.follow_routes();
+        events.open_status_socket();
+        tracing::info!("{}: read again", file.display());
+        last.note_sections();
+        last.write();
+        Ok((config, leases))
+    }
+}
+
+impl ClusterSource for InForce {
+    fn settings(&self) -> Result<Settings, String> {
+        let (file, cluster) = (&self.last.file, self.events.cluster());
+        self.key.replace(cluster.keys()?);
+        let (own, config) = here(file, &cluster)?;
+        LastReload::none(file, &cluster).write();
+        let mut settings = by_one_file(&paths(), file, own, config)?;
+        if let Err(error) = remove_left_over() {
+            let what = format!("routes that a daemon has left here that was killed stay: {error}");
+            settings.warnings.push(what);
+        }
+        Ok(settings)
+    }
+
+    fn reread(&mut self) -> Option<(ClusterConfig, LeaseOptions)> {
+        let file = self.last.file.clone();
+        self.last.count += 1;
+        let taken = self.take_over(&file);
+        if let Err(wrong) = &taken {
+            wrong.lines().for_each(|line| tracing::error!("{line}"));
+            self.last.wrong = wrong.lines().map(str::to_owned).collect();
+            self.last.write();
+            tracing::error!("{}: not taken over; the daemon goes on as before", file.display());
+        }
+        taken.ok()
+    }
+
+    fn absent_interfaces(&self) -> Vec<String> {
+        let (cluster, host) = (self.events.cluster(), Host::read().unwrap_or_default());
+        cluster.role_of(&host).absent.into_iter().map(str::to_owned).collect()
+    }
+
+    fn labels(&self) -> BTreeMap<IpAddr, String> {
+        let label = |one: &Address| Some((one.public.address, one.label.clone()?));
+        self.events.cluster().addresses.iter().filter_map(label).collect()
+    }
 }
 
 /// What happens at each event of the machine.
@@ -210,9 +201,7 @@ impl Events {
             Some(interface) => lock(&self.here).insert(address, interface.clone()),
             None => lock(&self.here).remove(&address),
         };
-        let cluster = self.cluster();
-        let of_this = |one: &&Address| one.public.address == address;
-        if cluster.has_routes() && cluster.addresses.iter().find(of_this).is_some_and(Address::has_routes) {
+        if self.cluster().addresses.iter().any(|one| one.has_routes() && one.public.address == address) {
             self.follow_routes();
         }
     }
@@ -227,10 +216,7 @@ impl Events {
         };
         let all: BTreeMap<_, _> =
             cluster.addresses.iter().filter(|one| one.has_routes()).filter_map(with).collect();
-        if all.is_empty() && self.routes.get().is_none() {
-            return;
-        }
-        if self.routes.get().is_none() {
+        if !all.is_empty() && self.routes.get().is_none() {
             match RouteKeeper::start() {
                 Ok(keeper) => drop(self.routes.set(keeper)),
                 Err(error) => tracing::error!("routes and rules of addresses are not put on: {error}"),
@@ -241,14 +227,9 @@ impl Events {
         }
     }
 
-    fn labels(&self) -> BTreeMap<IpAddr, String> {
-        let label = |one: &Address| Some((one.public.address, one.label.clone()?));
-        self.cluster().addresses.iter().filter_map(label).collect()
-    }
-
-    fn absent_interfaces(&self) -> Vec<String> {
-        let (cluster, host) = (self.cluster(), Host::read().unwrap_or_default());
-        cluster.role_of(&host).absent.into_iter().map(str::to_owned).collect()
+    fn open_status_socket(&self) {
+        let cluster = self.cluster();
+        tokio::task::spawn_blocking(move || cluster.open_status_socket(Path::new(RUN)));
     }
 }
 
@@ -267,7 +248,7 @@ impl BuiltIn for Events {
                 // The first of all events.
                 "init" => self.follow_checks(),
                 // The daemon has just opened its sockets.
-                "setup" => open_status_socket(self.cluster()),
+                "setup" => self.open_status_socket(),
                 "monitor" => return self.checks.verdict().await,
                 "startup" => {
                     let why = "the daemon has started".to_owned();

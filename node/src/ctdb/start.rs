@@ -54,7 +54,7 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
 pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(200);
 
 /// What the command line says.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct StartOptions {
     /// The folder of the files, unless the environment's.
     pub base: Option<PathBuf>,
@@ -73,29 +73,31 @@ pub struct StartOptions {
 }
 
 /// What a daemon has that is configured by another file than ctdbd's.
-pub struct Extension {
+pub(crate) struct Extension {
+    pub(crate) file: Box<dyn ClusterSource>,
     /// What is odd in that file, a line each.
-    pub warnings: Vec<String>,
+    pub(crate) warnings: Vec<String>,
     /// Runs in the place of an event script.
-    pub script: Arc<dyn BuiltIn>,
-    /// What the daemon goes by, asked once no other runs here.
-    pub settings: Option<Box<dyn FnOnce() -> Result<Settings, String>>>,
-    /// On SIGHUP: what it goes by from now on; none if the file is wrong.
-    pub reread: Reread,
+    pub(crate) script: Arc<dyn BuiltIn>,
     /// Gets another address if the file says so.
-    pub metrics: Metrics,
-    /// Interfaces that public addresses may be on and that this host lacks: they may come later.
-    pub absent_interfaces: Box<dyn Fn() -> Vec<String>>,
-    /// What tools are to call public addresses.
-    pub labels: Box<dyn Fn() -> BTreeMap<IpAddr, String>>,
+    pub(crate) metrics: Metrics,
     /// Hears when the event `monitor` would say something else than before.
-    pub checks_changed: Arc<Notify>,
+    pub(crate) checks_changed: Arc<Notify>,
     /// What proves that a peer is a node.
-    pub key: ClusterKey,
+    pub(crate) key: ClusterKey,
 }
 
-/// Reads a file again that says all.
-pub type Reread = Box<dyn FnMut() -> Option<(Box<ClusterConfig>, LeaseOptions)>>;
+/// The one file that describes a cluster.
+pub(crate) trait ClusterSource {
+    /// What the daemon goes by, asked once no other runs here.
+    fn settings(&self) -> Result<Settings, String>;
+    /// On SIGHUP: what the daemon goes by from now on; none if the file is wrong.
+    fn reread(&mut self) -> Option<(ClusterConfig, LeaseOptions)>;
+    /// Interfaces that public addresses may be on and that this host lacks: they may come later.
+    fn absent_interfaces(&self) -> Vec<String>;
+    /// What tools are to call public addresses.
+    fn labels(&self) -> BTreeMap<IpAddr, String>;
+}
 
 /// Runs the daemon that the files describe to its end, and returns its exit status. Why one in the
 /// background does not start is in its log too.
@@ -149,8 +151,8 @@ fn background_log(paths: &Paths, location: Option<LogLocation>) -> Result<log::T
 pub(crate) fn start(
     paths: Paths,
     options: &StartOptions,
-    quorum: Option<LeaseOptions>,
-    mut extension: Option<Extension>,
+    mut quorum: Option<LeaseOptions>,
+    extension: Option<Extension>,
 ) -> Result<u8, StartupError> {
     let background = !options.foreground;
     if extension.is_none() {
@@ -165,24 +167,20 @@ pub(crate) fn start(
             system(&format!("cannot write {file}"))(error)
         }
     })?;
-    let settings = match extension.as_mut().and_then(|it| it.settings.take()) {
-        Some(settings) => settings().map_err(StartupError::config),
+    let settings = match &extension {
+        Some(extension) => extension.file.settings().map_err(StartupError::config),
         None => with_own_address(|| settings::read_at_start(&paths, options.strict, options.version)),
     };
     let Settings { mut config, log, mut scripts, realtime, warnings } = settings?;
-    let quorum = match quorum {
-        Some(LeaseOptions { timing, fence }) => {
-            let timing = match startup_checks::served_by_leases(&config).map_err(StartupError::config)? {
-                // A witness knows no address, and waits for nodes that may have all there can be.
-                0 if extension.is_none() => timing.waiting_for(SERVED_MAX),
-                count => timing.with_addresses(count),
-            };
-            Some(LeaseOptions { timing, fence })
-        }
-        None => None,
-    };
+    if let Some(LeaseOptions { timing, .. }) = &mut quorum {
+        *timing = match startup_checks::served_by_leases(&config).map_err(StartupError::config)? {
+            // A witness knows no address, and waits for nodes that may have all there can be.
+            0 if extension.is_none() => timing.waiting_for(SERVED_MAX),
+            count => timing.with_addresses(count),
+        };
+    }
     let for_real = !paths.test_mode;
-    if for_real && !config.failover_disabled && !may_change_addresses() {
+    if for_real && !config.failover_disabled && !realtime::may_change_addresses() {
         let what = "cannot put addresses on interfaces: run it as root, or with CAP_NET_ADMIN and \
                     CAP_NET_RAW, or say `disabled = true` under [failover] in ctdb.conf";
         return Err(StartupError { status: Status::Denied, what: what.into() });
@@ -223,7 +221,7 @@ pub(crate) fn start(
     let watched = (guard, packet_fence, log_control);
     let metrics = extension.as_ref().map_or_else(Metrics::default, |it| it.metrics.clone());
     metrics.listen(options.metrics);
-    let status = daemon::in_runtime(run(paths, config, for_real, scripts, watched, metrics, extension));
+    let status = daemon::in_runtime(run(paths, config, scripts, watched, metrics, extension));
     drop(owner);
     drop(pid_file);
     status
@@ -264,15 +262,9 @@ fn claim_resources(scheduling: bool, memory: bool) {
     }
 }
 
-/// Whether we have `CAP_NET_ADMIN` (12) and `CAP_NET_RAW` (13).
-fn may_change_addresses() -> bool {
-    realtime::has_capabilities(1 << 12 | 1 << 13)
-}
-
 async fn run(
     paths: Paths,
     config: Config,
-    for_real: bool,
     setting: Setting,
     (guard, packet_fence, log_control): (Option<Guard>, Option<PacketFence>, LevelControl),
     metrics: Metrics,
@@ -281,10 +273,9 @@ async fn run(
     let clock = if config.quorum.is_some() { Clock::start_steady() } else { Clock::start() };
     let (tell, news) = unbounded_channel::<HostEvent<Ctdb>>();
     let (facts, observed) = unbounded_channel::<Fact>();
-    let net = if for_real {
-        Some(Net::open(facts.clone()).await.map_err(system("cannot open a netlink socket"))?)
-    } else {
-        None
+    let net = match paths.test_mode {
+        true => None,
+        false => Some(Net::open(facts.clone()).await.map_err(system("cannot open a netlink socket"))?),
     };
     if let Some(changed) = extension.as_ref().map(|it| Arc::clone(&it.checks_changed)) {
         let tell = tell.clone();
@@ -299,14 +290,17 @@ async fn run(
     }
     let run = paths.socket.parent().map(PathBuf::from).unwrap_or_default();
     let key = extension.as_ref().map(|it| KeyGuard::new(it.key.clone(), run));
-    let (script, reread) = extension.map(|it| with_host(it, facts, net.clone())).unzip();
+    let (script, file) = extension.map(|it| (it.script, it.file)).unzip();
     let fence = match &config.quorum {
         Some(timing) if timing.has_kernel_fence() => Fence::Kernel,
         _ if packet_fence.is_some() => Fence::Packets,
         _ => Fence::Guard,
     };
-    listen_to_signals(&tell, log_control.file(), (reread, fence))
-        .map_err(system("cannot install signal handlers"))?;
+    let reload: Box<dyn FnMut() -> Vec<Order>> = match file {
+        Some(file) => Box::new(follow(file, fence, facts, net.clone())),
+        None => Box::new(|| vec![Order::Reload]),
+    };
+    listen_to_signals(&tell, log_control.file(), reload).map_err(system("cannot install signal handlers"))?;
     if paths.test_mode {
         end_with_stdin(&tell);
     }
@@ -322,8 +316,7 @@ async fn run(
     let moves = MoveRecord::open(moves_file.clone()).map_err(system("cannot start a thread"))?;
     let host = Arc::new(HostFiles { net: net.clone(), moves: moves_file });
     let tools = Tools { base: paths.base.clone(), scripts, net, lock_helper, host };
-    let kernel_fence =
-        tools.net.clone().filter(|_| config.quorum.is_some_and(|timing| timing.has_kernel_fence()));
+    let kernel_fence = tools.net.clone().filter(|_| fence == Fence::Kernel);
     if let (Some(net), Some(fence)) = (&tools.net, &packet_fence) {
         net.put_behind(fence.interfaces());
     }
@@ -344,26 +337,32 @@ async fn run(
     Ok(status)
 }
 
+/// Returns what reads the file again, and gives the machine's orders for that.
+///
 /// The machine wants every interface to be there that an address may be on: one that is not is told as one without a
 /// link, before the machine reads of it. Once it is there, that is told as any change. The labels of addresses are the
 /// host's affair alone.
-fn with_host(
-    extension: Extension,
+fn follow(
+    mut file: Box<dyn ClusterSource>,
+    fence: Fence,
     facts: UnboundedSender<Fact>,
     net: Option<Net>,
-) -> (Arc<dyn BuiltIn>, Reread) {
-    let Extension { script, mut reread, absent_interfaces, labels, .. } = extension;
-    let tell = move || {
+) -> impl FnMut() -> Vec<Order> {
+    let tell_host = move |file: &dyn ClusterSource| {
         if let Some(net) = &net {
-            net.label(labels());
+            net.label(file.labels());
         }
-        for name in absent_interfaces() {
+        for name in file.absent_interfaces() {
             let _ = facts.send(Fact::Interface { name, index: 0, up: false });
         }
     };
-    tell();
-    let reread = move || reread().inspect(|_| tell());
-    (script, Box::new(reread))
+    tell_host(&*file);
+    move || {
+        let Some((cluster, leases)) = file.reread() else { return Vec::new() };
+        tell_host(&*file);
+        let timing = leases.by(fence, cluster.addresses.entries().len());
+        vec![Order::SetLeaseTiming(timing), Order::Follow(Box::new(cluster))]
+    }
 }
 
 /// SIGHUP is for the files that may have changed, and for the log that may have been moved away.
@@ -371,7 +370,7 @@ fn with_host(
 fn listen_to_signals(
     tell: &UnboundedSender<HostEvent<Ctdb>>,
     log: Option<LogFile>,
-    (mut reread, fence): (Option<Reread>, Fence),
+    mut reload: impl FnMut() -> Vec<Order> + 'static,
 ) -> io::Result<()> {
     on_signal(SignalKind::user_defined1(), || ())?;
     for kind in [SignalKind::terminate(), SignalKind::interrupt()] {
@@ -381,12 +380,7 @@ fn listen_to_signals(
     let tell = tell.clone();
     on_signal(SignalKind::hangup(), move || {
         log.iter().for_each(LogFile::reopen);
-        let order = |order| drop(tell.send(HostEvent::Order(order)));
-        let Some(reread) = &mut reread else { return order(Order::Reload) };
-        if let Some((cluster, leases)) = reread() {
-            order(Order::SetLeaseTiming(leases.by(fence, cluster.addresses.entries().len())));
-            order(Order::Follow(cluster));
-        }
+        reload().into_iter().for_each(|order| drop(tell.send(HostEvent::Order(order))));
     })
 }
 

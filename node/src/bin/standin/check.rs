@@ -15,7 +15,7 @@ use standin_node::cluster_file::{self, ClusterFile};
 use standin_node::ctdb::fence::Fence;
 use standin_node::ctdb::settings::service_port;
 use standin_node::other_programs::{self, OtherProgram};
-use standin_node::realtime::has_capabilities;
+use standin_node::realtime::may_change_addresses;
 use standin_node::words::joined;
 
 use crate::client::Client;
@@ -25,8 +25,6 @@ use crate::{key, table};
 
 /// How long another node may take to answer a connection.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// `CAP_NET_ADMIN` and `CAP_NET_RAW`.
-const CAPABILITIES: u64 = 1 << 12 | 1 << 13;
 
 /// What was found.
 #[derive(Debug, Default, Serialize)]
@@ -109,7 +107,7 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Cluster>) -> F
             return findings;
         }
     };
-    if !has_capabilities(CAPABILITIES) {
+    if !may_change_addresses() {
         let why = "cannot see whether addresses may be changed here: run this as root, as the daemon is";
         findings.warnings.push(why.to_owned());
     } else {
