@@ -28,7 +28,7 @@ pub const SERVES_WHAT_IS_LEFT: &str = "so this node serves only what no other ca
 const TOLD_MAX: usize = 400;
 
 /// How a check went on this node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckState {
     /// Its name.
     pub name: String,
@@ -47,8 +47,7 @@ pub struct CheckState {
 
 impl CheckState {
     fn new(name: &str) -> Self {
-        let (name, failure) = (name.into(), String::new());
-        Self { name, up: None, serves_last: false, failures: 0, successes: 0, failure }
+        Self { name: name.into(), ..Self::default() }
     }
 
     /// Counts an end, with the reason if it is a failure.
@@ -167,55 +166,35 @@ impl Drop for Checks {
     }
 }
 
-/// A check's command, or the process that it wants to run.
-enum LookedAt<'a> {
-    Command(&'a str),
-    Process(NamedProcess),
-}
-
-impl LookedAt<'_> {
-    /// Waits for the end of a process.
-    async fn ended(&self) {
-        match self {
-            Self::Command(_) => std::future::pending().await,
-            Self::Process(process) => process.ended().await,
-        }
-    }
-}
-
 async fn repeat(check: Check, states: Arc<States>) {
     let std = |time: standin_core::time::Duration| Duration::from_micros(time.as_micros());
     let mut starts = interval(std(check.every));
     starts.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut looked_at = match &check.test {
-        Test::Command(command) => LookedAt::Command(command),
-        Test::Process(name) => LookedAt::Process(NamedProcess::new(name)),
-    };
+    // For a command it finds no process, and so no end.
+    let mut process = NamedProcess::default();
     loop {
         tokio::select! {
             _ = starts.tick() => {}
             // A process that is back by the next look has failed once.
-            () = looked_at.ended() => starts.reset(),
+            () = process.ended() => starts.reset(),
         }
-        let failed = match &mut looked_at {
-            LookedAt::Command(command) => {
+        let failed = match &check.test {
+            Test::Command(command) => {
                 let name = [("STANDIN_CHECK", check.name.clone())];
                 let (outcome, output) = run_command(command, &name, std(check.timeout)).await;
                 failure(outcome, &output)
             }
-            LookedAt::Process(process) => (!process.runs().await).then(|| "no such process runs".to_owned()),
+            Test::Process(name) => (!process.runs(name).await).then(|| "no such process runs".to_owned()),
         };
         let mut all = lock(&states.all);
         let Some(state) = all.iter_mut().find(|state| state.name == check.name) else { return };
         let before = state.clone();
         state.ended(&check, failed);
         let changed = before.up != state.up;
-        if changed {
-            if state.up == Some(false) {
-                tracing::warn!(check = check.name, "check {} is down: {}", check.name, state.failure);
-            } else {
-                tracing::info!(check = check.name, "check {} is up", check.name);
-            }
+        if changed && state.up == Some(false) {
+            tracing::warn!(check = check.name, "check {} is down: {}", check.name, state.failure);
+        } else if changed {
+            tracing::info!(check = check.name, "check {} is up", check.name);
         }
         if before != *state {
             write_json(&states.file, &*all);

@@ -47,7 +47,7 @@ const NODES_MAX: usize = 250;
 const CHECKS_MAX: usize = 100;
 
 /// What a file says: complete, and right as far as it can be known without the host.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterFile {
     /// The nodes' private addresses. A node's number, which other programs show, is its place here, from 0.
     pub nodes: Vec<IpAddr>,

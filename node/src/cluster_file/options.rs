@@ -13,7 +13,7 @@ use standin_core::ctdb::files::public_addresses::PublicAddress;
 use standin_core::time::Duration;
 
 use super::option_values::node;
-use super::{Address, Check, ClusterFile, Commands, IfDown, Profile, Test};
+use super::{Address, Check, ClusterFile, Commands, IfDown, Test};
 use crate::toml_options::OptionSpec;
 use crate::toml_value::{InvalidValue, Value};
 
@@ -87,21 +87,8 @@ pub(super) struct Parsed {
 impl Default for Parsed {
     fn default() -> Self {
         let commands = Commands { timeout: Duration::from_secs(10), ..Commands::default() };
-        let file = ClusterFile {
-            nodes: Vec::new(),
-            witnesses: Vec::new(),
-            key_file: None,
-            accept_without_key: false,
-            status_group: None,
-            timing: Profile::Normal,
-            fence: None,
-            metrics: None,
-            addresses: Vec::new(),
-            return_home: false,
-            return_home_after: Duration::from_secs(40),
-            checks: Vec::new(),
-            commands,
-        };
+        let return_home_after = Duration::from_secs(40);
+        let file = ClusterFile { return_home_after, commands, ..ClusterFile::default() };
         Self { file, nodes_are_known: false }
     }
 }

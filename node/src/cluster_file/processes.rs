@@ -1,9 +1,9 @@
 //! Whether a process of a name runs. Its end is noticed at once.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::os::fd::{FromRawFd as _, OwnedFd};
-use std::path::Path;
 
 use nix::errno::Errno;
 use nix::libc;
@@ -14,21 +14,16 @@ use tokio::io::unix::AsyncFd;
 const NAME_MAX: usize = 15;
 
 /// One of the processes of a name.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct NamedProcess {
-    name: String,
     /// Its number, and what tells of its end (since Linux 5.3).
     known: Option<(u32, Option<AsyncFd<OwnedFd>>)>,
 }
 
 impl NamedProcess {
-    pub(super) fn new(name: &str) -> Self {
-        Self { name: name.into(), known: None }
-    }
-
     /// Whether one runs. All processes are looked at only if the one that was found before has ended.
-    pub(super) async fn runs(&mut self) -> bool {
-        let (known, name) = (self.known.as_ref().map(|(id, _)| *id), self.name.clone());
+    pub(super) async fn runs(&mut self, name: &str) -> bool {
+        let (known, name) = (self.known.as_ref().map(|(id, _)| *id), name.to_owned());
         if known.is_some_and(|id| is_called(id, &name)) {
             return true;
         }
@@ -49,16 +44,14 @@ impl NamedProcess {
 
 /// The process of this name with the lowest number: others are often its children.
 fn find(name: &str) -> Option<u32> {
-    let numbers =
-        fs::read_dir("/proc").ok()?.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    let mut all: Vec<u32> = numbers.collect();
-    all.sort_unstable();
-    all.into_iter().find(|id| is_called(*id, name))
+    let ids = fs::read_dir("/proc").ok()?.flatten();
+    let ids: BTreeSet<u32> = ids.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
+    ids.into_iter().find(|id| is_called(*id, name))
 }
 
 /// Whether a process of this number runs and has this name.
 fn is_called(id: u32, name: &str) -> bool {
-    fs::read(Path::new("/proc").join(id.to_string()).join("stat")).is_ok_and(|stat| is_of(&stat, name))
+    fs::read(format!("/proc/{id}/stat")).is_ok_and(|stat| is_of(&stat, name))
 }
 
 /// What `stat` says: a number, the name in brackets, which may have some itself, and a letter. `Z` and `X` have ended.
@@ -109,17 +102,14 @@ mod tests {
         let program = std::env::temp_dir().join(format!("named-{}", std::process::id()));
         fs::copy("/bin/sleep", &program).unwrap();
         let mut child = Command::new(&program).arg("60").spawn().unwrap();
-        let mut named = NamedProcess::new(program.file_name().unwrap().to_str().unwrap());
+        let (mut named, name) = (NamedProcess::default(), program.file_name().unwrap().to_str().unwrap());
         let until = Instant::now() + Duration::from_secs(5);
-        while !named.runs().await {
+        while !named.runs(name).await {
             assert!(Instant::now() < until, "it is not found");
         }
         child.kill().unwrap();
         tokio::time::timeout(Duration::from_secs(5), named.ended()).await.unwrap();
-        assert!(
-            !named.runs().await,
-            "one that has ended does not run, though its parent has not asked for it"
-        );
+        assert!(!named.runs(name).await, "an ended process does not run, though its parent has not waited");
         child.wait().unwrap();
         fs::remove_file(program).unwrap();
     }

@@ -14,7 +14,7 @@ use super::base::{self, SCRIPT};
 use super::checks::Checks;
 use super::host::Host;
 use super::last_reload::LastReload;
-use super::user_commands::{NodeEvent, UserCommands};
+use super::user_commands::UserCommands;
 use super::{Address, ClusterFile, RUN, late_network, read};
 use crate::cluster_key::ClusterKey;
 use crate::ctdb::fence::LeaseOptions;
@@ -251,8 +251,8 @@ impl BuiltIn for Events {
                 "setup" => self.open_status_socket(),
                 "monitor" => return self.checks.verdict().await,
                 "startup" => {
-                    let why = "the daemon has started".to_owned();
-                    self.commands.node_event(&self.cluster().commands, NodeEvent::Start, why);
+                    let (commands, why) = (&self.cluster().commands, "the daemon has started".to_owned());
+                    self.commands.node_event("start", commands.start.as_deref(), commands.timeout, why);
                 }
                 "takeip" | "releaseip" => {
                     if let [interface, address, _] = arguments {
@@ -286,8 +286,9 @@ impl BuiltIn for Events {
     }
 
     fn may_serve(&self, may: bool, why: String) {
-        let event = if may { NodeEvent::Fit } else { NodeEvent::Unfit };
-        self.commands.node_event(&self.cluster().commands, event, why);
+        let commands = &self.cluster().commands;
+        let (name, command) = if may { ("fit", &commands.fit) } else { ("unfit", &commands.unfit) };
+        self.commands.node_event(name, command.as_deref(), commands.timeout, why);
     }
 
     fn checks(&self) -> Vec<(String, bool)> {

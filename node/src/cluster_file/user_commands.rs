@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
+use standin_core::time::Duration;
 use tokio::sync::Mutex as Turn;
 
 use super::Commands;
@@ -20,14 +20,6 @@ pub(super) struct UserCommands {
     here: Mutex<BTreeSet<String>>,
     /// Why addresses last came or went.
     reasons: Mutex<BTreeMap<IpAddr, String>>,
-}
-
-/// What happens to the whole node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum NodeEvent {
-    Start,
-    Unfit,
-    Fit,
 }
 
 impl UserCommands {
@@ -56,16 +48,10 @@ impl UserCommands {
         self.run(address.clone(), (name, command.clone()), environment, commands.timeout);
     }
 
-    /// Something has happened to this node.
-    pub(super) fn node_event(&self, commands: &Commands, event: NodeEvent, why: String) {
-        let (name, command) = match event {
-            NodeEvent::Start => ("start", &commands.start),
-            NodeEvent::Unfit => ("unfit", &commands.unfit),
-            NodeEvent::Fit => ("fit", &commands.fit),
-        };
+    /// Runs the command of this name, if there is one, for something that has happened to the whole node.
+    pub(super) fn node_event(&self, name: &'static str, command: Option<&str>, limit: Duration, why: String) {
         if let Some(command) = command {
-            let environment = vec![("STANDIN_REASON", why)];
-            self.run(String::new(), (name, command.clone()), environment, commands.timeout);
+            self.run(String::new(), (name, command.into()), vec![("STANDIN_REASON", why)], limit);
         }
     }
 
@@ -80,9 +66,9 @@ impl UserCommands {
         turn: String,
         (name, command): (&'static str, String),
         environment: Vec<(&'static str, String)>,
-        limit: standin_core::time::Duration,
+        limit: Duration,
     ) {
-        let limit = Duration::from_micros(limit.as_micros());
+        let limit = std::time::Duration::from_micros(limit.as_micros());
         let mut turns = lock(&self.turns);
         let taken = Arc::clone(turns.entry(turn.clone()).or_default());
         // What is to be done with an address follows what is done for the whole node.

@@ -52,9 +52,9 @@ impl<'a> Words<'a> {
         InvalidValue::says(what).within(self.last.clone())
     }
 
-    fn unknown(&self, word: &str, known: &[&'static str]) -> InvalidValue {
+    fn unknown(&self, word: &str, known: impl IntoIterator<Item = &'static str>) -> InvalidValue {
         let wrong = self.wrong(format!("{} is not understood here", quoted(word)));
-        wrong.or_meant(nearest(word, known.iter().copied()))
+        wrong.or_meant(nearest(word, known))
     }
 
     fn read<T: FromStr>(&mut self, kind: &str) -> Result<T, InvalidValue> {
@@ -91,16 +91,12 @@ impl<'a> Words<'a> {
     /// The last word as an address, or as a network.
     fn prefix(&self, word: &str) -> Result<Prefix, InvalidValue> {
         let wrong = |what: &str| self.wrong(format!("{} {what}", quoted(word)));
-        let (address, bits) =
-            word.split_once('/').map_or((word, None), |(address, bits)| (address, Some(bits)));
-        let address = short_address(address).ok_or_else(|| wrong("is no network"))?;
-        let all = if address.is_ipv4() { 32 } else { 128 };
-        let bits = match bits {
-            None => all,
-            Some(bits) => {
-                bits.parse().ok().filter(|bits| *bits <= all).ok_or_else(|| wrong("is no network"))?
-            }
+        let all = if word.contains(':') { 128 } else { 32 };
+        let (address, bits) = match word.split_once('/') {
+            Some((address, bits)) => (address, bits.parse().ok().filter(|bits| *bits <= all)),
+            None => (word, Some(all)),
         };
+        let (address, bits) = short_address(address).zip(bits).ok_or_else(|| wrong("is no network"))?;
         let network = masked(address, bits);
         if network != address {
             return Err(wrong("has bits behind its network's").meant(format!("{network}/{bits}")));

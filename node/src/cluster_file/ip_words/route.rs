@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 use netlink_packet_route::AddressFamily;
 use netlink_packet_route::route::{
-    RouteAddress, RouteAttribute, RouteFlags, RouteMessage, RouteMetric, RouteNextHop, RouteNextHopFlags,
-    RoutePreference, RouteScope, RouteType,
+    RouteAttribute, RouteFlags, RouteMessage, RouteMetric, RouteNextHop, RouteNextHopFlags, RoutePreference,
+    RouteScope, RouteType,
 };
 
 use super::{Prefix, Words};
@@ -36,29 +36,10 @@ const METRICS: [(&str, Metric, u32); 9] = [
     ("initrwnd", RouteMetric::InitRwnd, 14),
 ];
 
-const WORDS: [&str; 22] = [
-    "default",
-    "to",
-    "via",
-    "dev",
-    "src",
-    "table",
-    "metric",
-    "scope",
-    "onlink",
-    "nexthop",
-    "pref",
-    "tos",
-    "mtu",
-    "advmss",
-    "hoplimit",
-    "initcwnd",
-    "unicast",
-    "local",
-    "blackhole",
-    "unreachable",
-    "prohibit",
-    "throw",
+/// With the names of the [`TYPES`]: what a misspelt word may have been meant as.
+const WORDS: [&str; 16] = [
+    "default", "to", "via", "dev", "src", "table", "metric", "scope", "onlink", "nexthop", "pref", "tos",
+    "mtu", "advmss", "hoplimit", "initcwnd",
 ];
 
 /// What has been read of a route.
@@ -123,22 +104,20 @@ impl Read {
             "metric" | "priority" | "preference" => self.metric = Some(words.number()?),
             "tos" | "dsfield" => self.tos = words.number()?,
             "scope" => {
-                let scope = words.value()?;
-                self.scope = Some(match scope {
+                self.scope = Some(match words.value()? {
                     "global" | "universe" => RouteScope::Universe,
                     "site" => RouteScope::Site,
                     "link" => RouteScope::Link,
                     "host" => RouteScope::Host,
-                    _ => return Err(words.unknown(scope, &["global", "site", "link", "host"])),
+                    other => return Err(words.unknown(other, ["global", "site", "link", "host"])),
                 });
             }
             "pref" => {
-                let preference = words.value()?;
-                self.preference = Some(match preference {
+                self.preference = Some(match words.value()? {
                     "low" => RoutePreference::Low,
                     "medium" => RoutePreference::Medium,
                     "high" => RoutePreference::High,
-                    _ => return Err(words.unknown(preference, &["low", "medium", "high"])),
+                    other => return Err(words.unknown(other, ["low", "medium", "high"])),
                 });
             }
             "proto" | "protocol" => {
@@ -168,7 +147,7 @@ impl Read {
             _ if word.contains(['.', ':', '/']) || word.starts_with(|first: char| first.is_ascii_digit()) => {
                 Some(words.prefix(word)?)
             }
-            _ => return Err(words.unknown(word, &WORDS)),
+            _ => return Err(words.unknown(word, WORDS.into_iter().chain(TYPES.map(|(name, _)| name)))),
         };
         if self.to.replace(to).is_some() {
             return Err(words.wrong("a route has one destination"));
@@ -213,9 +192,9 @@ impl Read {
         }
         let attributes = &mut message.attributes;
         attributes.push(RouteAttribute::Table(self.table.unwrap_or(254)));
-        attributes.extend(to.map(|(network, _)| RouteAttribute::Destination(address(network))));
-        attributes.extend(self.via.map(|via| RouteAttribute::Gateway(address(via))));
-        attributes.extend(self.source.map(|source| RouteAttribute::PrefSource(address(source))));
+        attributes.extend(to.map(|(network, _)| RouteAttribute::Destination(network.into())));
+        attributes.extend(self.via.map(|via| RouteAttribute::Gateway(via.into())));
+        attributes.extend(self.source.map(|source| RouteAttribute::PrefSource(source.into())));
         attributes.extend(self.metric.map(RouteAttribute::Priority));
         attributes.extend(self.preference.map(RouteAttribute::Preference));
         let mut metrics = self.metrics;
@@ -226,7 +205,7 @@ impl Read {
             attributes.push(RouteAttribute::Metrics(metrics));
         }
         let next_hop = |(via, mut hop, interface): (Option<IpAddr>, RouteNextHop, Interface)| {
-            hop.attributes.extend(via.map(|via| RouteAttribute::Gateway(address(via))));
+            hop.attributes.extend(via.map(|via| RouteAttribute::Gateway(via.into())));
             (hop, with_default(interface, via))
         };
         let interface = if leads_on && self.next_hops.is_empty() {
@@ -243,11 +222,4 @@ impl Read {
 fn with_default(interface: Interface, via: Option<IpAddr>) -> Interface {
     let is_found = via.is_some_and(|via| !matches!(via, IpAddr::V6(six) if six.is_unicast_link_local()));
     if interface == Interface::Unsaid && !is_found { Interface::OfAddress } else { interface }
-}
-
-const fn address(address: IpAddr) -> RouteAddress {
-    match address {
-        IpAddr::V4(four) => RouteAddress::Inet(four),
-        IpAddr::V6(six) => RouteAddress::Inet6(six),
-    }
 }

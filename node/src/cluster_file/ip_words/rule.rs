@@ -1,7 +1,5 @@
 //! `from 192.0.2.10 table 100`.
 
-use std::net::IpAddr;
-
 use netlink_packet_route::rule::{
     RuleAction, RuleAttribute, RuleFlags, RuleMessage, RulePortRange, RuleUidRange,
 };
@@ -42,8 +40,7 @@ pub(in super::super) fn rule(value: &Value<'_>, for_ipv4: bool) -> Result<Rule, 
         match word {
             "not" => header.flags |= RuleFlags::Invert,
             "from" | "to" => {
-                let network = words.value()?;
-                let Some((address, bits)) = network_or_all(&words, network)? else { continue };
+                let Some((address, bits)) = network_or_all(&mut words)? else { continue };
                 if family.replace(address.is_ipv4()).is_some_and(|before| before != address.is_ipv4()) {
                     return Err(words.wrong("a rule has addresses of one family"));
                 }
@@ -93,7 +90,7 @@ pub(in super::super) fn rule(value: &Value<'_>, for_ipv4: bool) -> Result<Rule, 
             "blackhole" => header.action = RuleAction::Blackhole,
             "unreachable" => header.action = RuleAction::Unreachable,
             "prohibit" => header.action = RuleAction::Prohibit,
-            _ => return Err(words.unknown(word, &WORDS)),
+            _ => return Err(words.unknown(word, WORDS)),
         }
     }
     let family = if family.unwrap_or(for_ipv4) { AddressFamily::Inet } else { AddressFamily::Inet6 };
@@ -111,12 +108,11 @@ pub(in super::super) fn rule(value: &Value<'_>, for_ipv4: bool) -> Result<Rule, 
     Ok(Rule { text: value.text()?.into(), message })
 }
 
-fn network_or_all(words: &Words<'_>, word: &str) -> Result<Option<Prefix>, InvalidValue> {
-    let is_some = |(_, bits): &(IpAddr, u8)| *bits > 0;
-    if matches!(word, "all" | "any" | "default") {
-        Ok(None)
-    } else {
-        words.prefix(word).map(Some).map(|it| it.filter(is_some))
+/// The next word as a network; none if it stands for all addresses.
+fn network_or_all(words: &mut Words<'_>) -> Result<Option<Prefix>, InvalidValue> {
+    match words.value()? {
+        "all" | "any" | "default" => Ok(None),
+        word => Ok(Some(words.prefix(word)?).filter(|(_, bits)| *bits > 0)),
     }
 }
 
