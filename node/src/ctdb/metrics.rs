@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::time::Instant as SystemInstant;
 
 use standin_core::ctdb::Ctdb;
 use standin_core::ctdb::moves::{Move, Reason, Unfit};
@@ -80,7 +79,6 @@ const fn cause(reason: &Reason) -> &'static str {
 pub(super) struct NodeMetrics {
     metrics: Metrics,
     clock: Clock,
-    copied: Option<SystemInstant>,
     margin: LeaseMargin,
     delays: Delays,
     /// By cause.
@@ -143,7 +141,7 @@ impl NodeMetrics {
     pub(super) fn new(metrics: Metrics, clock: Clock) -> Self {
         let (margin, delays) = (LeaseMargin::new(Instant::START), Delays::default());
         let moves = CAUSES.map(|cause| (cause, 0)).into();
-        Self { metrics, clock, copied: None, margin, delays, moves }
+        Self { metrics, clock, margin, delays, moves }
     }
 
     /// Addresses have moved.
@@ -165,9 +163,9 @@ impl NodeMetrics {
     }
 
     /// Copies the state, if it is time.
-    pub(super) fn turned(&mut self, machine: &Ctdb, scripts: &Scripts) {
-        let Self { metrics, clock, copied, margin, delays, moves } = self;
-        metrics.copy(copied, || {
+    pub(super) fn turned(&self, machine: &Ctdb, scripts: &Scripts) {
+        let Self { metrics, clock, margin, delays, moves } = self;
+        metrics.copy(|| {
             let now = clock.now();
             let of_node = |pnn| Some((pnn, machine.address(pnn)?, machine.hears(now, pnn)));
             let nodes: Vec<_> = (0..machine.node_count()).map(Pnn).filter_map(of_node).collect();
@@ -209,38 +207,26 @@ impl State for NodeState {
             family.sample(&[("address", &address.to_string()), ("node", node)], u8::from(holder.is_some()));
         }
         let help = "Whether this node could serve the address now: the sum over all nodes is how many can.";
-        let mut family = page.family("standin_address_able", "gauge", help);
-        for (address, _, able) in &self.addresses {
-            family.sample(&[("address", &address.to_string())], u8::from(*able));
-        }
+        let able = self.addresses.iter().map(|(address, _, able)| (address, *able));
+        page.flags("standin_address_able", help, "address", able);
+        let help = "Addresses that no node serves, as this one knows it.";
         let unserved = self.addresses.iter().filter(|(_, holder, _)| holder.is_none()).count();
-        page.family(
-            "standin_addresses_unserved",
-            "gauge",
-            "Addresses that no node serves, as this one knows it.",
-        )
-        .sample(&[], unserved);
+        page.gauge("standin_addresses_unserved", help, unserved);
         let help = "Addresses that have moved, as this node saw it, by the cause.";
         let mut family = page.family("standin_address_moves_total", "counter", help);
         for (cause, count) in &self.moves {
             family.sample(&[("cause", cause)], count);
         }
-        let mut family = page.family("standin_node_heard", "gauge", "Whether this node hears the other.");
-        for (pnn, _, heard) in &self.nodes {
-            family.sample(&[("node", &names[pnn])], u8::from(*heard));
-        }
+        let heard = self.nodes.iter().map(|(_, address, heard)| (address, *heard));
+        page.flags("standin_node_heard", "Whether this node hears the other.", "node", heard);
         let help = "Whether this node is in a state in which it serves no address.";
-        let mut family = page.family("standin_node_state", "gauge", help);
-        for (flag, name) in STATES {
-            family.sample(&[("state", name)], u8::from(self.flags.contains(flag)));
-        }
-        let mut family = page.family("standin_check_up", "gauge", "Whether a check of this node succeeds.");
-        for (name, up) in &self.checks {
-            family.sample(&[("check", name)], u8::from(*up));
-        }
+        let states = STATES.map(|(flag, name)| (name, self.flags.contains(flag)));
+        page.flags("standin_node_state", help, "state", states);
+        let checks = self.checks.iter().cloned();
+        page.flags("standin_check_up", "Whether a check of this node succeeds.", "check", checks);
         if let Some(margin) = self.margin {
             let help = "Least time that was left of this node's lease within the last minute; 0 without one.";
-            page.family("standin_lease_margin_seconds", "gauge", help).sample(&[], seconds(margin));
+            page.gauge("standin_lease_margin_seconds", help, seconds(margin));
         }
         self.delays.write(page);
     }
@@ -298,7 +284,7 @@ mod tests {
             delays: Delays::default(),
             moves: BTreeMap::new(),
         };
-        let (mut page, begin) = (Page::default(), SystemInstant::now());
+        let (mut page, begin) = (Page::default(), std::time::Instant::now());
         state.write(&mut page);
         let (took, bytes) = (begin.elapsed(), page.into_text().len());
         println!("{bytes} bytes in {took:?}");

@@ -190,11 +190,10 @@ impl CtdbHostOps {
     /// Tells the one that runs in place of a script whether this node may have addresses, and why.
     fn tell_fitness(&mut self, machine: &Ctdb) {
         let may = machine.may_serve();
-        if let (Some(built_in), Some((moves, clock))) =
-            (self.scripts.built_in(), self.moves.as_ref().zip(self.clock))
+        if let (Some(built_in), Some(moves)) = (self.scripts.built_in(), &self.moves)
             && std::mem::replace(&mut self.may_serve, may) != may
         {
-            built_in.may_serve(may, moves.why_it_may_serve(machine, clock, may));
+            built_in.may_serve(may, moves.why_it_may_serve(machine, may));
         }
     }
 
@@ -223,13 +222,13 @@ impl HostOps<Ctdb> for CtdbHostOps {
     }
 
     fn noticed(&mut self, machine: &Ctdb, notice: &Notice) {
-        if let Some((moves, clock)) = self.moves.as_mut().zip(self.clock) {
-            moves.noticed(clock.now(), machine, notice);
+        if let Some(moves) = &mut self.moves {
+            moves.noticed(machine, notice);
             if let Notice::Taken { address, .. } | Notice::Released { address, .. } = notice
                 && let Some(built_in) = self.scripts.built_in()
             {
                 let comes = matches!(notice, Notice::Taken { .. });
-                built_in.moves(*address, moves.why_now(machine, clock, *address, comes));
+                built_in.moves(*address, moves.why_now(machine, *address, comes));
             }
         }
         if let Notice::StartRefused(_) = notice {
@@ -336,13 +335,9 @@ impl HostOps<Ctdb> for CtdbHostOps {
         self.tell_fitness(machine);
         self.pace.look(|| {
             self.service.turned(machine, self.clock);
-            if let Some((moves, clock)) = self.moves.as_mut().zip(self.clock) {
-                let moves = moves.turned(machine, clock);
-                if let Some(metrics) = &mut self.metrics {
-                    metrics.moved(&moves);
-                }
-            }
+            let moved = self.moves.as_mut().map(|moves| moves.turned(machine)).unwrap_or_default();
             if let Some(metrics) = &mut self.metrics {
+                metrics.moved(&moved);
                 metrics.turned(machine, &self.scripts);
             }
             if !std::mem::replace(&mut self.is_watch_informed, true)

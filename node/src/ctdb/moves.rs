@@ -21,6 +21,7 @@ use standin_core::ctdb::types::Pnn;
 use standin_core::host::FileError;
 use standin_core::time::{Duration, Instant};
 
+use super::plain_words::node_name;
 use crate::clock::Clock;
 
 /// Moves that are kept.
@@ -64,12 +65,10 @@ pub(super) fn lasting_folder(socket: &Path) -> PathBuf {
 /// # Errors
 /// If there is a file, and it cannot be read.
 pub fn read(file: &Path) -> io::Result<Vec<Move>> {
-    let text = match fs::read(file) {
-        Ok(text) => text,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        Err(error) => return Err(error),
-    };
-    Ok(parse(&text))
+    match fs::read(file) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        text => Ok(parse(&text?)),
+    }
 }
 
 /// Moves that one answer has.
@@ -92,9 +91,9 @@ pub fn parse(text: &[u8]) -> Vec<Move> {
 }
 
 /// How nodes and times are told here.
-pub(super) struct Told<'a> {
-    pub(super) machine: &'a Ctdb,
-    pub(super) clock: Clock,
+struct Told<'a> {
+    machine: &'a Ctdb,
+    clock: Clock,
 }
 
 impl Told<'_> {
@@ -106,9 +105,7 @@ impl Told<'_> {
 
 impl Words for Told<'_> {
     fn node(&self, node: Pnn) -> String {
-        self.machine
-            .address(node)
-            .map_or_else(|| format!("node {}", node.0), |address| format!("node {address}"))
+        node_name(self.machine, node)
     }
 
     fn time(&self, at: Instant) -> String {
@@ -121,6 +118,7 @@ impl Words for Told<'_> {
 #[derive(Debug)]
 pub struct MoveRecord {
     log: moves::MoveLog,
+    clock: Clock,
     to_disk: SyncSender<Vec<Move>>,
 }
 
@@ -129,17 +127,17 @@ impl MoveRecord {
     ///
     /// # Errors
     /// If the system gives no thread.
-    pub fn open(file: PathBuf) -> io::Result<Self> {
+    pub fn open(file: PathBuf, clock: Clock) -> io::Result<Self> {
         let known = read(&file).unwrap_or_default();
         let log = moves::MoveLog::after(known.iter().map(|one| (one.address, one.to.map(Pnn))).collect());
         let (to_disk, moves) = sync_channel(WAITING);
         thread::Builder::new().name("moves".into()).spawn(move || write_all(&file, known.len(), &moves))?;
-        Ok(Self { log, to_disk })
+        Ok(Self { log, clock, to_disk })
     }
 
     /// What the machine noticed may be why an address moves.
-    pub fn noticed(&mut self, now: Instant, machine: &Ctdb, notice: &Notice) {
-        self.log.noticed(now, machine, notice);
+    pub fn noticed(&mut self, machine: &Ctdb, notice: &Notice) {
+        self.log.noticed(self.clock.now(), machine, notice);
     }
 
     /// A health check of this node has failed, and says so itself.
@@ -149,23 +147,23 @@ impl MoveRecord {
 
     /// Why an address comes to this node just now, or leaves it.
     #[must_use]
-    pub fn why_now(&self, machine: &Ctdb, clock: Clock, address: IpAddr, comes: bool) -> String {
-        self.log.why_now(clock.now(), machine, address, comes).told(&Told { machine, clock })
+    pub fn why_now(&self, machine: &Ctdb, address: IpAddr, comes: bool) -> String {
+        self.log.why_now(self.clock.now(), machine, address, comes).told(&Told { machine, clock: self.clock })
     }
 
     /// Why this node may have addresses, or may not any more.
     #[must_use]
-    pub fn why_it_may_serve(&self, machine: &Ctdb, clock: Clock, may: bool) -> String {
-        self.log.why_it_may_serve(clock.now(), machine, may).told(&Told { machine, clock })
+    pub fn why_it_may_serve(&self, machine: &Ctdb, may: bool) -> String {
+        self.log.why_it_may_serve(self.clock.now(), machine, may).told(&Told { machine, clock: self.clock })
     }
 
     /// Looks for addresses that have moved, and returns the moves.
-    pub fn turned(&mut self, machine: &Ctdb, clock: Clock) -> Vec<moves::Move> {
-        let moves = self.log.look(clock.now(), machine);
+    pub fn turned(&mut self, machine: &Ctdb) -> Vec<moves::Move> {
+        let moves = self.log.look(self.clock.now(), machine);
         if moves.is_empty() {
             return moves;
         }
-        let told = Told { machine, clock };
+        let told = Told { machine, clock: self.clock };
         tell(&moves, &told);
         let record = |one: &moves::Move| Move {
             time: humantime::format_rfc3339_micros(told.time_of(one.began)).to_string(),
@@ -291,14 +289,8 @@ mod tests {
     use super::*;
 
     fn moved(number: u32) -> Move {
-        let address = IpAddr::from([192, 0, 2, 1]);
-        Move {
-            time: crate::log::timestamp(),
-            address,
-            from: Some(number),
-            to: None,
-            why: "node 1 was lost".into(),
-        }
+        let (time, address) = (crate::log::timestamp(), IpAddr::from([192, 0, 2, 1]));
+        Move { time, address, from: Some(number), to: None, why: "node 1 was lost".into() }
     }
 
     #[test]

@@ -13,7 +13,7 @@ use crate::log;
 pub(super) fn log_as_ctdbd(machine: &Ctdb, notice: &Notice) {
     let more = match notice {
         Notice::NodeDead { pnn, .. } | Notice::NodeConnected { pnn } => {
-            format!("; {}{}", name(machine, *pnn), nodes_left(machine, notice))
+            format!("; {}{}", node_name(machine, *pnn), nodes_left(machine, notice))
         }
         Notice::Listening { pnn, .. } if machine.config().listen.is_none() => {
             let tried = (0..pnn.0).filter_map(|before| machine.address(Pnn(before)));
@@ -29,18 +29,20 @@ fn nodes_left(machine: &Ctdb, notice: &Notice) -> String {
     if !matches!(notice, Notice::NodeDead { .. } | Notice::NodeConnected { .. }) {
         return String::new();
     }
+    let (connected, all) = connected_nodes(machine);
+    format!("; {connected} of {all} nodes connected")
+}
+
+/// How many nodes are connected, this one included, and how many there are.
+pub(super) fn connected_nodes(machine: &Ctdb) -> (usize, usize) {
     let nodes = || (0..machine.node_count()).map(Pnn).filter(|pnn| machine.address(*pnn).is_some());
-    format!(
-        "; {} of {} nodes connected",
-        nodes().filter(|pnn| machine.is_connected(*pnn)).count(),
-        nodes().count()
-    )
+    (nodes().filter(|pnn| machine.is_connected(*pnn)).count(), nodes().count())
 }
 
 /// Logs a notice of a cluster by `standin.toml`.
 #[expect(clippy::wildcard_enum_match_arm, reason = "most notices read well as they are")]
 pub(super) fn log(machine: &Ctdb, notice: &Notice) {
-    let node = |pnn: &Pnn| name(machine, *pnn);
+    let node = |pnn: &Pnn| node_name(machine, *pnn);
     let mut level = notice.level();
     let words = match notice {
         Notice::Listening { address, .. } => format!("on {address}"),
@@ -92,7 +94,7 @@ const fn run_state(state: RunState) -> &'static str {
     }
 }
 
-fn name(machine: &Ctdb, pnn: Pnn) -> String {
+pub(super) fn node_name(machine: &Ctdb, pnn: Pnn) -> String {
     machine.address(pnn).map_or_else(|| format!("node {}", pnn.0), |address| format!("node {address}"))
 }
 
@@ -103,7 +105,7 @@ fn in_addresses(machine: &Ctdb, text: &str) -> String {
     for piece in pieces {
         let digits = piece.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(piece.len());
         match piece[..digits].parse() {
-            Ok(number) => words.extend([name(machine, Pnn(number)).as_str(), &piece[digits..]]),
+            Ok(number) => words.extend([node_name(machine, Pnn(number)).as_str(), &piece[digits..]]),
             Err(_) => words.extend(["pnn ", piece]),
         }
     }

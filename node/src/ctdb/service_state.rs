@@ -5,6 +5,7 @@ use standin_core::ctdb::types::{NodeFlags, Pnn, RunState};
 use standin_core::leases::timing::Timing;
 use standin_core::time::{Duration, Instant};
 
+use super::plain_words::connected_nodes;
 use crate::clock::Clock;
 use crate::systemd::Service;
 
@@ -66,9 +67,8 @@ impl ServiceState {
 
     fn show(&mut self, machine: &Ctdb, waits: bool) {
         let status = if waits {
-            let nodes = || (0..machine.node_count()).map(Pnn).filter(|pnn| machine.address(*pnn).is_some());
-            let up = nodes().filter(|pnn| machine.is_connected(*pnn)).count();
-            Status::WaitsForMajority { up, nodes: nodes().count() }
+            let (up, nodes) = connected_nodes(machine);
+            Status::WaitsForMajority { up, nodes }
         } else {
             Status::Serves { changes: machine.public_address_changes() }
         };

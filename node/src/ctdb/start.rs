@@ -313,7 +313,7 @@ async fn run(
     // Without one we hold lock files ourselves, and exclude who uses the helper.
     let lock_helper = std::env::var_os("CTDB_CLUSTER_MUTEX_HELPER").map(PathBuf::from);
     let moves_file = moves::file_of(&paths.socket);
-    let moves = MoveRecord::open(moves_file.clone()).map_err(system("cannot start a thread"))?;
+    let moves = MoveRecord::open(moves_file.clone(), clock).map_err(system("cannot start a thread"))?;
     let host = Arc::new(HostFiles { net: net.clone(), moves: moves_file });
     let tools = Tools { base: paths.base.clone(), scripts, net, lock_helper, host };
     let kernel_fence = tools.net.clone().filter(|_| fence == Fence::Kernel);

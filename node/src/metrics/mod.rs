@@ -30,9 +30,10 @@ pub(crate) trait State: Send + Sync {
 }
 
 /// A daemon's metrics. Clones share the port and the state.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Metrics(Arc<Shared>);
 
+#[derive(Default)]
 struct Shared {
     address: watch::Sender<Option<SocketAddr>>,
     has_thread: AtomicBool,
@@ -42,14 +43,6 @@ struct Shared {
 impl fmt::Debug for Metrics {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Metrics").field("address", &*self.0.address.borrow()).finish_non_exhaustive()
-    }
-}
-
-impl Default for Metrics {
-    fn default() -> Self {
-        let (address, has_thread, copy) =
-            (watch::Sender::new(None), AtomicBool::new(false), Mutex::new(None));
-        Self(Arc::new(Shared { address, has_thread, copy }))
     }
 }
 
@@ -69,19 +62,16 @@ impl Metrics {
     }
 
     /// Takes another copy of the state, if it is time for one.
-    pub(crate) fn copy<S: State + 'static>(&self, last: &mut Option<Instant>, state: impl FnOnce() -> S) {
+    pub(crate) fn copy<S: State + 'static>(&self, state: impl FnOnce() -> S) {
         if !self.0.has_thread.load(Ordering::Relaxed) {
             return;
         }
         let now = Instant::now();
-        if last.is_some_and(|last| now < last + COPIED_EVERY) {
-            return;
-        }
-        let state = Arc::new(state());
         // The other thread may be interrupted while it holds this: then the next copy has to do.
-        if let Ok(mut copy) = self.0.copy.try_lock() {
-            *copy = Some((now, state));
-            *last = Some(now);
+        if let Ok(mut copy) = self.0.copy.try_lock()
+            && copy.as_ref().is_none_or(|(last, _)| now >= *last + COPIED_EVERY)
+        {
+            *copy = Some((now, Arc::new(state())));
         }
     }
 
@@ -93,7 +83,7 @@ impl Metrics {
         let copy = self.0.copy.lock().unwrap_or_else(PoisonError::into_inner).clone();
         if let Some((at, state)) = copy {
             let help = "Age of what this page says of the daemon: beyond 2 s the daemon stands still.";
-            page.family("standin_state_age_seconds", "gauge", help).sample(&[], at.elapsed().as_secs_f64());
+            page.gauge("standin_state_age_seconds", help, at.elapsed().as_secs_f64());
             state.write(&mut page);
         }
         page.into_text()

@@ -19,6 +19,25 @@ impl Page {
         Family { page: &mut self.0, name }
     }
 
+    /// A gauge without labels.
+    pub(crate) fn gauge(&mut self, name: &'static str, help: &str, value: impl Display) {
+        self.family(name, "gauge", help).sample(&[], value);
+    }
+
+    /// A gauge that is 0 or 1 for each value of a label.
+    pub(crate) fn flags<T: ToString>(
+        &mut self,
+        name: &'static str,
+        help: &str,
+        label: &str,
+        all: impl IntoIterator<Item = (T, bool)>,
+    ) {
+        let mut family = self.family(name, "gauge", help);
+        for (value, flag) in all {
+            family.sample(&[(label, &value.to_string())], u8::from(flag));
+        }
+    }
+
     pub(crate) fn into_text(self) -> String {
         self.0
     }
