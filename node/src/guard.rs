@@ -114,23 +114,16 @@ impl Guard {
     /// If the guard is gone or takes nothing for two seconds. Then there is no guard any more: one
     /// that woke up later and found itself forgotten would release what a living daemon holds.
     pub fn hold(&mut self, all: &[IpAddr]) -> io::Result<()> {
-        let told = self.tell(&all.iter().copied().collect());
-        if told.is_err() {
-            self.stop();
-        }
-        told
-    }
-
-    fn tell(&mut self, wanted: &BTreeSet<IpAddr>) -> io::Result<()> {
+        let wanted: BTreeSet<IpAddr> = all.iter().copied().collect();
         // What comes goes first: a daemon that dies in between rather releases too much.
         let new: Vec<IpAddr> = wanted.difference(&self.known).copied().collect();
-        let old: Vec<IpAddr> = self.known.difference(wanted).copied().collect();
+        let old: Vec<IpAddr> = self.known.difference(&wanted).copied().collect();
         for some in new.chunks(ENTRIES_MAX) {
-            self.say(encode('+', some).as_bytes())?;
+            self.say(encode('+', some).as_bytes(), MsgFlags::empty())?;
             self.known.extend(some);
         }
         for some in old.chunks(ENTRIES_MAX) {
-            self.say(encode('-', some).as_bytes())?;
+            self.say(encode('-', some).as_bytes(), MsgFlags::empty())?;
             self.known.retain(|address| !some.contains(address));
         }
         Ok(())
@@ -142,11 +135,7 @@ impl Guard {
     /// # Errors
     /// As [`hold`](Self::hold), but at once: a daemon that waited would lose its lease.
     pub fn hold_until(&mut self, end: u64) -> io::Result<()> {
-        let told = self.say_by(format!("={end}\n").as_bytes(), MsgFlags::MSG_DONTWAIT);
-        if told.is_err() {
-            self.stop();
-        }
-        told
+        self.say(format!("={end}\n").as_bytes(), MsgFlags::MSG_DONTWAIT)
     }
 
     /// Dismisses the guard: it ends and touches nothing. Waits for that, at most two seconds.
@@ -154,10 +143,7 @@ impl Guard {
     /// # Errors
     /// If it is gone already, or takes nothing for two seconds and is ended.
     pub fn farewell(mut self) -> io::Result<()> {
-        if let Err(error) = self.say(FAREWELL) {
-            self.stop();
-            return Err(error);
-        }
+        self.say(FAREWELL, MsgFlags::empty())?;
         // Its end closes the socket. If it does not come, it has to be stopped before we go.
         if recv(self.socket.as_raw_fd(), &mut [0], MsgFlags::empty()).is_err() {
             let _ = self.child.kill();
@@ -201,16 +187,16 @@ impl Guard {
         let _ = self.child.wait();
     }
 
-    fn say(&self, message: &[u8]) -> io::Result<()> {
-        self.say_by(message, MsgFlags::empty())
-    }
-
-    fn say_by(&self, message: &[u8], how: MsgFlags) -> io::Result<()> {
+    /// Sends a message, or else stops the guard.
+    fn say(&mut self, message: &[u8], how: MsgFlags) -> io::Result<()> {
         loop {
             match send(self.socket.as_raw_fd(), message, how | MsgFlags::MSG_NOSIGNAL) {
                 Ok(_) => return Ok(()),
                 Err(Errno::EINTR) => {}
-                Err(error) => return Err(error.into()),
+                Err(error) => {
+                    self.stop();
+                    return Err(error.into());
+                }
             }
         }
     }
@@ -231,15 +217,11 @@ pub fn is_asked_for() -> bool {
 
 /// Is the guard, over standard input, until the daemon is gone.
 pub fn run() -> ! {
-    let socket = io::stdin();
-    let code = match guard(socket.as_fd()) {
-        Ok(()) => 0,
-        Err(error) => {
-            let _ = writeln!(io::stderr(), "{NAME}: {error}");
-            1
-        }
-    };
-    exit(code)
+    if let Err(error) = guard(io::stdin().as_fd()) {
+        let _ = writeln!(io::stderr(), "{NAME}: {error}");
+        exit(1);
+    }
+    exit(0)
 }
 
 fn guard(socket: BorrowedFd<'_>) -> io::Result<()> {

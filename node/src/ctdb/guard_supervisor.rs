@@ -28,8 +28,7 @@ pub(super) struct GuardSupervisor {
 impl GuardSupervisor {
     /// Takes over a guard that runs. To be called inside a `LocalSet` or a `LocalRuntime`.
     pub(super) fn new(guard: Guard) -> Self {
-        let current = Current { guard: Some(guard), public: Vec::new(), until: None, restarted: None };
-        let current = Rc::new(RefCell::new(current));
+        let current = Rc::new(RefCell::new(Current { guard: Some(guard), ..Current::default() }));
         let restarts = spawn_local(restart_on_exit(Rc::downgrade(&current))).abort_handle();
         Self { current, restarts }
     }
@@ -37,23 +36,15 @@ impl GuardSupervisor {
     /// Sets the addresses that are released if the daemon dies.
     pub(super) fn hold(&self, public: Vec<IpAddr>) {
         let mut current = self.current.borrow_mut();
-        current.public = public;
-        let Current { guard, public, .. } = &mut *current;
-        // Where none runs, the next is told when it starts.
-        let Some(Err(error)) = guard.as_mut().map(|guard| guard.hold(public)) else { return };
-        tracing::warn!(%error, "guard process does not respond; restarting");
-        current.restart();
+        current.public.clone_from(&public);
+        current.tell(|guard| guard.hold(&public));
     }
 
     /// Has the guard take them off at this time of the steady clock, unless it hears of a later one.
     pub(super) fn hold_until(&self, end: u64) {
         let mut current = self.current.borrow_mut();
         current.until = Some(end);
-        let Some(Err(error)) = current.guard.as_mut().map(|guard| guard.hold_until(end)) else {
-            return;
-        };
-        tracing::warn!(%error, "guard process does not respond; restarting");
-        current.restart();
+        current.tell(|guard| guard.hold_until(end));
     }
 
     /// The daemon ends: so does the guard, unless public addresses are left for it to remove.
@@ -70,7 +61,7 @@ impl GuardSupervisor {
     }
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Current {
     guard: Option<Guard>,
     public: Vec<IpAddr>,
@@ -81,6 +72,14 @@ struct Current {
 }
 
 impl Current {
+    /// Where no guard runs, the next is told when it starts.
+    fn tell(&mut self, say: impl FnOnce(&mut Guard) -> io::Result<()>) {
+        if let Some(Err(error)) = self.guard.as_mut().map(say) {
+            tracing::warn!(%error, "guard process does not respond; restarting");
+            self.restart();
+        }
+    }
+
     fn restart(&mut self) {
         if let Some(before) = self.guard.take() {
             before.end();
