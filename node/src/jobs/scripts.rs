@@ -13,11 +13,9 @@ use std::fs::Metadata;
 use std::io;
 use std::net::IpAddr;
 use std::os::unix::fs::PermissionsExt;
-use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
-use std::process::{ExitStatus, Stdio};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, SystemTime};
 
 use nix::errno::Errno;
@@ -31,8 +29,7 @@ use tokio::time::{Instant, timeout};
 use tracing::warn;
 
 use self::event_history::EventHistory;
-use self::output::{Output, Tail};
-use super::process::Process;
+use self::output::Followed;
 use crate::log;
 
 pub use self::event_history::{Outcome, Ran, Run};
@@ -332,30 +329,25 @@ impl Scripts {
     ) -> (Outcome, Vec<u8>) {
         let mut command = Command::new(path);
         command.arg(event).args(arguments);
-        let (mut process, output) = match self.start(command).await {
-            Ok(started) => started,
+        let mut script = match self.start(command).await {
+            Ok(script) => script,
             Err(error) => {
                 return match error.raw_os_error().map(Errno::from_raw) {
                     Some(Errno::EACCES | Errno::ENOEXEC) => (Outcome::Disabled, Vec::new()),
-                    errno => (Outcome::NotStarted(errno.unwrap_or(Errno::EIO) as i32), Vec::new()),
+                    _ => (Outcome::not_started(&error), Vec::new()),
                 };
             }
         };
-        let mut tail = Tail::default();
-        let outcome = match timeout(limit, output.follow(&mut process, &mut tail)).await {
-            Ok(Ok(status)) => exited(status),
-            Ok(Err(error)) => Outcome::NotStarted(error.raw_os_error().unwrap_or(Errno::EIO as i32)),
-            Err(_) => {
-                let (scripts, event) = (self.clone(), event.to_string());
-                // The pipe stays open, lest a late word end the script before it was looked at.
-                tokio::spawn(async move {
-                    scripts.debug(process.id(), &event).await;
-                    drop((process, output));
-                });
-                Outcome::TimedOut
-            }
-        };
-        (outcome, tail.finish())
+        let (outcome, output) = script.outcome(limit).await;
+        if outcome == Outcome::TimedOut {
+            let (scripts, event) = (self.clone(), event.to_string());
+            // The pipe stays open, lest a late word end the script before it was looked at.
+            tokio::spawn(async move {
+                scripts.debug(script.process.id(), &event).await;
+                drop(script);
+            });
+        }
+        (outcome, output)
     }
 
     /// Lets the debug script look at a script that hangs.
@@ -363,26 +355,26 @@ impl Scripts {
         let Some(path) = &self.shared.setting.debug_script else { return };
         let mut command = Command::new(path);
         command.arg(id.to_string()).arg(event);
-        let (mut process, output) = match self.start(command).await {
-            Ok(started) => started,
+        let mut script = match self.start(command).await {
+            Ok(script) => script,
             Err(error) => return warn!(script = %path.display(), "cannot run the debug script: {error}"),
         };
-        let mut tail = Tail::default();
-        if timeout(DEBUG_MAX, output.follow(&mut process, &mut tail)).await.is_err() {
+        let (outcome, output) = script.outcome(DEBUG_MAX).await;
+        if outcome == Outcome::TimedOut {
             warn!(script = %path.display(), "the debug script hangs");
         }
-        for line in String::from_utf8_lossy(&tail.finish()).lines() {
+        for line in String::from_utf8_lossy(&output).lines() {
             log::printed(self.shared.setting.level, "debug", event, line);
         }
     }
 
-    async fn start(&self, mut command: Command) -> io::Result<(Process, Output)> {
+    async fn start(&self, mut command: Command) -> io::Result<Followed> {
         command.envs(self.shared.setting.environment.iter().map(|(name, value)| (name, value)));
-        start(command).await
+        Followed::start(command).await
     }
 
     fn history(&self) -> MutexGuard<'_, EventHistory> {
-        self.shared.history.lock().unwrap_or_else(PoisonError::into_inner)
+        crate::mutex::lock(&self.shared.history)
     }
 }
 
@@ -400,29 +392,15 @@ pub async fn run_command(
     let adopts = || set_child_subreaper(true).map_err(io::Error::from);
     // SAFETY: it makes one system call, and touches no memory of ours.
     unsafe { shell.pre_exec(adopts) };
-    let failed = |error: io::Error| Outcome::NotStarted(error.raw_os_error().unwrap_or(Errno::EIO as i32));
-    let (mut process, output) = match start(shell).await {
-        Ok(started) => started,
-        Err(error) => return (failed(error), Vec::new()),
+    let mut shell = match Followed::start(shell).await {
+        Ok(shell) => shell,
+        Err(error) => return (Outcome::not_started(&error), Vec::new()),
     };
-    let mut tail = Tail::default();
-    let outcome = match timeout(limit, output.follow(&mut process, &mut tail)).await {
-        Ok(ended) => ended.map_or_else(failed, exited),
-        Err(_) => {
-            process.end_all().await;
-            Outcome::TimedOut
-        }
-    };
-    (outcome, tail.finish())
-}
-
-/// Starts a process that reads nothing, and whose every word is taken.
-async fn start(mut command: Command) -> io::Result<(Process, Output)> {
-    let (reader, writer) = io::pipe()?;
-    let output = Output::new(reader)?;
-    command.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer);
-    let process = Process::start(&mut command).await?;
-    Ok((process, output))
+    let (outcome, output) = shell.outcome(limit).await;
+    if outcome == Outcome::TimedOut {
+        shell.process.end_all().await;
+    }
+    (outcome, output)
 }
 
 /// The machine's event is over if this is dropped.
@@ -434,14 +412,6 @@ struct Cancel<'a> {
 impl Drop for Cancel<'_> {
     fn drop(&mut self) {
         self.scripts.history().cancelled(self.plan);
-    }
-}
-
-fn exited(status: ExitStatus) -> Outcome {
-    let narrow = |number: i32| u8::try_from(number).unwrap_or(u8::MAX);
-    match (status.code(), status.signal()) {
-        (Some(code), _) => Outcome::Exited(narrow(code)),
-        (None, signal) => Outcome::Signalled(narrow(signal.unwrap_or_default())),
     }
 }
 

@@ -54,6 +54,10 @@ impl Outcome {
         }
     }
 
+    pub(super) fn not_started(error: &std::io::Error) -> Self {
+        Self::NotStarted(error.raw_os_error().unwrap_or(Errno::EIO as i32))
+    }
+
     pub(super) const fn is_failure(self) -> bool {
         !matches!(self, Self::Exited(0) | Self::Disabled)
     }

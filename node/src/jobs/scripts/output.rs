@@ -1,12 +1,17 @@
 //! What a script prints, and its end: followed together, because a script that has ended may
 //! leave children behind that keep its pipe open.
 
-use std::io::{self, PipeReader};
-use std::process::ExitStatus;
+use std::io;
+use std::os::unix::process::ExitStatusExt as _;
+use std::process::{ExitStatus, Stdio};
+use std::time::Duration;
 
 use tokio::net::unix::pipe::Receiver;
+use tokio::process::Command;
+use tokio::time::timeout;
 
 use super::super::process::Process;
+use super::Outcome;
 
 /// Bytes kept of what one script prints: the last ones.
 pub const OUTPUT_MAX: usize = 64 * 1024;
@@ -18,13 +23,13 @@ const PIECE: usize = 16 * 1024;
 
 /// The end of what was printed.
 #[derive(Debug, Default)]
-pub(super) struct Tail {
+struct Tail {
     kept: Vec<u8>,
     left_out: u64,
 }
 
 impl Tail {
-    pub(super) fn push(&mut self, bytes: &[u8]) {
+    fn push(&mut self, bytes: &[u8]) {
         self.kept.extend_from_slice(bytes);
         if self.kept.len() >= 2 * OUTPUT_MAX {
             self.cut();
@@ -38,7 +43,7 @@ impl Tail {
     }
 
     /// At most [`OUTPUT_MAX`] bytes, and before them a line that counts what is not there.
-    pub(super) fn finish(mut self) -> Vec<u8> {
+    fn finish(mut self) -> Vec<u8> {
         self.cut();
         if self.left_out == 0 {
             return self.kept;
@@ -49,42 +54,63 @@ impl Tail {
     }
 }
 
-/// The reading end of a script's output.
+/// A process that reads nothing, and whose every word is taken.
 #[derive(Debug)]
-pub(super) struct Output(Receiver);
+pub(super) struct Followed {
+    pub(super) process: Process,
+    pipe: Receiver,
+    tail: Tail,
+}
 
-impl Output {
-    pub(super) fn new(reader: PipeReader) -> io::Result<Self> {
-        Ok(Self(Receiver::from_owned_fd(reader.into())?))
+impl Followed {
+    pub(super) async fn start(mut command: Command) -> io::Result<Self> {
+        let (reader, writer) = io::pipe()?;
+        let pipe = Receiver::from_owned_fd(reader.into())?;
+        command.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer);
+        Ok(Self { process: Process::start(&mut command).await?, pipe, tail: Tail::default() })
     }
 
-    /// Takes what is printed until the process ends. May be given up and called again.
-    pub(super) async fn follow(&self, process: &mut Process, tail: &mut Tail) -> io::Result<ExitStatus> {
+    /// Follows the process to its end, or for so long; how it went, and what it printed.
+    pub(super) async fn outcome(&mut self, limit: Duration) -> (Outcome, Vec<u8>) {
+        let narrow = |number: i32| u8::try_from(number).unwrap_or(u8::MAX);
+        let outcome = match timeout(limit, self.follow()).await {
+            Ok(Ok(status)) => match status.code() {
+                Some(code) => Outcome::Exited(narrow(code)),
+                None => Outcome::Signalled(narrow(status.signal().unwrap_or_default())),
+            },
+            Ok(Err(error)) => Outcome::not_started(&error),
+            Err(_) => Outcome::TimedOut,
+        };
+        (outcome, std::mem::take(&mut self.tail).finish())
+    }
+
+    /// Takes what is printed until the process ends.
+    async fn follow(&mut self) -> io::Result<ExitStatus> {
         let mut open = true;
         loop {
             tokio::select! {
-                status = process.wait() => {
+                status = self.process.wait() => {
                     let mut taken = 0;
                     while open && taken < DRAIN_MAX {
-                        match self.take(tail) {
+                        match self.take() {
                             Some(0) | None => break,
                             Some(bytes) => taken += bytes,
                         }
                     }
                     return status;
                 }
-                ready = self.0.readable(), if open => open = ready.is_ok() && self.take(tail).is_some(),
+                ready = self.pipe.readable(), if open => open = ready.is_ok() && self.take().is_some(),
             }
         }
     }
 
     /// How many bytes there were just now; none at all after the last writer is gone.
-    fn take(&self, tail: &mut Tail) -> Option<usize> {
+    fn take(&mut self) -> Option<usize> {
         let mut piece = [0; PIECE];
-        match self.0.try_read(&mut piece) {
+        match self.pipe.try_read(&mut piece) {
             Ok(0) => None,
             Ok(length) => {
-                tail.push(&piece[..length]);
+                self.tail.push(&piece[..length]);
                 Some(length)
             }
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Some(0),
