@@ -5,9 +5,7 @@ use std::io::{self, Seek as _, SeekFrom, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use nix::errno::Errno;
-use nix::fcntl::{FcntlArg, Flock, fcntl};
-use nix::libc;
+use nix::fcntl::Flock;
 use tokio::runtime::LocalOptions;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -38,7 +36,10 @@ impl PidFile {
             LockError::Lock(errno) => errno.into(),
             LockError::Held => io::ErrorKind::AddrInUse.into(),
         })?;
-        lock_as_ctdbd(&held)?;
+        // As ctdbd locks it, so that neither starts beside the other.
+        if !lockfile::lock_range(&held, 0)? {
+            return Err(io::ErrorKind::AddrInUse.into());
+        }
         let mut file = Self { path: path.to_owned(), held };
         file.renew()?;
         Ok(file)
@@ -54,23 +55,6 @@ impl PidFile {
         self.held.seek(SeekFrom::Start(0))?;
         self.held.write_all(text.as_bytes())?;
         self.held.set_len(text.len() as u64)
-    }
-}
-
-/// Locks the file as ctdbd does, so that neither starts beside the other: with a write lock of the whole
-/// of it. Ours is the open file's, and a process that is forked holds it too.
-fn lock_as_ctdbd(file: &File) -> io::Result<()> {
-    let whole = libc::flock {
-        l_type: libc::F_WRLCK as libc::c_short,
-        l_whence: libc::SEEK_SET as libc::c_short,
-        l_start: 0,
-        l_len: 0,
-        l_pid: 0,
-    };
-    match fcntl(file, FcntlArg::F_OFD_SETLK(&whole)) {
-        Ok(_) => Ok(()),
-        Err(Errno::EAGAIN | Errno::EACCES) => Err(io::ErrorKind::AddrInUse.into()),
-        Err(errno) => Err(errno.into()),
     }
 }
 

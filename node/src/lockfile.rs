@@ -1,4 +1,4 @@
-//! A file that one process at a time holds, by `flock` of the whole of it.
+//! A file that one process at a time holds, by `flock` of the whole of it, or by a lock of its bytes.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -8,7 +8,8 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
-use nix::fcntl::{Flock, FlockArg};
+use nix::fcntl::{FcntlArg, Flock, FlockArg, fcntl};
+use nix::libc;
 
 pub use crate::former_names::lockfile::*;
 
@@ -52,6 +53,18 @@ pub fn take(path: &Path, how: &OpenOptions) -> Result<Flock<File>, LockError> {
 /// As the system says; [`Errno::EWOULDBLOCK`] if another process has it.
 pub fn lock(file: File) -> Result<Flock<File>, Errno> {
     Flock::lock(file, FlockArg::LockExclusiveNonblock).map_err(|(_, errno)| errno)
+}
+
+/// Locks the first `length` bytes of a file for writing, or with 0 all of them, as ctdbd and its helper do; false if
+/// another process has them. The lock is the open file's: a process that is forked holds it too.
+pub(crate) fn lock_range(file: &File, length: libc::off_t) -> io::Result<bool> {
+    let (l_type, l_whence) = (libc::F_WRLCK as libc::c_short, libc::SEEK_SET as libc::c_short);
+    let range = libc::flock { l_type, l_whence, l_start: 0, l_len: length, l_pid: 0 };
+    match fcntl(file, FcntlArg::F_OFD_SETLK(&range)) {
+        Ok(_) => Ok(true),
+        Err(Errno::EAGAIN | Errno::EACCES) => Ok(false),
+        Err(errno) => Err(errno.into()),
+    }
 }
 
 fn is(held: &File, path: &Path) -> bool {

@@ -11,9 +11,6 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use nix::errno::Errno;
-use nix::fcntl::{FcntlArg, fcntl};
-use nix::libc;
 use standin_core::host::LockNews;
 use tokio::io::AsyncReadExt;
 use tokio::process::Command;
@@ -23,6 +20,7 @@ use tokio::time::timeout;
 use tracing::warn;
 
 use super::process::Process;
+use crate::lockfile::lock_range;
 
 /// How often the holder looks whether the name still is the file that it has locked.
 pub const CHECK: Duration = Duration::from_secs(5);
@@ -83,11 +81,8 @@ async fn by_helper(command: &mut Command, tell: &UnboundedSender<LockNews>) -> L
 }
 
 async fn by_ourselves(path: PathBuf, tell: &UnboundedSender<LockNews>) -> LockNews {
-    let file = {
-        let path = path.clone();
-        timeout(ANSWER_MAX, on_own_thread(move || lock(&path))).await
-    };
-    let held = match file {
+    let to_lock = path.clone();
+    let held = match timeout(ANSWER_MAX, on_own_thread(move || lock(&to_lock))).await {
         Err(_) => return LockNews::TimedOut,
         Ok(Ok(Some(file))) => Held(Some(file)),
         Ok(Ok(None)) => return LockNews::Busy,
@@ -136,18 +131,7 @@ impl Drop for Held {
 fn lock(path: &Path) -> io::Result<Option<File>> {
     let file =
         OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(0o600).open(path)?;
-    let first_byte = libc::flock {
-        l_type: libc::F_WRLCK as i16,
-        l_whence: libc::SEEK_SET as i16,
-        l_start: 0,
-        l_len: 1,
-        l_pid: 0,
-    };
-    match fcntl(&file, FcntlArg::F_OFD_SETLK(&first_byte)) {
-        Ok(_) => Ok(Some(file)),
-        Err(Errno::EAGAIN | Errno::EACCES) => Ok(None),
-        Err(error) => Err(error.into()),
-    }
+    Ok(lock_range(&file, 1)?.then_some(file))
 }
 
 /// Runs what may hang with the storage on a thread of its own. The daemon's end does not wait for that
