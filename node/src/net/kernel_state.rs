@@ -11,14 +11,16 @@ use std::os::fd::AsRawFd;
 use std::sync::Arc;
 
 use netlink_packet_route::AddressFamily;
-use netlink_packet_route::address::{AddressAttribute, AddressFlags, AddressMessage};
+use netlink_packet_route::address::{AddressFlags, AddressMessage};
 use netlink_sys::Socket;
 use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::socket::{MsgFlags, recv, setsockopt, sockopt};
 
-use super::netlink::{ANSWER_BYTES, Link, Message, Netlink, flags, local, messages, read_address};
+use super::netlink::{
+    ANSWER_BYTES, Link, Message, Netlink, flags, local, messages, peer, read_address, subscribe,
+};
 use super::packet_fence::FencedInterfaces;
 
 /// Datagrams read before others have their turn.
@@ -39,10 +41,7 @@ pub(super) type Place = (u32, IpAddr, u8);
 
 fn key(message: &AddressMessage) -> Option<Key> {
     let own = local(message)?;
-    let peer = message.attributes.iter().find_map(|attribute| {
-        if let AddressAttribute::Address(address) = attribute { Some(*address) } else { None }
-    });
-    Some((message.header.index, own, message.header.prefix_len, peer.unwrap_or(own)))
+    Some((message.header.index, own, message.header.prefix_len, peer(message).unwrap_or(own)))
 }
 
 /// Whether reports are left after a batch.
@@ -90,16 +89,12 @@ impl Kernel {
 
     /// One that hears reports, with all that is there now; and the socket that they come by.
     pub(super) fn subscribe() -> io::Result<(Self, Arc<Socket>)> {
-        let mut socket = Socket::new(NETLINK_ROUTE)?;
+        let socket = subscribe(&[libc::RTNLGRP_LINK, libc::RTNLGRP_IPV4_IFADDR, libc::RTNLGRP_IPV6_IFADDR])?;
         // More than the system's limit needs a privilege; with less, reports are lost sooner.
         if setsockopt(&socket, sockopt::RcvBufForce, &BACKLOG_BYTES).is_err() {
             setsockopt(&socket, sockopt::RcvBuf, &BACKLOG_BYTES)?;
         }
         socket.set_non_blocking(true)?;
-        socket.bind_auto()?;
-        for group in [libc::RTNLGRP_LINK, libc::RTNLGRP_IPV4_IFADDR, libc::RTNLGRP_IPV6_IFADDR] {
-            socket.add_membership(group)?;
-        }
         let socket = Arc::new(socket);
         let (reports, datagram) = (Some(Arc::clone(&socket)), vec![0; ANSWER_BYTES]);
         let mut kernel = Self { reports, datagram, ..Self::open()? };
@@ -159,11 +154,9 @@ impl Kernel {
         }
         let (links, addresses) = (self.netlink.links()?, self.netlink.addresses()?);
         let touched = Touched { all: true, ..Touched::default() };
-        self.state = KernelState { touched, ..KernelState::default() };
-        self.state.links.extend(links.into_iter().map(|link| (link.index, link)));
-        self.state
-            .addresses
-            .extend(addresses.into_iter().filter_map(|message| Some((key(&message)?, message))));
+        let links = links.into_iter().map(|link| (link.index, link)).collect();
+        let addresses = addresses.into_iter().filter_map(|message| Some((key(&message)?, message))).collect();
+        self.state = KernelState { links, addresses, touched };
         self.is_stale = self.reports.is_none();
         Ok(())
     }

@@ -40,7 +40,7 @@ pub(crate) use kernel_state::Kernel;
 use netlink::Netlink;
 pub use netlink_monitor::facts_of;
 use packet_fence::FencedInterfaces;
-use request_thread::RequestThread;
+use request_thread::{Request, RequestThread};
 pub use tcp_kill::connections_in;
 
 /// A connection to the kernel. Cheap to clone; every clone speaks to the same sockets. The last one
@@ -92,18 +92,8 @@ impl Net {
         let (packets, connections) =
             (raw_sockets::RawSockets::default(), tcp_kill::ConnectionKiller::start());
         let (held, arp_listener) = (Arc::default(), OnceLock::new());
-        Ok(Self {
-            shared: Arc::new(Shared {
-                kernel,
-                requests,
-                connections,
-                packets,
-                watch,
-                ask,
-                held,
-                arp_listener,
-            }),
-        })
+        let shared = Shared { kernel, requests, connections, packets, watch, ask, held, arp_listener };
+        Ok(Self { shared: Arc::new(shared) })
     }
 
     /// Returns once everything has been told that happened before: who has just changed an
@@ -129,18 +119,18 @@ impl Net {
     /// that is [put on](Self::add) from now on; to be called at least twice a second. Else they all stay. Nothing is
     /// renewed once it is not `still` wanted.
     pub fn renew(&self, all: BTreeSet<IpAddr>, expire: bool, still: impl Fn() -> bool + Send + 'static) {
-        self.shared.requests.renew(all, expire, still);
+        self.shared.requests.send(Request::Renew(all, expire, Box::new(still)));
     }
 
     /// From now on tools call these addresses so, those that are here too. One that is put on an interface with whose
     /// name its label does not begin has none.
     pub fn label(&self, all: BTreeMap<IpAddr, String>) {
-        self.shared.requests.label(all);
+        self.shared.requests.send(Request::Label(all));
     }
 
     /// From now on puts addresses only on interfaces that have the packet fence.
     pub(crate) fn put_behind(&self, fence: Arc<FencedInterfaces>) {
-        self.shared.requests.put_behind(fence);
+        self.shared.requests.send(Request::PutBehind(fence));
     }
 
     /// Takes an address off an interface, whatever prefix it is there with; whatever else is there

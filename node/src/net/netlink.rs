@@ -15,6 +15,7 @@ use netlink_packet_route::AddressFamily;
 use netlink_packet_route::address::{
     AddressAttribute, AddressFlags, AddressMessage, AddressScope, CacheInfo,
 };
+use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::socket::{MsgFlags, recv, setsockopt, sockopt};
@@ -97,8 +98,7 @@ impl Netlink {
 
     /// All links.
     pub(super) fn links(&mut self) -> Result<Vec<Link>, Errno> {
-        let take = |message: &Message<'_>| Link::read(message);
-        self.list(libc::RTM_GETLINK, NLM_F_DUMP, &[0; LINK_HEADER], take)
+        self.list(libc::RTM_GETLINK, NLM_F_DUMP, &[0; LINK_HEADER], Link::read)
     }
 
     /// All addresses, in the kernel's order: a subnet's primary before its secondaries.
@@ -117,9 +117,7 @@ impl Netlink {
         let mut requests = Vec::new();
         for (number, Change { kind, flags, message }) in (1..).zip(some) {
             let flags = if number == some.len() { flags | NLM_F_ACK } else { *flags };
-            let mut body = vec![0; message.buffer_len()];
-            message.emit(&mut body);
-            self.append(&mut requests, *kind, flags, &body);
+            self.append(&mut requests, *kind, flags, &bytes(message));
         }
         let mut results = vec![Ok(()); some.len()];
         let mut ended = false;
@@ -222,6 +220,30 @@ impl Change {
     }
 }
 
+/// A socket that hears what the kernel reports to these groups.
+pub(super) fn subscribe(groups: &[u32]) -> io::Result<netlink_sys::Socket> {
+    let mut socket = netlink_sys::Socket::new(NETLINK_ROUTE)?;
+    socket.bind_auto()?;
+    groups.iter().try_for_each(|group| socket.add_membership(*group))?;
+    Ok(socket)
+}
+
+/// The body of a request.
+pub(super) fn bytes(message: &impl Emitable) -> Vec<u8> {
+    let mut bytes = vec![0; message.buffer_len()];
+    message.emit(&mut bytes);
+    bytes
+}
+
+/// Adds an attribute to the body of a request.
+pub(super) fn attribute(body: &mut Vec<u8>, kind: u16, value: &[u8]) {
+    let length = u16::try_from(4 + value.len()).expect("a short attribute");
+    body.extend(length.to_ne_bytes());
+    body.extend(kind.to_ne_bytes());
+    body.extend(value);
+    body.resize(body.len().next_multiple_of(4), 0);
+}
+
 /// What an error of a socket says, as a number.
 pub(super) fn errno(error: &io::Error) -> Errno {
     Errno::from_raw(error.raw_os_error().unwrap_or(libc::EIO))
@@ -320,15 +342,17 @@ pub(super) fn read_address(message: &Message<'_>) -> Option<AddressMessage> {
 
 /// The address a message is about: on a link with a peer, our own end.
 pub(super) fn local(message: &AddressMessage) -> Option<IpAddr> {
-    let find = |pick: fn(&AddressAttribute) -> Option<IpAddr>| message.attributes.iter().find_map(pick);
-    find(|attribute| if let AddressAttribute::Local(address) = attribute { Some(*address) } else { None })
-        .or_else(|| {
-            find(
-                |attribute| {
-                    if let AddressAttribute::Address(address) = attribute { Some(*address) } else { None }
-                },
-            )
-        })
+    let local = message.attributes.iter().find_map(|attribute| {
+        if let AddressAttribute::Local(address) = attribute { Some(*address) } else { None }
+    });
+    local.or_else(|| peer(message))
+}
+
+/// The other end of a link with a peer; else the address itself.
+pub(super) fn peer(message: &AddressMessage) -> Option<IpAddr> {
+    message.attributes.iter().find_map(|attribute| {
+        if let AddressAttribute::Address(address) = attribute { Some(*address) } else { None }
+    })
 }
 
 /// All flags of an address.

@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::iter::{from_fn, once};
 use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
@@ -66,27 +67,22 @@ impl NetlinkMonitor {
     async fn follow(&mut self) {
         loop {
             tokio::select! {
-                ready = self.news.readable() => {
-                    let Ok(mut ready) = ready else { return };
-                    if self.reported.update(&self.kernel, Kernel::read_batch, &self.tell).await == Backlog::Empty {
-                        ready.clear_ready();
-                    }
-                }
-                asked = self.asked.recv() => {
-                    // All that have asked by now are answered together.
-                    let mut waiting: Vec<_> = asked.into_iter().collect();
-                    if waiting.is_empty() {
-                        return;
-                    }
-                    while let Ok(asked) = self.asked.try_recv() {
-                        waiting.push(asked);
-                    }
-                    self.reported.update(&self.kernel, Kernel::refresh, &self.tell).await;
-                    for asker in waiting {
-                        let _ = asker.send(());
-                    }
-                }
-            }
+                            ready = self.news.readable() => {
+                                let Ok(mut ready) = ready else { return };
+                                if self.reported.update(&self.kernel, Kernel::read_batch, &self.tell).await == Backlog::Empty {
+                                    ready.clear_ready();
+                                }
+                            }
+                            asked = self.asked.recv() => {
+                                let Some(first) = asked else { return };
+            // All that have asked by now are answered together.
+            let waiting: Vec<_> = once(first).chain(from_fn(|| self.asked.try_recv().ok())).collect();
+                                self.reported.update(&self.kernel, Kernel::refresh, &self.tell).await;
+                                for asker in waiting {
+                                    let _ = asker.send(());
+                                }
+                            }
+                        }
             // A storm of news must not starve the rest of the daemon.
             tokio::task::yield_now().await;
         }
@@ -157,9 +153,7 @@ impl NamedState {
             drop(kernel);
             match read {
                 Ok(read) => return read,
-                Err(error) => {
-                    tracing::warn!(%error, "cannot list interfaces and addresses; trying again");
-                }
+                Err(error) => tracing::warn!(%error, "cannot list interfaces and addresses; trying again"),
             }
             tokio::time::sleep(RETRY).await;
         }

@@ -4,7 +4,6 @@
 //! The daemon's own thread has heartbeats to answer meanwhile. Requests that wait go to the kernel together.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::io;
 use std::iter::once;
 use std::mem::take;
@@ -26,28 +25,27 @@ use crate::realtime;
 const TOGETHER: usize = 100;
 
 /// What the thread is asked for.
-enum Request {
+pub(super) enum Request {
     Change(Change),
+    /// Has addresses expire unless they are renewed again, or with `false` stay, if the function says that this is
+    /// still wanted then.
     Renew(BTreeSet<IpAddr>, bool, Box<dyn Fn() -> bool + Send>),
+    /// From now on puts addresses only on interfaces that have this fence.
     PutBehind(Arc<FencedInterfaces>),
+    /// Gives addresses these labels from now on.
     Label(BTreeMap<IpAddr, String>),
 }
 
 /// An address to be put on or taken off.
-struct Change {
+pub(super) struct Change {
     adds: bool,
     placed: Placed,
     answer: oneshot::Sender<Result<(), AddressError>>,
 }
 
 /// Ends when it is dropped, after what was asked before.
+#[derive(Debug)]
 pub(super) struct RequestThread(Sender<Request>);
-
-impl fmt::Debug for RequestThread {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("RequestThread").finish_non_exhaustive()
-    }
-}
 
 impl RequestThread {
     /// Starts it, scheduled as the calling thread is. The monitor is asked to look after each change.
@@ -81,29 +79,13 @@ impl RequestThread {
     /// done.
     pub(super) async fn change(&self, adds: bool, placed: Placed) -> Result<(), AddressError> {
         let (answer, answered) = oneshot::channel();
-        // The thread lives as long as this does, unless a request panicked: then none succeeds.
-        let _ = self.0.send(Request::Change(Change { adds, placed, answer }));
+        self.send(Request::Change(Change { adds, placed, answer }));
         answered.await.unwrap_or(Err(AddressError::Other))
     }
 
-    /// From now on puts addresses only on interfaces that have this fence.
-    pub(super) fn put_behind(&self, fence: Arc<FencedInterfaces>) {
-        let _ = self.0.send(Request::PutBehind(fence));
-    }
-
-    /// Gives addresses these labels from now on.
-    pub(super) fn label(&self, all: BTreeMap<IpAddr, String>) {
-        let _ = self.0.send(Request::Label(all));
-    }
-
-    /// Has addresses `expire` unless this is called again, or stay, if it is `still` wanted then.
-    pub(super) fn renew(
-        &self,
-        all: BTreeSet<IpAddr>,
-        expire: bool,
-        still: impl Fn() -> bool + Send + 'static,
-    ) {
-        let _ = self.0.send(Request::Renew(all, expire, Box::new(still)));
+    pub(super) fn send(&self, request: Request) {
+        // The thread lives as long as this does, unless a request panicked: then none succeeds.
+        let _ = self.0.send(request);
     }
 }
 

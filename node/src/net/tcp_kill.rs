@@ -13,12 +13,14 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
 
-use super::netlink::{Message, Netlink, errno, messages};
+use super::netlink::{Message, Netlink, attribute, errno, messages};
 
 const SOCK_DIAG_BY_FAMILY: u16 = 20;
 const SOCK_DESTROY: u16 = 21;
 const INET_DIAG_REQ_BYTECODE: u16 = 1;
 const INET_DIAG_BC_S_COND: u8 = 7;
+const IPV4: u8 = libc::AF_INET as u8;
+const IPV6: u8 = libc::AF_INET6 as u8;
 
 /// The states of a connection with a peer, as bits: from ESTABLISHED (1) to FIN_WAIT2 (5),
 /// CLOSE_WAIT (8), LAST_ACK (9), CLOSING (11) and a new SYN_RECV (12). What is closed, listens,
@@ -77,19 +79,18 @@ fn kill_connections(addresses: &BTreeSet<IpAddr>) -> Result<BTreeMap<IpAddr, usi
     let mut killed = BTreeMap::new();
     // A socket of IPv6 serves IPv4 clients too, by addresses that contain theirs.
     let any_v4 = addresses.iter().any(IpAddr::is_ipv4);
-    let families: &[i32] = if any_v4 { &[libc::AF_INET, libc::AF_INET6] } else { &[libc::AF_INET6] };
-    for family in families {
-        let family = u8::try_from(*family).expect("a small constant");
+    let families: &[u8] = if any_v4 { &[IPV4, IPV6] } else { &[IPV6] };
+    for &family in families {
         let mut body = request(family, &[0; SOCKET_BYTES]);
         // The kernel can look for one.
         if let (1, Some(address)) = (addresses.len(), addresses.first()) {
-            body.extend(condition(*address));
+            attribute(&mut body, INET_DIAG_REQ_BYTECODE, &condition(*address));
         }
         let take = |message: &Message<'_>| read(message, family).filter(|(own, _)| addresses.contains(own));
         let sockets = match netlink.list(SOCK_DIAG_BY_FAMILY, NLM_F_DUMP, &body, take) {
             Ok(sockets) => sockets,
             // A kernel without any IPv6.
-            Err(Errno::ENOENT) if any_v4 && i32::from(family) == libc::AF_INET6 => continue,
+            Err(Errno::ENOENT) if any_v4 && family == IPV6 => continue,
             Err(Errno::ENOENT) => return Err(Errno::EOPNOTSUPP),
             Err(error) => return Err(error),
         };
@@ -105,8 +106,7 @@ fn kill_connections(addresses: &BTreeSet<IpAddr>) -> Result<BTreeMap<IpAddr, usi
 }
 
 fn request(family: u8, socket: &Socket) -> Vec<u8> {
-    let tcp = u8::try_from(libc::IPPROTO_TCP).expect("a small constant");
-    let mut request = vec![family, tcp, 0, 0];
+    let mut request = vec![family, libc::IPPROTO_TCP as u8, 0, 0];
     request.extend(STATES.to_ne_bytes());
     request.extend(socket);
     request
@@ -116,29 +116,24 @@ fn request(family: u8, socket: &Socket) -> Vec<u8> {
 /// operation, of which `yes` steps over itself and `no` beyond the end.
 fn condition(address: IpAddr) -> Vec<u8> {
     let (family, prefix, octets) = match address {
-        IpAddr::V4(address) => (libc::AF_INET, 32, address.octets().to_vec()),
-        IpAddr::V6(address) => (libc::AF_INET6, 128, address.octets().to_vec()),
+        IpAddr::V4(address) => (IPV4, 32, address.octets().to_vec()),
+        IpAddr::V6(address) => (IPV6, 128, address.octets().to_vec()),
     };
     let length = u8::try_from(12 + octets.len()).expect("a short operation");
-    let mut attribute = Vec::new();
-    attribute.extend((u16::from(length) + 4).to_ne_bytes());
-    attribute.extend(INET_DIAG_REQ_BYTECODE.to_ne_bytes());
-    attribute.extend([INET_DIAG_BC_S_COND, length]);
-    attribute.extend((u16::from(length) + 4).to_ne_bytes());
-    attribute.extend([u8::try_from(family).expect("a small constant"), prefix, 0, 0]);
-    attribute.extend((-1_i32).to_ne_bytes()); // any port
-    attribute.extend(octets);
-    attribute
+    let mut operation = vec![INET_DIAG_BC_S_COND, length];
+    operation.extend((u16::from(length) + 4).to_ne_bytes());
+    operation.extend([family, prefix, 0, 0]);
+    operation.extend((-1_i32).to_ne_bytes()); // any port
+    operation.extend(octets);
+    operation
 }
 
 /// How many connections a datagram of the kernel's tells of whose own end is this address.
 #[must_use]
 pub fn connections_in(datagram: &[u8], address: IpAddr) -> usize {
-    let families =
-        [libc::AF_INET, libc::AF_INET6].map(|family| u8::try_from(family).expect("a small constant"));
     let is_own = |(own, _): (IpAddr, Socket)| own == address.to_canonical();
     let ours =
-        |message: &Message<'_>| families.iter().any(|&family| read(message, family).is_some_and(is_own));
+        |message: &Message<'_>| [IPV4, IPV6].iter().any(|&family| read(message, family).is_some_and(is_own));
     messages(datagram).filter(ours).count()
 }
 
@@ -149,7 +144,7 @@ fn read(message: &Message<'_>, family: u8) -> Option<(IpAddr, Socket)> {
     }
     let socket: Socket = *message.body.get(ANSWER_HEADER..)?.first_chunk()?;
     let own: [u8; 16] = *socket[4..].first_chunk()?;
-    let own = if i32::from(family) == libc::AF_INET {
+    let own = if family == IPV4 {
         IpAddr::from([own[0], own[1], own[2], own[3]])
     } else {
         IpAddr::from(own).to_canonical()

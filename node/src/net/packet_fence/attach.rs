@@ -6,7 +6,7 @@ use netlink_packet_core::{NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_EXCL, NlasI
 use nix::errno::Errno;
 use nix::libc;
 
-use super::super::netlink::{Message, Netlink};
+use super::super::netlink::{Message, Netlink, attribute};
 use super::program::Direction;
 
 /// The qdisc that has filters in both directions and queues nothing (`linux/pkt_sched.h`), and its name.
@@ -56,12 +56,12 @@ impl Programs {
     pub(super) fn attach(&self, netlink: &mut Netlink, interface: u32) -> Result<(), Errno> {
         DIRECTIONS.into_iter().try_for_each(|direction| {
             let filter = self.filter(interface, direction);
-            let mut add = || netlink.ask(libc::RTM_NEWTFILTER, NLM_F_CREATE | NLM_F_EXCL, &filter);
-            match add() {
-                Ok(()) | Err(Errno::EEXIST) => return Ok(()),
-                // Without a qdisc there is no place for it.
-                Err(_) => {}
+            if let Ok(()) | Err(Errno::EEXIST) =
+                netlink.ask(libc::RTM_NEWTFILTER, NLM_F_CREATE | NLM_F_EXCL, &filter)
+            {
+                return Ok(());
             }
+            // Without a qdisc there is no place for it.
             let mut qdisc = message(interface, CLSACT, CLSACT_HANDLE, 0);
             attribute(&mut qdisc, libc::TCA_KIND, CLSACT_KIND);
             match netlink.ask(libc::RTM_NEWQDISC, NLM_F_CREATE | NLM_F_EXCL, &qdisc) {
@@ -132,14 +132,6 @@ fn ours(interface: u32, direction: Direction) -> Vec<u8> {
 
 fn message(interface: u32, parent: u32, handle: u32, info: u32) -> Vec<u8> {
     [0, interface, handle, parent, info].into_iter().flat_map(u32::to_ne_bytes).collect()
-}
-
-fn attribute(message: &mut Vec<u8>, kind: u16, value: &[u8]) {
-    let length = u16::try_from(4 + value.len()).expect("a short attribute");
-    message.extend(length.to_ne_bytes());
-    message.extend(kind.to_ne_bytes());
-    message.extend(value);
-    message.resize(message.len().next_multiple_of(4), 0);
 }
 
 fn find(attributes: &[u8], kind: u16) -> Option<Vec<u8>> {

@@ -9,7 +9,7 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::os::fd::AsRawFd as _;
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -25,7 +25,7 @@ use self::bpf::Map;
 use self::program::Direction;
 use super::addresses::drop_everywhere;
 use super::kernel_state::Kernel;
-use super::netlink::{ANSWER_BYTES, Link, Netlink, messages};
+use super::netlink::{ANSWER_BYTES, Link, Netlink, messages, subscribe};
 use crate::realtime::has_capabilities;
 
 mod attach;
@@ -261,7 +261,7 @@ pub(crate) struct FencedInterfaces {
 
 impl FencedInterfaces {
     fn lock(&self) -> MutexGuard<'_, Option<BTreeSet<u32>>> {
-        self.on.lock().unwrap_or_else(PoisonError::into_inner)
+        crate::mutex::lock(&self.on)
     }
 
     /// Whether an interface has had them when it was last looked at.
@@ -285,9 +285,7 @@ impl FencedInterfaces {
 
 /// A socket that hears of new interfaces, and waits at most until all are to be looked at.
 fn listen_to_links() -> io::Result<netlink_sys::Socket> {
-    let mut socket = netlink_sys::Socket::new(NETLINK_ROUTE)?;
-    socket.bind_auto()?;
-    socket.add_membership(libc::RTNLGRP_LINK)?;
+    let socket = subscribe(&[libc::RTNLGRP_LINK])?;
     setsockopt(&socket, sockopt::ReceiveTimeout, &TimeVal::new(LOOK_EVERY.as_secs() as i64, 0))?;
     Ok(socket)
 }

@@ -13,7 +13,7 @@ use nix::libc;
 use nix::net::if_::if_nametoindex;
 
 use super::super::kernel_state::Kernel;
-use super::super::netlink::{Message, Netlink};
+use super::super::netlink::{Message, Netlink, bytes};
 use super::{Interface, OWN, OWN_NUMBER, Route, Rule};
 
 const FAMILIES: [AddressFamily; 2] = [AddressFamily::Inet, AddressFamily::Inet6];
@@ -30,15 +30,9 @@ struct RouteKey {
 impl RouteKey {
     fn of(RouteMessage { header, attributes, .. }: &RouteMessage) -> Self {
         let is_ipv4 = header.address_family == AddressFamily::Inet;
-        let mut key = Self {
-            to: (
-                if is_ipv4 { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() },
-                header.destination_prefix_length,
-            ),
-            tos: header.tos,
-            table: header.table.into(),
-            metric: 0,
-        };
+        let any = if is_ipv4 { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+        let to = (any, header.destination_prefix_length);
+        let mut key = Self { to, tos: header.tos, table: header.table.into(), metric: 0 };
         for attribute in attributes {
             if let RouteAttribute::Destination(RouteAddress::Inet(address)) = attribute {
                 key.to.0 = (*address).into();
@@ -252,10 +246,4 @@ fn resolved(route: &Route, of_address: &str) -> Result<RouteMessage, Errno> {
         message.attributes.push(RouteAttribute::MultiPath(next_hops));
     }
     Ok(message)
-}
-
-fn bytes(message: &impl Emitable) -> Vec<u8> {
-    let mut bytes = vec![0; message.buffer_len()];
-    message.emit(&mut bytes);
-    bytes
 }

@@ -6,22 +6,21 @@ use std::net::IpAddr;
 use std::os::fd::{AsFd as _, AsRawFd as _};
 use std::sync::{Arc, Mutex};
 use std::thread;
-use std::time::Duration;
 
 use netlink_sys::Socket;
-use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::errno::Errno;
 use nix::libc;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::socket::{MsgFlags, recv};
 
-use super::super::netlink::{ANSWER_BYTES, Message, messages};
+use super::super::netlink::{ANSWER_BYTES, Message, messages, subscribe};
 use super::in_kernel::OwnRoutes;
 use super::{OWN_NUMBER, Route, Rule};
 use crate::mutex::lock;
 
-/// What could not be put on is tried again after this: an interface may be down, or a gateway not be reached yet.
-const AGAIN: Duration = Duration::from_secs(1);
+/// What could not be put on is tried again after so many milliseconds: an interface may be down, or a gateway not be
+/// reached yet.
+const AGAIN_MS: u16 = 1_000;
 
 /// An address that is here, with what comes along.
 #[derive(Clone, Debug)]
@@ -57,11 +56,9 @@ impl RouteKeeper {
                 for problem in problems.iter().filter(|problem| !told.contains(*problem)) {
                     tracing::warn!("{problem}; it is tried again");
                 }
-                let patience = if problems.is_empty() { None } else { Some(AGAIN) };
+                let patience = if problems.is_empty() { PollTimeout::NONE } else { AGAIN_MS.into() };
                 told = problems;
                 loop {
-                    let patience = patience
-                        .map_or(PollTimeout::NONE, |time| time.try_into().unwrap_or(PollTimeout::MAX));
                     let mut both =
                         [woken.as_fd(), monitor.as_fd()].map(|fd| PollFd::new(fd, PollFlags::POLLIN));
                     let ready = poll(&mut both, patience);
@@ -109,10 +106,7 @@ fn bring_to(routes: &mut OwnRoutes, wanted: &Wanted) -> Vec<String> {
 
 /// Hears of what may remove a route: the kernel says nothing of those that go with an interface.
 fn monitor() -> io::Result<Socket> {
-    let mut socket = Socket::new(NETLINK_ROUTE)?;
-    socket.set_non_blocking(true)?;
-    socket.bind_auto()?;
-    for group in [
+    let socket = subscribe(&[
         libc::RTNLGRP_LINK,
         libc::RTNLGRP_IPV4_IFADDR,
         libc::RTNLGRP_IPV6_IFADDR,
@@ -120,9 +114,8 @@ fn monitor() -> io::Result<Socket> {
         libc::RTNLGRP_IPV6_ROUTE,
         libc::RTNLGRP_IPV4_RULE,
         libc::RTNLGRP_IPV6_RULE,
-    ] {
-        socket.add_membership(group)?;
-    }
+    ])?;
+    socket.set_non_blocking(true)?;
     Ok(socket)
 }
 
