@@ -43,6 +43,11 @@ enum Socket {
     Unix(UnixStream),
 }
 
+/// What is common to sockets and to what is put around them.
+pub(super) trait ReadWrite: AsyncRead + AsyncWrite + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Unpin> ReadWrite for T {}
+
 /// Says of a stream how it ends, without a descriptor of its own.
 #[derive(Clone, Debug, Default)]
 pub struct ResetOnDrop(Rc<Cell<bool>>);
@@ -61,11 +66,18 @@ impl Plain {
             Socket::Unix(_) => Ok(0),
         }
     }
+
+    fn pinned(self: Pin<&mut Self>) -> Pin<&mut dyn ReadWrite> {
+        match &mut self.get_mut().socket {
+            Socket::Tcp(stream) => Pin::new(stream),
+            Socket::Unix(stream) => Pin::new(stream),
+        }
+    }
 }
 
-impl From<Socket> for Plain {
-    fn from(socket: Socket) -> Self {
-        Self { socket, cut: ResetOnDrop::default(), asked: Instant::now() }
+impl Socket {
+    fn into_stream(self) -> Stream {
+        Stream::Plain(Plain { socket: self, cut: ResetOnDrop::default(), asked: Instant::now() })
     }
 }
 
@@ -151,11 +163,11 @@ impl Sockets for Kernel {
         Ok(match listener {
             Listener::Tcp(listener) => {
                 let (stream, from) = listener.accept().await?;
-                (Plain::from(Socket::Tcp(stream)).into(), Endpoint::Tcp(from))
+                (Socket::Tcp(stream).into_stream(), Endpoint::Tcp(from))
             }
             Listener::Unix(listener) => {
                 let stream = listener.accept().await?;
-                (Plain::from(Socket::Unix(stream)).into(), Endpoint::Unix("".into()))
+                (Socket::Unix(stream).into_stream(), Endpoint::Unix("".into()))
             }
         })
     }
@@ -165,7 +177,7 @@ impl Sockets for Kernel {
         if let Some(from) = from {
             socket.bind(SocketAddr::new(from, 0))?;
         }
-        Ok(Plain::from(Socket::Tcp(socket.connect(to).await?)).into())
+        Ok(Socket::Tcp(socket.connect(to).await?).into_stream())
     }
 
     async fn secure(stream: Stream, tls: &Handshake) -> io::Result<Stream> {
@@ -184,34 +196,29 @@ fn listen_tcp(on: SocketAddr) -> io::Result<TcpListener> {
     socket.listen(BACKLOG)
 }
 
-impl Connected for Plain {
+impl Connected for Stream {
     type Grip = ResetOnDrop;
 
     fn local(&self) -> Endpoint {
-        match &self.socket {
+        match &self.plain().socket {
             Socket::Tcp(stream) => {
                 stream.local_addr().map_or_else(|_| Endpoint::Unix("".into()), Endpoint::Tcp)
             }
             Socket::Unix(stream) => {
-                let path = stream.local_addr().ok();
-                let path =
-                    path.as_ref().and_then(|address| address.as_pathname()).and_then(|path| path.to_str());
+                let address = stream.local_addr().ok();
+                let path = address.as_ref().and_then(|address| address.as_pathname()?.to_str());
                 Endpoint::Unix(path.unwrap_or_default().into())
             }
         }
     }
 
     fn peer_pid(&self) -> Option<u32> {
-        match &self.socket {
-            Socket::Tcp(_) => None,
-            Socket::Unix(stream) => {
-                stream.peer_cred().ok().and_then(|who| who.pid()).and_then(|pid| pid.try_into().ok())
-            }
-        }
+        let Socket::Unix(stream) = &self.plain().socket else { return None };
+        stream.peer_cred().ok()?.pid()?.try_into().ok()
     }
 
     fn is_crowded(&self, caller: Caller) -> bool {
-        let descriptor = match &self.socket {
+        let descriptor = match &self.plain().socket {
             Socket::Tcp(stream) => stream.as_raw_fd(),
             Socket::Unix(stream) => stream.as_raw_fd(),
         };
@@ -219,14 +226,10 @@ impl Connected for Plain {
     }
 
     fn settle(&self, patience: Option<Duration>) -> Option<ResetOnDrop> {
-        match &self.socket {
-            Socket::Tcp(stream) => {
-                let _ = stream.set_nodelay(true);
-                let _ = SockRef::from(stream).set_tcp_keepalive(&probing(patience));
-                Some(self.cut.clone())
-            }
-            Socket::Unix(_) => None,
-        }
+        let Plain { socket: Socket::Tcp(stream), cut, .. } = self.plain() else { return None };
+        let _ = stream.set_nodelay(true);
+        let _ = SockRef::from(stream).set_tcp_keepalive(&probing(patience));
+        Some(cut.clone())
     }
 }
 
@@ -256,40 +259,27 @@ impl AsyncRead for Plain {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        match &mut self.get_mut().socket {
-            Socket::Tcp(stream) => Pin::new(stream).poll_read(cx, buffer),
-            Socket::Unix(stream) => Pin::new(stream).poll_read(cx, buffer),
-        }
+        self.pinned().poll_read(cx, buffer)
     }
 }
 
 impl AsyncWrite for Plain {
-    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        let this = self.get_mut();
-        match &mut this.socket {
-            Socket::Tcp(stream) => {
-                if this.asked.elapsed() >= ASKED_EVERY {
-                    this.asked = Instant::now();
-                    warn_of_swallowed(stream);
-                }
-                Pin::new(stream).poll_write(cx, bytes)
-            }
-            Socket::Unix(stream) => Pin::new(stream).poll_write(cx, bytes),
+    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        if let Self { socket: Socket::Tcp(stream), asked, .. } = &mut *self
+            && asked.elapsed() >= ASKED_EVERY
+        {
+            *asked = Instant::now();
+            warn_of_swallowed(stream);
         }
+        self.pinned().poll_write(cx, bytes)
     }
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match &mut self.get_mut().socket {
-            Socket::Tcp(stream) => Pin::new(stream).poll_flush(cx),
-            Socket::Unix(stream) => Pin::new(stream).poll_flush(cx),
-        }
+        self.pinned().poll_flush(cx)
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match &mut self.get_mut().socket {
-            Socket::Tcp(stream) => Pin::new(stream).poll_shutdown(cx),
-            Socket::Unix(stream) => Pin::new(stream).poll_shutdown(cx),
-        }
+        self.pinned().poll_shutdown(cx)
     }
 }
 
@@ -307,12 +297,8 @@ mod tests {
             stream.settle(patience).unwrap();
             let Socket::Tcp(stream) = &stream.plain().socket else { unreachable!("we listen on TCP") };
             let socket = SockRef::from(stream);
-            let on = socket.keepalive().unwrap();
-            (
-                on,
-                socket.tcp_keepalive_time().unwrap().as_secs(),
-                socket.tcp_keepalive_interval().unwrap().as_secs(),
-            )
+            let (time, interval) = (socket.tcp_keepalive_time(), socket.tcp_keepalive_interval());
+            (socket.keepalive().unwrap(), time.unwrap().as_secs(), interval.unwrap().as_secs())
         };
         assert!(asked(None).0);
         assert_eq!(asked(Some(Duration::from_secs(30))), (true, 30, 10));

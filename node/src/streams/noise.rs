@@ -51,7 +51,7 @@ pub struct NodeStream {
     keys: ClusterKey,
     /// The key that it began with.
     label: Option<Label>,
-    cipher: Option<Box<Cipher>>,
+    cipher: Option<Cipher>,
 }
 
 struct Cipher {
@@ -97,12 +97,7 @@ pub(super) async fn secure(plain: Plain, cluster: &ClusterKey, end: End) -> io::
         refused(error)
     })?;
     let (label, cipher) = secured.unzip();
-    Ok(Stream::Node(Box::new(NodeStream {
-        plain,
-        keys: cluster.clone(),
-        label,
-        cipher: cipher.map(Box::new),
-    })))
+    Ok(Stream::Node(Box::new(NodeStream { plain, keys: cluster.clone(), label, cipher })))
 }
 
 type Secured = (Plain, Option<(Label, Cipher)>);
@@ -307,12 +302,10 @@ impl AsyncWrite for NodeStream {
         Pin::new(&mut this.plain).poll_flush(cx)
     }
 
-    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let this = self.get_mut();
-        if let Some(cipher) = &mut this.cipher {
-            ready!(cipher.poll_send(&mut this.plain, cx))?;
-        }
-        Pin::new(&mut this.plain).poll_shutdown(cx)
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        // A socket has nothing of its own to flush.
+        ready!(self.as_mut().poll_flush(cx))?;
+        Pin::new(&mut self.plain).poll_shutdown(cx)
     }
 }
 

@@ -6,17 +6,13 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::task::{Context, Poll};
-use std::time::Duration;
 
-use standin_core::machine::Endpoint;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::{ClientConfig, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
-use super::Connected;
-use super::fd_limit::Caller;
-use super::kernel::{Plain, ResetOnDrop};
+use super::kernel::{Plain, ReadWrite};
 use super::noise::{self, End, NodeStream};
 use crate::cluster_key::ClusterKey;
 
@@ -95,31 +91,13 @@ impl Stream {
             Self::Node(stream) => &stream.plain,
         }
     }
-}
 
-impl From<Plain> for Stream {
-    fn from(plain: Plain) -> Self {
-        Self::Plain(plain)
-    }
-}
-
-impl Connected for Stream {
-    type Grip = ResetOnDrop;
-
-    fn local(&self) -> Endpoint {
-        self.plain().local()
-    }
-
-    fn peer_pid(&self) -> Option<u32> {
-        self.plain().peer_pid()
-    }
-
-    fn is_crowded(&self, caller: Caller) -> bool {
-        self.plain().is_crowded(caller)
-    }
-
-    fn settle(&self, patience: Option<Duration>) -> Option<ResetOnDrop> {
-        self.plain().settle(patience)
+    fn outermost(self: Pin<&mut Self>) -> Pin<&mut dyn ReadWrite> {
+        match self.get_mut() {
+            Self::Plain(stream) => Pin::new(stream),
+            Self::Tls(stream) => Pin::new(stream),
+            Self::Node(stream) => Pin::new(stream),
+        }
     }
 }
 
@@ -129,36 +107,20 @@ impl AsyncRead for Stream {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain(stream) => Pin::new(stream).poll_read(cx, buffer),
-            Self::Tls(stream) => Pin::new(stream).poll_read(cx, buffer),
-            Self::Node(stream) => Pin::new(stream).poll_read(cx, buffer),
-        }
+        self.outermost().poll_read(cx, buffer)
     }
 }
 
 impl AsyncWrite for Stream {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        match self.get_mut() {
-            Self::Plain(stream) => Pin::new(stream).poll_write(cx, bytes),
-            Self::Tls(stream) => Pin::new(stream).poll_write(cx, bytes),
-            Self::Node(stream) => Pin::new(stream).poll_write(cx, bytes),
-        }
+        self.outermost().poll_write(cx, bytes)
     }
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain(stream) => Pin::new(stream).poll_flush(cx),
-            Self::Tls(stream) => Pin::new(stream).poll_flush(cx),
-            Self::Node(stream) => Pin::new(stream).poll_flush(cx),
-        }
+        self.outermost().poll_flush(cx)
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain(stream) => Pin::new(stream).poll_shutdown(cx),
-            Self::Tls(stream) => Pin::new(stream).poll_shutdown(cx),
-            Self::Node(stream) => Pin::new(stream).poll_shutdown(cx),
-        }
+        self.outermost().poll_shutdown(cx)
     }
 }
