@@ -285,21 +285,14 @@ impl<M: Machine, H: HostOps<M> + ClockFacts<M>> Driver<M, H> {
                 let link = self.links.accept(stream, self.host.patience(&self.machine, port));
                 self.input(Input::Link(link, LinkInput::Accepted { port, from, local, peer_pid }));
             }
-            LinkEvent::Bytes(link, bytes) => {
-                if self.links.has(link) {
-                    self.input(Input::Link(link, LinkInput::Bytes(&bytes)));
-                }
-            }
-            LinkEvent::Drained(link) => {
-                if self.links.has(link) {
-                    self.input(Input::Link(link, LinkInput::Drained));
-                }
-            }
+            // The machine has given that link up meanwhile.
+            LinkEvent::Bytes(link, _) | LinkEvent::Drained(link) | LinkEvent::Closed(link, _)
+                if !self.links.has(link) => {}
+            LinkEvent::Bytes(link, bytes) => self.input(Input::Link(link, LinkInput::Bytes(&bytes))),
+            LinkEvent::Drained(link) => self.input(Input::Link(link, LinkInput::Drained)),
             LinkEvent::Closed(link, why) => {
-                if self.links.has(link) {
-                    self.links.ended(link);
-                    self.input(Input::Link(link, LinkInput::Closed(why)));
-                }
+                self.links.ended(link);
+                self.input(Input::Link(link, LinkInput::Closed(why)));
             }
         }
     }
@@ -342,10 +335,8 @@ impl<M: Machine, H: HostOps<M> + ClockFacts<M>> Driver<M, H> {
             match effect {
                 Effect::Listen { port, on } => {
                     let caller = self.host.caller(port, &on);
-                    follows.push(Input::Port(
-                        port,
-                        self.links.listen(port, &on, caller, self.host.tls_of(port)),
-                    ));
+                    let opened = self.links.listen(port, &on, caller, self.host.tls_of(port));
+                    follows.push(Input::Port(port, opened));
                 }
                 Effect::Unlisten { port } => self.links.unlisten(port),
                 Effect::Dial { link, from, to } => self.links.dial(link, from, to, self.host.tls_to_dial()),

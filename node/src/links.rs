@@ -115,43 +115,26 @@ impl Links {
             let failed = LogLimiter::default();
             let mut handshakes: VecDeque<AbortHandle> = VecDeque::new();
             loop {
-                match Here::accept(&mut listener).await {
-                    Ok((stream, _)) if stream.is_crowded(caller) => {
+                match (Here::accept(&mut listener).await, &tls) {
+                    (Err(error), _) => accept_failed(&error, &failed).await,
+                    (Ok((stream, _)), _) if stream.is_crowded(caller) => {
                         if let Some(closed) = rejected.count() {
                             tracing::warn!(closed, "too many open files: new connections are closed at once");
                         }
                     }
-                    Ok((stream, from)) => match &tls {
-                        Some(tls) => {
-                            handshakes.retain(|handshake| !handshake.is_finished());
-                            if handshakes.len() >= HANDSHAKES_MAX
-                                && let Some(oldest) = handshakes.pop_front()
-                            {
-                                oldest.abort();
-                                if let Some(closed) = rejected.count() {
-                                    tracing::warn!(
-                                        closed,
-                                        "too many TLS handshakes at once: the oldest is closed"
-                                    );
-                                }
-                            }
-                            let handshake =
-                                accept_tls(port, stream, from, tls.clone(), Rc::clone(&tls_failures));
-                            let tell = tell.clone();
-                            let handshake = spawn_local(async move {
-                                if let Some(heard) = handshake.await {
-                                    let _ = tell.send(heard).await;
-                                }
-                            });
-                            handshakes.push_back(handshake.abort_handle());
+                    (Ok((stream, from)), Some(tls)) => {
+                        make_room(&mut handshakes, &rejected);
+                        let (tell, failures) = (tell.clone(), Rc::clone(&tls_failures));
+                        handshakes.push_back(
+                            spawn_local(accept_tls(port, stream, from, tell, failures, tls.clone()))
+                                .abort_handle(),
+                        );
+                    }
+                    (Ok((stream, from)), None) => {
+                        if tell.send(LinkEvent::Accepted(port, stream, from)).await.is_err() {
+                            return;
                         }
-                        None => {
-                            if tell.send(LinkEvent::Accepted(port, stream, from)).await.is_err() {
-                                return;
-                            }
-                        }
-                    },
-                    Err(error) => accept_failed(&error, &failed).await,
+                    }
                 }
             }
         });
@@ -204,22 +187,11 @@ impl Links {
         let (outgoing, wanted) = mpsc::unbounded_channel();
         let queued = Arc::new(AtomicUsize::new(0));
         let grip = stream.settle(patience);
-        let task = self.pump(link, stream, wanted, &queued);
-        self.links.insert(link, Link { task, outgoing: Some(outgoing), queued, grip });
-    }
-
-    fn pump(
-        &self,
-        link: LinkId,
-        stream: Stream,
-        wanted: mpsc::UnboundedReceiver<Vec<u8>>,
-        queued: &Arc<AtomicUsize>,
-    ) -> AbortHandle {
-        let (tell, queued, tls_failures) =
-            (self.tell.clone(), Arc::clone(queued), Rc::clone(&self.tls_failures));
-        spawn_local(async move {
+        let (tell, waiting, tls_failures) =
+            (self.tell.clone(), Arc::clone(&queued), Rc::clone(&self.tls_failures));
+        let task = spawn_local(async move {
             let (from, to) = tokio::io::split(stream);
-            let mut writing = pin!(write(link, to, wanted, &queued, &tell));
+            let mut writing = pin!(write(link, to, wanted, &waiting, &tell));
             let why = tokio::select! {
                 why = read(link, from, &tell, &tls_failures) => why,
                 failed = &mut writing => {
@@ -234,8 +206,8 @@ impl Links {
                 // `ended` closes the queue behind the answers.
                 let _ = tokio::time::timeout(LINGER, writing).await;
             }
-        })
-        .abort_handle()
+        });
+        self.links.insert(link, Link { task: task.abort_handle(), outgoing: Some(outgoing), queued, grip });
     }
 
     /// Queues bytes. The link is given up, and false returned, if too many wait already.
@@ -313,17 +285,31 @@ async fn give_memory_back() {
     }
 }
 
+/// Sees to it that another handshake may begin.
+fn make_room(handshakes: &mut VecDeque<AbortHandle>, rejected: &LogLimiter) {
+    handshakes.retain(|handshake| !handshake.is_finished());
+    if handshakes.len() >= HANDSHAKES_MAX
+        && let Some(oldest) = handshakes.pop_front()
+    {
+        oldest.abort();
+        if let Some(closed) = rejected.count() {
+            tracing::warn!(closed, "too many TLS handshakes at once: the oldest is closed");
+        }
+    }
+}
+
 /// Completes the TLS handshake of an incoming connection.
 async fn accept_tls(
     port: PortId,
     stream: Stream,
     from: Endpoint,
-    tls: Handshake,
+    tell: mpsc::Sender<LinkEvent>,
     tls_failures: Rc<LogLimiter>,
-) -> Option<LinkEvent> {
+    tls: Handshake,
+) {
     let secured = tokio::time::timeout(HANDSHAKE, Here::secure(stream, &tls)).await;
     match secured.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
-        Ok(stream) => Some(LinkEvent::Accepted(port, stream, from)),
+        Ok(stream) => drop(tell.send(LinkEvent::Accepted(port, stream, from)).await),
         Err(error) => {
             // A node without the cluster's key is named elsewhere.
             if error.kind() != io::ErrorKind::ConnectionRefused
@@ -331,7 +317,6 @@ async fn accept_tls(
             {
                 tracing::warn!(times, "TLS handshake failed with {from}, an incoming connection: {error}");
             }
-            None
         }
     }
 }
@@ -405,14 +390,8 @@ async fn write(
             to.write_all(&bytes).await?;
             to.flush().await
         };
-        let written = if wanted.is_closed() {
-            match tokio::time::timeout(LINGER, all).await {
-                Ok(written) => written,
-                Err(_) => return None,
-            }
-        } else {
-            all.await
-        };
+        let written =
+            if wanted.is_closed() { tokio::time::timeout(LINGER, all).await.ok()? } else { all.await };
         if let Err(error) = written {
             return Some(why(&error));
         }
