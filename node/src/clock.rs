@@ -50,7 +50,7 @@ pub(crate) fn steady_now() -> u64 {
     raw + suspended
 }
 
-fn read(clock: ClockId) -> u64 {
+pub(crate) fn read(clock: ClockId) -> u64 {
     // These clocks exist on every kernel we run on; a failure would be a kernel without time.
     let now = clock_gettime(clock).expect("the kernel has this clock");
     now.tv_sec() as u64 * 1_000_000 + now.tv_nsec() as u64 / 1_000

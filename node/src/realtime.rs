@@ -16,7 +16,7 @@ use nix::libc;
 use nix::sys::mman::{MlockAllFlags, mlockall};
 use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit};
 use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction};
-use nix::time::{ClockId, clock_gettime};
+use nix::time::ClockId;
 use nix::unistd::{getppid, gettid};
 
 pub use crate::former_names::realtime::*;
@@ -94,8 +94,7 @@ extern "C" fn slice_ended(_: libc::c_int) {
 }
 
 fn now() -> u64 {
-    clock_gettime(ClockId::CLOCK_MONOTONIC)
-        .map_or(0, |now| now.tv_sec() as u64 * 1_000_000 + now.tv_nsec() as u64 / 1_000)
+    crate::clock::read(ClockId::CLOCK_MONOTONIC)
 }
 
 fn schedule(policy: libc::c_int, priority: libc::c_int) -> Result<(), Errno> {

@@ -14,8 +14,6 @@ use std::sync::{Mutex, PoisonError};
 use standin_core::ctdb::files::ctdb_conf::Syslog as Way;
 use tracing::{Level, Metadata};
 use tracing_subscriber::fmt::MakeWriter;
-use tracing_subscriber::fmt::format::Writer;
-use tracing_subscriber::fmt::time::{FormatTime as _, SystemTime};
 
 /// Where the C library looks for the log.
 const LOG: &str = "/dev/log";
@@ -27,18 +25,9 @@ const FACILITY: u8 = 3 << 3;
 /// The log, and who writes to it.
 #[derive(Debug)]
 pub struct Syslog {
-    /// How each line begins, behind its priority.
-    form: Form,
+    way: Way,
     name: String,
     socket: Mutex<Socket>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Form {
-    /// Process and text; syslog adds the time.
-    Short,
-    /// RFC 5424.
-    Long,
 }
 
 #[derive(Debug)]
@@ -90,13 +79,11 @@ impl Syslog {
     /// The log as `location` in `ctdb.conf` has it, written to by this process under a name.
     #[must_use]
     pub fn new(way: Way, name: String) -> Self {
-        let local = || To::Local(LOG.into(), None);
-        let (form, to) = match way {
-            Way::Plain | Way::Nonblocking => (Form::Short, local()),
-            Way::Udp => (Form::Short, To::Udp(None)),
-            Way::UdpRfc5424 => (Form::Long, To::Udp(None)),
+        let to = match way {
+            Way::Plain | Way::Nonblocking => To::Local(LOG.into(), None),
+            Way::Udp | Way::UdpRfc5424 => To::Udp(None),
         };
-        Self { form, name, socket: Mutex::new(Socket { to, lost: 0 }) }
+        Self { way, name, socket: Mutex::new(Socket { to, lost: 0 }) }
     }
 
     fn send(&self, severity: u8, text: &str) {
@@ -115,13 +102,11 @@ impl Syslog {
     fn line(&self, severity: u8, text: &str) -> String {
         // A fork has another number than what it was opened by.
         let (priority, name, pid) = (FACILITY | severity, &self.name, std::process::id());
-        match self.form {
-            Form::Short => format!("<{priority}>{name}[{pid}]: {text}"),
-            Form::Long => {
-                let mut now = String::new();
-                // Into a string: that does not fail.
-                let _ = SystemTime.format_time(&mut Writer::new(&mut now));
-                let host = host_name();
+        match self.way {
+            // Syslog adds the time.
+            Way::Plain | Way::Nonblocking | Way::Udp => format!("<{priority}>{name}[{pid}]: {text}"),
+            Way::UdpRfc5424 => {
+                let (now, host) = (crate::log::timestamp(), host_name());
                 format!("<{priority}>1 {now} {host} {name} {pid} - - {text}")
             }
         }
@@ -198,7 +183,7 @@ mod tests {
 
     fn local(path: &Path) -> Syslog {
         let socket = Mutex::new(Socket { to: To::Local(path.into(), None), lost: 0 });
-        Syslog { form: Form::Short, name: "ctdbd".into(), socket }
+        Syslog { way: Way::Plain, name: "ctdbd".into(), socket }
     }
 
     #[test]
