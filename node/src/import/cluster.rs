@@ -10,9 +10,10 @@ use super::commands::commands;
 use super::draft::{Draft, Section, duration, interfaces, list, name, quoted};
 use super::keepalived::addresses::Address;
 use super::keepalived::host::{Host, Instance};
-use super::keepalived::tracking::{Check, Test};
+use super::keepalived::tracking::Check;
 use super::nodes::nodes;
 use super::notes::{Kind, Notes, Place, quoted as shown};
+use crate::cluster_file::Test;
 
 /// An address as all hosts have it.
 struct Shared<'a> {
@@ -71,18 +72,15 @@ fn shared<'a>(hosts: &'a [Host], owners: &[IpAddr], nodes: &[IpAddr], notes: &mu
     let mut shared: Vec<Shared<'a>> = Vec::new();
     let mut places: BTreeMap<IpAddr, usize> = BTreeMap::new();
     for (host, owner) in hosts.iter().zip(owners) {
-        for (instance, address) in
-            host.instances.iter().flat_map(|one| one.addresses.iter().map(move |address| (one, address)))
-        {
-            if nodes.contains(&address.address) {
-                let what = format!(
-                    "{} is a node's own address, which never moves: give clients another one",
-                    address.address
-                );
-                notes.add(Kind::Missing, address.place, what);
+        for (instance, address) in host.addresses() {
+            let (ip, place) = (address.address, address.place);
+            if nodes.contains(&ip) {
+                let what =
+                    format!("{ip} is a node's own address, which never moves: give clients another one");
+                notes.add(Kind::Missing, place, what);
                 continue;
             }
-            let at = *places.entry(address.address).or_insert(shared.len());
+            let at = *places.entry(ip).or_insert(shared.len());
             if at == shared.len() {
                 shared.push(Shared { first: address, instance, interfaces: Vec::new(), hosts: Vec::new() });
             }
@@ -93,10 +91,7 @@ fn shared<'a>(hosts: &'a [Host], owners: &[IpAddr], nodes: &[IpAddr], notes: &mu
             if one.hosts.iter().all(|(known, _)| known != owner) {
                 one.hosts.push((*owner, instance));
             } else {
-                notes.mistake(
-                    address.place,
-                    format!("{} has a line already: this one is left out", address.address),
-                );
+                notes.mistake(place, format!("{ip} has a line already: this one is left out"));
             }
         }
     }
@@ -174,12 +169,10 @@ fn checks(hosts: &[Host], notes: &mut Notes) -> Vec<Section> {
     let mut sections = Vec::new();
     let difference = difference(hosts);
     for check in hosts.iter().flat_map(|host| &host.checks) {
+        let called = shown(&check.name);
         if let Some(same) = known.iter().find(|known| known.name == check.name) {
             if same.test != check.test {
-                let what = format!(
-                    "{} differs between the hosts: that of the first file is taken",
-                    shown(&check.name)
-                );
+                let what = format!("{called} differs between the hosts: that of the first file is taken");
                 notes.add(Kind::Different, check.place, what);
             }
             continue;
@@ -187,18 +180,14 @@ fn checks(hosts: &[Host], notes: &mut Notes) -> Vec<Section> {
         known.push(check);
         let all = hosts.iter().map(|host| host.instances.len()).max().unwrap_or(0);
         if check.instances.len() < all && check.weight == 0 {
-            let what = format!(
-                "{} counts for all addresses of a host, not only for those of {}",
-                shown(&check.name),
-                check.instances.join(", ")
-            );
+            let some = check.instances.join(", ");
+            let what = format!("{called} counts for all addresses of a host, not only for those of {some}");
             notes.add(Kind::Different, check.place, what);
         }
         if check.weight != 0 && check.weight.abs() <= difference {
             let what = format!(
-                "{} has the weight {}, and the hosts' priorities differ by {difference}: by itself it moves nothing \
+                "{called} has the weight {}, and the hosts' priorities differ by {difference}: by itself it moves nothing \
                  with keepalived; here it does",
-                shown(&check.name),
                 check.weight
             );
             notes.mistake(check.place, what);
@@ -225,11 +214,7 @@ fn checks(hosts: &[Host], notes: &mut Notes) -> Vec<Section> {
 /// By how much the priorities of two hosts differ for the same address, at least.
 fn difference(hosts: &[Host]) -> i64 {
     let priorities = |host: &Host| -> BTreeMap<IpAddr, i64> {
-        let all = host
-            .instances
-            .iter()
-            .flat_map(|one| one.addresses.iter().map(|address| (address.address, one.priority)));
-        all.collect()
+        host.addresses().map(|(instance, address)| (address.address, instance.priority)).collect()
     };
     let all: Vec<_> = hosts.iter().map(priorities).collect();
     let pairs = all.windows(2).flat_map(|pair| {

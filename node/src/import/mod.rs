@@ -14,6 +14,7 @@ mod notes;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
+use self::keepalived::host::Host;
 use self::notes::Notes;
 
 pub use self::notes::{Kind, Note, report};
@@ -66,8 +67,7 @@ pub fn import(paths: &[PathBuf], nodes: &[IpAddr]) -> Result<Imported, String> {
 #[must_use]
 pub fn addresses_of_keepalived(path: &Path) -> Vec<IpAddr> {
     let hosts = keepalived::host::hosts(path, &mut Notes::default()).unwrap_or_default();
-    let instances = hosts.iter().flat_map(|host| &host.instances);
-    instances.flat_map(|instance| &instance.addresses).map(|address| address.address).collect()
+    hosts.iter().flat_map(Host::addresses).map(|(_, address)| address.address).collect()
 }
 
 /// The file itself, or that in a folder of keepalived's.

@@ -118,11 +118,8 @@ impl Notes {
         let mut notes: Vec<_> = found.into_iter().map(note).collect();
         if self.more > 0 {
             let text = format!("… and {} more", self.more);
-            notes.push(Note {
-                kind: notes.last().map_or(Kind::Mistake, |last| last.kind),
-                places: Vec::new(),
-                text,
-            });
+            let kind = notes.last().map_or(Kind::Mistake, |last| last.kind);
+            notes.push(Note { kind, places: Vec::new(), text });
         }
         notes
     }

@@ -33,11 +33,8 @@ pub(super) fn address(line: &Statement, interface: &str, notes: &mut Notes) -> O
                 words.next();
             }
             "no_track" => {
-                notes.add(
-                    Kind::Different,
-                    line.place,
-                    "`no_track`: an address that vanishes is always put back",
-                );
+                let what = "`no_track`: an address that vanishes is always put back";
+                notes.add(Kind::Different, line.place, what);
             }
             "mngtmpaddr" | "noprefixroute" | "autojoin" | "scope" | "peer" | "track_group" => {
                 if matches!(word.as_str(), "scope" | "peer" | "track_group") {
@@ -48,11 +45,8 @@ pub(super) fn address(line: &Statement, interface: &str, notes: &mut Notes) -> O
                 notes.add(Kind::Missing, line.place, what);
             }
             _ => {
-                let several = if word.starts_with(|first: char| first.is_ascii_digit()) {
-                    " (one address a line)"
-                } else {
-                    ""
-                };
+                let is_number = word.starts_with(|first: char| first.is_ascii_digit());
+                let several = if is_number { " (one address a line)" } else { "" };
                 let what =
                     format!("{} is no word of an address: keepalived ignores it{several}", quoted(word));
                 notes.mistake(line.place, what);

@@ -29,6 +29,11 @@ impl Statement {
         self.words[1..].join(" ")
     }
 
+    /// The line of its block that counts for a keyword.
+    pub(super) fn last(&self, keyword: &str) -> Option<&Self> {
+        self.block.iter().rfind(|line| line.keyword() == keyword)
+    }
+
     /// The first word behind the keyword.
     pub(super) fn first(&self) -> &str {
         self.words.get(1).map_or("", String::as_str)
@@ -58,16 +63,12 @@ impl Parser<'_> {
             match token {
                 Token::Close(_) if section != Section::Top => return statements,
                 Token::Close(place) => {
-                    if self.ignored == 0 {
-                        self.notes.mistake(place, "one `}` too many: it is ignored");
-                    }
+                    self.mistake(place, "one `}` too many: it is ignored");
                     self.ignored = self.ignored.saturating_sub(1);
                 }
                 Token::Open(place) => {
-                    self.mistake(
-                        place,
-                        "a `{` that belongs to no keyword: it is ignored, and a `}` is then too many",
-                    );
+                    let what = "a `{` that belongs to no keyword: it is ignored, and a `}` is then too many";
+                    self.mistake(place, what);
                     self.ignored += 1;
                 }
                 Token::Line(place, words) => {
@@ -95,20 +96,18 @@ impl Parser<'_> {
         };
         let stands_alone = ["nopreempt", "preempt", "full_command"].contains(&keyword.as_str());
         if meaning == Meaning::Line && words.len() == 1 && !stands_alone {
-            self.mistake(
-                place,
-                format!("`{keyword}` has no value: keepalived ends at its start, and serves nothing"),
-            );
+            let what = format!("`{keyword}` has no value: keepalived ends at its start, and serves nothing");
+            self.mistake(place, what);
             return None;
         }
         let inner = match meaning {
             Meaning::Block(inner) => Some(inner),
-            Meaning::Without(_, _, inner) => inner,
+            Meaning::Without(kind, what, inner) => {
+                self.notes.add(kind, place, what);
+                inner
+            }
             Meaning::Line => None,
         };
-        if let Meaning::Without(kind, what, _) = meaning {
-            self.notes.add(kind, place, what);
-        }
         let block = match inner {
             None => Vec::new(),
             Some(_) if !opens => {

@@ -24,6 +24,13 @@ pub(in super::super) struct Host {
     pub(in super::super) startup: Option<String>,
 }
 
+impl Host {
+    /// Each address with its instance.
+    pub(in super::super) fn addresses(&self) -> impl Iterator<Item = (&Instance, &Address)> {
+        self.instances.iter().flat_map(|one| one.addresses.iter().map(move |address| (one, address)))
+    }
+}
+
 /// Addresses that are always on one host together, and the host that is to have them.
 #[derive(Debug, Default)]
 pub(in super::super) struct Instance {
@@ -140,18 +147,14 @@ fn instance(block: &Statement, default_interface: &str, user: Option<&str>, note
         preempts: true,
         ..Instance::default()
     };
-    let last = |keyword: &str| block.block.iter().rfind(|line| line.keyword() == keyword);
-    let interface = last("interface").map_or(default_interface, Statement::first);
+    let interface = block.last("interface").map_or(default_interface, Statement::first);
     for line in &block.block {
         match line.keyword() {
             "state" => {
                 instance.is_master = line.first() == "MASTER";
                 if !["MASTER", "BACKUP"].contains(&line.first()) {
-                    let what = format!(
-                        "{} is neither MASTER nor BACKUP: keepalived takes BACKUP",
-                        quoted(line.first())
-                    );
-                    notes.mistake(line.place, what);
+                    let what = "is neither MASTER nor BACKUP: keepalived takes BACKUP";
+                    notes.mistake(line.place, format!("{} {what}", quoted(line.first())));
                 }
             }
             "priority" => instance.priority = number(line, 1..=255, 100, notes),
@@ -163,11 +166,8 @@ fn instance(block: &Statement, default_interface: &str, user: Option<&str>, note
                     match line.keyword().parse() {
                         Ok(peer) => instance.peers.push(peer),
                         Err(_) => {
-                            let what = format!(
-                                "{} is no IP address: keepalived leaves this peer out",
-                                quoted(line.keyword())
-                            );
-                            notes.mistake(line.place, what);
+                            let what = "is no IP address: keepalived leaves this peer out";
+                            notes.mistake(line.place, format!("{} {what}", quoted(line.keyword())));
                         }
                     }
                 }
@@ -175,18 +175,15 @@ fn instance(block: &Statement, default_interface: &str, user: Option<&str>, note
             "virtual_ipaddress" | "virtual_ipaddress_excluded" => {
                 let is_excluded = line.keyword() != "virtual_ipaddress";
                 for line in &line.block {
-                    let read = address(line, interface, notes);
+                    let Some(read) = address(line, interface, notes) else { continue };
                     // VRRP is spoken once for each family.
                     let family = instance.addresses.first().map(|first| first.address.is_ipv4());
-                    match read {
-                        Some(read)
-                            if !is_excluded && family.is_some_and(|v4| v4 != read.address.is_ipv4()) =>
-                        {
-                            let what = "an instance has either IPv4 or IPv6 addresses, the others below \
-                                        virtual_ipaddress_excluded: keepalived leaves this one out";
-                            notes.mistake(line.place, what);
-                        }
-                        read => instance.addresses.extend(read),
+                    if !is_excluded && family.is_some_and(|v4| v4 != read.address.is_ipv4()) {
+                        let what = "an instance has either IPv4 or IPv6 addresses, the others below \
+                                    virtual_ipaddress_excluded: keepalived leaves this one out";
+                        notes.mistake(line.place, what);
+                    } else {
+                        instance.addresses.push(read);
                     }
                 }
             }
@@ -196,7 +193,7 @@ fn instance(block: &Statement, default_interface: &str, user: Option<&str>, note
         }
     }
     if instance.is_master && (!instance.preempts || instance.preempt_delay > Duration::ZERO) {
-        let line = last("nopreempt").or_else(|| last("preempt_delay")).unwrap_or(block);
+        let line = block.last("nopreempt").or_else(|| block.last("preempt_delay")).unwrap_or(block);
         let what = format!("`{}` counts only with `state BACKUP`: keepalived ignores it", line.keyword());
         notes.mistake(line.place, what);
         (instance.preempts, instance.preempt_delay) = (true, Duration::ZERO);
@@ -236,8 +233,7 @@ fn would_not_start(instances: &[Instance], blocks: &[Statement], notes: &mut Not
     let blocks: BTreeMap<_, _> = blocks.iter().map(|block| ((block.place, block.first()), block)).collect();
     for instance in instances {
         let Some(block) = blocks.get(&(instance.place, instance.name.as_str())) else { continue };
-        let value =
-            |keyword: &str| block.block.iter().rfind(|line| line.keyword() == keyword).map(Statement::first);
+        let value = |keyword: &str| block.last(keyword).map(Statement::first);
         let (interface, router) = (value("interface"), value("virtual_router_id"));
         let is_v4 = instance.addresses.first().is_none_or(|address| address.address.is_ipv4());
         let why = if router.is_none() {

@@ -8,15 +8,7 @@ use super::super::notes::{Kind, Notes, Place, quoted};
 use super::blocks::Statement;
 use super::scripts::{as_user, tell_of_operators, word};
 use super::values::{number, seconds};
-
-/// What is looked at.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(in super::super) enum Test {
-    /// For `/bin/sh -c`.
-    Command(String),
-    /// A process of this name runs.
-    Process(String),
-}
+use crate::cluster_file::Test;
 
 /// A check of a host.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,6 +26,14 @@ pub(in super::super) struct Check {
     pub(in super::super) instances: Vec<String>,
 }
 
+impl Check {
+    /// With keepalived's defaults.
+    fn new(place: Place, name: String, test: Test) -> Self {
+        let (every, timeout) = (SECOND, SECOND);
+        Self { place, name, test, every, timeout, fall: 1, rise: 1, weight: 0, instances: Vec::new() }
+    }
+}
+
 /// What is defined, and what of it is used.
 #[derive(Debug, Default)]
 pub(super) struct Tracked {
@@ -44,6 +44,8 @@ pub(super) struct Tracked {
     used: Vec<Check>,
 }
 
+const SECOND: Duration = Duration::from_secs(1);
+
 const SCRIPT: &str = "track_script";
 const PROCESS: &str = "track_process";
 const FILE: &str = "track_file";
@@ -52,27 +54,16 @@ const INTERFACE: &str = "track_interface";
 impl Tracked {
     /// Reads a `vrrp_script`, `vrrp_track_process` or `vrrp_track_file`.
     pub(super) fn define(&mut self, block: &Statement, notes: &mut Notes) {
-        let second = Duration::from_secs(1);
-        let mut check = Check {
-            place: block.place,
-            name: block.first().to_owned(),
-            test: Test::Command(String::new()),
-            every: second,
-            timeout: Duration::ZERO,
-            fall: 1,
-            rise: 1,
-            weight: 0,
-            instances: Vec::new(),
-        };
-        let mut is_reverse = false;
+        let mut check = Check::new(block.place, block.first().to_owned(), Test::Command(String::new()));
+        let (mut timeout, mut is_reverse) = (None, false);
         let (mut least, mut most) = (1, None);
         let mut user = self.user.clone();
         let mut words: Vec<String> = Vec::new();
         for line in &block.block {
             match line.keyword() {
                 "script" | "process" | "file" => words = line.words[1..].to_vec(),
-                "interval" => check.every = whole_seconds(line, second, notes),
-                "timeout" => check.timeout = whole_seconds(line, check.every, notes),
+                "interval" => check.every = whole_seconds(line, SECOND, notes),
+                "timeout" => timeout = Some(whole_seconds(line, check.every, notes)),
                 "fall" => check.fall = number(line, 1..=i64::from(u32::MAX), 1, notes),
                 "rise" => check.rise = number(line, 1..=i64::from(u32::MAX), 1, notes),
                 "weight" => {
@@ -89,15 +80,10 @@ impl Tracked {
                 _ => {}
             }
         }
-        if check.timeout == Duration::ZERO {
-            check.timeout = check.every;
-        }
+        check.timeout = timeout.unwrap_or(check.every);
         if words.is_empty() || words[0].trim().is_empty() {
-            notes.mistake(
-                block.place,
-                format!("{} says nothing to look at: keepalived ignores it", quoted(&check.name)),
-            );
-            return;
+            let what = format!("{} says nothing to look at: keepalived ignores it", quoted(&check.name));
+            return notes.mistake(block.place, what);
         }
         let (tracked_by, test) = match block.keyword() {
             "vrrp_script" => {
@@ -137,11 +123,8 @@ impl Tracked {
             let weight = weight.and_then(|weight| weight.parse().ok()).unwrap_or(check.weight);
             *is_used = true;
             if in_group && weight != 0 {
-                let what = format!(
-                    "{}: keepalived ignores what has a weight in an instance of a group",
-                    quoted(name)
-                );
-                notes.mistake(line.place, what);
+                let what = "keepalived ignores what has a weight in an instance of a group";
+                notes.mistake(line.place, format!("{}: {what}", quoted(name)));
                 continue;
             }
             let instance = block.first().to_owned();
@@ -168,19 +151,12 @@ impl Tracked {
 
 /// This version of keepalived counts these in whole seconds, later ones do not.
 fn whole_seconds(line: &Statement, otherwise: Duration, notes: &mut Notes) -> Duration {
-    match seconds(line.first()).filter(|time| *time > Duration::ZERO) {
-        Some(time) => time,
-        None => {
-            let what = format!(
-                "`{}` takes seconds, not {}: keepalived goes by {}",
-                line.keyword(),
-                quoted(line.first()),
-                otherwise.as_secs()
-            );
-            notes.mistake(line.place, what);
-            otherwise
-        }
-    }
+    seconds(line.first()).filter(|time| *time > Duration::ZERO).unwrap_or_else(|| {
+        let (keyword, value, instead) = (line.keyword(), quoted(line.first()), otherwise.as_secs());
+        let what = format!("`{keyword}` takes seconds, not {value}: keepalived goes by {instead}");
+        notes.mistake(line.place, what);
+        otherwise
+    })
 }
 
 /// Most scripts only look for a process.
@@ -219,17 +195,8 @@ fn of_process(words: &[String], least: i64, most: Option<i64>) -> Test {
 
 fn of_interface(line: &Statement) -> Check {
     let name = line.keyword();
-    Check {
-        place: line.place,
-        name: format!("link-{name}"),
-        test: Test::Command(format!("grep -qx 1 {}", word(&format!("/sys/class/net/{name}/carrier")))),
-        every: Duration::from_secs(1),
-        timeout: Duration::from_secs(1),
-        fall: 1,
-        rise: 1,
-        weight: 0,
-        instances: Vec::new(),
-    }
+    let command = format!("grep -qx 1 {}", word(&format!("/sys/class/net/{name}/carrier")));
+    Check::new(line.place, format!("link-{name}"), Test::Command(command))
 }
 
 fn reversed(test: Test) -> Test {
