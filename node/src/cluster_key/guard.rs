@@ -2,13 +2,14 @@
 
 use std::net::IpAddr;
 use std::path::PathBuf;
+use std::rc::Rc;
 use std::time::Instant;
 
 use standin_core::machine::Datagram;
 
-use super::ClusterKey;
 use super::peers::Peers;
 use super::sealed_datagrams::SealedDatagrams;
+use super::{ClusterKey, Keys};
 use crate::streams::Handshake;
 use crate::streams::noise::End;
 
@@ -16,8 +17,8 @@ use crate::streams::noise::End;
 #[derive(Debug)]
 pub struct KeyGuard {
     key: ClusterKey,
-    /// How often the keys had changed when they were last looked at.
-    changes: u64,
+    /// The keys that counted when they were last looked at.
+    followed: Rc<Keys>,
     /// None before this node has an address.
     datagrams: Option<SealedDatagrams>,
     peers: Peers,
@@ -29,7 +30,7 @@ impl KeyGuard {
     /// Goes by these keys, and by those that replace them.
     #[must_use]
     pub fn new(key: ClusterKey, run: PathBuf) -> Self {
-        Self { key, changes: u64::MAX, datagrams: None, peers: Peers::default(), run }
+        Self { key, followed: Rc::default(), datagrams: None, peers: Peers::default(), run }
     }
 
     /// How a connection with another node begins.
@@ -69,9 +70,9 @@ impl KeyGuard {
         if self.datagrams.as_ref().is_none_or(|sessions| sessions.own() != own) {
             self.datagrams = Some(SealedDatagrams::new(own));
         }
-        let changes = self.key.changes();
-        if std::mem::replace(&mut self.changes, changes) != changes {
-            let keys = self.key.get();
+        let keys = self.key.get();
+        if !Rc::ptr_eq(&self.followed, &keys) {
+            self.followed = Rc::clone(&keys);
             self.datagrams.iter_mut().for_each(|sessions| sessions.follow(&keys));
             self.peers = Peers { key_file: keys.file.clone(), or_none: keys.or_none, ..Peers::default() };
             self.peers.write(&self.run);

@@ -95,28 +95,17 @@ impl Keys {
 
 /// The keys that count now, for all that ask: a reload replaces them.
 #[derive(Clone, Debug, Default)]
-pub struct ClusterKey(Rc<RefCell<(Rc<Keys>, u64)>>);
+pub struct ClusterKey(Rc<RefCell<Rc<Keys>>>);
 
 impl ClusterKey {
     /// From now on these count.
     pub fn replace(&self, keys: Keys) {
-        let mut held = self.0.borrow_mut();
-        *held = (Rc::new(keys), held.1 + 1);
+        self.0.replace(Rc::new(keys));
     }
 
     /// Those that count.
     #[must_use]
     pub fn get(&self) -> Rc<Keys> {
-        Rc::clone(&self.0.borrow().0)
-    }
-
-    /// How often they were replaced.
-    pub(crate) fn changes(&self) -> u64 {
-        self.0.borrow().1
-    }
-
-    /// Whether a connection that began with this key may go on.
-    pub(crate) fn allows(&self, label: Option<Label>) -> bool {
-        self.0.borrow().0.allow(label)
+        Rc::clone(&self.0.borrow())
     }
 }

@@ -242,7 +242,7 @@ impl Cipher {
 impl NodeStream {
     /// A connection ends with the key that it began with.
     fn check(&self) -> io::Result<()> {
-        if self.keys.allows(self.label) {
+        if self.keys.get().allow(self.label) {
             return Ok(());
         }
         Err(io::Error::new(io::ErrorKind::ConnectionAborted, "its key does not count any more"))
