@@ -169,28 +169,20 @@ fn begin() -> Result<u8, StartupError> {
     if let Some(file) = &arguments.config {
         return cluster_file::start::begin(file, arguments.log);
     }
-    match &arguments.gossip {
-        Some(file) => begin_gossip(file, arguments.log),
-        None => {
-            let quorum = arguments
-                .quorum
-                .then(|| LeaseOptions { timing: arguments.timing.timing(), fence: arguments.fence });
-            start::begin_with(
-                &StartOptions {
-                    base: arguments.base,
-                    foreground: arguments.foreground || !(arguments.background || is_ctdbd()),
-                    log: arguments.log,
-                    strict: arguments.strict,
-                    version: arguments.ctdb_version,
-                    recover_databases: arguments
-                        .recover_databases
-                        .then_some((arguments.database_mib as usize) << 20),
-                    metrics: arguments.metrics,
-                },
-                quorum,
-            )
-        }
+    if let Some(file) = &arguments.gossip {
+        return begin_gossip(file, arguments.log);
     }
+    let options = StartOptions {
+        base: arguments.base,
+        foreground: arguments.foreground || !(arguments.background || is_ctdbd()),
+        log: arguments.log,
+        strict: arguments.strict,
+        version: arguments.ctdb_version,
+        recover_databases: arguments.recover_databases.then_some((arguments.database_mib as usize) << 20),
+        metrics: arguments.metrics,
+    };
+    let leases = LeaseOptions { timing: arguments.timing.timing(), fence: arguments.fence };
+    start::begin_with(&options, arguments.quorum.then_some(leases))
 }
 
 /// Whether we are called by the name of the stock daemon.

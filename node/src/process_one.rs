@@ -39,19 +39,13 @@ pub fn stand_aside() -> Result<(), Errno> {
 
 /// Collects all that have ended; ends with the daemon.
 fn collect(daemon: Pid) {
-    while let Ok(ended) = waitpid(None, Some(WaitPidFlag::WNOHANG))
-        && ended != WaitStatus::StillAlive
-    {
-        if let WaitStatus::Exited(pid, status) = ended
-            && pid == daemon
-        {
-            exit(status);
-        }
-        // As a shell tells it.
-        if let WaitStatus::Signaled(pid, signal, _) = ended
-            && pid == daemon
-        {
-            exit(128 + signal as i32);
+    loop {
+        match waitpid(None, Some(WaitPidFlag::WNOHANG)) {
+            Ok(WaitStatus::StillAlive) | Err(_) => return,
+            Ok(WaitStatus::Exited(pid, status)) if pid == daemon => exit(status),
+            // As a shell tells it.
+            Ok(WaitStatus::Signaled(pid, signal, _)) if pid == daemon => exit(128 + signal as i32),
+            Ok(_) => {}
         }
     }
 }
