@@ -411,51 +411,46 @@ mod tests {
     use std::io::{Read as _, Write as _};
     use std::net::{Shutdown, TcpStream};
 
-    use tokio::task::LocalSet;
-
     use super::*;
 
     /// A peer that says `text` and then no more, heard only after all of that has come; `answer` is
     /// what it gets then. What the peer reads.
-    fn half_closed(text: &[u8], answer: &[u8]) -> Vec<u8> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        LocalSet::new().block_on(&runtime, async {
-            let (mut links, mut heard) = Links::new();
-            let on = Endpoint::Tcp(([127, 0, 0, 1], 0).into());
-            let Endpoint::Tcp(at) = links.listen(PortId(1), &on, Caller::Client, None).unwrap() else {
-                unreachable!("TCP")
-            };
-            let mut peer = TcpStream::connect(at).unwrap();
-            peer.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
-            peer.write_all(text).unwrap();
-            peer.shutdown(Shutdown::Write).unwrap();
-            let Some(LinkEvent::Accepted(_, stream, _)) = heard.recv().await else { panic!("a connection") };
-            let link = links.accept(stream, None);
-            // The driver is late: the link's task has seen the end by then.
-            tokio::time::sleep(Duration::from_millis(50)).await;
-            assert!(
-                matches!(heard.recv().await, Some(LinkEvent::Bytes(of, bytes)) if of == link && bytes == text)
-            );
-            assert!(links.send(link, answer.to_vec()));
-            assert!(matches!(heard.recv().await, Some(LinkEvent::Closed(of, Why::Eof)) if of == link));
-            links.ended(link);
-            assert!(!links.has(link));
-            let read = tokio::task::spawn_blocking(move || {
-                let mut all = Vec::new();
-                let _ = peer.read_to_end(&mut all);
-                all
-            });
-            read.await.unwrap()
-        })
+    async fn half_closed(text: &[u8], answer: &[u8]) -> Vec<u8> {
+        let (mut links, mut heard) = Links::new();
+        let on = Endpoint::Tcp(([127, 0, 0, 1], 0).into());
+        let Endpoint::Tcp(at) = links.listen(PortId(1), &on, Caller::Client, None).unwrap() else {
+            unreachable!("TCP")
+        };
+        let mut peer = TcpStream::connect(at).unwrap();
+        peer.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
+        peer.write_all(text).unwrap();
+        peer.shutdown(Shutdown::Write).unwrap();
+        let Some(LinkEvent::Accepted(_, stream, _)) = heard.recv().await else { panic!("a connection") };
+        let link = links.accept(stream, None);
+        // The driver is late: the link's task has seen the end by then.
+        tokio::time::sleep(Duration::from_millis(50)).await;
+        assert!(
+            matches!(heard.recv().await, Some(LinkEvent::Bytes(of, bytes)) if of == link && bytes == text)
+        );
+        assert!(links.send(link, answer.to_vec()));
+        assert!(matches!(heard.recv().await, Some(LinkEvent::Closed(of, Why::Eof)) if of == link));
+        links.ended(link);
+        assert!(!links.has(link));
+        let read = tokio::task::spawn_blocking(move || {
+            let mut all = Vec::new();
+            let _ = peer.read_to_end(&mut all);
+            all
+        });
+        read.await.unwrap()
     }
 
-    #[test]
-    fn a_peer_that_closed_its_half_still_gets_its_answers() {
-        assert_eq!(half_closed(b"PING\r\n", b"+PONG\r\n"), b"+PONG\r\n");
+    #[tokio::test(flavor = "local")]
+    async fn a_peer_that_closed_its_half_still_gets_its_answers() {
+        assert_eq!(half_closed(b"PING\r\n", b"+PONG\r\n").await, b"+PONG\r\n");
     }
 
-    #[test]
-    fn a_closed_link_keeps_no_long_queue() {
-        assert!(half_closed(b"much", &vec![0; 64 * SLOW]).len() < 64 * SLOW);
+    #[tokio::test(flavor = "local")]
+    async fn a_closed_link_keeps_no_long_queue() {
+        assert!(half_closed(b"much", &vec![0; 64 * SLOW]).await.len() < 64 * SLOW);
     }
 }

@@ -183,16 +183,15 @@ mod tests {
 
     #[test]
     fn ctdbs_folder_becomes_one_too() {
-        let folder = std::env::temp_dir().join(format!("standin-rehearsal-{}", std::process::id()));
-        fs::create_dir_all(&folder).unwrap();
-        let missing = Rehearsal::of_folder(&folder, false).unwrap_err();
+        let folder = tempfile::tempdir().unwrap();
+        let folder = folder.path();
+        let missing = Rehearsal::of_folder(folder, false).unwrap_err();
         assert!(missing.contains("nodes: "), "{missing}");
         fs::write(folder.join("nodes"), "10.0.0.1\n10.0.0.2\n").unwrap();
         fs::write(folder.join("public_addresses"), "10.1.0.1/24 eth0\n").unwrap();
         fs::write(folder.join("ctdb.conf"), "[cluster]\n  cluster lock = /shared/lock\n").unwrap();
         fs::write(folder.join("ctdb.tunables"), "KeepaliveLimit=3\n").unwrap();
-        let head = Rehearsal::of_folder(&folder, false).unwrap().head;
-        fs::remove_dir_all(&folder).unwrap();
+        let head = Rehearsal::of_folder(folder, false).unwrap().head;
         let rest = "set public-addresses 10.1.0.1/24\nset KeepaliveLimit 3\nset lock 1\n";
         assert_eq!(head, format!("nodes 2\nset addresses 10.0.0.1,10.0.0.2\n{rest}"));
     }

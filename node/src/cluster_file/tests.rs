@@ -107,7 +107,8 @@ fn files_are_read_as_people_save_them() {
 
 #[test]
 fn a_file_is_read_as_it_was_saved_and_a_missing_one_is_told() {
-    let path = std::env::temp_dir().join(format!("standin-utf16-{}.toml", std::process::id()));
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("standin.toml");
     assert!(read(&path).unwrap_err().contains("`standind --template` prints a file to begin with"));
     let text = SMALL.replace(" = ", "\u{a0}=\u{a0}") + "[commands]\naddress-up = \"echo '\u{a0}'\"\n";
     let utf_16: Vec<u8> = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
@@ -118,7 +119,6 @@ fn a_file_is_read_as_it_was_saved_and_a_missing_one_is_told() {
         assert_eq!(file.commands.address_up.as_deref(), Some("echo '\u{a0}'"));
         assert_eq!(file.addresses, reads(SMALL).unwrap().addresses);
     }
-    std::fs::remove_file(&path).unwrap();
 }
 
 #[test]

@@ -109,23 +109,22 @@ pub fn holder_in(locks: &str, inode: u64) -> Option<u32> {
 mod tests {
     use super::*;
 
-    #[test]
-    fn state_file_lock_is_exclusive_across_rewrites() {
+    #[tokio::test]
+    async fn state_file_lock_is_exclusive_across_rewrites() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("nodes.conf");
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let first = StateFile::take(&path).unwrap();
-        assert_eq!(runtime.block_on(first.read()), Err(FileError::Missing));
+        assert_eq!(first.read().await, Err(FileError::Missing));
         for round in 0..3 {
             let refused = StateFile::take(&path).unwrap_err();
             let ours = format!("process {} holds the state file", std::process::id());
             assert!(refused.starts_with(&ours), "{round}: {refused}");
-            runtime.block_on(first.write(format!("round {round}").as_bytes())).unwrap();
+            first.write(format!("round {round}").as_bytes()).await.unwrap();
         }
-        assert_eq!(runtime.block_on(first.read()), Ok(b"round 2".to_vec()));
+        assert_eq!(first.read().await, Ok(b"round 2".to_vec()));
         drop(first);
         let second = StateFile::take(&path).unwrap();
-        assert_eq!(runtime.block_on(second.read()), Ok(b"round 2".to_vec()));
+        assert_eq!(second.read().await, Ok(b"round 2".to_vec()));
         assert!(
             StateFile::take(&folder.path().join("none/nodes.conf")).unwrap_err().contains("No such file")
         );

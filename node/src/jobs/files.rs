@@ -287,21 +287,20 @@ mod tests {
         assert_eq!(read(&path).await.unwrap(), b"new");
     }
 
-    #[test]
-    fn the_mark_is_handed_over_once_its_file_has_the_name() {
+    #[tokio::test]
+    async fn the_mark_is_handed_over_once_its_file_has_the_name() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("file");
         let there = || std::fs::read_to_string(&path).unwrap_or_default();
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let mut seen = String::new();
         let mark = |_: &fs::File| Ok(there());
         let done = replace(&path, b"new", mark, |before| seen = format!("{before} then {}", there()));
-        assert_eq!(runtime.block_on(done), Ok(()));
+        assert_eq!(done.await, Ok(()));
         assert_eq!(seen, " then new");
         // An error before that costs the mark and nothing else.
         let fails = |_: &fs::File| Err::<(), _>(io::ErrorKind::StorageFull.into());
         let done = replace(&path, b"newer", fails, |()| seen.clear());
-        assert_eq!(runtime.block_on(done), Err(FileError::Full));
+        assert_eq!(done.await, Err(FileError::Full));
         assert_eq!((there().as_str(), seen.as_str()), ("new", " then new"));
     }
 

@@ -10,10 +10,7 @@ fn here() -> &'static Path {
 }
 
 fn wrong(text: &str) -> String {
-    match parse(text, here()) {
-        Ok(settings) => panic!("nothing wrong: {settings:?}"),
-        Err(problems) => problems.render("w.toml", masked(text)),
-    }
+    parse(text, here()).expect_err(text).render("w.toml", masked(text))
 }
 
 #[test]
@@ -173,10 +170,9 @@ fn error_spans_lie_in_the_file_without_control_characters() {
 fn a_file_that_is_missing_or_no_text_is_told() {
     let told = read(Path::new("/nonexistent/w.toml")).unwrap_err();
     assert!(told.contains("No such file") && told.contains("--gossip-template"), "{told}");
-    let file = std::env::temp_dir().join(format!("standin-settings-{}", std::process::id()));
+    let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, b"port = 1\nrole = \"\xff\"\n").unwrap();
-    let told = read(&file).unwrap_err();
-    fs::remove_file(&file).unwrap();
+    let told = read(file.path()).unwrap_err();
     assert!(told.contains(":2:9: these bytes are no text"), "{told}");
 }
 
@@ -238,10 +234,8 @@ fn conflicting_tls_options_are_reported() {
     let (folder, lines) = certified();
     let told = |from: &str, to: &str| {
         assert!(lines.contains(from));
-        match parse(&lines.replace(from, to), folder.path()) {
-            Ok(settings) => panic!("nothing wrong: {settings:?}"),
-            Err(problems) => problems.render("w.toml", lines.replace(from, to)),
-        }
+        let text = lines.replace(from, to);
+        parse(&text, folder.path()).expect_err(&text).render("w.toml", &text)
     };
     let cluster = "tls-port = 6380\ntls-cluster = true";
     for (from, to, says) in [
