@@ -72,10 +72,9 @@ pub struct CtdbHostOps {
     watch: Option<Net>,
     /// Follows the machine's debug level.
     log_control: Option<LevelControl>,
+    /// After so many changes of the public addresses the watch was last told which are here.
     addresses_seen: u64,
     list_seen: u64,
-    /// The watch knows which are here.
-    is_watch_informed: bool,
     /// For the guard, which has a clock of its own.
     clock: Option<Clock>,
     lease_end: Option<Instant>,
@@ -129,7 +128,6 @@ impl CtdbHostOps {
             log_control: None,
             addresses_seen: 0,
             list_seen: 0,
-            is_watch_informed: true,
             clock: None,
             lease_end: None,
             guard_knows: None,
@@ -324,10 +322,6 @@ impl HostOps<Ctdb> for CtdbHostOps {
                 guard.hold(all);
             }
         }
-        let changes = machine.public_address_changes();
-        if std::mem::replace(&mut self.addresses_seen, changes) != changes {
-            self.is_watch_informed = false;
-        }
         if machine.gives_away() && held(machine).next().is_none() {
             // This daemon has no time to look later.
             self.pace = Pace::default();
@@ -340,7 +334,8 @@ impl HostOps<Ctdb> for CtdbHostOps {
                 metrics.moved(&moved);
                 metrics.turned(machine, &self.scripts);
             }
-            if !std::mem::replace(&mut self.is_watch_informed, true)
+            let changes = machine.public_address_changes();
+            if std::mem::replace(&mut self.addresses_seen, changes) != changes
                 && let Some(net) = &self.watch
                 && let Err(error) = net.hold(&held(machine).collect::<Vec<_>>())
             {

@@ -86,7 +86,12 @@ impl Drop for Process {
         descendants.iter().for_each(|one| one.signal(Signal::SIGTERM));
         let ending = Ending { id: self.id, child, descendants };
         if let Ok(runtime) = Handle::try_current() {
-            drop(runtime.spawn(ending.end()));
+            // The process is not waited for before its group has got the last signal, so the id stays
+            // its own; members of the group may outlive their leader.
+            runtime.spawn(async move {
+                tokio::time::sleep(GRACE).await;
+                drop(ending);
+            });
         }
     }
 }
@@ -96,14 +101,6 @@ struct Ending {
     id: Pid,
     child: Child,
     descendants: Vec<Descendant>,
-}
-
-impl Ending {
-    /// The process is not waited for before its group has got the last signal, so the id stays
-    /// its own; members of the group may outlive their leader.
-    async fn end(self) {
-        tokio::time::sleep(GRACE).await;
-    }
 }
 
 impl Drop for Ending {
