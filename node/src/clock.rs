@@ -11,7 +11,7 @@ use standin_core::time::{Duration, Instant};
 pub struct Clock {
     /// What the clock showed at the beginning.
     began: u64,
-    /// It is the steady one, and not boot time.
+    /// This is the steady clock, and not boot time.
     steady: bool,
     /// How far boot time was ahead of the time awake when last looked at.
     slept: u64,

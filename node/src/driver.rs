@@ -119,7 +119,7 @@ pub struct Driver<M: Machine, H> {
     out: Outbox<M>,
     now: Instant,
     status: Option<u8>,
-    /// Of its looks at the whole machine.
+    /// How often all of the machine's invariants are checked.
     checks: Pace,
 }
 
@@ -170,7 +170,7 @@ impl<M: Machine, H: HostOps<M> + ClockFacts<M>> Driver<M, H> {
         self.take_facts();
         let mut looks = tokio::time::interval(CLOCK_EVERY);
         looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
-        // It waits for the facts before it, one at a time: thousands in one go would hold up the others' heartbeats.
+        // A host event waits for the facts before it, one at a time: thousands in one go would hold up the others' heartbeats.
         let mut waiting = None;
         while self.status.is_none() {
             if self.facts.is_empty()

@@ -79,7 +79,7 @@ impl Guard {
         Self::spawn_from(Path::new("/proc/self/exe"))
     }
 
-    /// The same with the program named, for those that are not `standind` themselves.
+    /// The same with the program named, for programs that are not `standind` themselves.
     ///
     /// # Errors
     /// As [`spawn`](Self::spawn).
@@ -172,7 +172,7 @@ impl Guard {
         self.socket.try_clone()
     }
 
-    /// Ends one that is of no use any more; nothing is released.
+    /// Ends a guard that is of no use any more; nothing is released.
     pub fn end(mut self) {
         self.stop();
     }
@@ -204,7 +204,7 @@ impl Guard {
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        // One that ended before us leaves nothing behind.
+        // A guard that ended before us leaves nothing behind.
         let _ = self.child.try_wait();
     }
 }
@@ -293,7 +293,7 @@ fn hears_within(socket: BorrowedFd<'_>, milliseconds: u16) -> io::Result<bool> {
     let mut wanted = [PollFd::new(socket, PollFlags::POLLIN)];
     match poll(&mut wanted, milliseconds) {
         Ok(ready) => Ok(ready > 0),
-        // It is asked again.
+        // The socket is asked again.
         Err(Errno::EINTR) => Ok(true),
         Err(error) => Err(error.into()),
     }

@@ -57,7 +57,7 @@ pub enum LinkEvent {
     Bytes(LinkId, Vec<u8>),
     /// All that was queued is written.
     Drained(LinkId),
-    /// It is no more.
+    /// The link has ended.
     Closed(LinkId, Why),
 }
 

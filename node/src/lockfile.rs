@@ -20,9 +20,9 @@ const AGAIN: Duration = Duration::from_millis(20);
 /// Why a file is not ours.
 #[derive(Debug)]
 pub enum LockError {
-    /// It cannot be opened.
+    /// The file cannot be opened.
     Open(io::Error),
-    /// It cannot be locked.
+    /// The file cannot be locked.
     Lock(Errno),
     /// Another process has it.
     Held,

@@ -18,7 +18,7 @@ pub struct OtherProgram {
     pub addresses: BTreeSet<IpAddr>,
 }
 
-/// Those that run in this host's network.
+/// The other programs that run in this host's network.
 #[must_use]
 pub fn running() -> Vec<OtherProgram> {
     let processes = fs::read_dir("/proc").into_iter().flatten().flatten().map(|entry| entry.path());

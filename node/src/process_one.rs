@@ -29,7 +29,7 @@ pub fn stand_aside() -> Result<(), Errno> {
                 if signal == Signal::SIGCHLD {
                     collect(child);
                 } else {
-                    // It may have ended just now.
+                    // The daemon may have ended just now.
                     let _ = kill(child, signal);
                 }
             }

@@ -24,7 +24,7 @@ pub use crate::former_names::realtime::*;
 /// The lowest real-time priority, which is above all that is not real-time.
 const PRIORITY: libc::c_int = 1;
 
-/// Processor time that a thread may use with real-time scheduling before it has to [`PAUSE`], in microseconds. One that
+/// Processor time that a thread may use with real-time scheduling before it has to [`PAUSE`], in microseconds. A thread that
 /// uses it more slowly than that does not pause.
 const SLICE: u64 = 20_000;
 
@@ -88,7 +88,7 @@ extern "C" fn slice_ended(_: libc::c_int) {
     let now = now();
     if now - LAST_SLICE.replace(now) < PAUSE && PAUSED.get().is_none() {
         PAUSED.set(Some(now));
-        // It is never refused.
+        // Ordinary scheduling is never refused.
         let _ = schedule(libc::SCHED_OTHER, 0);
     }
 }
@@ -121,7 +121,7 @@ pub fn is_realtime() -> bool {
 fn has_realtime(thread: libc::pid_t) -> bool {
     // SAFETY: it asks for a number.
     let policy = unsafe { libc::syscall(libc::SYS_sched_getscheduler, thread) };
-    // One that pauses keeps this mark, which hardly any other program has.
+    // A thread that pauses keeps this mark, which hardly any other program has.
     policy >= 0 && policy & i64::from(libc::SCHED_RESET_ON_FORK) != 0
 }
 

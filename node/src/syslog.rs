@@ -22,7 +22,7 @@ const PORT: u16 = 514;
 /// The system's daemons.
 const FACILITY: u8 = 3 << 3;
 
-/// The log, and who writes to it.
+/// The log, and the name of the program that writes to it.
 #[derive(Debug)]
 pub struct Syslog {
     way: Way,

@@ -102,7 +102,7 @@ mod tests {
                     () = tokio::task::yield_now() => {}
                 }
             }
-            // It rings for a time that is wanted no more.
+            // The alarm rings for a time that is wanted no more.
             timer.until(soon).await;
             // The steady clock may step back by this.
             assert!(Some(clock.now() + Duration::from_micros(50)) >= soon);

@@ -40,7 +40,7 @@ impl ClusterFile {
     }
 }
 
-/// Puts a folder in another's place, at once for those who read there.
+/// Puts a folder in another's place, at once for programs that read there.
 pub(super) fn replace(new: &Path, old: &Path) -> io::Result<()> {
     match renameat2(AT_FDCWD, new, AT_FDCWD, old, RenameFlags::RENAME_EXCHANGE) {
         Ok(()) => remove(new),

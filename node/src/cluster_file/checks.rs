@@ -81,7 +81,7 @@ pub(super) struct Checks {
 struct States {
     file: PathBuf,
     all: Mutex<Vec<CheckState>>,
-    /// One of them has ended.
+    /// A check has ended.
     news: Notify,
     /// The verdict has changed.
     changed: Arc<Notify>,
@@ -94,7 +94,7 @@ impl Checks {
         Self { states: Arc::new(states), tasks: Mutex::default() }
     }
 
-    /// Has these run from now on. One that runs already goes on as it is.
+    /// Has these checks run from now on. A check that runs already goes on as it is.
     pub(super) fn follow(&self, checks: &[Check]) {
         let mut tasks = lock(&self.tasks);
         let (stay, go): (Vec<_>, _) = tasks.drain(..).partition(|(check, _)| checks.contains(check));
@@ -117,7 +117,7 @@ impl Checks {
         }
     }
 
-    /// Those that have ended once, and whether each is up.
+    /// The checks that have ended once, and whether each is up.
     pub(super) fn up(&self) -> Vec<(String, bool)> {
         lock(&self.states.all).iter().filter_map(|state| Some((state.name.clone(), state.up?))).collect()
     }

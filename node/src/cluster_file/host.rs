@@ -99,7 +99,7 @@ fn share_network(one: IpAddr, other: IpAddr, bits: u8) -> bool {
 
 impl ClusterFile {
     /// Addresses that are this host's gateway, or have other network bits than its own in that network, a line each:
-    /// `4: …`, with the line of the file. One without a network of its own is meant.
+    /// `4: …`, with the line of the file. An address that is alone in its network (/32, /128) is not odd.
     #[must_use]
     pub fn oddities(&self, host: &Host) -> Vec<String> {
         let public: BTreeSet<IpAddr> = self.addresses.iter().map(|one| one.public.address).collect();

@@ -51,7 +51,7 @@ const CHECKS_MAX: usize = 100;
 pub struct ClusterFile {
     /// The nodes' private addresses. A node's number, which other programs show, is its place here, from 0.
     pub nodes: Vec<IpAddr>,
-    /// Those of them that only vote: they serve no address.
+    /// The nodes that only vote: they serve no address.
     pub witnesses: Vec<IpAddr>,
     /// The file with the secret that all nodes share; without one every host that can send from a node's address is heard.
     pub key_file: Option<PathBuf>,
@@ -102,7 +102,7 @@ pub struct Address {
     pub label: Option<String>,
     /// Routes that come and go with it.
     pub routes: Vec<Route>,
-    /// Rules that do.
+    /// Rules that come and go with it.
     pub rules: Vec<Rule>,
     /// The line of the file that its section begins in.
     pub line: usize,
@@ -121,9 +121,9 @@ pub struct Check {
     pub every: Duration,
     /// When it is ended, and has failed.
     pub timeout: Duration,
-    /// It is down after so many failures in a row.
+    /// The check is down after so many failures in a row.
     pub down_after: u32,
-    /// It is up again after so many successes in a row.
+    /// The check is up again after so many successes in a row.
     pub up_after: u32,
 }
 
@@ -139,9 +139,9 @@ pub enum Test {
 /// What a node does while a check is down there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IfDown {
-    /// It has no addresses.
+    /// The node has no addresses.
     ServeNothing,
-    /// It has those that no other node can serve.
+    /// The node has the addresses that no other node can serve.
     ServeLast,
 }
 
@@ -198,7 +198,7 @@ impl ClusterFile {
         Ok(Keys { all, file: self.key_file.clone(), or_none: self.accept_without_key })
     }
 
-    /// What a node acts on. A witness serves no address, and may have to say who does.
+    /// What a node acts on. A witness serves no address, and may have to say which node does.
     #[must_use]
     pub fn config(&self, witness: bool) -> ClusterConfig {
         let addresses = self.addresses.iter().filter(|_| !witness).map(|address| address.public.clone());

@@ -80,7 +80,7 @@ impl Section {
 #[derive(Debug)]
 pub(super) struct Parsed {
     pub(super) file: ClusterFile,
-    /// No node was misspelt, so who is not in the list is none.
+    /// No node was misspelt, so an address that is not in the list is no node.
     pub(super) nodes_are_known: bool,
 }
 
@@ -134,7 +134,7 @@ impl Parsed {
 
 pub(super) type Spec = OptionSpec<Parsed>;
 
-/// All there are, in the template's order. Options are read in this order too: nodes before those who
+/// All options, in the template's order. They are read in this order too: nodes before the options that
 /// name them.
 pub(super) fn all() -> impl Iterator<Item = &'static Spec> + Clone {
     Section::ALL.into_iter().flat_map(of)

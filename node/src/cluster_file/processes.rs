@@ -21,19 +21,19 @@ pub(super) struct NamedProcess {
 }
 
 impl NamedProcess {
-    /// Whether one runs. All processes are looked at only if the one that was found before has ended.
+    /// Whether a process of this name runs. All are looked at only if the process found before has ended.
     pub(super) async fn runs(&mut self, name: &str) -> bool {
         let (known, name) = (self.known.as_ref().map(|(id, _)| *id), name.to_owned());
         if known.is_some_and(|id| is_called(id, &name)) {
             return true;
         }
         let found = tokio::task::spawn_blocking(move || find(&name)).await.ok().flatten();
-        // One that has ended meanwhile is found out next time.
+        // A process that has ended meanwhile is found out next time.
         self.known = found.map(|id| (id, watch(id).ok()));
         found.is_some()
     }
 
-    /// Waits for the end of the one that was found.
+    /// Waits for the end of the process that was found.
     pub(super) async fn ended(&self) {
         match &self.known {
             Some((_, Some(watched))) => drop(watched.readable().await),

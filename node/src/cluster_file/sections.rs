@@ -25,7 +25,7 @@ pub(super) fn sections(text: &str) -> BTreeMap<String, String> {
     sections
 }
 
-/// The same on every version of the daemon.
+/// A digest that is the same in every version of the daemon.
 fn number(text: &str) -> String {
     format!("{:016x}", digest(text.as_bytes()))
 }

@@ -16,7 +16,7 @@ use crate::mutex::lock;
 #[derive(Debug, Default)]
 pub(super) struct UserCommands {
     turns: Mutex<BTreeMap<String, Arc<Turn<()>>>>,
-    /// Addresses that have come. One that left before its event had its turn never did.
+    /// Addresses that have come. An address that left before its event had its turn never came.
     here: Mutex<BTreeSet<String>>,
     /// Why addresses last came or went.
     reasons: Mutex<BTreeMap<IpAddr, String>>,

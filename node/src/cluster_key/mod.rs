@@ -98,12 +98,12 @@ impl Keys {
 pub struct ClusterKey(Rc<RefCell<Rc<Keys>>>);
 
 impl ClusterKey {
-    /// From now on these count.
+    /// From now on these keys count.
     pub fn replace(&self, keys: Keys) {
         self.0.replace(Rc::new(keys));
     }
 
-    /// Those that count.
+    /// The keys that count now.
     #[must_use]
     pub fn get(&self) -> Rc<Keys> {
         Rc::clone(&self.0.borrow())

@@ -71,7 +71,7 @@ struct Peer {
     /// What a ticket has to come with.
     asked: Option<Random>,
     asked_at: Option<Instant>,
-    /// It has begun a new life, or has other keys.
+    /// The peer has begun a new life, or has other keys.
     is_new: bool,
     held: Vec<(Instant, Vec<u8>)>,
     /// When it last said something that no recording can.
@@ -266,7 +266,7 @@ impl SealedDatagrams {
         if let Some(peer) = self.peers.get_mut(&from)
             && peer.heard.is_none_or(|heard| now.duration_since(heard) >= PLAIN_AFTER)
         {
-            // It may have had a key until now.
+            // The peer may have had a key until now.
             peer.outgoing = None;
             has = Some(Has::None);
         }

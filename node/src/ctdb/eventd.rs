@@ -69,7 +69,7 @@ pub async fn serve(mut listener: SocketFile, scripts: Scripts, directory: PathBu
 #[derive(Clone, Debug)]
 struct Components {
     own: Component,
-    /// Those beside it that a client has asked for.
+    /// The components beside the daemon's own that a client has asked for.
     others: Arc<Mutex<BTreeMap<String, Scripts>>>,
 }
 

@@ -1,4 +1,4 @@
-//! Keeps a guard process running and informed of the public addresses. One that exits is replaced.
+//! Keeps a guard process running and informed of the public addresses. A guard that exits is replaced.
 
 use std::cell::RefCell;
 use std::io;

@@ -68,7 +68,7 @@ pub struct CtdbHostOps {
     by_leases: bool,
     /// Has to know a public address before it is put on an interface.
     guard: Option<GuardSupervisor>,
-    /// Looks for other hosts that have one of them.
+    /// Looks for other hosts that have a public address of this node.
     watch: Option<Net>,
     /// Follows the machine's debug level.
     log_control: Option<LevelControl>,
@@ -185,7 +185,7 @@ impl CtdbHostOps {
         net.renew(machine.leased_addresses().collect(), true, move || clock.now() < end);
     }
 
-    /// Tells the one that runs in place of a script whether this node may have addresses, and why.
+    /// Tells the built-in script whether this node may have addresses, and why.
     fn tell_fitness(&mut self, machine: &Ctdb) {
         let may = machine.may_serve();
         if let (Some(built_in), Some(moves)) = (self.scripts.built_in(), &self.moves)
@@ -277,7 +277,7 @@ impl HostOps<Ctdb> for CtdbHostOps {
     fn seal(&mut self, machine: &Ctdb, datagrams: Vec<Datagram>) -> Vec<Datagram> {
         match (&mut self.key, machine.datagrams_at()) {
             (Some(key), Some(own)) => key.seal(own.ip(), datagrams),
-            // It has no socket for them either.
+            // The machine has no socket for datagrams either.
             (Some(_), None) => Vec::new(),
             (None, _) => datagrams,
         }

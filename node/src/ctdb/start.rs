@@ -310,7 +310,7 @@ async fn run(
     tokio::task::spawn_local(eventd::serve(events, scripts.clone(), directory));
     // Asking the neighbours is nothing that ctdbd does.
     let watched = net.clone().filter(|_| config.fixes != Fixes::NONE);
-    // Without one we hold lock files ourselves, and exclude who uses the helper.
+    // Without a helper we hold lock files ourselves, and exclude daemons that use one.
     let lock_helper = std::env::var_os("CTDB_CLUSTER_MUTEX_HELPER").map(PathBuf::from);
     let moves_file = moves::file_of(&paths.socket);
     let moves = MoveRecord::open(moves_file.clone(), clock).map_err(system("cannot start a thread"))?;

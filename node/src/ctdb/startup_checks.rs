@@ -110,7 +110,7 @@ pub(super) fn public_addresses(paths: &Paths, nodes: Option<&Nodes>) -> Result<V
     for ((at, line), entry) in said.zip(addresses.entries()) {
         let start = line.len() - line.trim_start().len();
         let here = |byte: usize| located(&path, Some((at + 1, line[..byte].chars().count() + 1)));
-        // It would leave its node, and the cluster fall apart.
+        // The address would leave its node, and the cluster fall apart.
         if nodes.is_some_and(|nodes| nodes.find(entry.address).is_some()) {
             let (here, address) = (here(start), entry.address);
             wrong.push(format!("{here}: {address} is a node's own address (expected one that may move)"));

@@ -68,7 +68,7 @@ pub fn parse(text: &str, folder: &Path) -> Result<Settings, Problems> {
     parse_with(text, folder, PathBuf::new())
 }
 
-/// The same, with another default of `dir`.
+/// As [`parse`], with another default of `dir`.
 fn parse_with(text: &str, folder: &Path, dir: PathBuf) -> Result<Settings, Problems> {
     let (table, errors) = DeTable::parse_recoverable(text);
     let mut found: Vec<Problem> = errors.iter().map(|error| misspelt(text, error)).collect();

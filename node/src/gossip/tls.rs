@@ -1,7 +1,7 @@
-//! TLS as the file wants it: certificate, key, and whom to believe.
+//! TLS as the file wants it: certificate, key, and the authorities to trust.
 //!
 //! As in Redis every node of a bus that speaks TLS shows a certificate, and one is as good as
-//! another: who holds one that the authority signed is believed, whatever name is in it. Nodes are
+//! another: a peer with one that the authority signed is believed, whatever name is in it. Nodes are
 //! known by their ids.
 
 use std::path::{Path, PathBuf};
@@ -25,7 +25,7 @@ pub use crate::former_names::tls::*;
 /// Whether clients have to show a certificate (`tls-auth-clients`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Auth {
-    /// One that the authority signed.
+    /// A certificate that the authority signed.
     #[default]
     Yes,
     /// They may; it has to be right then.
@@ -41,7 +41,7 @@ pub struct Files {
     pub certificate: PathBuf,
     /// Its key.
     pub key: PathBuf,
-    /// Certificates of authorities whom to believe.
+    /// Certificates of the authorities to trust.
     pub authority: Option<PathBuf>,
     /// Which clients have to show a certificate.
     pub clients: Auth,
@@ -54,7 +54,7 @@ pub struct Credentials {
     pub bus: Current<ServerConfig>,
     /// For clients.
     pub clients: Current<ServerConfig>,
-    /// For whom we dial.
+    /// For the nodes that this one dials.
     pub dials: Current<ClientConfig>,
 }
 

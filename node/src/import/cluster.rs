@@ -28,7 +28,7 @@ struct Shared<'a> {
 /// Makes one cluster.
 ///
 /// # Errors
-/// If the files do not say who the nodes are.
+/// If the files do not say which nodes there are.
 pub(super) fn cluster(hosts: &[Host], named: &[IpAddr], notes: &mut Notes) -> Result<Draft, String> {
     let (nodes, owners) = nodes(hosts, named)?;
     if hosts.len() < nodes.len() {

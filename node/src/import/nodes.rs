@@ -33,7 +33,7 @@ pub(super) fn nodes(hosts: &[Host], named: &[IpAddr]) -> Result<(Vec<IpAddr>, Ve
     let mut owners: Vec<IpAddr> = Vec::new();
     for (at, talk) in talks.iter().enumerate() {
         let own = talk.and_then(|talk| talk.own).filter(|own| all.contains(own) && !owners.contains(own));
-        // The others name everybody but this host itself.
+        // A host's peers are all nodes but itself.
         let peers = peers_of(talk);
         let mut left = all.iter().filter(|address| !peers.contains(address) && !peers.is_empty());
         let only = left.next().filter(|_| left.next().is_none()).copied();

@@ -62,7 +62,7 @@ pub(crate) fn parsed<T>(path: &Path, parse: fn(&[u8]) -> Result<T, Problems>) ->
     parse(&bytes).map_err(|problems| problems.render(&path.to_string_lossy(), &bytes))
 }
 
-/// The same of a file that need not be there.
+/// As [`parsed`], for a file that need not be there.
 pub(crate) fn parsed_if_there<T>(
     path: &Path,
     parse: fn(&[u8]) -> Result<T, Problems>,

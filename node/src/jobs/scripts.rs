@@ -41,7 +41,7 @@ const DEBUG_MAX: Duration = Duration::from_secs(30);
 /// Letters of a failed check's output that other hosts show.
 const SHOWN_MAX: usize = 120;
 
-/// Any other event ends it.
+/// The event that any other event ends.
 const MONITOR: &str = "monitor";
 
 /// Runs scripts and remembers how they ended. Cheap to clone; clones share their memory.
@@ -106,11 +106,11 @@ impl Default for Setting {
 pub enum EventEnd {
     /// No script failed.
     Ok,
-    /// One failed.
+    /// A script failed.
     Failed,
     /// The limit passed.
     TimedOut,
-    /// It had to make way for another, or did not begin because of another.
+    /// The event had to make way for another, or did not begin because of another.
     Cancelled,
     /// The directory could not be read.
     NoScripts(FileError),
@@ -123,7 +123,7 @@ impl Scripts {
         Self::with_built_in(setting, None)
     }
 
-    /// The same, with one that is no file's.
+    /// As [`new`](Self::new), with a built-in script.
     #[must_use]
     pub fn with_built_in(setting: Setting, built_in: Option<Arc<dyn BuiltIn>>) -> Self {
         let turn = Arc::new(tokio::sync::Mutex::new(()));
@@ -137,13 +137,13 @@ impl Scripts {
         self.shared.built_in.as_ref().is_some_and(|it| stem(it.script()) == Some(name))
     }
 
-    /// The one that is no file's.
+    /// The script that the daemon runs itself, if there is one.
     #[must_use]
     pub fn built_in(&self) -> Option<&dyn BuiltIn> {
         self.shared.built_in.as_deref()
     }
 
-    /// Those of another folder, which find the same and know nothing of these.
+    /// The scripts of another folder: they have the same setting, and a history of their own.
     #[must_use]
     pub fn of_another(&self) -> Self {
         Self::new(self.shared.setting.clone())
@@ -421,8 +421,8 @@ pub fn is_enabled(script: &Metadata) -> bool {
     script.permissions().mode() & 0o100 != 0
 }
 
-/// The files of a directory whose names are UTF-8. One that cannot be looked at counts as enabled, so that running it fails: a link to a
-/// script that is gone is no script that was switched off.
+/// The files of a directory whose names are UTF-8. A file that cannot be looked at counts as enabled, so that running it
+/// fails: a link to a script that is gone is no script that was switched off.
 async fn names(directory: &Path) -> Result<Vec<Script>, FileError> {
     let directory = directory.to_path_buf();
     let read = move || -> io::Result<Vec<Script>> {

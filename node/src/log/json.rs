@@ -26,7 +26,7 @@ impl<N: Serialize> Display for Facts<'_, N> {
 
 /// A notice without its name, which its kind says already.
 fn facts(notice: Value) -> Value {
-    // One that tells nothing more is its name alone.
+    // A notice that tells nothing more is its name alone.
     let Value::Object(named) = notice else { return json!({}) };
     let told = named.into_iter().next().map(|(_, told)| told).unwrap_or_default();
     if told.is_object() { told } else { json!({ "what": told }) }

@@ -31,7 +31,7 @@ fn address_with_port(text: &str) -> Option<SocketAddr> {
     text.parse().ok().filter(|address: &SocketAddr| address.port() != 0)
 }
 
-/// The same for a command line.
+/// Reads an address and a port of a command line.
 ///
 /// # Errors
 /// What is wrong, and what is expected instead.

@@ -49,7 +49,7 @@ impl Family<'_> {
         self.part("", labels, value);
     }
 
-    /// The same of a part of a histogram: `_bucket`, `_sum` or `_count`.
+    /// Adds a sample of a part of a histogram: `_bucket`, `_sum` or `_count`.
     pub(crate) fn part(&mut self, suffix: &str, labels: &[(&str, &str)], value: impl Display) {
         self.page.push_str(self.name);
         self.page.push_str(suffix);

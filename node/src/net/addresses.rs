@@ -19,7 +19,7 @@ use super::kernel_state::{Kernel, Key, is_secondary};
 use super::netlink::{Change, Link, Netlink, address_message, is_usable, local, set_options};
 use super::packet_fence::FencedInterfaces;
 
-/// Puts addresses on interfaces; how each went. One that is there and does not answer, because it is being checked
+/// Puts addresses on interfaces; how each went. An address that is there and does not answer, because it is being checked
 /// for duplicates or failed that, is put on anew.
 pub(super) fn add(kernel: &mut Kernel, all: &[&Placed]) -> Vec<Result<(), AddressError>> {
     // What cannot be read is as it was.
@@ -99,7 +99,7 @@ pub(super) fn label(kernel: &mut Kernel, all: BTreeMap<IpAddr, String>) {
     }
 }
 
-/// An interface that has just come may not have the packet fence yet. One that cannot have it gets no address.
+/// An interface that has just come may not have the packet fence yet. An interface that cannot have it gets no address.
 fn fence(fence: Option<&FencedInterfaces>, netlink: &mut Netlink, link: &Link) -> Result<(), AddressError> {
     let Some(fence) = fence.filter(|fence| !fence.has(link.index)) else { return Ok(()) };
     fence.fence(netlink, link).map_err(|errno| {

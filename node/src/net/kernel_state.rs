@@ -1,6 +1,6 @@
 //! The kernel's interfaces and addresses, kept from its own reports, and the socket it is asked by.
 //!
-//! The kernel queues a report before it answers the request that caused it: who reads all that is queued has what the
+//! The kernel queues a report before it answers the request that caused it: a reader of all that is queued has what the
 //! kernel has. Nothing but a loss of reports makes it necessary to list everything.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -72,7 +72,7 @@ pub(crate) struct Kernel {
 }
 
 impl Kernel {
-    /// One that hears no reports.
+    /// A connection that hears no reports.
     pub(crate) fn open() -> io::Result<Self> {
         let (netlink, state) = (Netlink::open(NETLINK_ROUTE)?, KernelState::default());
         Ok(Self {
@@ -87,7 +87,7 @@ impl Kernel {
         })
     }
 
-    /// One that hears reports, with all that is there now; and the socket that they come by.
+    /// A connection that hears reports, with all that is there now; and the socket that they come by.
     pub(super) fn subscribe() -> io::Result<(Self, Arc<Socket>)> {
         let socket = subscribe(&[libc::RTNLGRP_LINK, libc::RTNLGRP_IPV4_IFADDR, libc::RTNLGRP_IPV6_IFADDR])?;
         // More than the system's limit needs a privilege; with less, reports are lost sooner.

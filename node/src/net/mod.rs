@@ -96,7 +96,7 @@ impl Net {
         Ok(Self { shared: Arc::new(shared) })
     }
 
-    /// Returns once everything has been told that happened before: who has just changed an
+    /// Returns once everything has been told that happened before: a caller that has just changed an
     /// address, or waited for a script that did, need not wonder whether the news are late.
     pub async fn settle(&self) {
         let (told, when) = oneshot::channel();
@@ -122,7 +122,7 @@ impl Net {
         self.shared.requests.send(Request::Renew(all, expire, Box::new(still)));
     }
 
-    /// From now on tools call these addresses so, those that are here too. One that is put on an interface with whose
+    /// From now on tools call these addresses so, those that are here too. An address that is put on an interface with whose
     /// name its label does not begin has none.
     pub fn label(&self, all: BTreeMap<IpAddr, String>) {
         self.shared.requests.send(Request::Label(all));

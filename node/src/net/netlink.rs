@@ -81,7 +81,7 @@ impl Netlink {
         }
     }
 
-    /// The same of those alone that the request describes, where the kernel can tell them apart (Linux 4.20).
+    /// As [`list`](Self::list), but only what the request describes, where the kernel can tell them apart (Linux 4.20).
     pub(super) fn list_those<T>(
         &mut self,
         kind: u16,
@@ -209,7 +209,7 @@ impl Change {
         Self { kind: libc::RTM_NEWADDR, flags: NLM_F_CREATE | NLM_F_EXCL, message }
     }
 
-    /// Gives an address that is there the lifetime that the message says. One that is not there is put there.
+    /// Gives an address that is there the lifetime that the message says. A missing address is put there.
     pub(super) const fn renew(message: AddressMessage) -> Self {
         Self { kind: libc::RTM_NEWADDR, flags: NLM_F_REPLACE, message }
     }

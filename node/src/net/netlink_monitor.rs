@@ -97,7 +97,7 @@ pub fn facts_of(datagrams: &[&[u8]]) -> Vec<Fact> {
     changes(&NamedState::default(), &NamedState::of(&state))
 }
 
-/// The same by interface name, as it is reported.
+/// The kernel's state by interface name, as it is reported.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct NamedState {
     /// Index and state by name.

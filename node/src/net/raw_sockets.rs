@@ -1,4 +1,4 @@
-//! RawSockets sent as they are, past the kernel's own protocols.
+//! Packets sent as they are, past the kernel's own protocols.
 
 use std::io;
 use std::mem::size_of;

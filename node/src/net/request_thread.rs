@@ -66,7 +66,7 @@ impl RequestThread {
                 while !waiting.is_empty() {
                     realtime::resume_realtime();
                     change_next(&mut kernel.blocking_lock(), &mut waiting);
-                    // It was to hear of what has been read here.
+                    // The monitor was to hear of what has been read here.
                     let _ = monitor.send(oneshot::channel().0);
                     take_in(&kernel, asked.try_iter(), &mut waiting);
                 }

@@ -34,7 +34,7 @@ const ANSWER_HEADER: usize = 4;
 const SOCKET_BYTES: usize = 48;
 type Socket = [u8; SOCKET_BYTES];
 
-/// Addresses whose connections are to end, and who waits for how many there were.
+/// An address whose connections are to end, and where to tell how many there were.
 type Ending = (IpAddr, oneshot::Sender<Result<usize, Errno>>);
 
 /// Ends connections beside the daemon's own thread: a host may have a hundred thousand. They are listed once for all

@@ -73,7 +73,7 @@ pub trait Sockets {
     /// As [`Why`] says; [`Why::InUse`] for a unix socket on which a program answers.
     fn listen(on: &Endpoint) -> Result<(Self::Listener, Endpoint), Why>;
 
-    /// Waits for the next who dials, and who it is.
+    /// Waits for the next connection, and tells where it comes from.
     fn accept(listener: &mut Self::Listener) -> impl Future<Output = io::Result<(Self::Stream, Endpoint)>>;
 
     /// Dials, bound to a source address if one is given.

@@ -38,9 +38,9 @@ const SAYS_HELLO: Duration = Duration::from_millis(500);
 /// Which end we are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
-    /// The one that was dialled.
+    /// The end that was dialled.
     Accepts,
-    /// The one that dials.
+    /// The end that dials.
     Dials,
 }
 

@@ -50,7 +50,7 @@ impl SocketFile {
         Ok(Self { path: path.to_owned(), listener, file: identity(path)? })
     }
 
-    /// The next who dials. Safe to be given up and asked again.
+    /// The next connection. Safe to be given up and asked again.
     ///
     /// # Errors
     /// As the system says.

@@ -59,9 +59,9 @@ impl<T> From<Arc<T>> for Current<T> {
 /// This end's role in a TLS handshake, with its certificate and the authorities it trusts.
 #[derive(Clone, Debug)]
 pub enum Handshake {
-    /// As who was dialled.
+    /// As the end that was dialled.
     Accepts(Current<ServerConfig>),
-    /// As who dials.
+    /// As the end that dials.
     Dials(Current<ClientConfig>),
     /// With another node, by the cluster's key instead of TLS.
     Node(ClusterKey, End),

@@ -146,7 +146,7 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Cluster>) -> F
     findings
 }
 
-/// An address had better have an interface with a link. One that is missing is misspelt, or another host's.
+/// An address had better have an interface with a link. A missing interface is misspelt, or another host's.
 fn look_for_links(file: &ClusterFile, host: &Host, role: &Role<'_>, findings: &mut Findings) {
     for name in &role.absent {
         findings.warnings.push(format!("there is no interface {name} here: it is used once there is"));

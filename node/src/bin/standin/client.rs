@@ -27,14 +27,14 @@ use crate::failure::{Failure, Outcome};
 const SOCKET: &str = "/run/standin/ctdbd.socket";
 /// What takes its time: an address that is put on, or a daemon that has much to do.
 const PATIENCE: Duration = Duration::from_secs(15);
-/// A node that is well answers at once. One that hangs counts as connected for half a minute by CTDB's rules.
+/// A node that is well answers at once. A hung node counts as connected for half a minute by CTDB's rules.
 const PATIENCE_FOR_STATE: Duration = Duration::from_secs(2);
 
 /// A connection to the daemon.
 #[derive(Debug)]
 pub(crate) struct Client {
     stream: UnixStream,
-    /// Where it listens.
+    /// Where the daemon listens.
     pub(crate) socket: PathBuf,
     last: u32,
 }

@@ -32,7 +32,7 @@ pub(crate) struct Node {
     pub(crate) drained: bool,
     /// When it takes addresses again by itself.
     pub(crate) drained_seconds_left: Option<u32>,
-    /// Whether it says who serves which address.
+    /// Whether it says which node serves which address.
     pub(crate) leads: bool,
     /// What keeps it from serving, in words.
     pub(crate) problems: Vec<String>,
@@ -92,7 +92,7 @@ impl Node {
 
 /// The problem of a node that is connected, and says nothing.
 const NO_ANSWER: &str = "does not answer: it hangs, or is being lost";
-/// The same, and the daemon here knows why.
+/// The problem of a silent node, where the daemon here knows why.
 const OTHER_NODES: &str = "its file has other `nodes` than the one here, or in another order";
 const FEWER_ADDRESSES: &str = "its file lacks addresses that another node's has";
 /// The problem of a daemon that does not serve yet.
@@ -143,7 +143,7 @@ pub(crate) struct Address {
     pub(crate) moved_by_hand: bool,
 }
 
-/// All of it.
+/// The nodes and addresses, as the nodes tell of them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Cluster {
     /// The node on this host.
@@ -308,7 +308,7 @@ struct Told {
     flags: NodeFlags,
     report: Option<NodeReport>,
     addresses: Vec<PublicIp>,
-    /// Those that it could serve now.
+    /// The addresses that the node could serve now.
     able: Vec<IpAddr>,
 }
 

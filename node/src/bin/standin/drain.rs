@@ -20,7 +20,7 @@ use crate::{table, wait};
 /// By then addresses have moved, or there is no other node for them.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Takes all addresses from a node, for so many seconds or until it is undrained. One that others could not serve is a
+/// Takes all addresses from a node, for so many seconds or until it is undrained. An address that others could not serve is a
 /// reason not to, unless it is to be done by `force`.
 pub(crate) fn drain(
     client: &mut Client,
@@ -105,7 +105,7 @@ pub(crate) fn undrain(client: &mut Client, named: &str, as_json: bool) -> Outcom
     }
     client.ask(Pnn(number), &RequestData::EnableNode)?.done(&format!("undraining node {name}"))?;
     reallocate(client, &before)?;
-    // It gets addresses if that is fairer, and if it is well: there may be none to wait for.
+    // The node gets addresses if that is fairer, and if it is well: there may be none to wait for.
     let settled = |now: &Cluster| {
         let node = now.by_number(number);
         let serves = now.served_by(number).next().is_some();

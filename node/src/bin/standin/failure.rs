@@ -29,7 +29,7 @@ pub(crate) struct Failure {
 pub(crate) type Outcome<T = u8> = Result<T, Failure>;
 
 impl Failure {
-    /// It was understood, and could not be done.
+    /// The command was understood, and could not be done.
     pub(crate) fn refused(what: impl Display) -> Self {
         Self { status: OUT, what: what.to_string() }
     }

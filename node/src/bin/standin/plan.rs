@@ -85,7 +85,7 @@ fn views(client: &mut Client, file: &ClusterFile, cluster: &Cluster) -> Outcome<
         let known = wanted.iter().map(|address| (*address, has(address).then_some(number))).collect();
         let mut available = Vec::new();
         if node.is_well() && !file.witnesses.contains(address) {
-            // It says which of those it knows it cannot serve now; new ones it can, as far as is known.
+            // The node says which of its addresses it cannot serve now; new ones it can, as far as is known.
             let mut listed =
                 |flags| client.public_ips(Pnn(node.number), flags).map(Option::unwrap_or_default);
             let (all, able) = (listed(ControlFlags::empty())?, listed(ControlFlags::AVAILABLE_ONLY)?);

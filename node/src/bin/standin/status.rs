@@ -8,7 +8,7 @@ use crate::cluster::{Address, Cluster, Node};
 use crate::failure::{Outcome, well_if};
 use crate::{key, table, troubles};
 
-/// What everybody asks first: who is there, who serves what, and what is out.
+/// What operators ask first: which nodes are there, which serves what, and what is out.
 pub(crate) fn status(client: &mut Client, as_json: bool) -> Outcome {
     let (cluster, troubles) = read(client)?;
     let keys = key::known(client);

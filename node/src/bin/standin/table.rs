@@ -27,7 +27,7 @@ pub(crate) fn moment(timestamp: &str) -> String {
     timestamp.get(..19).unwrap_or(timestamp).replace('T', " ")
 }
 
-/// A line. Who reads it may go away (`| head`): that is the end, and no error.
+/// A line. Its reader may go away (`| head`): that is the end, and no error.
 pub(crate) fn say(line: impl Display) {
     if writeln!(io::stdout(), "{line}").is_err() {
         exit(0);

@@ -1,4 +1,4 @@
-//! `standin why`: who had an address when, and why it moved.
+//! `standin why`: which node had an address when, and why it moved.
 
 use std::net::IpAddr;
 use std::path::Path;

@@ -57,7 +57,7 @@ impl Network {
         text
     }
 
-    /// One of those that were ever sent arrives, or arrives again, at `to`, as if from `from`.
+    /// A datagram that was ever sent arrives, or arrives again, at `to`, as if from `from`.
     fn arrive(&mut self, (from, to): (usize, usize), bytes: Vec<u8>) -> Opened {
         let (mut out, (node, keys)) = (Vec::new(), &mut self.nodes[to]);
         let opened = node.open(self.now, keys, Datagram { peer: address(from), bytes }, &mut out);

@@ -22,11 +22,11 @@ pub(super) enum Section {
 /// What a keyword does to an import.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Meaning {
-    /// It is read with its line.
+    /// The keyword is read with its line.
     Line,
-    /// It has a block, which is read.
+    /// The keyword has a block, which is read.
     Block(Section),
-    /// It has no counterpart, and a block or none.
+    /// The keyword has no counterpart, and a block or none.
     Without(Kind, &'static str, Option<Section>),
 }
 

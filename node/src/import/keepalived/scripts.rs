@@ -21,7 +21,7 @@ pub(super) fn tell_of_operators(text: &str, place: Place, notes: &mut Notes) {
     }
 }
 
-/// The same, run as this user.
+/// A command, run as this user.
 pub(super) fn as_user(command: &str, user: Option<&str>) -> String {
     match user.filter(|user| *user != "root") {
         None => command.to_owned(),

@@ -52,7 +52,7 @@ pub(super) struct Programs {
 }
 
 impl Programs {
-    /// Sees to it that an interface has both. One that has them costs two short requests.
+    /// Sees to it that an interface has both programs. If it has, that costs two short requests.
     pub(super) fn attach(&self, netlink: &mut Netlink, interface: u32) -> Result<(), Errno> {
         DIRECTIONS.into_iter().try_for_each(|direction| {
             let filter = self.filter(interface, direction);
@@ -106,7 +106,7 @@ fn program_of_filter(message: &Message<'_>) -> Option<u32> {
 pub(super) fn detach(netlink: &mut Netlink, interface: u32) -> Result<(), Errno> {
     for direction in DIRECTIONS {
         match netlink.ask(libc::RTM_DELTFILTER, 0, &ours(interface, direction)) {
-            // One may have been deleted by hand.
+            // A filter may have been deleted by hand.
             Ok(()) | Err(Errno::ENOENT | Errno::EINVAL) => {}
             // The interface has gone.
             Err(Errno::ENODEV) => return Ok(()),

@@ -46,7 +46,7 @@ unsafe fn bpf<T>(command: c_int, attributes: &mut T) -> Result<c_int, Errno> {
     Errno::result(result).map(|value| value as c_int)
 }
 
-/// The same for commands that open something.
+/// The system call, for commands that open something.
 ///
 /// # Safety
 /// As [`bpf`].
@@ -79,7 +79,7 @@ impl<const K: usize, const V: usize> Map<K, V> {
         unsafe { open(MAP_CREATE, &mut wanted) }.map(Self)
     }
 
-    /// One with room for so many entries.
+    /// A map with room for so many entries.
     pub(super) fn hash(entries: u32, name: &str) -> Result<Self, Errno> {
         Self::create(MAP_TYPE_HASH, entries, NO_PREALLOC, name)
     }
@@ -122,7 +122,7 @@ impl<const K: usize, const V: usize> Map<K, V> {
 }
 
 impl<const V: usize> Map<4, V> {
-    /// One with a single entry, of zeros.
+    /// A map with a single entry, of zeros.
     pub(super) fn single(name: &str) -> Result<Self, Errno> {
         Self::create(MAP_TYPE_ARRAY, 1, 0, name)
     }

@@ -166,7 +166,7 @@ impl PacketFence {
         Ok(())
     }
 
-    /// For those who put addresses on.
+    /// For the thread that puts addresses on.
     pub(crate) fn interfaces(&self) -> Arc<FencedInterfaces> {
         Arc::clone(&self.interfaces)
     }

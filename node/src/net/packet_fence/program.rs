@@ -239,7 +239,7 @@ impl Assembler {
         self.map(R1, MAP, addresses);
         self.address_of(R2, ADDRESS);
         self.call(MAP_LOOKUP_ELEM);
-        // It is none: the next three do not matter.
+        // The address is not public: the next three instructions do not matter.
         self.push(JUMP_EQUAL, R0, 0, 3, 0);
         self.jump_if(JUMP_EQUAL, R8, 0, Label::Drop);
         self.load(LOAD_1, R1, R0, 0);

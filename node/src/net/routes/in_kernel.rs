@@ -159,7 +159,7 @@ pub(crate) fn remove_all(kernel: &mut Kernel) -> io::Result<()> {
     remove(&mut kernel.netlink).map_err(Into::into)
 }
 
-/// The same for what a daemon has left that was killed with its guard.
+/// Takes off the routes and rules that a daemon has left that was killed with its guard.
 pub(crate) fn remove_left_over() -> io::Result<()> {
     remove(&mut Netlink::open(NETLINK_ROUTE)?).map_err(Into::into)
 }
@@ -201,7 +201,7 @@ fn own_rules(netlink: &mut Netlink) -> Result<Vec<RuleMessage>, Errno> {
     Ok(all)
 }
 
-/// One that something else has removed meanwhile is gone as well.
+/// A route that something else has removed meanwhile is gone as well.
 fn remove_route(netlink: &mut Netlink, there: &RouteMessage) -> Result<(), Errno> {
     let mut message = there.clone();
     message.header = RouteHeader { flags: Default::default(), ..message.header };

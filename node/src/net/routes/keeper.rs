@@ -33,7 +33,7 @@ pub(crate) struct WithAddress {
 
 type Wanted = BTreeMap<IpAddr, WithAddress>;
 
-/// The thread that does it. It lives as long as the daemon.
+/// The thread that keeps routes and rules. It lives as long as the daemon.
 #[derive(Debug)]
 pub(crate) struct RouteKeeper {
     wanted: Arc<Mutex<Wanted>>,

@@ -32,7 +32,7 @@ pub(crate) enum Interface {
     /// The kernel finds it by the gateway, or there is none.
     #[default]
     Unsaid,
-    /// The one that the address is on.
+    /// The interface that the address is on.
     OfAddress,
     Named(String),
 }
