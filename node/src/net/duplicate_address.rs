@@ -28,6 +28,9 @@ pub(super) const LEFTOVER: Duration = Duration::from_secs(2);
 /// Shortest time between two answers to other hosts about an address.
 const ANSWER_INTERVAL: Duration = Duration::from_secs(1);
 
+/// A claim that all neighbours have heard since the answer is answered once more, so much later: hosts announce in bursts.
+const AFTER_A_BURST: Duration = Duration::from_millis(100);
+
 /// Packets looked at before others have their turn.
 const BATCH: usize = 64;
 
@@ -88,28 +91,35 @@ struct Rival {
     first: Instant,
     last: Instant,
     answered: Instant,
+    answered_twice: bool,
     warned: Option<Instant>,
 }
 
 /// What is to be done about a word of another host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Reaction {
-    answers: bool,
+    /// After how long the address is announced again.
+    answers: Option<Duration>,
     warns: bool,
 }
 
 impl Rival {
-    /// Its next word comes.
-    fn says(known: &mut Option<Self>, now: Instant) -> Reaction {
+    /// The rival claims the address again, to all neighbours or to this host alone.
+    fn says(known: &mut Option<Self>, now: Instant, to_all: bool) -> Reaction {
         let Some(rival) = known.as_mut().filter(|rival| now - rival.last < WARNING_INTERVAL) else {
-            *known = Some(Self { first: now, last: now, answered: now, warned: None });
-            return Reaction { answers: true, warns: false };
+            *known = Some(Self { first: now, last: now, answered: now, answered_twice: false, warned: None });
+            return Reaction { answers: Some(Duration::ZERO), warns: false };
         };
         rival.last = now;
-        let answers = now - rival.answered >= ANSWER_INTERVAL;
-        if answers {
-            rival.answered = now;
-        }
+        let answers = if now - rival.answered >= ANSWER_INTERVAL {
+            (rival.answered, rival.answered_twice) = (now, false);
+            Some(Duration::ZERO)
+        } else if to_all && !rival.answered_twice {
+            rival.answered_twice = true;
+            Some(AFTER_A_BURST)
+        } else {
+            None
+        };
         let quiet = rival.warned.is_some_and(|then| now - then < WARNING_INTERVAL);
         let warns = !quiet && now - rival.first >= LEFTOVER;
         if warns {
@@ -126,6 +136,8 @@ pub(super) struct Claim {
     pub(super) address: Ipv4Addr,
     /// The interface it came in by.
     pub(super) index: usize,
+    /// Whether the neighbours have heard it too.
+    to_all: bool,
 }
 
 /// Sees every ARP packet that comes in by any interface.
@@ -142,13 +154,13 @@ impl ArpListener {
         Ok(Self(unsafe { AsyncFd::register_with_interest(socket, Interest::READABLE)? }))
     }
 
-    /// Follows for ever. `is_own` says whether a hardware address is this host's; `answer` tells the neighbours who has
-    /// an address, and asks later who else does.
+    /// Follows for ever. `is_own` says whether a hardware address is this host's; `answer` tells the neighbours after
+    /// a time who has an address, and asks later who else does.
     pub(super) async fn follow(
         self,
         held: &Held,
         is_own: impl Fn([u8; 6]) -> bool,
-        answer: impl Fn(Ipv4Addr, String),
+        answer: impl Fn(Ipv4Addr, String, Duration),
     ) {
         let mut rivals: BTreeMap<Ipv4Addr, Option<Rival>> = BTreeMap::new();
         loop {
@@ -168,7 +180,7 @@ impl ArpListener {
                             continue;
                         }
                         let rival = rivals.entry(claim.address).or_default();
-                        let Reaction { answers, warns } = Rival::says(rival, Instant::now());
+                        let Reaction { answers, warns } = Rival::says(rival, Instant::now(), claim.to_all);
                         if warns {
                             warn(claim);
                         }
@@ -176,8 +188,8 @@ impl ArpListener {
                             let mut others = held.others.lock().unwrap_or_else(PoisonError::into_inner);
                             others.insert(claim.address, (Instant::now(), claim.mac));
                         }
-                        if answers {
-                            answer(claim.address, interface);
+                        if let Some(after) = answers {
+                            answer(claim.address, interface, after);
                         }
                     }
                     Err(Errno::EINTR) => {}
@@ -198,7 +210,7 @@ fn claim(packet: &[u8], from: &LinkAddr) -> Option<Claim> {
         return None;
     }
     let (mac, address) = sender(packet)?;
-    Some(Claim { mac, address, index: from.ifindex() })
+    Some(Claim { mac, address, index: from.ifindex(), to_all: from.pkttype() == libc::PACKET_BROADCAST })
 }
 
 /// The sender that an ARP packet names. A probe's address is 0.0.0.0, which no host has.
@@ -214,7 +226,7 @@ pub fn sender(packet: &[u8]) -> Option<([u8; 6], Ipv4Addr)> {
 }
 
 fn warn(claim: Claim) {
-    let Claim { mac, address, index } = claim;
+    let Claim { mac, address, index, .. } = claim;
     let interface = nix::net::if_::if_indextoname(u32::try_from(index).unwrap_or(0));
     let interface = interface.as_ref().ok().and_then(|name| name.to_str().ok()).unwrap_or("?");
     tracing::warn!(
@@ -260,8 +272,8 @@ mod tests {
     #[test]
     fn another_host_is_answered_at_once_and_is_an_alarm_when_it_goes_on() {
         let (begin, mut rival) = (Instant::now(), None);
-        let mut says = |ms| Rival::says(&mut rival, begin + Duration::from_millis(ms));
-        let reaction = |answers, warns| Reaction { answers, warns };
+        let mut says = |ms| Rival::says(&mut rival, begin + Duration::from_millis(ms), false);
+        let reaction = |answers: bool, warns| Reaction { answers: answers.then_some(Duration::ZERO), warns };
         assert_eq!(says(0), reaction(true, false));
         assert_eq!(says(100), reaction(false, false));
         assert_eq!(says(1_200), reaction(true, false));
@@ -270,5 +282,13 @@ mod tests {
         assert_eq!(says(63_000), reaction(true, true));
         // Silent for a minute: what comes next may be the leftover of a move again.
         assert_eq!(says(130_000), reaction(true, false));
+    }
+
+    #[test]
+    fn a_burst_of_announcements_is_answered_after_its_end_and_no_more_often() {
+        let (begin, mut rival) = (Instant::now(), None);
+        let says = |ms| Rival::says(&mut rival, begin + Duration::from_millis(ms), true).answers;
+        let (at_once, later) = (Some(Duration::ZERO), Some(AFTER_A_BURST));
+        assert_eq!([0, 1, 2, 200, 1_000, 1_500].map(says), [at_once, later, None, None, at_once, later]);
     }
 }

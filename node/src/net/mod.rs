@@ -188,9 +188,9 @@ impl Net {
                 links.is_ok_and(|links| links.iter().any(|link| link.mac == Some(mac)))
             };
             let shared = Arc::downgrade(&self.shared);
-            let answer = move |address: Ipv4Addr, interface: String| {
+            let answer = move |address: Ipv4Addr, interface: String, after| {
                 if let Some(shared) = shared.upgrade() {
-                    tokio::spawn(Self { shared }.answer_rival(address, interface));
+                    tokio::spawn(Self { shared }.answer_rival(address, interface, after));
                 }
             };
             let task = tokio::spawn(async move { listener.follow(&held, is_own, answer).await });
@@ -223,7 +223,8 @@ impl Net {
 
     /// Another host has said that it has an address of ours: the neighbours hear the last word from here, and after a
     /// while are asked whether it still says so.
-    async fn answer_rival(self, address: Ipv4Addr, interface: String) {
+    async fn answer_rival(self, address: Ipv4Addr, interface: String, after: std::time::Duration) {
+        tokio::time::sleep(after).await;
         // An address is held from before the kernel has it until after it has gone.
         let is_here = || local_addresses().is_ok_and(|here| here.contains(&address.into()));
         if is_here() {

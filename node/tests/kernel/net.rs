@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use nix::mount::{MsFlags, mount};
 use nix::net::if_::if_nametoindex;
-use nix::sys::socket::{LinkAddr, recvfrom};
+use nix::sys::socket::{LinkAddr, MsgFlags, recvfrom, sendto};
 use socket2::{Domain, Protocol, Socket, Type};
 use standin_core::host::{AddressError, Fact, Placed};
 use standin_node::net::Net;
@@ -403,6 +403,25 @@ fn an_announcement_arrives_at_the_other_end() {
         net.announce("lo", "127.0.0.1".parse().unwrap()).await.unwrap();
         ip("link set left down");
         assert!(net.announce("left", "10.88.0.103".parse().unwrap()).await.is_err());
+    });
+}
+
+#[test]
+fn after_another_hosts_burst_of_announcements_the_last_one_is_ours() {
+    with_net(|net, _facts| async move {
+        ip("link set left address 02:00:00:00:02:01");
+        let ours = placed("left", "10.88.0.103/24");
+        net.add(&ours).await.unwrap();
+        net.hold(&[ours]).unwrap();
+        let rival = Observer::on("right");
+        let to = nix::ifaddrs::getifaddrs().unwrap().find(|one| one.interface_name == "right");
+        let to = *to.unwrap().address.unwrap().as_link_addr().unwrap();
+        for _ in 0..2 {
+            sendto(rival.socket.as_raw_fd(), &golden("gratuitous ARP request"), &to, MsgFlags::empty())
+                .unwrap();
+            tokio::time::sleep(Duration::from_millis(300)).await;
+            rival.next(|frame| frame[12..14] == [0x08, 0x06] && frame[21] == 2 && frame[11] == 1);
+        }
     });
 }
 
