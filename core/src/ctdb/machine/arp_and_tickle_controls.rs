@@ -34,8 +34,20 @@ pub(super) struct ArpRequest {
 }
 
 impl Daemon {
+    /// A daemon that has stood still for so long that the others count it as dead may have lost its addresses to them.
+    /// The end of a run that has waited for it says nothing about that: the next recovery does.
+    pub(super) fn note_standstill(&mut self, now: Instant) {
+        let tunables = &self.config.tunables;
+        let intervals = tunables.keepalive_limit().saturating_sub(1).max(1);
+        let patience = tunables.keepalive_interval().max(Duration::from_secs(1)).times(intervals.into());
+        if self.timers.next().is_some_and(|next| now.since(next.at) > patience) {
+            self.announced = self.state.generation;
+        }
+    }
+
     /// After a recovery: what was kept over it is announced again, if that fix is on.
     pub(super) fn announce_kept(&mut self, now: Instant, out: Out<'_>) {
+        self.note_standstill(now);
         let generation = core::mem::replace(&mut self.announced, self.state.generation);
         let takes_part = !self.state.own_flags().is_inactive();
         if takes_part && self.config.fixes.announce_kept && generation != self.state.generation {

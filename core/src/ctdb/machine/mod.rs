@@ -120,6 +120,7 @@ impl Ctdb {
             self.daemon.boot = Boot::Reading;
             return self.daemon.run_event(now, out, Event::Init, After::Init);
         }
+        self.daemon.note_standstill(now);
         while let Some(wake) = self.daemon.timers.pop_due(now) {
             match wake {
                 Wake::Keepalive => self.daemon.keepalive_tick(now, out),
