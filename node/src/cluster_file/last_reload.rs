@@ -39,9 +39,7 @@ pub struct LastReload {
 impl LastReload {
     /// Of a daemon that starts with this file.
     pub(super) fn none(file: &Path, cluster: &ClusterFile) -> Self {
-        let mut new = Self { file: file.into(), fence: fence(cluster), ..Self::default() };
-        new.note_sections();
-        new
+        Self { file: file.into(), fence: fence(cluster), ..Self::default() }
     }
 
     /// The daemon goes by what the file says now.

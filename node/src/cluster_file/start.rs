@@ -118,11 +118,12 @@ impl InForce {
 }
 
 impl ClusterSource for InForce {
-    fn settings(&self) -> Result<Settings, String> {
-        let (file, cluster) = (&self.last.file, self.events.cluster());
+    fn settings(&mut self) -> Result<Settings, String> {
+        let (file, cluster) = (&self.last.file.clone(), self.events.cluster());
         self.key.replace(cluster.keys()?);
         let (own, config) = here(file, &cluster)?;
-        LastReload::none(file, &cluster).write();
+        self.last.note_sections();
+        self.last.write();
         let mut settings = by_one_file(&paths(), file, own, config)?;
         if let Err(error) = remove_left_over() {
             let what = format!("routes that a daemon has left here that was killed stay: {error}");

@@ -90,7 +90,7 @@ pub(crate) struct Extension {
 /// The one file that describes a cluster.
 pub(crate) trait ClusterSource {
     /// What the daemon goes by, asked once no other runs here.
-    fn settings(&self) -> Result<Settings, String>;
+    fn settings(&mut self) -> Result<Settings, String>;
     /// On SIGHUP: what the daemon goes by from now on; none if the file is wrong.
     fn reread(&mut self) -> Option<(ClusterConfig, LeaseOptions)>;
     /// Interfaces that public addresses may be on and that this host lacks: they may come later.
@@ -152,7 +152,7 @@ pub(crate) fn start(
     paths: Paths,
     options: &StartOptions,
     mut quorum: Option<LeaseOptions>,
-    extension: Option<Extension>,
+    mut extension: Option<Extension>,
 ) -> Result<u8, StartupError> {
     let background = !options.foreground;
     if extension.is_none() {
@@ -167,7 +167,7 @@ pub(crate) fn start(
             system(&format!("cannot write {file}"))(error)
         }
     })?;
-    let settings = match &extension {
+    let settings = match &mut extension {
         Some(extension) => extension.file.settings().map_err(StartupError::config),
         None => with_own_address(|| settings::read_at_start(&paths, options.strict, options.version)),
     };

@@ -63,6 +63,18 @@ fn what_comes_with_an_address_follows_it_and_a_stopped_service_costs_seconds() {
     shows(&bed, 1, route, "default via 10.78.1.251", true);
     shows(&bed, 1, "ip address", &format!("{interface}:new"), true);
 
+    // A second daemon is refused, and what the first goes by stays on record.
+    let second = env!("CARGO_BIN_EXE_standind");
+    shell(&bed, 1, "sed s/:new/:other/ /etc/ctdb/standin.toml >/run/other.toml");
+    shows(
+        &bed,
+        1,
+        &format!("{second} --config /run/other.toml 2>&1 || true"),
+        "another daemon runs here",
+        true,
+    );
+    shows(&bed, 1, "cat /run/standin/in-force.toml", ":new", true);
+
     // A service ends.
     std::thread::sleep(Duration::from_secs(3));
     let begin = Instant::now();
