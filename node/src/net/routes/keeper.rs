@@ -6,11 +6,12 @@ use std::net::IpAddr;
 use std::os::fd::{AsFd as _, AsRawFd as _};
 use std::sync::{Arc, Mutex};
 use std::thread;
+use std::time::{Duration, Instant};
 
 use netlink_sys::Socket;
 use nix::errno::Errno;
 use nix::libc;
-use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::poll::{PollFd, PollFlags, poll};
 use nix::sys::socket::{MsgFlags, recv};
 
 use super::super::netlink::{ANSWER_BYTES, Message, messages, subscribe};
@@ -18,9 +19,9 @@ use super::in_kernel::OwnRoutes;
 use super::{OWN_NUMBER, Route, Rule};
 use crate::mutex::lock;
 
-/// What could not be put on is tried again after so many milliseconds: an interface may be down, or a gateway not be
+/// What could not be put on is tried again after so long: an interface may be down, or a gateway not be
 /// reached yet.
-const AGAIN_MS: u16 = 1_000;
+const AGAIN: Duration = Duration::from_secs(1);
 
 /// An address that is here, with what comes along.
 #[derive(Clone, Debug)]
@@ -56,17 +57,23 @@ impl RouteKeeper {
                 for problem in problems.iter().filter(|problem| !told.contains(*problem)) {
                     tracing::warn!("{problem}; it is tried again");
                 }
-                let patience = if problems.is_empty() { PollTimeout::NONE } else { AGAIN_MS.into() };
+                let again = (!problems.is_empty()).then(|| Instant::now() + AGAIN);
                 told = problems;
                 loop {
                     let mut both =
                         [woken.as_fd(), monitor.as_fd()].map(|fd| PollFd::new(fd, PollFlags::POLLIN));
-                    let ready = poll(&mut both, patience);
+                    // Reports about other things may never pause for so long.
+                    let left = again.map(|at| at.saturating_duration_since(Instant::now()));
+                    let ready = poll(&mut both, left.and_then(|left| u16::try_from(left.as_millis()).ok()));
                     let is_woken = both[0].any() == Some(true);
                     if is_woken && woken.read(&mut [0; 64]).unwrap_or(0) == 0 {
                         return;
                     }
-                    if is_woken || has_news(&monitor, &mut datagram) || ready == Ok(0) {
+                    if is_woken
+                        || has_news(&monitor, &mut datagram)
+                        || ready == Ok(0)
+                        || left == Some(Duration::ZERO)
+                    {
                         break;
                     }
                 }
