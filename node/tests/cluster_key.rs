@@ -102,7 +102,7 @@ impl Cluster {
         for address in self.bed.addresses() {
             assert_eq!(self.client.moves(*address, since), 0, "{what}: {address} has moved");
         }
-        assert!(self.observer.twice().is_empty(), "{what}: two hosts answered for one address");
+        assert_eq!(self.observer.ever_twice(), [], "{what}: two hosts answered for one address");
     }
 
     /// IP packets that come to a node while something happens.

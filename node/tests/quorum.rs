@@ -10,7 +10,7 @@ use std::net::Ipv4Addr;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use standin_testbed::{Client, Network, Observer, Options, Program, Sighting, Testbed};
+use standin_testbed::{Client, Network, Observer, Options, Program, Testbed};
 use standin_testbed::{has_ctdb, test_has, usable};
 
 use self::common::bed::{others, out_less_than, served_by_each, standind, unique};
@@ -57,9 +57,7 @@ impl Cluster {
     }
 
     fn never_two_hosts(&self) {
-        let twice: Vec<Sighting> =
-            self.observer.sightings().into_iter().filter(|seen| seen.nodes.len() > 1).collect();
-        assert!(twice.is_empty(), "two hosts answered for one address: {twice:?}");
+        assert_eq!(self.observer.ever_twice(), [], "two hosts answered for one address");
     }
 }
 

@@ -50,7 +50,7 @@ fn is_as_told(line: &str, told: &str) -> bool {
             None => return false,
         }
     }
-    told.ends_with('…') || rest.trim().is_empty() || told.contains('…')
+    told.ends_with('…') || rest.trim().is_empty()
 }
 
 /// A daemon that a shell left behind; it ends with the test.

@@ -77,6 +77,11 @@ impl Observer {
         twice.map(|(address, _)| *address).collect()
     }
 
+    /// Every time that two nodes or more have answered for an address.
+    pub fn ever_twice(&self) -> Vec<Sighting> {
+        self.sightings().into_iter().filter(|seen| seen.nodes.len() > 1).collect()
+    }
+
     /// How long an address was hosted twice between two times, all such spells together.
     pub fn twice_for(&self, address: Ipv4Addr, from: Instant, to: Instant) -> Duration {
         let seen = self.seen.lock().expect("no thread panics while polling");
