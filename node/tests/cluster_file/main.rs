@@ -186,7 +186,7 @@ fn one_file_makes_a_cluster_whose_checks_move_addresses() {
     let told = shell(&bed, 0, "cat /run/commands");
     let count = |what: &str| told.lines().filter(|line| line.starts_with(what)).count();
     assert_eq!(count("address-up"), count("address-down"), "{told}");
-    assert!(observer.twice().is_empty(), "two hosts answered for one address");
+    assert_eq!(observer.ever_twice(), [], "two hosts answered for one address");
 }
 
 /// Four hosts become two and a third, then three others of which one is new, by edits and reloads alone.
@@ -201,6 +201,7 @@ fn hosts_come_and_go_without_an_outage() {
     write(&bed, &file(&five));
     five.iter().for_each(|&node| bed.start(node).unwrap());
     served_by(&client, &five);
+    shell(&bed, 0, &format!("setsid {STANDIN} watch >/run/watched 2>&1 &"));
     sleep(Duration::from_secs(3));
     let begin = Instant::now();
     for nodes in [&[2, 0, 1][..], &[3, 4, 5]] {
@@ -224,10 +225,12 @@ fn hosts_come_and_go_without_an_outage() {
         wait(LIMIT.saturating_sub(begin.elapsed()), || nodes.iter().all(|&node| in_force(node)), list);
     }
     println!("worst outage {:?}", out_less_than(&client, begin, Duration::from_secs(2)));
+    let watched = shell(&bed, 0, "cat /run/watched");
+    assert!(watched.contains("is no longer in the cluster"), "{watched}");
     // The last loss that a majority of three survives.
     bed.kill_all(4).unwrap();
     served_by_any(&client, &[3, 5], LIMIT);
-    assert!(observer.twice().is_empty(), "two hosts answered for one address");
+    assert_eq!(observer.ever_twice(), [], "two hosts answered for one address");
 }
 
 /// IPv6 is off where the address wants to be: another host has it, and the status is true.

@@ -95,5 +95,13 @@ fn changes(before: &Cluster, now: &Cluster) -> Vec<Change> {
         };
         changes.push(Change(object, line));
     }
+    for gone in before.nodes.iter().filter(|node| now.by_number(node.number).is_none()) {
+        let object = json!({ "kind": "removed", "node": gone.number });
+        changes.push(Change(object, format!("node {} is no longer in the cluster", gone.name())));
+    }
+    for gone in before.addresses.iter().filter(|held| now.address(held.address).is_none()) {
+        let object = json!({ "kind": "removed", "address": gone.address });
+        changes.push(Change(object, format!("{} is no longer a public address", gone.address)));
+    }
     changes
 }
