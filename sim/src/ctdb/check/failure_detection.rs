@@ -172,19 +172,13 @@ impl Checker<Ctdb> for Detection {
             }
             _ => {}
         }
+        self.truth.borrow_mut().follow(world, news);
         match news {
             News::Notice(host, Notice::RunStateReached { to: RunState::FirstRecovery }) => {
                 self.counting.insert(*host, world.now());
                 self.look_at_all(world)
             }
-            News::Changed | News::Started(_) | News::Exited(..) => {
-                self.truth.borrow_mut().observe(world);
-                self.look_at_all(world)
-            }
-            News::Meddled(one, other) => {
-                self.truth.borrow_mut().meddled(world, *one, *other);
-                Ok(())
-            }
+            News::Changed | News::Started(_) | News::Exited(..) => self.look_at_all(world),
             News::Notice(host, Notice::NodeDead { pnn, cause }) => self.dead(world, *host, *pnn, *cause),
             News::Notice(host, Notice::NodeConnected { pnn }) => {
                 let Some(other) = host_of(world, &self.cluster, *host, *pnn) else { return Ok(()) };
@@ -194,21 +188,7 @@ impl Checker<Ctdb> for Detection {
                 }
                 self.look_at(world, *host, other)
             }
-            News::Notice(host, Notice::NodesReloaded { added, deleted, undeleted, changed, removed, .. }) => {
-                // Links of nodes that came or went are closed and opened without a fault.
-                if added + deleted + undeleted + changed + removed > 0 {
-                    for other in world.members().filter(|other| other != host) {
-                        self.truth.borrow_mut().meddled(world, *host, other);
-                    }
-                }
-                self.truth.borrow_mut().observe(world);
-                Ok(())
-            }
-            News::Notice(_, Notice::Listening { .. }) => {
-                self.truth.borrow_mut().observe(world);
-                Ok(())
-            }
-            News::Notice(..) | News::Spins(..) => Ok(()),
+            News::Notice(..) | News::Meddled(..) | News::Spins(..) => Ok(()),
         }
     }
 

@@ -5,16 +5,17 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use standin_core::ctdb::Ctdb;
+use standin_core::ctdb::notice::Notice;
 use standin_core::ctdb::types::Pnn;
 use standin_core::time::Duration;
 
 use super::super::build::Cluster;
 use crate::check::backlog::{BACKOFF_MAX, Backlog};
-use crate::world::World;
 use crate::world::host::Pace;
 use crate::world::ids::{HostId, Net};
 use crate::world::network::Weather;
 use crate::world::time::Moment;
+use crate::world::{News, World};
 
 /// One ordered pair of nodes: what the first can know of the second.
 #[derive(Clone, Copy, Debug)]
@@ -157,8 +158,31 @@ impl Truth {
         (0..members).flat_map(pair).filter(|(one, other)| one != other)
     }
 
+    /// Takes in what has happened. The first checker of a run that looks here calls it.
+    pub(super) fn follow(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) {
+        match news {
+            News::Changed
+            | News::Started(_)
+            | News::Exited(..)
+            | News::Notice(_, Notice::Listening { .. }) => {
+                self.observe(world);
+            }
+            News::Meddled(one, other) => self.meddled(world, *one, *other),
+            News::Notice(host, Notice::NodesReloaded { added, deleted, undeleted, changed, removed, .. }) => {
+                // Links of nodes that came or went are closed and opened without a fault.
+                if added + deleted + undeleted + changed + removed > 0 {
+                    for other in world.members().filter(|other| other != host) {
+                        self.meddled(world, *host, other);
+                    }
+                }
+                self.observe(world);
+            }
+            News::Notice(..) | News::Spins(..) => {}
+        }
+    }
+
     /// Bytes were put on a stream that its owner never sent.
-    pub(super) fn meddled(&mut self, world: &World<Ctdb>, one: HostId, other: HostId) {
+    fn meddled(&mut self, world: &World<Ctdb>, one: HostId, other: HostId) {
         let until = world.now() + self.aftermath;
         for (from, to) in [(one, other), (other, one)] {
             let pair = &mut self.pairs[(from.0 * self.members + to.0) as usize];
@@ -170,7 +194,7 @@ impl Truth {
     }
 
     /// Conditions changed: look at every pair.
-    pub(super) fn observe(&mut self, world: &World<Ctdb>) {
+    fn observe(&mut self, world: &World<Ctdb>) {
         for (host, steady) in (0..).map(HostId).zip(&mut self.steady) {
             let there = world.host(host);
             let jumps = there.clock.jumps();
