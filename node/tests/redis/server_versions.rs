@@ -310,7 +310,9 @@ fn record(commands: &BTreeMap<String, CommandInfo>) {
             [0, ..] => format!("    any(\"{name}\", {words}, {kind}{fast}),"),
             [1, 1, _] => format!("    far(\"{name}\", {words}, {kind}{fast}, ONE),"),
             [first, last, step] => {
-                format!("    far(\"{name}\", {words}, {kind}{fast}, Keys::At({first}, {last}, {step})),")
+                format!(
+                    "    far(\"{name}\", {words}, {kind}{fast}, KeyPositions::At({first}, {last}, {step})),"
+                )
             }
         });
     }

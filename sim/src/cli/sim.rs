@@ -29,6 +29,9 @@ pub(super) fn run(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
         (Some(seeds), _) if !args.lists_families() && asked.is_none_or(|asked| asked == all) => {
             campaign::run(program, args, seeds, &participants(program, args)?)
         }
+        (_, Some(asked)) if asked == all && args.lists_families() => {
+            Err(Refusal::usage(format!("--faults list: name one protocol, not `{all}`")))
+        }
         (_, Some(asked)) if asked == all => {
             Err(Refusal::usage(format!("--protocol: `{all}` is a campaign's: it goes with --seeds")))
         }

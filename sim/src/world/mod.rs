@@ -388,8 +388,8 @@ impl<M: Machine> World<M> {
     pub(crate) fn reseed(&mut self, seed: u64) {
         let stream = |stream: Stream| Rng::new(seed, stream as u64);
         (self.network.latency, self.network.loss) = (stream(Stream::Latency), stream(Stream::Loss));
-        [self.effort, self.chance, self.scripts, self.datagrams] =
-            [Stream::Effort, Stream::Chance, Stream::Scripts, Stream::Datagrams].map(stream);
+        [self.effort, self.chance, self.scripts, self.datagrams, self.guards] =
+            [Stream::Effort, Stream::Chance, Stream::Scripts, Stream::Datagrams, Stream::Guards].map(stream);
         self.seed = seed;
     }
 

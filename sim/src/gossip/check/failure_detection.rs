@@ -176,8 +176,14 @@ impl FailureDetection {
 
     /// Notes since when hosts are without power.
     fn powers(&mut self, world: &World<Gossip>) {
-        for host in world.members().filter(|host| !world.host(*host).powered) {
-            self.silent.entry(self.cluster.names[host.index()]).or_insert(world.now());
+        for host in world.members() {
+            let id = self.cluster.names[host.index()];
+            if !world.host(host).powered {
+                self.silent.entry(id).or_insert(world.now());
+            } else if !self.agreed.contains_key(&id) {
+                // Back before it was marked FAIL: a later promotion has another cause.
+                self.silent.remove(&id);
+            }
         }
     }
 }
