@@ -5,7 +5,7 @@
 
 use super::super::super::context::Wake;
 use super::super::super::notice::{Cause, FlagsCause};
-use super::super::super::types::{Generation, NodeFlags, Pnn, RecoveryMode};
+use super::super::super::types::{NodeFlags, Pnn, RecoveryMode};
 use super::super::between_daemons::{Access, via};
 use super::super::{Ctdb, Daemon, Out};
 use crate::leases::membership::stands_for;
@@ -76,9 +76,6 @@ impl Ctdb {
         }
         let daemon = &mut self.daemon;
         let leader = daemon.rules.lease().and_then(|lease| lease.leader);
-        if daemon.state.generation == Generation::INVALID {
-            daemon.state.generation = Generation(1);
-        }
         if daemon.state.recovery_mode != RecoveryMode::Normal {
             daemon.set_recovery_mode(now, out, RecoveryMode::Normal, false);
         }
