@@ -101,7 +101,7 @@ impl ClusterFile {
     /// Addresses that are this host's gateway, or have other network bits than its own in that network, a line each:
     /// `4: …`, with the line of the file. An address that is alone in its network (/32, /128) is not odd.
     #[must_use]
-    pub fn oddities(&self, host: &Host) -> Vec<String> {
+    pub fn gateway_and_prefix_warnings(&self, host: &Host) -> Vec<String> {
         let public: BTreeSet<IpAddr> = self.addresses.iter().map(|one| one.public.address).collect();
         let own: Vec<_> = host.bits.iter().filter(|(address, _)| !public.contains(*address)).collect();
         let odd = |one: &Address| {
@@ -206,7 +206,7 @@ mod tests {
         let (bits, gateways) = ([(own, 24)].into(), [IpAddr::from([10, 0, 0, 9])].into());
         let host = Host { bits, gateways, ..host("10.0.0.1", &["eth0"]) };
         assert_eq!(
-            file.oddities(&host),
+            file.gateway_and_prefix_warnings(&host),
             [
                 "2: 10.0.0.9 is the gateway of this host (expected an address that no other device has)",
                 "5: 10.0.0.8/16 is in the network of 10.0.0.1/24 (expected 10.0.0.8/24)",

@@ -1,4 +1,5 @@
-//! The files of all hosts → one cluster: each address once, with the nodes that had the highest priority for it.
+//! The files of all hosts → one cluster: each address once, with the nodes that had the highest priority for it;
+//! scripts and their weights as checks.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -11,7 +11,7 @@ use standin_core::text::decode;
 use standin_core::time::Duration;
 
 use super::draft::{Draft, Section, duration, interfaces, list, name, quoted};
-use super::keepalived::scripts::word;
+use super::keepalived::shell_lines::word;
 use super::notes::{Kind, Notes, Place, quoted as shown};
 use crate::jobs::files::{parsed, parsed_if_there, read_if_there, tunables_files};
 use crate::jobs::scripts::is_enabled;

@@ -125,7 +125,7 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Cluster>) -> F
     findings.wrong.extend(role.complaints(&host).iter().map(located));
     if !role.is_witness {
         let served = look_for_programs(file, &host, &mut findings);
-        findings.warnings.extend(file.oddities(&host).iter().map(located));
+        findings.warnings.extend(file.gateway_and_prefix_warnings(&host).iter().map(located));
         look_for_links(file, &host, &role, &mut findings);
         if running.is_none() {
             look_for_addresses(file, &host, &served, &mut findings);

@@ -9,7 +9,7 @@ use standin_core::time::Duration;
 use super::super::notes::{Kind, Notes, Place, quoted};
 use super::addresses::{Address, address, route, rule};
 use super::blocks::{Statement, blocks};
-use super::scripts::{command, word};
+use super::shell_lines::{command, word};
 use super::source;
 use super::tracking::{Check, Tracked};
 use super::values::{number, seconds};

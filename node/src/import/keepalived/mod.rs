@@ -1,7 +1,7 @@
 //! `keepalived.conf`, as keepalived 2.2.7 reads it: by its manual, and by what it did when it was tried.
 //!
 //! Reading order: `source` (files → lines, with definitions and conditions), `repeats`, `keywords` (what there is, and what
-//! to do instead), `blocks` (lines → blocks), [`host`] (blocks → what one host does), `addresses`, `tracking`, `scripts`,
+//! to do instead), `blocks` (lines → blocks), [`host`] (blocks → what one host does), `addresses`, `tracking`, `shell_lines`,
 //! `values`.
 
 pub(super) mod addresses;
@@ -9,7 +9,7 @@ mod blocks;
 pub(super) mod host;
 mod keywords;
 mod repeats;
-pub(super) mod scripts;
+pub(super) mod shell_lines;
 mod source;
 pub(super) mod tracking;
 mod values;

@@ -6,7 +6,7 @@ use standin_core::time::Duration;
 
 use super::super::notes::{Kind, Notes, Place, quoted};
 use super::blocks::Statement;
-use super::scripts::{as_user, tell_of_operators, word};
+use super::shell_lines::{as_user, tell_of_operators, word};
 use super::values::{number, seconds};
 use crate::cluster_file::Test;
 
