@@ -1,34 +1,5 @@
 //! How a machine's notices get their names, levels and numbers (one table a machine), and their texts.
 
-/// Name, level and pattern of each kind, in the order of their numbers.
-macro_rules! kinds {
-    ($($name:literal $level:ident $pattern:pat,)*) => {
-        impl Notice {
-            const NAMES: &'static [&'static str] = &[$($name),*];
-        }
-
-        impl $crate::machine::Noticed for Notice {
-            const KINDS: &'static [&'static str] = Self::NAMES;
-
-            fn kind(&self) -> usize {
-                match self {
-                    $($pattern => const { $crate::kinds::place(Self::NAMES, $name) },)*
-                }
-            }
-
-            fn level(&self) -> $crate::machine::Level {
-                match self {
-                    $($pattern => $crate::machine::Level::$level,)*
-                }
-            }
-
-            fn words(&self, put: &mut dyn FnMut(u64)) {
-                self.put_words(put);
-            }
-        }
-    };
-}
-
 /// Implements `Display` for each enum: a row is a pattern, and what `write!` takes for it.
 macro_rules! texts {
     ($($(#[$doc:meta])* $name:ident { $($pattern:pat => $text:literal $(, $value:expr)*;)* })*) => {$(
@@ -62,8 +33,8 @@ macro_rules! with_texts {
     )*};
 }
 
-/// Declares a machine's notices with their [`kinds!`] and texts: a row is a name, a level and a row of
-/// [`with_texts!`], with the values that are hashed in brackets before the text. Each has a method `put_words`.
+/// Declares a machine's notices, in the order of their numbers: a row is a name, a level and a row of
+/// [`with_texts!`], with the values that are hashed in brackets before the text. Their types are in [`words!`].
 macro_rules! notices {
     ($(#[$about:meta])* pub enum Notice; $(
         $(#[$doc:meta])* $name:literal $level:ident $variant:ident
@@ -77,11 +48,24 @@ macro_rules! notices {
             }
         }
 
-        $crate::kinds::kinds! { $($name $level Self::$variant { .. },)* }
+        impl $crate::machine::Noticed for Notice {
+            const KINDS: &'static [&'static str] = &[$($name),*];
 
-        impl Notice {
+            fn kind(&self) -> usize {
+                enum Kind { $($variant),* }
+                match self {
+                    $(Self::$variant { .. } => Kind::$variant as usize,)*
+                }
+            }
+
+            fn level(&self) -> $crate::machine::Level {
+                match self {
+                    $(Self::$variant { .. } => $crate::machine::Level::$level,)*
+                }
+            }
+
             #[allow(unused_variables, reason = "not every field is hashed")]
-            fn put_words(&self, put: &mut dyn FnMut(u64)) {
+            fn words(&self, put: &mut dyn FnMut(u64)) {
                 match self {
                     $(Self::$variant $(($only))? $({ $($field),* })? => { $($hashed.put_words(put);)* })*
                 }
@@ -90,16 +74,23 @@ macro_rules! notices {
     };
 }
 
-pub(crate) use {kinds, notices, texts, with_texts};
-
-/// The number of a name.
-pub(crate) const fn place(names: &[&str], name: &str) -> usize {
-    let mut at = 0;
-    while at < names.len() {
-        if names[at].eq_ignore_ascii_case(name) {
-            return at;
+/// Declares the trait `Hashed` of a machine, which hashes in its own way: a row is a value, its types, and the words
+/// that it makes.
+macro_rules! words {
+    ($($value:ident: $($kind:ty)|+ => $words:expr;)*) => {
+        /// What can stand between the brackets of a notice's row.
+        pub(super) trait Hashed {
+            fn put_words(&self, put: &mut dyn FnMut(u64));
         }
-        at += 1;
-    }
-    panic!("every kind has a name")
+
+        $($(impl Hashed for $kind {
+            fn put_words(&self, put: &mut dyn FnMut(u64)) {
+                let $value = self;
+                let words: &[u64] = &$words;
+                words.iter().for_each(|&word| put(word));
+            }
+        })+)*
+    };
 }
+
+pub(crate) use {notices, texts, with_texts, words};

@@ -11,26 +11,9 @@ use super::{
 };
 use crate::bytes::DecodeError;
 use crate::host::{FileError, ScriptEnd};
+use crate::kinds::words;
 use crate::machine::Why;
 use crate::time::Duration;
-
-/// What can stand between the brackets of a notice's row.
-pub(super) trait Hashed {
-    fn put_words(&self, put: &mut dyn FnMut(u64));
-}
-
-/// Implements [`Hashed`]: a row is a value, its types, and the words that it makes.
-macro_rules! words {
-    ($($value:ident: $($kind:ty)|+ => $words:expr;)*) => {$($(
-        impl Hashed for $kind {
-            fn put_words(&self, put: &mut dyn FnMut(u64)) {
-                let $value = self;
-                let words: &[u64] = &$words;
-                words.iter().for_each(|&word| put(word));
-            }
-        }
-    )+)*};
-}
 
 words! {
     number: u64 => [*number];

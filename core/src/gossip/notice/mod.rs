@@ -1,387 +1,211 @@
 //! Every transition worth a line: trace, log, counter and coverage mark at once.
+//!
+//! A row of the table is a notice: its name and level, its variant, in brackets what of it goes into the hash of a
+//! trace, and its text, where names are cut to eight characters. A row's place is its kind's number, which is hashed
+//! too. `why` has the causes, and `words` says how each type is hashed.
 
-mod display;
-mod trace_words;
+mod why;
+mod words;
 
+use alloc::format;
+use alloc::string::String;
 use core::net::{IpAddr, SocketAddr};
 
-use super::config::Role;
+pub use self::why::{
+    ClusterState, EpochCause, FailoverMode, FollowCause, ForgetCause, NoElectionCause, NoVote, PacketProblem,
+    PreviousRole, StartRefusal, UnknownFeature,
+};
+use self::words::Hashed as _;
 use super::types::{Epoch, NodeId};
 use crate::bytes::DecodeError;
 pub use crate::former_names::gossip_notice::*;
 use crate::host::FileError;
-use crate::kinds::kinds;
+use crate::kinds::notices;
 use crate::machine::Why;
 use crate::time::Duration;
 
-/// Something a gossip machine noticed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize))]
-#[expect(missing_docs, reason = "each variant's sentence says what its fields are")]
-pub enum Notice {
+notices! {
+    /// Something a gossip machine noticed.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[cfg_attr(feature = "serde", derive(serde::Serialize))]
+    #[expect(missing_docs, reason = "each variant's sentence says what its fields are")]
+    pub enum Notice;
+
     /// The node is up under this name.
-    Listening { id: NodeId, address: SocketAddr },
+    "listening" Info Listening { id: NodeId, address: SocketAddr }
+        [id, address] => "{id:.8} listens on {address}";
     /// The node cannot start and ends.
-    StartRefused(StartRefusal),
+    "start-refused" Warn StartRefused(why: StartRefusal) [why] => "cannot start: {why}";
     /// The node stops.
-    Stopping,
+    "stopping" Info Stopping [] => "stops";
     /// The address others see was learnt from a socket.
-    AddressLearnt { ip: IpAddr },
+    "address-learnt" Info AddressLearnt { ip: IpAddr } [ip] => "others reach this node at {ip}";
     /// A handshake with an address began: ours if we were told to meet it, else theirs.
-    Handshake { address: SocketAddr, ours: bool },
+    "handshake" Info Handshake { address: SocketAddr, ours: bool }
+        [address, ours] => "{} {address}", if *ours { "meets" } else { "is met by" };
     /// No answer from that address in time.
-    HandshakeExpired { address: SocketAddr },
+    "handshake-expired" Info HandshakeExpired { address: SocketAddr }
+        [address] => "no answer from {address}: handshake given up";
     /// A handshake ended well.
-    Met { id: NodeId, address: SocketAddr },
+    "met" Info Met { id: NodeId, address: SocketAddr } [id, address] => "met {id:.8} at {address}";
     /// Gossip named an unknown node.
-    Heard { id: NodeId, of: NodeId },
+    "heard" Info Heard { id: NodeId, of: NodeId } [id, of] => "heard of {id:.8} from {of:.8}";
     /// A node is no longer known.
-    Forgotten { id: NodeId, cause: ForgetCause },
+    "forgotten" Info Forgotten { id: NodeId, cause: ForgetCause } [id, cause] => "forgot {id:.8}: {cause}";
     /// The link to a node is up.
-    Connected { id: NodeId },
+    "connected" Debug Connected { id: NodeId } [id] => "connected to {id:.8}";
     /// The link to a node is down.
-    Disconnected { id: NodeId, why: Option<Why> },
+    "disconnected" Debug Disconnected { id: NodeId, why: Option<Why> }
+        [id, why] => "{}", match why {
+            Some(why) => format!("lost the link to {id:.8}: {why}"),
+            None => format!("gave up the link to {id:.8}"),
+        };
     /// A node lives elsewhere now.
-    AddressChanged { id: NodeId, ip: IpAddr, bus_port: u16 },
+    "address-changed" Info AddressChanged { id: NodeId, ip: IpAddr, bus_port: u16 }
+        [id, ip, bus_port] => "{id:.8} is now at {ip}@{bus_port}";
     /// Another answers at a node's address.
-    WrongNode { expected: NodeId, answered: NodeId },
+    "wrong-node" Warn WrongNode { expected: NodeId, answered: NodeId }
+        [expected, answered] => "{answered:.8} answers at the address of {expected:.8}";
     /// A node has not answered for the node timeout.
-    Pfail { id: NodeId, silent: Duration },
+    "pfail" Info Pfail { id: NodeId, silent: Duration } [id, silent] => "PFAIL {id:.8}: silent for {silent}";
     /// A suspected node answers again.
-    PfailCleared { id: NodeId },
+    "pfail-cleared" Info PfailCleared { id: NodeId } [id] => "{id:.8} answers again";
     /// A node failed: so many masters of those needed say so, or one of us was told.
-    Fail { id: NodeId, reports: u32, quorum: u32, told_by: Option<NodeId> },
+    "fail" Warn Fail { id: NodeId, reports: u32, quorum: u32, told_by: Option<NodeId> }
+        [id, reports, quorum, told_by] => "{}", match told_by {
+            Some(by) => format!("FAIL {id:.8}, told by {by:.8}"),
+            None => format!("FAIL {id:.8}: {reports} say so, {quorum} needed"),
+        };
     /// A failed node is well again.
-    FailCleared { id: NodeId },
+    "fail-cleared" Info FailCleared { id: NodeId } [id] => "{id:.8} is well again";
     /// A node is a master now, or replicates another.
-    RoleChanged { id: NodeId, master: Option<NodeId> },
+    "role" Info RoleChanged { id: NodeId, master: Option<NodeId> }
+        [id, master] => "{id:.8} {}", master.map_or("is a master".into(), |of| format!("replicates {of:.8}"));
     /// Another node's message had a later epoch.
-    EpochLearnt { epoch: Epoch, of: NodeId },
+    "epoch-learnt" Debug EpochLearnt { epoch: Epoch, of: NodeId }
+        [epoch, of] => "epoch {epoch}, says {of:.8}";
     /// Our claim to our slots has a new version.
-    EpochTaken { epoch: Epoch, cause: EpochCause },
+    "epoch-taken" Info EpochTaken { epoch: Epoch, cause: EpochCause }
+        [epoch, cause] => "takes config epoch {epoch}: {cause}";
     /// There is no later epoch: nothing that needs one can be done. A peer sent the last there is.
-    EpochsExhausted,
+    "epochs-exhausted" Warn EpochsExhausted [] => "there is no later epoch";
     /// Slots changed hands, in our table.
-    SlotsMoved { to: NodeId, count: u32, epoch: Epoch },
+    "slots-moved" Info SlotsMoved { to: NodeId, count: u32, epoch: Epoch }
+        [to, count, epoch] => "{count} slots go to {to:.8} by epoch {epoch}";
     /// Slots were assigned or freed here by command.
-    SlotsEdited { assigned: u32, freed: u32 },
+    "slots-edited" Info SlotsEdited { assigned: u32, freed: u32 }
+        [assigned, freed] => "slots: {assigned} assigned, {freed} freed";
     /// Keys were deleted because their slots went to another.
-    SlotsDirty { count: u32 },
+    "slots-dirty" Warn SlotsDirty { count: u32 } [count] => "deletes what {count} lost slots held";
     /// A node claims slots that another owns by a later epoch, and was told so.
-    StaleClaim { by: NodeId, owner: NodeId },
+    "stale-claim" Info StaleClaim { by: NodeId, owner: NodeId }
+        [by, owner] => "tells {by:.8} that its slots are {owner:.8}'s";
     /// The cluster is served again, or no more.
-    StateChanged { state: ClusterState },
+    "state" Warn StateChanged { state: ClusterState } [state] => "cluster {state}";
     /// We will stand for election.
-    ElectionPlanned { after: Duration, rank: u32, manual: bool },
+    "election-planned" Info ElectionPlanned { after: Duration, rank: u32, manual: bool }
+        [after, rank, manual] => "stands for election {}",
+            if *manual { "at once".into() } else { format!("in {after}, rank {rank}") };
     /// We stand for election.
-    ElectionStarted { epoch: Epoch, needed: u32 },
+    "election" Info ElectionStarted { epoch: Epoch, needed: u32 }
+        [epoch, needed] => "asks for {needed} votes in epoch {epoch}";
     /// We were given a vote.
-    VoteReceived { of: NodeId, votes: u32, needed: u32 },
+    "vote-received" Info VoteReceived { of: NodeId, votes: u32, needed: u32 }
+        [of, votes, needed] => "{of:.8} votes for us: {votes} of {needed}";
     /// Too few votes came in time.
-    ElectionExpired { epoch: Epoch, votes: u32, needed: u32 },
+    "election-expired" Warn ElectionExpired { epoch: Epoch, votes: u32, needed: u32 }
+        [epoch, votes, needed] => "lost epoch {epoch}: {votes} of {needed} votes";
     /// We do not stand although our master failed.
-    ElectionBarred { why: NoElectionCause },
+    "election-barred" Info ElectionBarred { why: NoElectionCause }
+        [why] => "does not stand for election: {why}";
     /// We gave our vote.
-    VoteGranted { to: NodeId, epoch: Epoch },
+    "vote" Info VoteGranted { to: NodeId, epoch: Epoch } [to, epoch] => "votes for {to:.8} in epoch {epoch}";
     /// We did not.
-    VoteRefused { to: NodeId, why: NoVote },
+    "vote-refused" Info VoteRefused { to: NodeId, why: NoVote } [to, why] => "no vote for {to:.8}: {why}";
     /// We are a master now, with our master's slots.
-    Promoted { epoch: Epoch, votes: u32 },
+    "promoted" Info Promoted { epoch: Epoch, votes: u32 }
+        [epoch, votes] => "is master by epoch {epoch} with {votes} votes";
     /// We replicate a master now.
-    Follows { master: NodeId, cause: FollowCause },
+    "follows" Info Follows { master: NodeId, cause: FollowCause }
+        [master, cause] => "replicates {master:.8}: {cause}";
     /// We own no slot any more, and so have no vote.
-    VoteLost { to: NodeId },
+    "vote-lost" Warn VoteLost { to: NodeId }
+        [to] => "has no slot and no vote any more: {to:.8} took the last";
     /// A manual failover began here.
-    ManualStarted { how: FailoverMode },
+    "manual" Info ManualStarted { how: FailoverMode } [how] => "manual failover ({how})";
     /// Our replica takes over: clients' writes wait.
-    ManualPaused { replica: NodeId },
+    "manual-paused" Info ManualPaused { replica: NodeId }
+        [replica] => "holds writes for {replica:.8} to take over";
     /// A manual failover was not done in time.
-    ManualExpired,
+    "manual-expired" Warn ManualExpired [] => "manual failover not done in time";
     /// The state file could not be written; nothing leaves until it can.
-    SaveFailed { error: FileError },
+    "save-failed" Warn SaveFailed { error: FileError }
+        [error] => "cannot save its state: {error}; is silent until it can";
     /// The state file can be written again.
-    SaveRecovered,
+    "save-recovered" Info SaveRecovered [] => "saves its state again";
     /// A stream on the bus cannot be read; it is closed.
-    FrameRefused { from: Option<IpAddr>, error: DecodeError },
+    "frame-refused" Warn FrameRefused { from: Option<IpAddr>, error: DecodeError }
+        [from] => "unreadable stream{}: {error}", if_any(" from ", *from);
     /// A packet says something it may not; it is dropped.
-    PacketRefused { of: Option<NodeId>, why: PacketProblem },
+    "packet-refused" Debug PacketRefused { of: Option<NodeId>, why: PacketProblem }
+        [of, why] => "packet{} dropped: {why}", of.map_or(String::new(), |of| format!(" of {of:.8}"));
     /// No more nodes are taken in.
-    TableFull { nodes: u32 },
+    "table-full" Warn TableFull { nodes: u32 } [nodes] => "knows {nodes} nodes and takes no more";
     /// A client's stream cannot be read; it is closed.
-    ClientRefused,
+    "client-refused" Info ClientRefused [] => "a client's stream cannot be read";
     /// Replication from our master began.
-    Replicating { master: NodeId, offset: u64 },
+    "replicating" Info Replicating { master: NodeId, offset: u64 }
+        [master, offset] => "replicates {master:.8} from offset {offset}";
     /// Replication from our master ended.
-    ReplicationLost { master: NodeId },
+    "replication-lost" Info ReplicationLost { master: NodeId }
+        [master] => "lost the replication link to {master:.8}";
     /// The node was reset by command.
-    Reset { hard: bool },
+    "reset" Info Reset { hard: bool } [hard] => "reset: {}", if *hard { "a new node" } else { "alone" };
     /// The clock jumped: the host slept.
-    Woke { slept: Duration },
+    "woke" Info Woke { slept: Duration } [slept] => "the host slept for {slept}";
     /// An operator gave slot 0 to a witness, whose list of commands some clients take for the cluster's.
-    FirstSlotGiven,
+    "first-slot" Warn FirstSlotGiven [] =>
+        "owns slot 0: some clients ask its owner which commands the cluster has; give this node another slot";
     /// A node replicates this one, which has no data. Where it is, and which master to send it back to.
-    Replicated { by: NodeId, at: Option<SocketAddr>, back_to: Option<NodeId> },
+    "replicated" Warn Replicated { by: NodeId, at: Option<SocketAddr>, back_to: Option<NodeId> }
+        [by, at, back_to] => "{by:.8} replicates this node, which has no data{}", way_back(*at, *back_to);
     /// Other nodes keep finding this node's name at another address.
-    NameElsewhere { ip: IpAddr, bus_port: u16 },
+    "name-elsewhere" Warn NameElsewhere { ip: IpAddr, bus_port: u16 } [ip, bus_port] =>
+        "others find this node's name at {ip}@{bus_port} too: another process runs with a copy of its \
+         state file, or `announce-ip` is missing";
     /// A member sends what this version does not know; it is ignored. Told once for each kind.
-    NotKnown { of: NodeId, what: UnknownFeature },
+    "not-known" Info NotKnown { of: NodeId, what: UnknownFeature }
+        [of, what] => "{of:.8} sends what this version does not know, and it is ignored: {what}";
     /// Another node dials this one again and again, as if it were in two places. Where this one is.
-    NameTwice { own: Option<IpAddr> },
+    "name-twice" Warn NameTwice { own: Option<IpAddr> } [own] =>
+        "others connect to this node again and again, as if it were in two places: another process \
+         seems to run with a copy of its state file{}", if_any("; this one is at ", *own);
     /// So many nodes are heard, and do not answer where this one dials them; where the first is dialled.
-    NotReached { nodes: u32, first: SocketAddr },
+    "not-reached" Warn NotReached { nodes: u32, first: SocketAddr } [nodes, first.ip()] =>
+        "hears {nodes} of the nodes without reaching them, the first at {first}: behind a proxy, set \
+         `cluster-announce-ip` at every node; otherwise open their bus ports to this host";
     /// A vote goes back on the candidate's own link, since ours does not reach it.
-    VoteDetoured { to: NodeId },
+    "vote-detoured" Warn VoteDetoured { to: NodeId }
+        [to] => "{to:.8} does not hear this node: the vote goes back on its own link";
     /// Other nodes have hostnames, and this one has none.
-    HostnameMissing,
+    "hostname-missing" Warn HostnameMissing [] =>
+        "other nodes have hostnames: set `announce-hostname`. Until then an IPv4 address stands in for it";
     /// Other nodes want a login, and this one is open to all.
-    PasswordMissing,
+    "password-missing" Warn PasswordMissing [] =>
+        "other nodes want a login, and any client may change the cluster through this one: set `requirepass`";
     /// This witness owns more slots than the one that it votes with.
-    SlotsWithoutKeys { slots: u32 },
+    "slots-without-keys" Warn SlotsWithoutKeys { slots: u32 } [slots] =>
+        "owns {slots} slots and stores no keys, so writes to them fail: move all but one to other \
+         masters with `redis-cli --cluster reshard`";
 }
 
-/// Why a node cannot start.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize))]
-pub enum StartRefusal {
-    /// The state file says something it cannot; the line, from 1.
-    BadState {
-        /// Where.
-        line: u32,
-        /// What is wrong there.
-        what: alloc::boxed::Box<str>,
-    },
-    /// The state file cannot be read.
-    NoState(FileError),
-    /// The state file's node is what one of this role must not be.
-    OtherRole {
-        /// The role it is to have.
-        role: Role,
-        /// What it is.
-        was: PreviousRole,
-    },
-    /// A port cannot be opened.
-    CannotListen {
-        /// Which.
-        port: u16,
-        /// Why.
-        why: Why,
-    },
+/// The address behind these words, or nothing.
+fn if_any(words: &str, ip: Option<IpAddr>) -> String {
+    ip.map_or(String::new(), |ip| format!("{words}{ip}"))
 }
 
-/// What the node of a state file is on the bus.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize))]
-pub enum PreviousRole {
-    /// A replica.
-    Replica,
-    /// A master that owns slots.
-    Master {
-        /// How many.
-        slots: u16,
-    },
-}
-
-/// Why a node is no longer known.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize))]
-pub enum ForgetCause {
-    /// `CLUSTER FORGET`.
-    Command,
-    /// `CLUSTER RESET`.
-    Reset,
-    /// The node was known already under its own name.
-    Twin,
-    /// `CLUSTER FORGET` at another node, which tells all others.
-    Told,
-}
-
-/// Why our claim has a new version.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize))]
-pub enum EpochCause {
-    /// Another master has the same, and the greater name.
-    Collision,
-    /// We won an election.
-    Election,
-    /// `CLUSTER FAILOVER TAKEOVER`.
-    Takeover,
-    /// A slot was imported.
-    Import,
-    /// `CLUSTER BUMPEPOCH`.
-    Bump,
-    /// `CLUSTER SET-CONFIG-EPOCH`.
-    Set,
-}
-
-/// Why a replica does not stand for election.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub enum NoElectionCause {
-    /// This replica's data are too old.
-    DataTooOld,
-    /// This replica was told not to (`cluster-replica-no-failover`), or has no data and was not told to.
-    NotWanted,
-}
-
-/// Why a vote was not given.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize))]
-pub enum NoVote {
-    /// The vote was asked for in an epoch that is over.
-    OldEpoch,
-    /// We gave our vote in this epoch.
-    Voted,
-    /// The candidate is no replica of a master we know.
-    NoReplica,
-    /// The candidate's master has not failed.
-    MasterWell,
-    /// Another replica of its master got our vote less than two node timeouts ago: a rule of Redis up to 8
-    /// that this node does not have.
-    TooSoon,
-    /// The candidate claims a slot that another node owns by a later epoch.
-    StaleSlots,
-}
-
-/// Why we replicate a master.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize))]
-pub enum FollowCause {
-    /// Told so.
-    Command,
-    /// The new master took our last slots, or our master's.
-    SlotsTaken,
-    /// Our master replicates it.
-    Chain,
-    /// The new master had no replica left.
-    Orphan,
-    /// Our last slot was given to it by command.
-    Given,
-}
-
-/// Which manual failover.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize))]
-pub enum FailoverMode {
-    /// The master waits until we have all of its data.
-    Default,
-    /// Without the master.
-    Force,
-    /// Without votes.
-    Takeover,
-}
-
-/// Whether the cluster is served.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub enum ClusterState {
-    /// The cluster is served.
-    Ok,
-    /// Slots have no owner, or one that failed.
-    Uncovered,
-    /// Too few owners of slots can be reached.
-    Minority,
-    /// The cluster could be served, and a delay is kept.
-    Waiting,
-}
-
-impl ClusterState {
-    /// Whether clients are served.
-    #[must_use]
-    pub const fn is_ok(self) -> bool {
-        matches!(self, Self::Ok)
-    }
-}
-
-/// What a packet may not say.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize))]
-pub enum PacketProblem {
-    /// Another protocol version, or a length below a header's beginning.
-    Version,
-    /// The packet's length is not what its type and counts make.
-    Length,
-    /// The packet's extensions do not fit.
-    Extension,
-    /// An unknown type.
-    Type(u16),
-    /// The packet claims to come from us.
-    FromMyself,
-    /// The sender names itself as its own master.
-    OwnMaster,
-}
-
-/// What a member of a later version sends that this one does not know.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub enum UnknownFeature {
-    /// A packet of this type.
-    Packet(u16),
-    /// An extension of this type behind its gossip.
-    Extension(u16),
-    /// This bit among the flags of a node.
-    NodeFlag(u8),
-    /// This bit among the flags of a packet.
-    PacketFlag(u8),
-}
-
-kinds! {
-    "listening" Info Self::Listening { .. },
-    "start-refused" Warn Self::StartRefused(_),
-    "stopping" Info Self::Stopping,
-    "address-learnt" Info Self::AddressLearnt { .. },
-    "handshake" Info Self::Handshake { .. },
-    "handshake-expired" Info Self::HandshakeExpired { .. },
-    "met" Info Self::Met { .. },
-    "heard" Info Self::Heard { .. },
-    "forgotten" Info Self::Forgotten { .. },
-    "connected" Debug Self::Connected { .. },
-    "disconnected" Debug Self::Disconnected { .. },
-    "address-changed" Info Self::AddressChanged { .. },
-    "wrong-node" Warn Self::WrongNode { .. },
-    "pfail" Info Self::Pfail { .. },
-    "pfail-cleared" Info Self::PfailCleared { .. },
-    "fail" Warn Self::Fail { .. },
-    "fail-cleared" Info Self::FailCleared { .. },
-    "role" Info Self::RoleChanged { .. },
-    "epoch-learnt" Debug Self::EpochLearnt { .. },
-    "epoch-taken" Info Self::EpochTaken { .. },
-    "epochs-exhausted" Warn Self::EpochsExhausted,
-    "slots-moved" Info Self::SlotsMoved { .. },
-    "slots-edited" Info Self::SlotsEdited { .. },
-    "slots-dirty" Warn Self::SlotsDirty { .. },
-    "stale-claim" Info Self::StaleClaim { .. },
-    "state" Warn Self::StateChanged { .. },
-    "election-planned" Info Self::ElectionPlanned { .. },
-    "election" Info Self::ElectionStarted { .. },
-    "vote-received" Info Self::VoteReceived { .. },
-    "election-expired" Warn Self::ElectionExpired { .. },
-    "election-barred" Info Self::ElectionBarred { .. },
-    "vote" Info Self::VoteGranted { .. },
-    "vote-refused" Info Self::VoteRefused { .. },
-    "promoted" Info Self::Promoted { .. },
-    "follows" Info Self::Follows { .. },
-    "vote-lost" Warn Self::VoteLost { .. },
-    "manual" Info Self::ManualStarted { .. },
-    "manual-paused" Info Self::ManualPaused { .. },
-    "manual-expired" Warn Self::ManualExpired,
-    "save-failed" Warn Self::SaveFailed { .. },
-    "save-recovered" Info Self::SaveRecovered,
-    "frame-refused" Warn Self::FrameRefused { .. },
-    "packet-refused" Debug Self::PacketRefused { .. },
-    "table-full" Warn Self::TableFull { .. },
-    "client-refused" Info Self::ClientRefused,
-    "replicating" Info Self::Replicating { .. },
-    "replication-lost" Info Self::ReplicationLost { .. },
-    "reset" Info Self::Reset { .. },
-    "woke" Info Self::Woke { .. },
-    "first-slot" Warn Self::FirstSlotGiven,
-    "replicated" Warn Self::Replicated { .. },
-    "name-elsewhere" Warn Self::NameElsewhere { .. },
-    "not-known" Info Self::NotKnown { .. },
-    "name-twice" Warn Self::NameTwice { .. },
-    "not-reached" Warn Self::NotReached { .. },
-    "vote-detoured" Warn Self::VoteDetoured { .. },
-    "hostname-missing" Warn Self::HostnameMissing,
-    "password-missing" Warn Self::PasswordMissing,
-    "slots-without-keys" Warn Self::SlotsWithoutKeys { .. },
+/// The command that gives the replica at this address its master again, if both are known.
+fn way_back(replica: Option<SocketAddr>, master: Option<NodeId>) -> String {
+    let (Some(at), Some(master)) = (replica, master) else { return String::new() };
+    format!("; send it back: redis-cli -h {} -p {} cluster replicate {master}", at.ip(), at.port())
 }
