@@ -3,15 +3,6 @@
 /// Blanks what is not code, each character by a space, lines kept: comments, and the contents
 /// of strings and characters with their quotes.
 pub(super) fn code(text: &str) -> String {
-    strip(text, false)
-}
-
-/// Blanks comments alone.
-pub(super) fn without_comments(text: &str) -> String {
-    strip(text, true)
-}
-
-fn strip(text: &str, keep_strings: bool) -> String {
     let chars: Vec<char> = text.chars().collect();
     let mut out = String::with_capacity(text.len());
     let mut at = 0;
@@ -21,12 +12,11 @@ fn strip(text: &str, keep_strings: bool) -> String {
         let (length, keep) = match rest {
             ['/', '/', ..] => (line_comment(rest), false),
             ['/', '*', ..] => (block_comment(rest), false),
-            ['"', ..] => (string(rest), keep_strings),
-            ['r', ..] if !before.is_some_and(in_word) || before == Some('b') => match raw_string(rest) {
-                Some(length) => (length, keep_strings),
-                None => (1, true),
-            },
-            ['\'', ..] => character(rest).map_or((1, true), |length| (length, keep_strings)),
+            ['"', ..] => (string(rest), false),
+            ['r', ..] if !before.is_some_and(in_word) || before == Some('b') => {
+                raw_string(rest).map_or((1, true), |length| (length, false))
+            }
+            ['\'', ..] => character(rest).map_or((1, true), |length| (length, false)),
             _ => (1, true),
         };
         for &char in &rest[..length] {
@@ -140,14 +130,9 @@ mod tests {
     }
 
     #[test]
-    fn strings_can_stay() {
-        assert_eq!(without_comments("\"a // b\" // c").trim_end(), "\"a // b\"");
-    }
-
-    #[test]
     fn an_unfinished_file_ends() {
         for text in ["\"a", "/* a", "r#\"a", "'\\", "'", "\"\\", "r\"", "/"] {
-            assert_eq!(strip(text, true).chars().count(), text.chars().count(), "{text}");
+            assert_eq!(code(text).chars().count(), text.chars().count(), "{text}");
         }
     }
 

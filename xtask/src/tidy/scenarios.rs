@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use super::rust_tokens::without_comments;
 use super::{Finding, Repo};
 
 /// Notices that no scenario shows: one a line, the reason after `#`.
@@ -40,16 +39,17 @@ fn notices(repo: &Repo, found: &mut Vec<Finding>) {
         .collect();
     let excused: Vec<Excuse<'_>> = repo.get(UNSEEN).map(excuses).unwrap_or_default();
     let mut known = BTreeSet::new();
-    // Wherever they are told from: a file that is moved or split must not escape.
-    let told = |text: &str| text.contains("impl Noticed for") || table(text).is_some();
-    for (file, text) in repo.below("core/src/", ".rs").filter(|(_, text)| told(text)) {
-        let text = without_comments(text);
-        let Some(kinds) = kinds(&text) else {
-            say(file, 0, "no `kinds! {…}` or `const KINDS: … = &[…]` of names is found here".into());
-            continue;
-        };
-        for (line, kind) in kinds {
-            known.insert(kind.to_string());
+    // Wherever they are declared: a file that is moved or split must not escape.
+    for (file, text) in repo.below("core/src/", ".rs") {
+        if text.contains("impl Noticed for") {
+            say(
+                file,
+                0,
+                "notices are declared in a table `notices! {…}`, where their names are found".into(),
+            );
+        }
+        for (line, kind) in kinds(text) {
+            known.insert(kind);
             if !seen.contains(kind) && excused.iter().all(|excuse| excuse.kind != kind) {
                 say(
                     file,
@@ -98,32 +98,12 @@ fn in_name(char: char) -> bool {
     char.is_ascii_alphanumeric() || char == '-' || char == '_'
 }
 
-/// Where the table `kinds!` or `notices!` begins.
-fn table(text: &str) -> Option<usize> {
-    text.find("\nkinds! {").or_else(|| text.find("\nnotices! {"))
-}
-
-/// The names in that table or in the list `KINDS`, and their lines.
-fn kinds(text: &str) -> Option<Vec<(usize, &str)>> {
-    if let Some(table) = table(text) {
-        let rows = text[table..].lines().take_while(|row| *row != "}");
-        let rows = rows.zip(1 + text[..table].matches('\n').count()..);
-        // A row begins with its name; its text stands further in.
-        let names =
-            rows.filter_map(|(row, line)| Some((line, row.strip_prefix("    \"")?.split('"').next()?)));
-        return Some(names.collect());
-    }
-    let declared = text.find("const KINDS")?;
-    // The type has brackets of its own: the list is behind the `=`.
-    let equals = declared + text[declared..].find('=')?;
-    let open = equals + text[equals..].find('[')?;
-    let list = &text[open..open + text[open..].find(']')?];
-    let names = list.split('"').scan(open, |at, piece| {
-        let line = 1 + text[..*at].matches('\n').count();
-        *at += piece.len() + 1;
-        Some((line, piece))
-    });
-    Some(names.skip(1).step_by(2).collect())
+/// The names in a file's table `notices!`, and their lines.
+fn kinds(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    let table = (1..).zip(text.lines()).skip_while(|(_, row)| *row != "notices! {");
+    let rows = table.take_while(|(_, row)| *row != "}");
+    // A row begins with its name; its text stands further in.
+    rows.filter_map(|(line, row)| Some((line, row.strip_prefix("    \"")?.split('"').next()?)))
 }
 
 struct Excuse<'a> {
@@ -145,8 +125,13 @@ mod tests {
     use super::*;
     use crate::tidy::said;
 
-    const NOTICE: &str = "impl Noticed for Notice {\n    const KINDS: &'static [&'static str] = &[\n        \
-        // links\n        \"link-up\",\n        \"link-lost\", // \"link-old\"\n    ];\n}\n";
+    const NOTICE: &str = r#"notices! {
+    // "link-old"
+    "link-up" Info Up [] =>
+        "text";
+    "link-lost" Warn Lost [] => ""; // "link-old"
+}
+"#;
 
     /// What is said of a protocol with two notices, a snapshot and a list of excuses.
     fn story(snapshot: &str, unseen: &str) -> Vec<String> {
@@ -226,29 +211,10 @@ mod tests {
     }
 
     #[test]
-    fn a_table_of_kinds_is_read_like_a_list() {
-        let unseen = "core/src/ctdb/notice/mod.rs:5: notices: no scenario shows `lost`: tell its story, or say \
-            why in scenarios/unseen.txt";
-        for table in [
-            "impl Noticed for Notice {}\n\nkinds! {\n    \"up\" Info Self::Up,\n    \"lost\" Warn Self::Lost,\n}\n",
-            "\nnotices! {\n    \"up\" Info Up [] =>\n        \"text\";\n    \"lost\" Warn Lost [] => \"\";\n}\n",
-        ] {
-            let files = [
-                ("core/src/ctdb/notice/mod.rs", table),
-                ("scenarios/a.scn", ""),
-                ("scenarios/a.snap", "1.000 n0 up n1"),
-            ];
-            assert_eq!(said(check, &files), [unseen], "{table}");
-        }
-    }
-
-    #[test]
-    fn notices_without_a_list_are_found() {
+    fn notices_without_a_table_are_found() {
         let said = said(check, &[("core/src/gossip/notice.rs", "impl Noticed for Notice {}")]);
-        assert_eq!(
-            said,
-            ["core/src/gossip/notice.rs: notices: no `kinds! {…}` or `const KINDS: … = &[…]` of names is \
-                found here"]
-        );
+        let found = "core/src/gossip/notice.rs: notices: notices are declared in a table `notices! {…}`, where \
+            their names are found";
+        assert_eq!(said, [found]);
     }
 }
