@@ -152,10 +152,7 @@ fn module_of(file: &str) -> Vec<&str> {
 
 /// What a module counts as, and what that may use.
 fn reach(module: &[&str]) -> Option<(String, Vec<&'static str>)> {
-    let row = |name: &str| {
-        let row = TABLE.iter().find(|row| row.module == name)?;
-        Some(row.may.concat())
-    };
+    let row = |name: &str| TABLE.iter().find(|row| row.module == name).map(|row| row.may.concat());
     let top = module.first()?;
     if let Some(part) = module.get(1) {
         let part = format!("{top}::{part}");
@@ -229,18 +226,15 @@ fn tree(tokens: &[Token<'_>], at: &mut usize, mut path: Vec<String>, found: &mut
             "super" => drop(path.pop()),
             "self" => {}
             step if step == "*" || step.starts_with(super::rust_tokens::in_word) => path.push(step.into()),
-            _ => {
-                found.push(path); // `::<` and the like: the path ends before it
-                return;
-            }
+            _ => break, // `::<` and the like: the path ends before it
         }
         *at += 1;
         if text(*at) != "::" {
-            found.push(path);
-            return;
+            break;
         }
         *at += 1;
     }
+    found.push(path);
 }
 
 #[cfg(test)]

@@ -62,10 +62,7 @@ impl Repo {
     ///
     /// A file or folder cannot be read.
     pub fn read(root: &Path) -> io::Result<Self> {
-        let mut paths = match tracked(root) {
-            Some(paths) => paths,
-            None => walked(root)?,
-        };
+        let mut paths = tracked(root).map_or_else(|| walked(root), Ok)?;
         paths.retain(|path| root.join(path).symlink_metadata().is_ok_and(|found| found.is_file()));
         let mut files = BTreeMap::new();
         for path in paths {
@@ -141,13 +138,9 @@ fn tracked(root: &Path) -> Option<Vec<String>> {
     let listed = Command::new("git")
         .args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"])
         .current_dir(root)
-        .output()
-        .ok()?;
-    if !listed.status.success() {
-        return None;
-    }
-    let names = String::from_utf8_lossy(&listed.stdout).into_owned();
-    Some(names.split('\0').filter(|name| !name.is_empty()).map(String::from).collect())
+        .output();
+    let names = listed.ok().filter(|listed| listed.status.success())?.stdout;
+    Some(String::from_utf8_lossy(&names).split_terminator('\0').map(String::from).collect())
 }
 
 fn walked(root: &Path) -> io::Result<Vec<String>> {

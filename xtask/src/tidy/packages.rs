@@ -23,7 +23,7 @@ pub(super) fn check(repo: &Repo, found: &mut Vec<Finding>) {
         |file: &str, line, what| found.push(Finding { file: file.into(), line, check: CHECK, what });
     if let Some(manifest) = repo.get("core/Cargo.toml") {
         let named: Vec<Dependency<'_>> =
-            dependencies(manifest).into_iter().filter(|found| found.kind != Kind::Dev).collect();
+            dependencies(manifest).into_iter().filter(|found| found.shipped).collect();
         for Dependency { name, line, .. } in &named {
             if !CORE.contains(name) {
                 let what = format!("core depends on {} and nothing else, not on `{name}`", CORE.join(", "));
@@ -49,17 +49,10 @@ pub(super) fn check(repo: &Repo, found: &mut Vec<Finding>) {
     }
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Kind {
-    /// Built into the package, or run to build it.
-    Shipped,
-    /// For tests, examples and benches.
-    Dev,
-}
-
 struct Dependency<'a> {
     name: &'a str,
-    kind: Kind,
+    /// Built into the package, or run to build it; else for tests, examples and benches.
+    shipped: bool,
     line: usize,
 }
 
@@ -73,17 +66,17 @@ fn dependencies(manifest: &str) -> Vec<Dependency<'_>> {
         let mut names = Vec::new();
         if let Some(header) = line.strip_prefix('[') {
             let (table, name) = table(header.trim_end_matches(']'));
-            section = kind(table);
+            section = shipped(table);
             names.extend(name);
         } else {
             names.extend(line.split_once(['=', '.']).map(|(name, _)| name));
             names.extend(line.split_once("package").map(|(_, renamed)| renamed));
         }
-        let Some(kind) = section else { continue };
+        let Some(shipped) = section else { continue };
         for name in names {
             let name = name.split(',').next().unwrap_or_default();
             let name = name.trim_matches(|char: char| !char.is_alphanumeric());
-            found.push(Dependency { name, kind, line: index + 1 });
+            found.push(Dependency { name, shipped, line: index + 1 });
         }
     }
     found
@@ -99,10 +92,10 @@ fn table(header: &str) -> (&str, Option<&str>) {
 }
 
 /// `target.'cfg(unix)'.build-dependencies` is shipped; `features` is no table of dependencies.
-fn kind(table: &str) -> Option<Kind> {
+fn shipped(table: &str) -> Option<bool> {
     match table.rsplit('.').next()? {
-        "dependencies" | "build-dependencies" => Some(Kind::Shipped),
-        "dev-dependencies" => Some(Kind::Dev),
+        "dependencies" | "build-dependencies" => Some(true),
+        "dev-dependencies" => Some(false),
         _ => None,
     }
 }
