@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::failure::Failure;
+use crate::failure::{Failure, no_cargo};
 use crate::{cargo, shell_status};
 
 /// Real daemons on the gossip bus, Redis' beside ours in the same minutes. Every node is on a host of its own, a
@@ -36,5 +36,5 @@ pub(crate) fn run(root: &Path, args: Args) -> Result<i32, Failure> {
             bench.args(["deaths", "--"]).args(numbers)
         }
     };
-    bench.status().map(shell_status).map_err(|why| Failure::cannot_run(format!("cargo did not start: {why}")))
+    bench.status().map(shell_status).map_err(no_cargo).map_err(Failure::cannot_run)
 }

@@ -53,7 +53,7 @@ pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
     let client = Client::start(&bed)?;
     client.wait(Instant::now(), FORM, |all| all.iter().all(|(_, who)| who.is_some()))?;
     bed.lose(args.loss)?;
-    let _busy = Busy::start(args.busy).map_err(|why| format!("sh: {why}"))?;
+    let _busy = Busy::start(args.busy)?;
     let (began, before) = (Instant::now(), events(&bed));
     let length = Duration::from_secs(60 * args.minutes);
     while began.elapsed() < length {

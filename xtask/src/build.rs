@@ -4,17 +4,14 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use crate::cargo;
+use crate::failure::no_cargo;
 
 /// Builds the simulator in a profile and says where it lies.
 pub(crate) fn simulator(root: &Path, profile: &str) -> Result<PathBuf, String> {
     // Only daemons that keep real times need `core` optimised in a debug build, and it would take twice as long.
     let quickly = "--config=profile.dev.package.standin-core.opt-level=0";
-    with(
-        root,
-        "standin-sim",
-        &["--profile", profile, "--package=standin-sim", "--bin=standin-sim", quickly],
-        |_| {},
-    )
+    let args = ["--profile", profile, "--package=standin-sim", "--bin=standin-sim", quickly];
+    with(root, "standin-sim", &args, |_| {})
 }
 
 /// Builds `bin` of `package` in a profile and says where it lies.
@@ -32,11 +29,7 @@ pub(crate) fn with(
     let mut cargo = cargo(root);
     also(&mut cargo);
     cargo.arg("build").args(args).arg("--message-format=json-render-diagnostics");
-    let built = cargo
-        .stdin(Stdio::null())
-        .stderr(Stdio::inherit())
-        .output()
-        .map_err(|why| format!("cargo did not start: {why}"))?;
+    let built = cargo.stdin(Stdio::null()).stderr(Stdio::inherit()).output().map_err(no_cargo)?;
     if !built.status.success() {
         return Err(format!("{bin} does not build"));
     }

@@ -1,6 +1,5 @@
 //! Load on this machine while something is measured.
 
-use std::io;
 use std::process::{Child, Command, Stdio};
 
 /// Processes that compute until this is dropped, or their parent is gone.
@@ -8,11 +7,12 @@ use std::process::{Child, Command, Stdio};
 pub(crate) struct Busy(Vec<Child>);
 
 impl Busy {
-    pub(crate) fn start(count: u16) -> io::Result<Self> {
+    pub(crate) fn start(count: u16) -> Result<Self, String> {
         let mut all = Self::default();
         let compute = "while kill -0 $PPID; do i=0; while [ $i -lt 100000 ]; do i=$((i + 1)); done; done";
         for _ in 0..count {
-            all.0.push(Command::new("sh").args(["-c", compute]).stderr(Stdio::null()).spawn()?);
+            let process = Command::new("sh").args(["-c", compute]).stderr(Stdio::null()).spawn();
+            all.0.push(process.map_err(|why| format!("sh: {why}"))?);
         }
         Ok(all)
     }

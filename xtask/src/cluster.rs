@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use standin_testbed::{Client, Error, Network, Observer, Options, Program, Testbed, has_ctdb, usable};
 
-use crate::failure::Failure;
+use crate::failure::{Failure, at};
 use crate::{build, shell_status};
 
 /// Options of `cluster`.
@@ -240,9 +240,7 @@ impl Daemons {
 
     fn standind(&self, root: &Path) -> Result<PathBuf, Failure> {
         match &self.path {
-            Some(path) => {
-                std::path::absolute(path).map_err(|why| format!("{}: {why}", path.display()).into())
-            }
+            Some(path) => Ok(std::path::absolute(path).map_err(at(path))?),
             None => build::program(root, "standin-node", "standind", "release").map_err(Failure::cannot_run),
         }
     }

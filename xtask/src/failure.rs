@@ -1,4 +1,7 @@
-//! Why a command with real daemons could not be done.
+//! Why a command could not be done.
+
+use std::io;
+use std::path::Path;
 
 use crate::simulator::CANNOT_RUN;
 
@@ -27,4 +30,14 @@ impl<E: ToString> From<E> for Failure {
     fn from(why: E) -> Self {
         Self(1, why.to_string())
     }
+}
+
+/// Puts a path before what went wrong with it.
+pub(crate) fn at(path: &Path) -> impl Fn(io::Error) -> String {
+    move |why| format!("{}: {why}", path.display())
+}
+
+/// The sentence for a cargo that could not be run.
+pub(crate) fn no_cargo(why: io::Error) -> String {
+    format!("cargo did not start: {why}")
 }

@@ -12,9 +12,10 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::str::Chars;
-use std::{env, fs, io};
+use std::{env, fs};
 
-use crate::{USAGE, cargo, shell_status, simulator};
+use crate::failure::{at, no_cargo};
+use crate::{USAGE, cargo_with_flags, shell_status, simulator};
 
 /// Options of `fuzz`.
 #[derive(clap::Args)]
@@ -49,48 +50,44 @@ const FLAGS: &str = "--cfg fuzzing -Cpasses=sancov-module -Cllvm-args=-sanitizer
 
 /// Runs one target or all; 1 if something was found.
 pub fn run(root: &Path, args: &Args) -> i32 {
+    carry_out(root, args).unwrap_or_else(|why| {
+        eprintln!("fuzz: {why}");
+        simulator::CANNOT_RUN
+    })
+}
+
+fn carry_out(root: &Path, args: &Args) -> Result<i32, String> {
     let corpora = root.join(CORPORA);
-    let targets = match targets(&corpora) {
-        Ok(targets) => targets,
-        Err(why) => return cannot(&why),
-    };
+    let targets = targets(&corpora)?;
     if args.list {
         targets.iter().for_each(|target| println!("{target}"));
-        return 0;
+        return Ok(0);
     }
     let wanted: Vec<&String> =
         targets.iter().filter(|target| args.target.as_ref().is_none_or(|wanted| wanted == *target)).collect();
     if wanted.is_empty() {
         let unknown = args.target.as_deref().unwrap_or_default();
         eprintln!("fuzz: there is no target `{unknown}`; there are: {}", targets.join(", "));
-        return USAGE;
+        return Ok(USAGE);
     }
     if args.pack {
-        let packed = wanted.iter().try_for_each(|target| pack(&corpora.join(target)));
-        return packed.map_or_else(|why| cannot(&why), |()| 0);
+        return wanted.iter().try_for_each(|target| pack(&corpora.join(target))).map(|()| 0);
     }
-    let folder = env::var_os("CARGO_TARGET_DIR").map_or_else(|| root.join("target"), |dir| root.join(dir));
-    let folder = folder.join("fuzz");
-    let program = match build(root, &folder) {
-        Ok(program) => program,
-        Err(why) => return cannot(&why),
-    };
+    let folder = crate::target(root).join("fuzz");
+    let program = build(root, &folder)?;
     for target in wanted {
         println!("── {target}");
-        match feed(root, &program, &folder, &corpora, target, args) {
-            Ok(0) => {}
-            Ok(status) => {
-                eprintln!(
-                    "fuzz: {target} broke on the file above. Once more: cargo run -p standin-fuzz -- {target} FILE\n\
-                     fuzz: mended, it belongs into {CORPORA}/{target}/ under a name that tells what it was; then \
-                     `cargo xtask fuzz {target} --pack`"
-                );
-                return if status > 128 { status } else { 1 };
-            }
-            Err(why) => return cannot(&why),
+        let status = feed(root, &program, &folder, target, args)?;
+        if status != 0 {
+            eprintln!(
+                "fuzz: {target} broke on the file above. Once more: cargo run -p standin-fuzz -- {target} FILE\n\
+                 fuzz: mended, it belongs into {CORPORA}/{target}/ under a name that tells what it was; then \
+                 `cargo xtask fuzz {target} --pack`"
+            );
+            return Ok(if status > 128 { status } else { 1 });
         }
     }
-    0
+    Ok(0)
 }
 
 /// The targets, by name: every one has a corpus, and a test sees to it that there are no others.
@@ -118,20 +115,15 @@ fn build(root: &Path, folder: &Path) -> Result<PathBuf, String> {
         ));
     }
     let host = host(root)?;
-    let flags = format!("{} {FLAGS}", env::var("RUSTFLAGS").unwrap_or_default());
-    let mut cargo = cargo(root);
+    let mut cargo = cargo_with_flags(root, FLAGS, folder);
     cargo
         .args(["build", "--quiet", "--profile", "fuzz", "--package", "standin-fuzz", "--bin", "standin-fuzz"])
         // With a target named, what runs while building is not instrumented.
-        .args(["--target", &host])
-        .env("RUSTFLAGS", flags.trim())
-        .env_remove("CARGO_ENCODED_RUSTFLAGS")
-        .env("CARGO_TARGET_DIR", folder);
-    match cargo.status() {
-        Ok(status) if status.success() => Ok(folder.join(host).join("fuzz/standin-fuzz")),
-        Ok(_) => Err("the targets do not build".into()),
-        Err(why) => Err(format!("cargo did not start: {why}")),
+        .args(["--target", &host]);
+    if !cargo.status().map_err(no_cargo)?.success() {
+        return Err("the targets do not build".into());
     }
+    Ok(folder.join(host).join("fuzz/standin-fuzz"))
 }
 
 /// The machine this compiler builds for.
@@ -145,15 +137,9 @@ fn host(root: &Path) -> Result<String, String> {
 }
 
 /// Feeds a target from its corpus, and from what earlier runs on this machine found worth trying.
-fn feed(
-    root: &Path,
-    program: &Path,
-    folder: &Path,
-    corpora: &Path,
-    target: &str,
-    args: &Args,
-) -> Result<i32, String> {
-    let inputs = corpus(&corpora.join(target))?;
+fn feed(root: &Path, program: &Path, folder: &Path, target: &str, args: &Args) -> Result<i32, String> {
+    let corpus_folder = root.join(CORPORA).join(target);
+    let inputs = corpus(&corpus_folder)?;
     let (unpacked, tried, found) =
         (folder.join("corpus").join(target), folder.join("tried").join(target), folder.join("found"));
     if unpacked.exists() {
@@ -180,7 +166,7 @@ fn feed(
         let known: BTreeSet<&Vec<u8>> = inputs.iter().map(|(_, bytes)| bytes).collect();
         let mut kept = files(&unpacked)?;
         kept.retain(|(_, bytes)| !known.contains(bytes));
-        add(&corpora.join(target), kept.iter().map(|(_, bytes)| line("", bytes)))?;
+        add(&corpus_folder, kept.iter().map(|(_, bytes)| line("", bytes)))?;
     }
     Ok(status)
 }
@@ -288,16 +274,6 @@ fn unescape(chars: &mut Chars<'_>) -> Option<u8> {
         char @ ('\\' | '"' | '\'') => char as u8,
         _ => return None,
     })
-}
-
-/// Puts a path before what went wrong with it.
-fn at(path: &Path) -> impl Fn(io::Error) -> String {
-    move |why| format!("{}: {why}", path.display())
-}
-
-fn cannot(why: &str) -> i32 {
-    eprintln!("fuzz: {why}");
-    simulator::CANNOT_RUN
 }
 
 #[cfg(test)]

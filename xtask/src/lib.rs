@@ -63,6 +63,18 @@ pub fn cargo(root: &Path) -> Command {
     cargo
 }
 
+/// Cargo with more flags for the compiler. They change every package, so it builds in a folder of its own.
+fn cargo_with_flags(root: &Path, flags: &str, folder: &Path) -> Command {
+    let flags = format!("{} {flags}", std::env::var("RUSTFLAGS").unwrap_or_default());
+    let mut cargo = cargo(root);
+    // The encoded flags would be heard instead.
+    cargo
+        .env("RUSTFLAGS", flags.trim())
+        .env_remove("CARGO_ENCODED_RUSTFLAGS")
+        .env("CARGO_TARGET_DIR", folder);
+    cargo
+}
+
 /// A child's end as a shell would put it: its status, or 128 and the signal's number.
 fn shell_status(status: ExitStatus) -> i32 {
     #[cfg(unix)]

@@ -3,10 +3,10 @@
 //! `--cfg madsim` changes every package that is built with it, so it has a target directory of its
 //! own and stands in no configuration file.
 
-use std::env;
 use std::path::Path;
 
-use crate::{cargo, shell_status, simulator};
+use crate::failure::{Failure, no_cargo};
+use crate::{cargo_with_flags, shell_status};
 
 /// Options of `madsim`.
 #[derive(clap::Args)]
@@ -28,23 +28,19 @@ impl Args {
 
 /// Builds the rehearsal of `standin-node` and runs it; 1 if a seed fails or it does not build.
 pub fn run(root: &Path, args: &Args) -> i32 {
-    let flags = format!("{} --cfg madsim", env::var("RUSTFLAGS").unwrap_or_default());
     let (option, value) = args.seed.map_or(("--seeds", args.seeds), |seed| ("--seed", seed));
-    let mut cargo = cargo(root);
-    cargo
-        .args(["test", "--quiet", "--package", "standin-node", "--no-default-features"])
-        .args(["--test", "madsim", "--", option, &value.to_string()])
-        .env("RUSTFLAGS", flags.trim())
-        // It would be heard instead.
-        .env_remove("CARGO_ENCODED_RUSTFLAGS")
-        .env("CARGO_TARGET_DIR", crate::target(root).join("madsim"));
+    let mut cargo = cargo_with_flags(root, "--cfg madsim", &crate::target(root).join("madsim"));
+    cargo.args(["test", "--quiet", "--package", "standin-node", "--no-default-features"]).args([
+        "--test",
+        "madsim",
+        "--",
+        option,
+        &value.to_string(),
+    ]);
     match cargo.status() {
         Ok(status) if status.success() => 0,
         Ok(status) if status.code().is_some() => 1,
         Ok(status) => shell_status(status),
-        Err(why) => {
-            eprintln!("xtask: cargo did not start: {why}");
-            simulator::CANNOT_RUN
-        }
+        Err(why) => Failure::cannot_run(no_cargo(why)).print(),
     }
 }

@@ -2,13 +2,14 @@
 //! completions and the manual. `dpkg-deb` is all it needs.
 
 use std::fs;
-use std::io::{self, Write as _};
+use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::build;
 use crate::ci::AS_TESTED;
+use crate::failure::{Failure, at};
 
 /// Options of `package`.
 #[derive(clap::Args)]
@@ -70,13 +71,7 @@ pub fn run(root: &Path, args: &Args) -> i32 {
         }
         try_out(root, &package, &make(root, &programs, args.debug, &format!("{version}+newer"))?)
     });
-    match tried {
-        Ok(status) => status,
-        Err(why) => {
-            eprintln!("xtask: no package: {why}");
-            crate::simulator::CANNOT_RUN
-        }
-    }
+    tried.unwrap_or_else(|why| Failure::cannot_run(format!("no package: {why}")).print())
 }
 
 /// 0, or that it cannot be tried here.
@@ -93,17 +88,14 @@ fn make(root: &Path, programs: &[PathBuf], debug: bool, version: &str) -> Result
     let architecture = said("dpkg", &["--print-architecture"])?;
     let target = crate::target(root).join("package");
     let tree = target.join("tree");
-    let name = format!("standin_{version}_{architecture}.deb");
-    fill(root, &tree, programs, version, &architecture)
-        .map_err(|error| format!("{}: {error}", tree.display()))?;
-    let package = target.join(name);
+    fill(root, &tree, programs, version, &architecture).map_err(at(&tree))?;
+    let package = target.join(format!("standin_{version}_{architecture}.deb"));
     let mut build = Command::new("dpkg-deb");
-    build
-        .args(["--build", "--root-owner-group"])
-        .args(debug.then_some("-Zgzip"))
-        .args(debug.then_some("-z1"));
-    let made = build.arg(&tree).arg(&package).output();
-    let made = made.map_err(|error| format!("dpkg-deb: {error}"))?;
+    build.args(["--build", "--root-owner-group"]);
+    if debug {
+        build.args(["-Zgzip", "-z1"]);
+    }
+    let made = build.arg(&tree).arg(&package).output().map_err(|error| format!("dpkg-deb: {error}"))?;
     if !made.status.success() {
         return Err(format!("dpkg-deb: {}", String::from_utf8_lossy(&made.stderr).trim()));
     }
@@ -130,8 +122,8 @@ fn fill(root: &Path, tree: &Path, programs: &[PathBuf], version: &str, architect
     }
     let manual = tree.with_file_name("manual");
     for (program, (name, folder)) in programs.iter().zip(PROGRAMS) {
-        put(&fs::read(program)?, &tree.join(folder).join(name), 0o755)?;
         let installed = tree.join(folder).join(name);
+        put(&fs::read(program)?, &installed, 0o755)?;
         let _ = Command::new("strip").arg(&installed).status();
         if manual.exists() {
             fs::remove_dir_all(&manual)?;
@@ -228,7 +220,7 @@ fn put(content: &[u8], path: &Path, mode: u32) -> io::Result<()> {
     if let Some(folder) = path.parent() {
         fs::create_dir_all(folder)?;
     }
-    fs::File::create(path)?.write_all(content)?;
+    fs::write(path, content)?;
     fs::set_permissions(path, fs::Permissions::from_mode(mode))
 }
 

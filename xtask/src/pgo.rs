@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use crate::build;
+use crate::failure::at;
 
 /// What it is trained on: clusters at rest of the sizes that are measured, seeds of everything, and
 /// of what only large clusters do.
@@ -30,9 +31,8 @@ pub(crate) fn build(root: &Path) -> Result<PathBuf, String> {
     let folder = crate::target(root).join("trained");
     let raw = folder.join("raw");
     let watched = with_flag(root, &folder.join("watched"), &flag("-Cprofile-generate=", &raw))?;
-    let bytes = fs::read(&watched).map_err(|why| format!("{}: {why}", watched.display()))?;
     let mut hasher = DefaultHasher::new();
-    hasher.write(&bytes);
+    hasher.write(&fs::read(&watched).map_err(at(&watched))?);
     hasher.write(format!("{LESSONS:?}").as_bytes());
     let seen = folder.join(format!("{:016x}.profdata", hasher.finish()));
     if !seen.exists() {
@@ -76,18 +76,14 @@ fn with_flag(root: &Path, folder: &Path, flag: &OsString) -> Result<PathBuf, Str
 
 /// Lets the watched simulator work; what it saw lies in the folder then.
 fn watch(root: &Path, watched: &Path, raw: &Path) -> Result<(), String> {
-    match fs::remove_dir_all(raw) {
-        Err(why) if why.kind() != std::io::ErrorKind::NotFound => {
-            return Err(format!("{}: {why}", raw.display()));
-        }
-        Ok(()) | Err(_) => {}
+    if raw.exists() {
+        fs::remove_dir_all(raw).map_err(at(raw))?;
     }
     for lesson in LESSONS {
         let mut work = Command::new(watched);
         work.args(lesson).env("LLVM_PROFILE_FILE", raw.join("%p.profraw")).current_dir(root);
         let done = work.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).status();
-        let done = done.map_err(|why| format!("{}: {why}", watched.display()))?;
-        if !done.success() {
+        if !done.map_err(at(watched))?.success() {
             return Err(format!(
                 "the simulator failed at what it was to be trained on: {}",
                 lesson.join(" ")
@@ -98,7 +94,7 @@ fn watch(root: &Path, watched: &Path, raw: &Path) -> Result<(), String> {
 }
 
 fn merge(merger: &Path, raw: &Path, seen: &Path) -> Result<(), String> {
-    let merged = Command::new(merger).arg("merge").arg("-o").arg(seen).arg(raw).status();
-    let merged = merged.map_err(|why| format!("{}: {why}", merger.display()))?;
+    let merged =
+        Command::new(merger).arg("merge").arg("-o").arg(seen).arg(raw).status().map_err(at(merger))?;
     if merged.success() { Ok(()) } else { Err("what was seen cannot be put together".to_owned()) }
 }

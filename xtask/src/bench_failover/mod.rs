@@ -87,7 +87,7 @@ pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
     for (package, program) in &needed[..if args.shape.daemons.path.is_some() { 0 } else { count }] {
         build::program(root, package, program, "release")?;
     }
-    let _busy = Busy::start(args.busy).map_err(|why| format!("sh: {why}"))?;
+    let _busy = Busy::start(args.busy)?;
     if !args.addresses.is_empty() {
         return address_counts::run(args, &options);
     }
