@@ -224,18 +224,10 @@ impl Daemons {
         if let Some(node) = self.ctdbd.iter().find(|node| **node >= nodes) {
             return Err(Failure(crate::USAGE, format!("there is no node {node} to run ctdbd")));
         }
-        let kinds = (0..nodes).map(|node| match self.program {
-            Kind::Standind if !self.ctdbd.contains(&node) => Kind::Standind,
-            Kind::Standind | Kind::Ctdbd => Kind::Ctdbd,
-        });
-        let kinds: Vec<Kind> = kinds.collect();
-        let path = if kinds.contains(&Kind::Standind) { self.standind(root)? } else { PathBuf::new() };
-        let strict = self.strict || strict;
-        let programs = kinds.iter().map(|kind| match kind {
-            Kind::Ctdbd => Program::Ctdbd,
-            Kind::Standind => Program::Standind { path: path.clone(), strict },
-        });
-        Ok(programs.collect())
+        let ours = |node| self.program == Kind::Standind && !self.ctdbd.contains(&node);
+        let path = if (0..nodes).any(ours) { self.standind(root)? } else { PathBuf::new() };
+        let standind = Program::Standind { path, strict: self.strict || strict };
+        Ok((0..nodes).map(|node| if ours(node) { standind.clone() } else { Program::Ctdbd }).collect())
     }
 
     fn standind(&self, root: &Path) -> Result<PathBuf, Failure> {
@@ -277,14 +269,10 @@ fn pass(bed: &Testbed, node: usize, program: &str, args: &[OsString]) -> Result<
 }
 
 fn shell(bed: &Testbed, node: usize, command: &[OsString]) -> Result<i32, Failure> {
-    let Some((program, args)) = command.split_first() else {
+    if command.is_empty() {
         return pass(bed, node, "sh", &["-i".into()]);
-    };
-    let line: Vec<OsString> = [OsString::from("-c"), "exec \"$0\" \"$@\"".into(), program.clone()]
-        .into_iter()
-        .chain(args.iter().cloned())
-        .collect();
-    pass(bed, node, "sh", &line)
+    }
+    pass(bed, node, "sh", &[&["-c".into(), "exec \"$0\" \"$@\"".into()], command].concat())
 }
 
 fn down(name: &str) -> Result<(), Error> {
@@ -303,49 +291,50 @@ fn watch(bed: &Testbed, seconds: Option<u64>) -> Result<(), Error> {
     let say =
         |address, what: String| println!("{:>8.2} s  {address:<15} {what}", began.elapsed().as_secs_f64());
     thread::sleep(Duration::from_millis(300));
-    // Which node answers, when that was first seen, and which others have the address.
-    let mut last = vec![None; bed.addresses().len()];
-    let mut silent_since = vec![None; last.len()];
-    let mut twice = vec![BTreeSet::new(); last.len()];
+    let mut seen = vec![Seen::default(); bed.addresses().len()];
     let mut first = true;
     while until.is_none_or(|until| Instant::now() < until) {
-        for (at, (address, who)) in client.all().into_iter().enumerate() {
-            if first || who != last[at] {
-                match who {
-                    None => {
-                        say(address, "silent".into());
-                        silent_since[at] = Some(Instant::now());
-                    }
-                    Some(node) => {
-                        let gap = silent_since[at].take().map(|since: Instant| {
-                            let looked = since.checked_sub(Duration::from_millis(200)).unwrap_or(since);
-                            client.longest_gap(address, looked, Instant::now()).length()
-                        });
-                        let after = gap.filter(|_| !first);
-                        let after =
-                            after.map_or(String::new(), |gap| format!(" after {:.2} s", gap.as_secs_f64()));
-                        say(address, format!("n{node}{after}"));
-                    }
+        for ((address, node), seen) in client.all().into_iter().zip(&mut seen) {
+            match node {
+                _ if !first && node == seen.answering => {}
+                None => {
+                    say(address, "silent".into());
+                    seen.silent_since = Some(Instant::now());
                 }
-                last[at] = who;
+                Some(node) => {
+                    let after = seen.silent_since.take().map(|since| {
+                        let looked = since.checked_sub(Duration::from_millis(200)).unwrap_or(since);
+                        let gap = client.longest_gap(address, looked, Instant::now()).length();
+                        format!(" after {:.2} s", gap.as_secs_f64())
+                    });
+                    say(address, format!("n{node}{}", after.unwrap_or_default()));
+                }
             }
+            seen.answering = node;
             let hosts = observer.hosts(address);
-            let now_twice = if hosts.len() > 1 { hosts } else { BTreeSet::new() };
-            if now_twice != twice[at] {
-                let all: Vec<String> = now_twice.iter().map(|node| format!("n{node}")).collect();
-                let what = if all.is_empty() {
-                    "hosted once again".into()
-                } else {
-                    format!("hosted twice: {}", all.join(" "))
-                };
-                say(address, what);
-                twice[at] = now_twice;
+            let twice = if hosts.len() > 1 { hosts } else { BTreeSet::new() };
+            if twice != seen.twice {
+                let all: String = twice.iter().map(|node| format!(" n{node}")).collect();
+                say(
+                    address,
+                    if all.is_empty() { "hosted once again".into() } else { format!("hosted twice:{all}") },
+                );
+                seen.twice = twice;
             }
         }
         first = false;
         thread::sleep(Duration::from_millis(20));
     }
     Ok(())
+}
+
+/// What `watch` last said of an address.
+#[derive(Clone, Default)]
+struct Seen {
+    answering: Option<usize>,
+    silent_since: Option<Instant>,
+    /// The nodes that have the address, if several do.
+    twice: BTreeSet<usize>,
 }
 
 fn network(text: &str) -> Result<Network, String> {
