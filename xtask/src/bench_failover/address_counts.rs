@@ -11,9 +11,9 @@ use std::time::{Duration, Instant};
 use cpu_time::ProcessTime;
 use standin_testbed::{Client, Error, Options, Program, Testbed, has_keepalived};
 
-use super::Args;
 use super::address_table::{Daemon, Figure, Row, address_table};
 use super::situations::{IDLE, phase};
+use super::{Args, side_by_side};
 use crate::USAGE;
 use crate::failure::Failure;
 
@@ -198,10 +198,7 @@ fn drawn(addresses: &[Ipv4Addr], seed: u64) -> Vec<Ipv4Addr> {
 
 /// Starts all daemons at the same time.
 fn start(bed: &Testbed) -> Result<(), Error> {
-    thread::scope(|scope| {
-        let starts: Vec<_> = (0..bed.len()).map(|node| scope.spawn(move || bed.start(node))).collect();
-        starts.into_iter().try_for_each(|start| start.join().expect("a start does not panic"))
-    })
+    side_by_side(bed.len(), Duration::ZERO, |node| bed.start(node)).into_iter().collect()
 }
 
 /// How long it took until the addresses asked answered, and until all were served.

@@ -2,7 +2,7 @@
 
 use standin_testbed::Error;
 
-use super::tables::{seconds, spread};
+use super::tables::{seconds, spread, with_range};
 
 /// Whose cluster it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,7 +95,7 @@ impl Row {
 
     fn median(&self, figure: Figure) -> Option<f64> {
         let values = &self.values[figure as usize];
-        (!values.is_empty()).then(|| spread(values).1)
+        (!values.is_empty()).then(|| spread(values)[1])
     }
 }
 
@@ -130,11 +130,7 @@ pub(super) fn address_table(rows: &[Row]) -> String {
 fn cell(rows: &[Row], row: &Row, figure: Figure) -> String {
     let values = &row.values[figure as usize];
     let Some(median) = row.median(figure) else { return "-".into() };
-    let (least, _, most) = spread(values);
-    let mut text = seconds(median);
-    if values.len() > 1 {
-        text += &format!(" ({} to {})", seconds(least), seconds(most));
-    }
+    let mut text = if values.len() > 1 { with_range(values) } else { seconds(median) };
     if let Some(wanted) = wanted(rows, row, figure) {
         text += &format!(" {} {}", if median <= wanted { '≤' } else { '>' }, seconds(wanted));
     }

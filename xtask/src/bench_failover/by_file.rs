@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use standin_testbed::{Client, Error, Network, Options, Program, Published, Testbed};
 
-use super::Args;
 use super::situations::phase;
 use super::tables::{seconds, spread};
+use super::{Args, staggered};
 
 /// How long a cluster may take to serve all, and is left alone before a fault.
 const SERVE: Duration = Duration::from_secs(30);
@@ -79,27 +79,11 @@ fn outages<const N: usize>(
     Ok(outages)
 }
 
-/// So many measurements side by side, each begun a second after the last.
-pub(super) fn side_by_side<T: Send>(
-    count: usize,
-    measure: impl Fn(usize) -> Result<T, Error> + Sync,
-) -> Result<Vec<T>, Error> {
-    let measure = &measure;
-    thread::scope(|scope| {
-        let begin = |place| {
-            thread::sleep(Duration::from_secs(1));
-            scope.spawn(move || measure(place))
-        };
-        let all: Vec<_> = (0..count).map(begin).collect();
-        all.into_iter().map(|one| one.join().expect("a measurement does not panic")).collect()
-    })
-}
-
 /// A row for each published configuration: keepalived with it, and `standind` with what is imported from it.
 pub(super) fn published(args: &Args, standind: &Program) -> Result<String, Error> {
     const FAULTS: [Fault; 3] = [Fault::Restarts, Fault::Cable, Fault::Power];
     let programs = [&Program::Keepalived { advert_ms: 1_000 }, standind];
-    let measured = side_by_side(2 * Published::ALL.len(), |place| {
+    let measured = staggered(2 * Published::ALL.len(), |place| {
         let (published, program) = (Published::ALL[place / 2], programs[place % 2]);
         let bed = published.up(&format!("{}-{place}", args.name), program);
         bed.and_then(|mut bed| outages(&mut bed, &published.addresses(), FAULTS))
@@ -126,7 +110,7 @@ pub(super) fn rehearsed(args: &Args, options: &Options) -> Result<String, Error>
         let mut bed = Testbed::up(&format!("{}-{run}", args.name), options)?;
         bed.go_by(&bed.cluster_file("")).map(|()| bed)
     };
-    let real = side_by_side(args.runs, |run| outages(&mut up(run)?, &options.addresses(), FAULTS))?;
+    let real = staggered(args.runs, |run| outages(&mut up(run)?, &options.addresses(), FAULTS))?;
     let bed = up(0)?;
     let said =
         bed.standin()?.args(["rehearse", "--json"]).arg(bed.folder(0).join("etc/standin.toml")).output();
@@ -138,7 +122,7 @@ pub(super) fn rehearsed(args: &Args, options: &Options) -> Result<String, Error>
     for (at, fault) in FAULTS.map(Fault::words).into_iter().enumerate() {
         let row = answer["faults"].as_array().into_iter().flatten().find(|row| row["fault"] == fault);
         let rehearsed = row.and_then(|row| row["out"]["us"].as_f64()).map_or(f64::INFINITY, |us| us / 1e6);
-        let real: [f64; 3] = spread(&real.iter().map(|run| run[at]).collect::<Vec<_>>()).into();
+        let real = spread(&real.iter().map(|run| run[at]).collect::<Vec<_>>());
         text += &format!("| {fault} | {} | {} |\n", seconds(rehearsed), real.map(seconds).join(", "));
     }
     Ok(text)

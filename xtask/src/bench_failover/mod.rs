@@ -6,9 +6,10 @@
 
 use std::path::{Path, PathBuf};
 use std::thread;
+use std::time::Duration;
 
 use clap::builder::RangedU64ValueParser;
-use standin_testbed::{Options, Program};
+use standin_testbed::{Error, Options, Program};
 
 use self::situations::{Situation, measure};
 use self::tables::{beside_table, table};
@@ -91,25 +92,21 @@ pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
     if !args.addresses.is_empty() {
         return address_counts::run(args, &options);
     }
-    if args.published || args.rehearsed || args.network_restarts {
-        let table = if args.published {
-            by_file::published(args, &options.programs[0])
-        } else if args.network_restarts {
-            network_restarts::table(args, &options)
-        } else {
-            by_file::rehearsed(args, &options)
-        };
-        print!("{}", table?);
-        return Ok(0);
-    }
-    if args.beside {
+    if args.published {
+        print!("{}", by_file::published(args, &options.programs[0])?);
+    } else if args.network_restarts {
+        print!("{}", network_restarts::table(args, &options)?);
+    } else if args.rehearsed {
+        print!("{}", by_file::rehearsed(args, &options)?);
+    } else if args.beside {
         return beside(args, &options);
+    } else {
+        let (arguments, mut rows) = (args.shape.arguments(), Vec::new());
+        let measured = measure(args, &args.name, &options, &arguments, false, &mut rows);
+        print!("{}", table(&options, &arguments, &rows));
+        measured?;
     }
-    let mut rows = Vec::new();
-    let arguments = args.shape.arguments();
-    let measured = measure(args, &args.name, &options, &arguments, false, &mut rows);
-    print!("{}", table(&options, &arguments, &rows));
-    Ok(measured.map(|()| 0)?)
+    Ok(0)
 }
 
 /// The same of all programs at once; 1 if one of them could not be measured to the end.
@@ -133,23 +130,34 @@ fn beside(args: &Args, options: &Options) -> Result<i32, Failure> {
         ("imported", all(&Program::clone), vec![]),
     ];
     standin_testbed::has_keepalived()?;
-    let measured: Vec<_> = thread::scope(|scope| {
-        let runs: Vec<_> = programs
-            .iter()
-            .map(|(label, options, arguments)| {
-                scope.spawn(move || {
-                    let mut rows = Vec::new();
-                    let by_file = *label == "imported";
-                    let name = format!("{}-{label}", args.name);
-                    let done = measure(args, &name, options, arguments, by_file, &mut rows);
-                    (done, rows)
-                })
-            })
-            .collect();
-        runs.into_iter().map(|run| run.join().expect("a measurement does not panic")).collect()
+    let measured = side_by_side(programs.len(), Duration::ZERO, |place| {
+        let (label, options, arguments) = &programs[place];
+        let (name, mut rows) = (format!("{}-{label}", args.name), Vec::new());
+        (measure(args, &name, options, arguments, *label == "imported", &mut rows), rows)
     });
     let columns: Vec<_> =
         programs.iter().map(|(label, ..)| *label).zip(measured.iter().map(|(_, rows)| rows)).collect();
     print!("{}", beside_table(options, &columns));
     Ok(Failure::print_all(measured.iter().filter_map(|(done, _)| done.as_ref().err())))
+}
+
+/// So many measurements side by side, each begun a second after the last.
+fn staggered<T: Send>(
+    count: usize,
+    measure: impl Fn(usize) -> Result<T, Error> + Sync,
+) -> Result<Vec<T>, Error> {
+    side_by_side(count, Duration::from_secs(1), measure).into_iter().collect()
+}
+
+/// Does `work` for each place in a thread of its own, each begun after a pause, and collects the results.
+fn side_by_side<T: Send>(count: usize, pause: Duration, work: impl Fn(usize) -> T + Sync) -> Vec<T> {
+    let work = &work;
+    thread::scope(|scope| {
+        let begin = |place| {
+            thread::sleep(pause);
+            scope.spawn(move || work(place))
+        };
+        let threads: Vec<_> = (0..count).map(begin).collect();
+        threads.into_iter().map(|thread| thread.join().expect("a measurement does not panic")).collect()
+    })
 }

@@ -5,10 +5,9 @@ use std::time::{Duration, Instant};
 
 use standin_testbed::{Client, Error, Network, Options, Program, Testbed};
 
-use super::Args;
-use super::by_file::side_by_side;
 use super::situations::{FORM, HEALED, Situation, settled, worst_outage};
 use super::tables::seconds;
+use super::{Args, staggered};
 
 /// In words; how often addresses are flushed; for how many seconds the link is down after the last time.
 const RESTARTS: [(&str, u32, u64); 5] = [
@@ -22,7 +21,7 @@ const RESTARTS: [(&str, u32, u64); 5] = [
 /// A row for each kind of restart.
 pub(super) fn table(args: &Args, options: &Options) -> Result<String, Error> {
     let stock = Options { programs: vec![Program::Ctdbd; options.programs.len()], ..options.clone() };
-    let columns = side_by_side(4, |column| {
+    let columns = staggered(4, |column| {
         let mut bed = Testbed::up(&format!("{}-{column}", args.name), [&stock, options][column % 2])?;
         bed.set_arguments(&args.shape.arguments())?;
         outages(&bed, [Network::Public, Network::Private][column / 2])

@@ -27,10 +27,7 @@ pub(super) fn beside_table(options: &Options, columns: &[(&str, &Vec<Row>)]) -> 
         text += &format!("{:<12}  {:<42}", name(situation), figure.words());
         for (_, rows) in columns {
             let found = rows.iter().find(|row| row.0 == situation && row.1 == figure);
-            let told = found.map_or("-".into(), |(_, _, values)| {
-                let (min, median, max) = spread(values);
-                format!("{} ({} to {})", seconds(median), seconds(min), seconds(max))
-            });
+            let told = found.map_or("-".into(), |(_, _, values)| with_range(values));
             text += &format!("  {told:>20}");
         }
         text.push('\n');
@@ -38,12 +35,18 @@ pub(super) fn beside_table(options: &Options, columns: &[(&str, &Vec<Row>)]) -> 
     text
 }
 
+/// `0.85 (0.80 to 0.93)`: median, least and most.
+pub(super) fn with_range(values: &[f64]) -> String {
+    let [least, median, most] = spread(values).map(seconds);
+    format!("{median} ({least} to {most})")
+}
+
 /// Least, median and most.
-pub(super) fn spread(values: &[f64]) -> (f64, f64, f64) {
+pub(super) fn spread(values: &[f64]) -> [f64; 3] {
     let mut sorted = values.to_vec();
     sorted.sort_by(f64::total_cmp);
     let median = f64::midpoint(sorted[(sorted.len() - 1) / 2], sorted[sorted.len() / 2]);
-    (sorted[0], median, sorted[sorted.len() - 1])
+    [sorted[0], median, sorted[sorted.len() - 1]]
 }
 
 /// The same form for either program.
@@ -66,21 +69,13 @@ pub(super) fn table(options: &Options, arguments: &[&str], rows: &[Row]) -> Stri
         options.programs.len(),
         options.public
     );
-    text += &format!(
-        "{:<12}  {:<42}  {:>2}  {:>7}  {:>7}  {:>7}\n",
-        "situation", "figure", "n", "min", "median", "max"
-    );
+    let line = |situation: &str, figure: &str, runs: &str, [min, median, max]: [String; 3]| {
+        format!("{situation:<12}  {figure:<42}  {runs:>2}  {min:>7}  {median:>7}  {max:>7}\n")
+    };
+    text += &line("situation", "figure", "n", ["min", "median", "max"].map(String::from));
     for (situation, figure, values) in rows {
-        let (min, median, max) = spread(values);
-        text += &format!(
-            "{:<12}  {:<42}  {:>2}  {:>7}  {:>7}  {:>7}\n",
-            name(*situation),
-            figure.words(),
-            values.len(),
-            seconds(min),
-            seconds(median),
-            seconds(max)
-        );
+        text +=
+            &line(&name(*situation), figure.words(), &values.len().to_string(), spread(values).map(seconds));
     }
     text
 }
