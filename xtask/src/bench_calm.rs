@@ -38,7 +38,7 @@ const EVENTS: [&str; 2] = ["lease-lost", "lease-ended"];
 const FORM: Duration = Duration::from_secs(120);
 const IDLE: Duration = Duration::from_secs(60);
 
-/// How often is said how it goes.
+/// How often the counts so far are printed.
 const REPORT: Duration = Duration::from_secs(60);
 
 /// Measures and prints; 1 if the cluster does not come up.

@@ -74,7 +74,7 @@ pub fn run(root: &Path, args: &Args) -> i32 {
     tried.unwrap_or_else(|why| Failure::cannot_run(format!("no package: {why}")).print())
 }
 
-/// 0, or that it cannot be tried here.
+/// Runs the trial of the package: 0, or [`NOT_TRIED`].
 fn try_out(root: &Path, package: &Path, newer: &Path) -> Result<i32, String> {
     let tried = Command::new(root.join("xtask/package/try")).args([package, newer]).status();
     match tried {
@@ -110,7 +110,7 @@ fn programs(root: &Path, debug: bool) -> Result<Vec<PathBuf>, String> {
     Ok(vec![
         build::program(root, "standin-node", "standind", "release")?,
         build::program(root, "standin-node", "standin", "release")?,
-        // It keeps its assertions: they are what it finds bugs with.
+        // The simulator keeps its assertions: they are what it finds bugs with.
         build::simulator(root, "sim")?,
     ])
 }

@@ -13,7 +13,7 @@ use std::process::{Command, Stdio};
 use crate::build;
 use crate::failure::at;
 
-/// What it is trained on: clusters at rest of the sizes that are measured, seeds of everything, and
+/// What the simulator is trained on: clusters at rest of the sizes that are measured, seeds of everything, and
 /// of what only large clusters do.
 const LESSONS: [&[&str]; 3] = [
     &["bench", "--hours", "1", "--nodes", "3,16,64"],

@@ -4,7 +4,7 @@ use standin_testbed::Error;
 
 use super::tables::{seconds, spread, with_range};
 
-/// Whose cluster it is.
+/// The daemon that a cluster runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Daemon {
     Standind,
@@ -12,7 +12,7 @@ pub(super) enum Daemon {
     Fast,
     /// With a `key-file`.
     Key,
-    /// The one of `--against`.
+    /// The standind of `--against`.
     Against,
     Ctdbd,
     Keepalived,
@@ -64,7 +64,7 @@ pub(super) struct Row {
     pub(super) count: usize,
     pub(super) daemon: Daemon,
     values: [Vec<f64>; Figure::ALL.len()],
-    /// Why it is not measured any more: it did not come up, or did not recover.
+    /// Why the cluster is not measured any more: it did not come up, or did not recover.
     pub(super) complaint: Option<String>,
 }
 

@@ -82,7 +82,7 @@ pub(crate) struct Args {
 /// Measures and prints a table; 1 if a cluster does not come up or does not recover.
 pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
     let options = bench::options(root, &args.name, &args.shape)?;
-    // They lie beside the daemon.
+    // Further programs that some measurements run; they lie beside the daemon.
     let needed = [("standin-node", "standin"), ("standin-sim", "standin-sim")];
     let count = if args.rehearsed { 2 } else { usize::from(args.beside || !args.addresses.is_empty()) };
     for (package, program) in &needed[..if args.shape.daemons.path.is_some() { 0 } else { count }] {
@@ -109,7 +109,7 @@ pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
     Ok(0)
 }
 
-/// The same of all programs at once; 1 if one of them could not be measured to the end.
+/// Measures all programs at once; 1 if one of them could not be measured to the end.
 fn beside(args: &Args, options: &Options) -> Result<i32, Failure> {
     let all = |change: &dyn Fn(&Program) -> Program| {
         let programs = options.programs.iter().map(change).collect();

@@ -34,7 +34,7 @@ pub(super) fn table(args: &Args, options: &Options) -> Result<String, Error> {
     Ok(text)
 }
 
-/// The worst outage of any address in each of them, the way back included.
+/// The worst outage of any address in each kind of restart, the way back included.
 fn outages(bed: &Testbed, network: Network) -> Result<Vec<f64>, Error> {
     let client = Client::start(bed)?;
     let well = || {

@@ -52,7 +52,7 @@ impl Situation {
         matches!(self, Self::StopLeader | Self::PowerLeader | Self::PartLeader)
     }
 
-    /// Whether it can happen to this program: keepalived has no leader.
+    /// Whether the situation can happen to this program: keepalived has no leader.
     fn suits(self, program: &Program) -> bool {
         !matches!(program, Program::Keepalived { .. }) || !(self.hits_leader() || self == Self::ToCtdbd)
     }

@@ -87,9 +87,9 @@ const TABLE: &[Row] = &[
     Row { module: "ctdb::public_addresses", may: &[BELOW, SHARED, &["ctdb::kernel_addresses"]] },
     // The tests of events read the machine's outbox.
     Row { module: "ctdb::events", may: &[BELOW, SHARED, &["ctdb::machine"]] },
-    // How an event ended is what the monitor counts.
-    // Looks at the machine from outside.
+    // The record of moves looks at the machine from outside.
     Row { module: "ctdb::moves", may: &[BELOW, SHARED, &["ctdb::machine"]] },
+    // How an event ended is what the monitor counts.
     Row { module: "ctdb::monitor", may: &[BELOW, SHARED, &["ctdb::events"]] },
     // Controls about databases are answered as any other.
     Row { module: "ctdb::database_stub", may: &[BELOW, SHARED, &["ctdb::control_answers"]] },
