@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use standin_testbed::{Client, Error, Network, Observer, Options, Program, Testbed, has_ctdb, usable};
 
-use crate::failure::{Failure, at};
+use crate::failure::Failure;
 use crate::{build, shell_status};
 
 /// Options of `cluster`.
@@ -131,7 +131,7 @@ pub struct Daemons {
     #[arg(long, value_name = "NODE", value_delimiter = ',')]
     ctdbd: Vec<usize>,
     /// The standind to run; without it, this tree's is built.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", value_parser = |path: &str| std::path::absolute(path))]
     pub(crate) path: Option<PathBuf>,
     /// Let standind behave as ctdbd in everything, its faults included.
     #[arg(long)]
@@ -232,7 +232,7 @@ impl Daemons {
 
     fn standind(&self, root: &Path) -> Result<PathBuf, Failure> {
         match &self.path {
-            Some(path) => Ok(std::path::absolute(path).map_err(at(path))?),
+            Some(path) => Ok(path.clone()),
             None => build::program(root, "standin-node", "standind", "release").map_err(Failure::cannot_run),
         }
     }

@@ -34,9 +34,7 @@ pub fn scenario(root: &Path, args: &Args) -> i32 {
     }
     let player = "standin-live-scenarios";
     match build::program(root, player, player, "dev") {
-        Ok(player) => {
-            not_started(&player, &Command::new(&player).args(&args.args[1..]).current_dir(root).exec())
-        }
+        Ok(player) => not_started(&player, &Command::new(&player).args(&args.args[1..]).exec()),
         Err(why) => Failure::cannot_run(why).print(),
     }
 }

@@ -65,6 +65,8 @@ fn main() {
 
 /// The status is that of the first scenario that failed. None is played unless all can be.
 fn play_all(args: &Args) -> Result<i32, Failure> {
+    // As for the simulator, scenarios are named from the workspace's root.
+    std::env::set_current_dir(xtask::root())?;
     let files = scenarios(&args.files).map_err(|why| Failure(REFUSED.into(), why.to_string()))?;
     if files.is_empty() {
         return Err(Failure(REFUSED.into(), "no scenario was found".into()));

@@ -11,7 +11,7 @@ use standin_testbed::{has_ctdb, test_has, usable};
 
 fn player() -> Command {
     let mut player = Command::new(env!("CARGO_BIN_EXE_standin-live-scenarios"));
-    player.args(["--on", "namespaces"]).current_dir(xtask::root());
+    player.args(["--on", "namespaces"]);
     player
 }
 
