@@ -41,8 +41,8 @@ const REPLY_MAX: Duration = Duration::from_secs(10);
 /// itself runs, and those beside it, whose events only clients ask for. A client that
 /// sends what is no request, or is too slow, is disconnected; events that run for a client end
 /// with it. Never returns; dropped, it disconnects all clients.
-pub async fn serve(mut listener: SocketFile, scripts: Scripts, directory: PathBuf) {
-    let mut clients = JoinSet::new();
+pub async fn serve(listener: impl Into<SocketFile>, scripts: Scripts, directory: PathBuf) {
+    let (mut listener, mut clients) = (listener.into(), JoinSet::new());
     let components = Components { own: Component { scripts, directory }, others: Arc::default() };
     loop {
         tokio::select! {

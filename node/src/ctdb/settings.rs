@@ -53,15 +53,16 @@ pub fn look(paths: &Paths) -> Result<(), String> {
 }
 
 /// Reads the files, those of the machine included, to know before it does what is wrong. Only the
-/// nodes file has to be there. Without a `version` it is the neighbours'.
+/// nodes file has to be there.
 ///
 /// # Errors
 /// Everything that keeps a daemon from starting, a line each: `file:line:column: what (expected …)`.
-pub fn read(paths: &Paths, strict: bool, version: Option<u32>) -> Result<Settings, String> {
-    read_at_start(paths, strict, version).map_err(|(what, _)| what)
+pub fn read(paths: &Paths, strict: bool) -> Result<Settings, String> {
+    read_at_start(paths, strict, None).map_err(|(what, _)| what)
 }
 
-/// [`read`]; with what is wrong, whether that is only this host's address, which may come later.
+/// [`read`]; with what is wrong, whether that is only this host's address, which may come later. Without a
+/// `version` it is the neighbours'.
 pub(super) fn read_at_start(
     paths: &Paths,
     strict: bool,

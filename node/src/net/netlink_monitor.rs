@@ -67,22 +67,22 @@ impl NetlinkMonitor {
     async fn follow(&mut self) {
         loop {
             tokio::select! {
-                            ready = self.news.readable() => {
-                                let Ok(mut ready) = ready else { return };
-                                if self.reported.update(&self.kernel, Kernel::read_batch, &self.tell).await == Backlog::Empty {
-                                    ready.clear_ready();
-                                }
-                            }
-                            asked = self.asked.recv() => {
-                                let Some(first) = asked else { return };
-            // All that have asked by now are answered together.
-            let waiting: Vec<_> = once(first).chain(from_fn(|| self.asked.try_recv().ok())).collect();
-                                self.reported.update(&self.kernel, Kernel::refresh, &self.tell).await;
-                                for asker in waiting {
-                                    let _ = asker.send(());
-                                }
-                            }
-                        }
+                ready = self.news.readable() => {
+                    let Ok(mut ready) = ready else { return };
+                    if self.reported.update(&self.kernel, Kernel::read_batch, &self.tell).await == Backlog::Empty {
+                        ready.clear_ready();
+                    }
+                }
+                asked = self.asked.recv() => {
+                    let Some(first) = asked else { return };
+                    // All that have asked by now are answered together.
+                    let waiting: Vec<_> = once(first).chain(from_fn(|| self.asked.try_recv().ok())).collect();
+                    self.reported.update(&self.kernel, Kernel::refresh, &self.tell).await;
+                    for asker in waiting {
+                        let _ = asker.send(());
+                    }
+                }
+            }
             // A storm of news must not starve the rest of the daemon.
             tokio::task::yield_now().await;
         }

@@ -196,11 +196,11 @@ fn listen_tcp(on: SocketAddr) -> io::Result<TcpListener> {
     socket.listen(BACKLOG)
 }
 
-impl Connected for Stream {
+impl Connected for Plain {
     type Grip = ResetOnDrop;
 
     fn local(&self) -> Endpoint {
-        match &self.plain().socket {
+        match &self.socket {
             Socket::Tcp(stream) => {
                 stream.local_addr().map_or_else(|_| Endpoint::Unix("".into()), Endpoint::Tcp)
             }
@@ -213,12 +213,12 @@ impl Connected for Stream {
     }
 
     fn peer_pid(&self) -> Option<u32> {
-        let Socket::Unix(stream) = &self.plain().socket else { return None };
+        let Socket::Unix(stream) = &self.socket else { return None };
         stream.peer_cred().ok()?.pid()?.try_into().ok()
     }
 
     fn is_crowded(&self, caller: Caller) -> bool {
-        let descriptor = match &self.plain().socket {
+        let descriptor = match &self.socket {
             Socket::Tcp(stream) => stream.as_raw_fd(),
             Socket::Unix(stream) => stream.as_raw_fd(),
         };
@@ -226,10 +226,36 @@ impl Connected for Stream {
     }
 
     fn settle(&self, patience: Option<Duration>) -> Option<ResetOnDrop> {
-        let Plain { socket: Socket::Tcp(stream), cut, .. } = self.plain() else { return None };
+        let Self { socket: Socket::Tcp(stream), cut, .. } = self else { return None };
         let _ = stream.set_nodelay(true);
         let _ = SockRef::from(stream).set_tcp_keepalive(&probing(patience));
         Some(cut.clone())
+    }
+}
+
+impl Connected for Stream {
+    type Grip = ResetOnDrop;
+
+    fn local(&self) -> Endpoint {
+        self.plain().local()
+    }
+
+    fn peer_pid(&self) -> Option<u32> {
+        self.plain().peer_pid()
+    }
+
+    fn is_crowded(&self, caller: Caller) -> bool {
+        self.plain().is_crowded(caller)
+    }
+
+    fn settle(&self, patience: Option<Duration>) -> Option<ResetOnDrop> {
+        self.plain().settle(patience)
+    }
+}
+
+impl From<Plain> for Stream {
+    fn from(plain: Plain) -> Self {
+        Self::Plain(plain)
     }
 }
 

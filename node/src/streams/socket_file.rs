@@ -25,11 +25,18 @@ pub struct SocketFile {
 }
 
 /// What the file is, and which users may open it.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Identity {
     device_and_inode: (u64, u64),
     group: u32,
     mode: u32,
+}
+
+/// A socket that the caller has opened: its file is not looked after.
+impl From<UnixListener> for SocketFile {
+    fn from(listener: UnixListener) -> Self {
+        Self { path: PathBuf::new(), listener, file: Identity::default() }
+    }
 }
 
 impl SocketFile {
@@ -58,7 +65,7 @@ impl SocketFile {
         loop {
             tokio::select! {
                 accepted = self.listener.accept() => return accepted.map(|(stream, _)| stream),
-                () = sleep(LOOK_EVERY) => self.look(),
+                () = sleep(LOOK_EVERY), if !self.path.as_os_str().is_empty() => self.look(),
             }
         }
     }
