@@ -213,7 +213,7 @@ proptest! {
     fn nothing_that_happens_breaks_the_table(steps in proptest::collection::vec(any_step(), 0..120)) {
         let mut run = Run { bench: Bench::new(), running: SortedMap::new() };
         for (step, at) in steps {
-run.step(step, at)?;
+            run.step(step, at)?;
         }
     }
 }
