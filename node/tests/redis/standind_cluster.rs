@@ -45,6 +45,8 @@ fn nodes_are_added_and_deleted_by_the_tool() {
     cluster.reshard(fresh, next, 1);
     cluster.wait_checked(&all);
     cluster.tool(&format!("del-node {} {id}", cluster.address(0)));
+    // As at servers that pass it on: the command may come after the gossip.
+    cluster.tell(1, &format!("CLUSTER FORGET {id}"));
     cluster.wait_well(&all[..4]);
     cluster.wait("it is alone", |it| it.nodes(fresh).len() == 1);
     assert_eq!(cluster.id(fresh), id, "a soft reset keeps the name");

@@ -9,7 +9,7 @@ use super::super::machine::{Denied, Gossip, SetSlot};
 use super::super::notice::{EpochCause, FailoverMode, Notice};
 use super::super::resp::{is, number};
 use super::super::table::{Address, Ix};
-use super::super::types::Epoch;
+use super::super::types::{Epoch, NodeId};
 use super::cluster::slot_of;
 use super::cluster_read::{known_node, node_named};
 use super::request::{Outcome, Request, SYNTAX_ERROR, refuse};
@@ -148,6 +148,11 @@ pub(super) fn failover(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome 
 }
 
 pub(super) fn forget(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    // `redis-cli --cluster del-node` tells one node after the other, and gossip may be faster.
+    let forgotten = NodeId::new(call.word(2)).is_some_and(|id| machine.is_forgotten(call.now, &id));
+    if forgotten {
+        return call.ok();
+    }
     let at = known_node(machine, call)?;
     machine.forget(call.now, call.out, at)?;
     call.ok()

@@ -67,6 +67,11 @@ impl Gossip {
         self.todo |= Todo::STATE | Todo::SYNC;
     }
 
+    /// Whether a node was forgotten within the last minute, and has not been met again.
+    pub(in super::super) fn is_forgotten(&self, now: Instant, id: &NodeId) -> bool {
+        self.table.find(id).is_none() && self.blacklist.get(id).is_some_and(|until| *until > now)
+    }
+
     pub(super) fn is_blacklisted(&mut self, now: Instant, id: &NodeId) -> bool {
         self.blacklist.retain(|_, until| *until > now);
         self.blacklist.contains_key(id) && !self.config.plants.has(Plant::BlacklistIgnored)
