@@ -124,7 +124,7 @@ impl RecoveryDaemon {
         if via.daemon.state.recovery_mode == RecoveryMode::Normal {
             if !via.daemon.state.is_leader() {
                 self.rounds.runs_wanted.clear();
-                self.rounds.forced.clear();
+                self.hand_over_balancing(via);
             }
             via.daemon.check_addresses(via.now, via.out);
         }

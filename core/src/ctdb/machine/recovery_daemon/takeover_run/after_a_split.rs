@@ -5,7 +5,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use super::wire::{AddrInfo, RequestData, Text, WireAddr};
+use super::wire::{AddrInfo, MessageData, RequestData, Text, WireAddr};
 use super::{Access, Duration, Pnn, RecoveryDaemon, Takeover, Task};
 
 /// Longer than an election.
@@ -22,6 +22,18 @@ impl RecoveryDaemon {
                 AddrInfo { address: WireAddr::public(address), mask: 0, interfaces: Some(Text::from("")) };
             via.daemon.ask(via.now, via.out, &[holder], &RequestData::SendGratuitousArp(asked), Task::Unread);
         }
+    }
+
+    /// This node does not lead. Moves that it put off while it did are asked of the leader when they are due: a leader
+    /// that does not know of them leaves addresses where they are.
+    pub(in super::super) fn hand_over_balancing(&mut self, via: &mut Access<'_>) {
+        let Some(due) = self.rounds.balance_at else { return self.rounds.forced.clear() };
+        let Some(leader) = via.daemon.state.leader.filter(|_| due <= via.now) else { return };
+        self.rounds.balance_at = None;
+        for pnn in core::mem::take(&mut self.rounds.forced).iter() {
+            via.daemon.tell(via.out, leader, &MessageData::RebalanceNode(*pnn));
+        }
+        via.daemon.ask_for_takeover(via.out);
     }
 
     /// Notes what is served twice, and takes the moves that can wait out of a run's plan if a split has just healed.
