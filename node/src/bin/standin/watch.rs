@@ -99,7 +99,9 @@ fn changes(before: &Cluster, now: &Cluster) -> Vec<Change> {
         let object = json!({ "kind": "removed", "node": gone.number });
         changes.push(Change(object, format!("node {} is no longer in the cluster", gone.name())));
     }
-    for gone in before.addresses.iter().filter(|held| now.address(held.address).is_none()) {
+    // Addresses are known from the nodes that answer: with a silent node, its addresses are only out of sight.
+    let all_answer = before.answering().all(|was| now.answering().any(|node| node.number == was.number));
+    for gone in before.addresses.iter().filter(|held| all_answer && now.address(held.address).is_none()) {
         let object = json!({ "kind": "removed", "address": gone.address });
         changes.push(Change(object, format!("{} is no longer a public address", gone.address)));
     }
