@@ -77,7 +77,8 @@ impl RecoveryDaemon {
     /// Begins a takeover run; it is over at once while runs are off.
     pub(super) fn begin_takeover(&mut self, via: &mut Access<'_>, then: Then) -> Option<Over> {
         via.daemon.changed = false;
-        self.rounds.balance_at = None;
+        // Moves that are not due yet outlast a run that fails before it has a plan.
+        self.rounds.balance_at.take_if(|at| *at <= via.now);
         if via.daemon.timers.at(Wake::TakeoverRunsOn).is_some() {
             via.out.notice(Notice::TakeoverFailed { step: TakeoverStep::Begin, pnn: None });
             self.rounds.run_failed = true;

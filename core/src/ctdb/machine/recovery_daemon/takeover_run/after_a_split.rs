@@ -38,6 +38,7 @@ impl RecoveryDaemon {
 
     /// Notes what is served twice, and takes the moves that can wait out of a run's plan if a split has just healed.
     pub(super) fn mind_a_split(&mut self, via: &Access<'_>, run: &mut Takeover) {
+        self.rounds.balance_at = None;
         // Each holder with the number of its addresses.
         let mut holders = BTreeMap::<IpAddr, Vec<(usize, Pnn)>>::new();
         for pnn in via.daemon.state.active() {
