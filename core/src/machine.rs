@@ -344,7 +344,7 @@ pub enum Effect<M: Machine> {
 
 /// Collects the effects of one input, and lends buffers to build frames in.
 ///
-/// It belongs to the driver, because the pool does; a machine sees it only inside `handle`.
+/// The outbox belongs to the driver, because the pool does; a machine sees it only inside `handle`.
 #[derive(Clone, Debug)]
 pub struct Outbox<M: Machine> {
     effects: Vec<Effect<M>>,

@@ -222,7 +222,7 @@ impl Beside {
         let ended = self.run.and_then(|(mut child, log)| {
             let status = child.wait()?;
             print!("{}", fs::read_to_string(&log)?);
-            // It may have ended long before it was waited for.
+            // The step may have ended long before it was waited for.
             let took = fs::metadata(log)?.modified()?.duration_since(self.start).unwrap_or_default();
             Ok((ended(shell_status(status)), took))
         });

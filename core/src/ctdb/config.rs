@@ -31,8 +31,8 @@ pub enum Databases {
     /// Nothing: it says yes to a leader that recovers some, and leads only where no node keeps any.
     #[default]
     None,
-    /// It recovers those of other nodes when it leads, and holds each for as long as that takes.
-    /// It is no location master, whatever is configured: it could not say where a record is.
+    /// The daemon recovers those of other nodes when it leads, and holds each for as long as that takes.
+    /// The daemon is no location master, whatever is configured: it could not say where a record is.
     Recovers,
     /// As a node with storage, in memory and for as long as the machine lives. For rehearsals:
     /// it serves no call on a record.

@@ -28,7 +28,7 @@ struct Counter {
 /// What a tick means for one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Tick {
-    /// It lives.
+    /// The node lives.
     Alive,
     /// Nothing came, for so many ticks.
     Missed(u32),

@@ -263,7 +263,7 @@ mod tests {
             (interface("eth0", 2, true), changed(true, Vec::new())),
             (Fact::Appeared(placed(A, "eth0", 24)), Change::Appeared(a)),
             (interface("eth0", 2, false), changed(false, Vec::new())),
-            // It was removed and is back, and the removal was not reported.
+            // The interface was removed and is back, and the removal was not reported.
             (interface("eth0", 5, true), changed(true, Vec::from([a]))),
             (Fact::Appeared(placed(A, "eth0", 24)), Change::Appeared(a)),
             (gone("eth0"), Change::InterfaceGone { name: "eth0", lost: Vec::from([a]) }),

@@ -51,7 +51,7 @@ struct Change {
 /// What becomes of a control.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Told {
-    /// It is answered.
+    /// The control is answered.
     Answer(Answer),
     /// These are sent in this stream first, and their number is the answer.
     Send(SrvId, RecordBuffer),

@@ -138,9 +138,9 @@ pub fn list_text() -> String {
 /// What setting a tunable did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SetOutcome {
-    /// It has the new value.
+    /// The tunable has the new value.
     Set,
-    /// It has the new value, which counts for nothing any more.
+    /// The tunable has the new value, which counts for nothing any more.
     Obsolete,
 }
 

@@ -77,7 +77,7 @@ pub enum Preferred {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Server {
-    /// It is Valkey, not Redis.
+    /// The server is Valkey, not Redis.
     pub is_valkey: bool,
     /// `7.0.15`
     pub version: Box<str>,

@@ -16,7 +16,7 @@ pub struct Ballot {
     pub is_replica: bool,
     /// That master failed, in the voter's eyes.
     pub master_failed: bool,
-    /// It is a manual failover: the master need not have failed.
+    /// This is a manual failover: the master need not have failed.
     pub forced: bool,
     /// Every slot asked for is free, or its owner's epoch is not later than the claim's.
     pub slots_fresh: bool,

@@ -111,7 +111,7 @@ bitflags::bitflags! {
         const MEET = 128;
         /// Replicas may migrate to this master.
         const MIGRATE_TO = 256;
-        /// It will not stand for election.
+        /// The node will not stand for election.
         const NOFAILOVER = 512;
     }
 }

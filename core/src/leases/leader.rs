@@ -1,6 +1,6 @@
 //! The leader's work: it gives an address only when it knows of every other node that it has not got it.
 //!
-//! It waits for no node for ever. If a node reaches others and not the leader, a node that reaches more takes over; where
+//! The leader waits for no node for ever. If a node reaches others and not the leader, a node that reaches more takes over; where
 //! there is none, and where a node takes no orders, all others shun that node until its lease is over.
 
 use alloc::collections::{BTreeMap, BTreeSet};

@@ -21,7 +21,7 @@ pub enum Kind {
     Mistake,
     /// There is no counterpart: what to do instead.
     Missing,
-    /// It was taken over, and works in another way.
+    /// The setting was taken over, and works in another way.
     Different,
     /// There is no counterpart, and nothing to do.
     Needless,

@@ -55,7 +55,7 @@ fn of(place: usize, service: &Service, end: Moment) -> Vec<Stretch> {
         let twice = usize::from(by.is_some()) + others.len() > 1;
         let out = by.is_none() && last.is_some();
         let mut add = |twice: bool, hosts: Vec<HostId>| {
-            // It goes on, though others may take part in it.
+            // The stretch goes on, though others may take part in it.
             if let Some(before) = found.iter_mut().rev().find(|one| one.twice == twice)
                 && before.to == *from
             {

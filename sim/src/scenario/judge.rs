@@ -88,7 +88,7 @@ mod tests {
             (When::Between(ms(110), ms(200)), 0, &[(100, true)], Some(Ok(ms(110)))),
             (When::Between(ms(120), ms(200)), 0, &[(100, true)], Some(Err(Breach::TooEarly))),
             (throughout, 0, &[(101, false)], Some(Ok(ms(100)))),
-            // It may have ended after its time.
+            // The fact may have ended after its time.
             (throughout, 0, &[(95, false)], None),
             (throughout, 0, &[(50, false)], Some(Err(Breach::Interrupted))),
             (When::Now, 0, &[(50, false)], Some(Err(Breach::False))),

@@ -55,7 +55,7 @@ pub struct Expectation<F> {
     pub line: usize,
     /// Its words.
     pub text: String,
-    /// It belongs to the last of this many steps; to the beginning if there are none.
+    /// The expectation belongs to the last of this many steps; to the beginning if there are none.
     pub steps: usize,
     /// The time of that step.
     pub since: Moment,

@@ -1,6 +1,6 @@
 //! The snapshot beside a scenario: `lock_lost.snap` beside `lock_lost.scn`.
 //!
-//! It holds the run's trace or a [`summary`] of it, whichever it held before. `scenario accept` and
+//! A snapshot holds the run's trace or a [`summary`] of it, whichever it held before. `scenario accept` and
 //! `cargo insta` write it, `scenario check` and a test compare with it. Each change is reviewed by
 //! itself, so accepting answers with the difference that was accepted.
 

@@ -96,7 +96,7 @@ pub fn usable() -> Result<()> {
 ///
 /// # Errors
 ///
-/// It is not; the error names the package.
+/// The program is missing; the error names the package.
 pub fn has_ctdb() -> Result<()> {
     for file in ["/usr/sbin/ctdbd", "/usr/bin/ctdb", "/etc/ctdb/functions"] {
         if !Path::new(file).exists() {
@@ -115,7 +115,7 @@ pub fn has_ctdb() -> Result<()> {
 ///
 /// # Errors
 ///
-/// It is not; the error names the package.
+/// The program is missing; the error names the package.
 pub fn has_keepalived() -> Result<()> {
     if Path::new("/usr/sbin/keepalived").exists() {
         return Ok(());
@@ -127,7 +127,7 @@ pub fn has_keepalived() -> Result<()> {
 ///
 /// # Errors
 ///
-/// It is not; the error names the package.
+/// The program is missing; the error names the package.
 pub fn has_prometheus() -> Result<()> {
     if shell::on_path("promtool") && shell::on_path("prometheus") {
         return Ok(());

@@ -1,6 +1,6 @@
 //! What answers a client on a node: a socket in the node's namespace, served from here.
 //!
-//! It answers while the node's kernel takes packets for the address asked, which is what a client
+//! The responder answers while the node's kernel takes packets for the address asked, which is what a client
 //! of a real service would notice; it needs no process on the node.
 
 use std::net::UdpSocket;

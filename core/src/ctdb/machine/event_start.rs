@@ -62,7 +62,7 @@ impl Daemon {
             return false;
         }
         match self.events.request(&mut cx!(self, now, out), wanted) {
-            // It has made way, or will be tried again.
+            // The monitor event has made way, or will be tried again.
             Some(monitor @ (Event::Monitor, ..)) => self.ended.push_back(monitor),
             Some(_) => return false,
             None => {}

@@ -1,6 +1,6 @@
 //! Leaving without an outage: the addresses go to other nodes, then the lead, then the daemon ends.
 //!
-//! It begins in [`stop`](Daemon::stop), and every input may bring it one step further.
+//! Leaving begins in [`stop`](Daemon::stop), and every input may bring it one step further.
 
 use super::super::context::Wake;
 use super::super::notice::Notice;

@@ -105,7 +105,7 @@ impl Daemon {
         // Where a lost host costs a second, one that is ill shall not cost five.
         let quick = self.rules.lease().map(|_| self.config.tunables.monitor_interval().max(SHORTEST));
         let next = now + quick.map_or(wait, |quick| wait.min(quick));
-        // It has looked at a lost link, unless that was lost meanwhile.
+        // The monitor event has looked at a lost link, unless that was lost meanwhile.
         self.link_lost &= ended == Ended::Cancelled || self.monitor_rerun_at.is_some();
         let rerun = self.monitor_rerun_at.take().unwrap_or(next);
         self.timers.set(Wake::Monitor, next.min(rerun).max(now + Duration::from_micros(1)));

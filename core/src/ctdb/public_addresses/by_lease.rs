@@ -13,9 +13,9 @@ use crate::host::Placed;
 pub(in super::super) enum Arrived {
     /// Nothing.
     Known,
-    /// It was not here before.
+    /// The address was not here before.
     New,
-    /// It was on this interface.
+    /// The address was on this interface.
     From(String),
 }
 

@@ -14,11 +14,11 @@ use super::Addresses;
 /// What became of an address that is to be deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in super::super) enum Deleted {
-    /// It is not in the list: status -1.
+    /// The address is not in the list: status -1.
     Unknown,
-    /// It is held here, or being changed: it goes once it is released. Status 0.
+    /// The address is held here, or being changed: it goes once it is released. Status 0.
     Marked,
-    /// It is gone. Status 0.
+    /// The address is gone. Status 0.
     AtOnce,
 }
 

@@ -26,7 +26,7 @@ pub(in super::super) enum Release {
 /// How a release ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in super::super) enum Released {
-    /// It is not here any more: tell the clients, status 0. `deleted`: nor in the list.
+    /// The address is not here any more: tell the clients, status 0. `deleted`: nor in the list.
     Done { deleted: bool },
     /// The kernel has it still, and nothing else has changed: status -1.
     Stays,

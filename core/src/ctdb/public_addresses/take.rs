@@ -28,7 +28,7 @@ pub(in super::super) enum Takeover {
 /// Why nothing is taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in super::super) enum Refused {
-    /// It was meant for another node.
+    /// The request was meant for another node.
     OtherNode,
     /// None of its interfaces has a link.
     NoInterface,
@@ -41,9 +41,9 @@ pub(in super::super) enum Refused {
 pub(in super::super) enum Took {
     /// The address is here, and being announced: status 0.
     Taken { interface: String },
-    /// It may be here, but was released meanwhile: status 0.
+    /// The address may be here, but was released meanwhile: status 0.
     Forgotten,
-    /// It is not here; the assignment stays, and the local check asks for another run.
+    /// The address is not here; the assignment stays, and the local check asks for another run.
     Failed,
 }
 
@@ -52,11 +52,11 @@ pub(in super::super) enum Took {
 pub(in super::super) enum Updated {
     /// The address is on its new interface: status 0.
     Moved { to: String },
-    /// It was released meanwhile.
+    /// The address was released meanwhile.
     Forgotten,
-    /// It failed: the address counts as where it was before.
+    /// The event failed: the address counts as where it was before.
     Restored { interface: String },
-    /// It failed, and where the address is cannot be known: no node holds it. (ctdbd 4.17 dies.)
+    /// The event failed, and where the address is cannot be known: no node holds it. (ctdbd 4.17 dies.)
     Unassigned,
 }
 

@@ -199,7 +199,7 @@ mod tests {
             node.follow_address(Instant(now), &mut out, LinkId(1), at, &ping);
             assert_eq!(node.table.get(at).address.ip, Some(ip));
         }
-        // It is heard all the time, and does not answer there either.
+        // The node is heard all the time, and does not answer there either.
         node.bind_inbound(Instant::START, &mut out, LinkId(1), at);
         for now in (2..60).map(|second| Instant(second * 1_000_000)) {
             node.links.get_mut(LinkId(1)).unwrap().heard = now;

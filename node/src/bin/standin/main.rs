@@ -1,6 +1,6 @@
 //! `standin`: what is going on in the cluster, and a few things to do about it.
 //!
-//! It asks the daemon on this host through its socket, as the `ctdb` tool does, and through it the other
+//! The command asks the daemon on this host through its socket, as the `ctdb` tool does, and through it the other
 //! nodes.
 
 mod check;

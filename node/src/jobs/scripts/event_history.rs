@@ -17,15 +17,15 @@ const EVENT_OUTPUT_MAX: usize = 512 * 1024;
 /// How a script went, in more detail than [`ScriptEnd`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It exited with this status.
+    /// The script exited with this status.
     Exited(u8),
     /// This signal ended it.
     Signalled(u8),
     /// The limit passed.
     TimedOut,
-    /// It may not be executed, or is no program.
+    /// The script may not be executed, or is no program.
     Disabled,
-    /// It could not be started: an errno.
+    /// The script could not be started: an errno.
     NotStarted(i32),
 }
 

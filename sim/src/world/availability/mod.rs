@@ -12,7 +12,7 @@
 //!   host;
 //! - **served twice** while two or more hosts would answer it, whichever it believes in.
 //!
-//! It is exact to the microsecond, as if it asked all the time. What fell due since it was last
+//! The client is exact to the microsecond, as if it asked all the time. What fell due since it was last
 //! called it makes up for with what was true then, so a late call changes no figure; a call at
 //! [`Client::next_deadline`] only makes the change known in time. It has a deadline only while an
 //! address is out that a host could serve: a healthy cluster costs no events.

@@ -26,7 +26,7 @@ impl RecoveryDaemon {
 
     /// The file was read.
     pub(super) fn home_nodes_read(&mut self, via: &mut Access<'_>, read: FileRead) {
-        // It is read for every run, and what is wrong with it told once.
+        // The file is read for every run, and what is wrong with it told once.
         let read = Some(read);
         if via.daemon.as_read.home_nodes != read {
             via.daemon.as_read.home_nodes = read;

@@ -2,7 +2,7 @@
 //! that looks at the cluster once a second, recoveries and takeover runs. Every node has one; most of its
 //! work is the leader's.
 //!
-//! It has its own state and asks and tells the daemon through [`Access`]. The daemon knows nothing of it:
+//! The recovery daemon has its own state and asks and tells the daemon through [`Access`]. The daemon knows nothing of it:
 //! what concerns both is routed here by the machine.
 
 mod database_recovery;

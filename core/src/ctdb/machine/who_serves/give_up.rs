@@ -85,7 +85,7 @@ impl Daemon {
         address: IpAddr,
         holder: Option<Pnn>,
     ) -> Option<Answer> {
-        // It may be here any moment: it goes as soon as it has come.
+        // The address may be here any moment: it goes as soon as it has come.
         if self.may_wait() && self.addresses.is_taking(address) {
             self.releases.push((address, asker, holder));
             return None;
@@ -102,7 +102,7 @@ impl Daemon {
                 Some(Answer::OK)
             }
             Release::Busy if self.config.plants.has(Plant::BusyReleaseForgiven) => Some(Answer::OK),
-            // It is going anyway: the asker is told when it is gone.
+            // The address is going anyway: the asker is told when it is gone.
             Release::Busy if self.may_wait() && self.addresses.is_releasing(address) => {
                 self.releases.push((address, asker, holder));
                 None

@@ -56,7 +56,7 @@ impl LeasePaths {
             *known = Some(report.life);
             return true;
         }
-        // It may have been started as an older one.
+        // The node may have been started as an older one.
         *known = known.filter(|life| *life >= report.life);
         known.is_none()
     }

@@ -29,7 +29,7 @@ impl Daemon {
         if self.state.me == Some(me) {
             return self.follow_nodes(now, out, nodes);
         }
-        // It has come to a cluster: what its numbers meant is over.
+        // This node has come to a cluster: what its numbers meant is over.
         let own = self.state.node(self.state.own()).copied();
         for pnn in self.state.all() {
             self.hang_up(now, out, pnn);
@@ -184,7 +184,7 @@ impl Quorum {
         let own = daemon.state.address(daemon.state.own());
         let Some((address, me)) = own.and_then(|own| Some((own, Pnn(list.find(own)?.0)))) else { return };
         let nodes = if membership.is_out() {
-            // It has no others.
+            // This node has no others.
             Nodes::of((0..=me.0).map(|number| (number == me.0).then_some(address)))
         } else {
             numbered(list)

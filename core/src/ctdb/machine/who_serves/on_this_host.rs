@@ -202,7 +202,7 @@ impl Daemon {
     pub(in super::super) fn attend(&mut self, now: Instant, out: Out<'_>, address: IpAddr) -> Option<Input> {
         let wanted = self.rules.leased(address)?;
         if self.is_changing(address) {
-            // It is looked at again when that has ended.
+            // The address is looked at again when that has ended.
             return None;
         }
         let places = self.kernel.places_of(address);
@@ -254,7 +254,7 @@ impl Daemon {
             Some(from) if from != to.interface => {
                 out.notice(Notice::Updating { address, from: Some(from.as_str().into()), to: interface });
             }
-            // It was here and has vanished.
+            // The address was here and has vanished.
             Some(_) => {
                 out.notice(Notice::AddressWrong { address, fault: AddressFault::Missing });
                 self.addresses.left(&mut cx!(self, now, out), address);

@@ -54,7 +54,7 @@ impl Daemon {
         }
         let after = After::Takeover(asker, address);
         let (event, wanted) = match self.addresses.takeover(me, to, address, have) {
-            // It is coming anyway: the asker is told when it is here.
+            // The address is coming anyway: the asker is told when it is here.
             Takeover::Refused(Refused::Changing)
                 if self.take_may_wait() && self.addresses.is_taking(address) =>
             {
