@@ -11,7 +11,7 @@ use standin_sim::scenario::command::{Show, run_text};
 
 /// The hash of a campaign over the first six seeds, and of the other protocol's first three. They change
 /// when the known traces do.
-const CAMPAIGN: u64 = 0xef74_2cf2_4d5e_db3b;
+const CAMPAIGN: u64 = 0x6871_6013_a544_8cd7;
 const CAMPAIGN_GOSSIP: u64 = 0xba8a_2f0c_b9c7_3c7d;
 
 fn hash_of<K: Kit>(seed: u64) -> u64 {
