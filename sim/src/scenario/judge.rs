@@ -95,6 +95,8 @@ mod tests {
             (When::Now, 0, &[(100, true)], Some(Ok(ms(110)))),
             (within, 50, &[(30, true), (80, true), (90, true)], Some(Ok(ms(40)))),
             (within, 50, &[(10, true), (50, false), (80, true), (145, true)], Some(Ok(ms(90)))),
+            // The fact has lasted, and ends before the deadline.
+            (within, 50, &[(10, true), (90, false)], Some(Ok(ms(20)))),
             (within, 50, &[(80, true), (120, false)], Some(Err(Breach::DidNotLast(ms(90))))),
         ] {
             let (text, since, lasting) = (String::new(), Moment(0), ms(lasting));
