@@ -315,7 +315,7 @@ impl Table {
             }
             None => {
                 self.nodes.push(node);
-                self.glances.push(PacketFields::NOBODY);
+                self.glances.push(PacketFields::EMPTY);
                 Ix((self.nodes.len() - 1) as u16)
             }
         };
@@ -357,7 +357,7 @@ impl Table {
         let left = &mut self.nodes[at.number()];
         let nobody = Node::new(left.id, NodeFlags::empty(), Address::default(), left.since);
         let node = core::mem::replace(left, nobody);
-        let glance = core::mem::replace(&mut self.glances[at.number()], PacketFields::NOBODY);
+        let glance = core::mem::replace(&mut self.glances[at.number()], PacketFields::EMPTY);
         self.named[glance.name.at()] = Ix::NOBODY;
         self.places.retain(|&place| place != at);
         self.news.retain(|&place| place != at);

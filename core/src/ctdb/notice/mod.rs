@@ -95,7 +95,7 @@ notices! {
     "election" Info ElectionStarted [] => "";
     /// Another node leads, or none.
     "leader" Info LeaderChanged { from: Option<Pnn>, to: Option<Pnn> }
-        [from, to] => "{}, was {}", or_nobody(*to), or_nobody(*from);
+        [from, to] => "{}, was {}", or_unknown(*to), or_unknown(*from);
     /// The cluster lock is ours.
     "lock-taken" Info LockTaken [] => "";
     /// The cluster lock is not ours.
@@ -128,7 +128,7 @@ notices! {
     "takeover" Info TakeoverStarted [] => "";
     /// An address is to move.
     "planned" Info AddressPlanned { address: IpAddr, from: Option<Pnn>, to: Option<Pnn> }
-        [address, from, to] => "{address} {} to {}", or_nobody(*from), or_nobody(*to);
+        [address, from, to] => "{address} {} to {}", or_unknown(*from), or_unknown(*to);
     /// The takeover run is over; so many addresses were to move.
     "taken-over" Info TakeoverFinished { moved: u32, unassigned: u32 }
         [moved, unassigned] => "{moved} moved{}",
@@ -138,12 +138,12 @@ notices! {
         [step, pnn] => "{step}{}", if_any(" at ", *pnn);
     /// We were told to release an address we do not have.
     "release-redundant" Debug ReleaseRedundant { address: IpAddr, holder: Option<Pnn> }
-        [address, holder] => "{address} for {}", or_nobody(*holder);
+        [address, holder] => "{address} for {}", or_unknown(*holder);
     /// We release an address.
     "releasing" Info Releasing { address: IpAddr } [address] => "{address}";
     /// An address is released.
     "released" Info Released { address: IpAddr, holder: Option<Pnn> }
-        [address, holder] => "{address} for {}", or_nobody(*holder);
+        [address, holder] => "{address} for {}", or_unknown(*holder);
     /// An address stays although it was to be released.
     "release-failed" Warn ReleaseFailed { address: IpAddr } [address] => "{address}";
     /// We were told to take an address we hold already.
@@ -316,8 +316,8 @@ fn changes(counts: [u32; 5]) -> impl fmt::Display {
     })
 }
 
-/// The node, or the number that prints as `nobody`.
-fn or_nobody(pnn: Option<Pnn>) -> Pnn {
+/// The node's number, or CTDB's number for an unknown node.
+fn or_unknown(pnn: Option<Pnn>) -> Pnn {
     pnn.unwrap_or(Pnn::UNKNOWN)
 }
 

@@ -316,7 +316,7 @@ mod tests {
     const MASTERS: Slot = Slot { owner: Owner::MyMaster, ..MINE };
     const LEAVING: Slot = Slot { migrating: true, ..MINE };
     const COMING: Slot = Slot { importing: true, ..THEIRS };
-    const NOBODYS: Slot = Slot { owner: Owner::Nobody, ..MINE };
+    const UNOWNED: Slot = Slot { owner: Owner::Nobody, ..MINE };
     const A: u16 = 15495;
 
     #[test]
@@ -328,14 +328,14 @@ mod tests {
         let write = |asked| Asked { write: true, ..asked };
         type Answered<'a> = (&'a str, &'a [&'a [u8]], Slot, bool, Asked, Route);
         let rows: &[Answered<'_>] = &[
-            ("no key", &[], NOBODYS, false, DOWN, Route::Here),
+            ("no key", &[], UNOWNED, false, DOWN, Route::Here),
             ("mine", one, MINE, false, SERVED, Route::Here),
             ("theirs", one, THEIRS, false, SERVED, Route::Moved(A)),
             ("a tag", same, MINE, false, SERVED, Route::Here),
             ("two slots", cross, MINE, false, SERVED, Route::CrossSlot),
             ("two slots, even of another", cross, THEIRS, false, SERVED, Route::CrossSlot),
-            ("nobody's, met first", cross, NOBODYS, false, SERVED, Route::Unbound),
-            ("nobody's, though down", one, NOBODYS, false, DOWN, Route::Unbound),
+            ("nobody's, met first", cross, UNOWNED, false, SERVED, Route::Unbound),
+            ("unowned, though down", one, UNOWNED, false, DOWN, Route::Unbound),
             ("two slots, though down", cross, MINE, true, DOWN, Route::CrossSlot),
             ("down", one, MINE, true, DOWN, Route::Down),
             ("reads when down", one, MINE, true, DOWN_BUT_READS, Route::Here),

@@ -135,7 +135,7 @@ impl Gossip {
         let wanted = LEAST.max(known / 10).min(fresh);
         let mut left = if self.is_sparing() { LEAST.min(wanted) } else { wanted };
         let mut draws = 3 * left;
-        let mut drawn = [(Ix::ME, PacketFields::NOBODY); AT_ONCE];
+        let mut drawn = [(Ix::ME, PacketFields::EMPTY); AT_ONCE];
         while draws > 0 && fresh > 0 && left > 0 {
             // No more than are needed in any case: each draw fills a place at most.
             let some = &mut drawn[..left.min(fresh).min(draws).min(AT_ONCE)];

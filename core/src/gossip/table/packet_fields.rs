@@ -48,7 +48,7 @@ const _: () = assert!(size_of::<PacketFields>() == 16);
 
 impl PacketFields {
     /// The fields of an empty place.
-    pub(in super::super) const NOBODY: Self = Self {
+    pub(in super::super) const EMPTY: Self = Self {
         pong_received: When::NEVER,
         name: NameNumber::NONE,
         flags: NodeFlags::empty(),

@@ -40,7 +40,7 @@ const MISSING: bool = false;
 
 /// The node that holds an address, and the interface that the address is assigned to.
 type State = (Option<Pnn>, Option<&'static str>);
-const NOBODY: State = (None, None);
+const UNASSIGNED: State = (None, None);
 const ELSEWHERE: State = (Some(OTHER), None);
 const ETH0: State = (Some(ME), Some("eth0"));
 const ETH1: State = (Some(ME), Some("eth1"));

@@ -13,14 +13,14 @@ type Row = (&'static str, &'static [Step], bool, Release, State);
 fn rows() -> [Row; 9] {
     [
         ("held, in kernel", &[Hold(A)], IN_KERNEL, run(Some("eth0")), ETH0),
-        ("held, missing", &[Hold(A)], MISSING, Release::Redundant, NOBODY),
-        ("unknown, in kernel", &[], IN_KERNEL, run(None), NOBODY),
-        ("unknown, missing", &[], MISSING, Release::Redundant, NOBODY),
+        ("held, missing", &[Hold(A)], MISSING, Release::Redundant, UNASSIGNED),
+        ("unknown, in kernel", &[], IN_KERNEL, run(None), UNASSIGNED),
+        ("unknown, missing", &[], MISSING, Release::Redundant, UNASSIGNED),
         ("elsewhere, in kernel", &[Elsewhere], IN_KERNEL, run(None), ELSEWHERE),
         ("being taken, in kernel", &[Taking(MISSING)], IN_KERNEL, Release::Busy, ETH0),
-        ("being taken, missing", &[Taking(MISSING)], MISSING, Release::Redundant, NOBODY),
+        ("being taken, missing", &[Taking(MISSING)], MISSING, Release::Redundant, UNASSIGNED),
         ("being released, in kernel", &[Hold(A), Releasing], IN_KERNEL, Release::Busy, ETH0),
-        ("being released, missing", &[Hold(A), Releasing], MISSING, Release::Redundant, NOBODY),
+        ("being released, missing", &[Hold(A), Releasing], MISSING, Release::Redundant, UNASSIGNED),
     ]
 }
 
@@ -59,10 +59,10 @@ fn all_are_dropped_one_after_another() {
 fn a_release_ends_as_the_kernel_says() {
     for (before, holder, still_there, end, after) in [
         (Hold(A), Some(Pnn(2)), false, Released::Done { deleted: false }, (Some(Pnn(2)), None)),
-        (Hold(A), None, false, Released::Done { deleted: false }, NOBODY),
-        (Hold(A), Some(ME), false, Released::Done { deleted: false }, NOBODY),
+        (Hold(A), None, false, Released::Done { deleted: false }, UNASSIGNED),
+        (Hold(A), Some(ME), false, Released::Done { deleted: false }, UNASSIGNED),
         (Hold(A), Some(Pnn(2)), true, Released::Stays, ETH0),
-        (Elsewhere, None, false, Released::Done { deleted: false }, NOBODY),
+        (Elsewhere, None, false, Released::Done { deleted: false }, UNASSIGNED),
         (Elsewhere, Some(Pnn(2)), true, Released::Stays, ELSEWHERE),
     ] {
         let mut bench = Bench::after(&[before]);

@@ -33,7 +33,7 @@ fn every_situation_has_its_answer() {
         ("elsewhere, not in kernel", &[Elsewhere], MISSING, take("eth0"), ETH0),
         ("fewest addresses", &[Hold(B)], MISSING, take("eth1"), ETH1),
         ("first interface down", &[Down("eth0")], MISSING, take("eth1"), ETH1),
-        ("all down", &[Down("eth0"), Down("eth1")], MISSING, NO_LINK, NOBODY),
+        ("all down", &[Down("eth0"), Down("eth1")], MISSING, NO_LINK, UNASSIGNED),
         ("held, all down", &[Hold(A), Down("eth0"), Down("eth1")], IN_KERNEL, NO_LINK, ETH0),
         ("held, eth1 has one address less", &[Hold(A), Hold(B), Hold(D)], IN_KERNEL, Takeover::Held, ETH0),
         ("held, missing, its interface down", &[Hold(A), Down("eth0")], MISSING, take("eth1"), ETH1),
@@ -68,7 +68,7 @@ fn what_is_for_another_node_or_unknown_is_not_taken() {
     assert_eq!(told(&mut bench.table, OTHER, A), Takeover::Refused(Refused::OtherNode));
     assert_eq!(told(&mut bench.table, OTHER, "10.0.0.9"), Takeover::Refused(Refused::OtherNode));
     assert_eq!(told(&mut bench.table, ME, "10.0.0.9"), Takeover::NotOurs);
-    assert_eq!(bench.state(A), NOBODY);
+    assert_eq!(bench.state(A), UNASSIGNED);
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn an_update_ends_in_one_of_these_ways() {
         (here, given, true, Updated::Forgotten, ELSEWHERE),
         (here, given, false, Updated::Forgotten, ELSEWHERE),
         (unknown, nothing, true, moved(), ETH1),
-        (unknown, nothing, false, Updated::Unassigned, NOBODY),
+        (unknown, nothing, false, Updated::Unassigned, UNASSIGNED),
         (unknown, given, false, Updated::Forgotten, ELSEWHERE),
     ] {
         let mut bench = Bench::new();
