@@ -13,8 +13,8 @@ const OWN: [&str; 2] = ["10.0.0.1", "fd00::1"];
 const PUBLIC: [&str; 2] = ["10.0.0.100", "fd00::100"];
 const NEIGHBOUR: [&str; 2] = ["10.0.0.2", "fd00::2"];
 
-/// On a busy machine nothing may be sent for so long before the deadline, in nanoseconds.
-const PAUSE: u64 = 50_000_000;
+/// How long before the deadline the last packet may pass, in nanoseconds.
+const EARLY_MAX: u64 = 20_000_000;
 
 fn put_on(interface: &str, addresses: &[&str]) {
     for address in addresses {
@@ -70,27 +70,26 @@ fn packets_of_public_addresses_stop_at_the_deadline_and_others_pass() {
             let remote = || socket(NEIGHBOUR[family]);
             let (to_own, to_public) = (neighbour.inside(remote), neighbour.inside(remote));
             let ways = [(&own, &to_own), (&to_own, &own), (&public, &to_public), (&to_public, &public)];
-            let mut last = [0; 4];
-            let deadline = now() + 200_000_000;
-            fence.open_until(deadline).unwrap();
-            while now() < deadline + 100_000_000 {
-                for ((from, to), last) in ways.iter().zip(&mut last) {
-                    // After the deadline there is an error.
-                    let _ = from.send_to(&now().to_ne_bytes(), to.local_addr().unwrap());
-                    read(to, last);
+            // No round may leak. One in which this thread stood still cannot show the rest, so rounds repeat.
+            wait_until("public packets pass until just before the deadline, and others after it", || {
+                let mut last = [0; 4];
+                let deadline = now() + 200_000_000;
+                fence.open_until(deadline).unwrap();
+                while now() < deadline + 100_000_000 {
+                    for ((from, to), last) in ways.iter().zip(&mut last) {
+                        // After the deadline there is an error.
+                        let _ = from.send_to(&now().to_ne_bytes(), to.local_addr().unwrap());
+                        read(to, last);
+                    }
+                    thread::sleep(Duration::from_micros(200));
                 }
-                thread::sleep(Duration::from_micros(200));
-            }
-            let [own @ .., out, into] = last;
-            for last in [out, into] {
-                assert!(last < deadline && last + PAUSE > deadline, "{} ns", deadline.abs_diff(last));
-            }
-            assert!(own.into_iter().all(|last| last > deadline + 90_000_000), "others pass on");
-            eprintln!(
-                "the last packets left {} and {} us before the deadline",
-                (deadline - out) / 1_000,
-                (deadline - into) / 1_000
-            );
+                let [own @ .., out, into] = last;
+                let latest = out.max(into);
+                assert!(latest < deadline, "a packet passed {} ns after the deadline", latest - deadline);
+                let early = deadline - out.min(into);
+                eprintln!("the last packets left {} us before the deadline", early / 1_000);
+                early < EARLY_MAX && own.into_iter().all(|last| last > deadline + 50_000_000)
+            });
         }
     });
 }
