@@ -153,21 +153,29 @@ impl Clock {
 mod tests {
     use super::*;
 
+    /// A result, and the boot times between which it was made: the thread may stand still anywhere.
+    fn between<T>(make: impl FnOnce() -> T) -> (u64, T, u64) {
+        (read(ClockId::CLOCK_BOOTTIME), make(), read(ClockId::CLOCK_BOOTTIME))
+    }
+
     #[test]
     fn the_steady_clock_runs_beside_boot_time() {
-        let (steady, boot) = (Clock::start_steady(), Clock::start());
+        let (first, clock, started) = between(Clock::start_steady);
         std::thread::sleep(std::time::Duration::from_millis(50));
-        let (steady, boot) = (steady.now().0, boot.now().0);
-        assert!(steady >= 40_000 && steady.abs_diff(boot) < 10_000, "{steady} and {boot} us");
+        let (woke, Instant(steady), last) = between(|| clock.now());
+        let boot = (woke - started) / 10 * 9..=(last - first) / 10 * 11;
+        assert!(boot.contains(&steady), "{steady} us for {boot:?}");
     }
 
     #[test]
     fn the_kernel_is_told_what_is_left_by_the_steady_clock() {
-        let clock = Clock::start_steady();
-        let (end, before) = (clock.now() + Duration::from_secs(1), read(ClockId::CLOCK_BOOTTIME));
+        let (clock, hour) = (Clock::start_steady(), Duration::from_secs(3_600));
+        let (first, end, decided) = between(|| clock.now() + hour);
         std::thread::sleep(std::time::Duration::from_millis(100));
-        let deadline = clock.kernel_deadline(end) / 1_000;
-        assert!(deadline.abs_diff(before + 1_000_000) < 50_000, "{deadline} for {before} us");
+        let (asked, deadline, last) = between(|| clock.kernel_deadline(end) / 1_000 - hour.as_micros());
+        let bent = (last - first) / 10;
+        let expected = first - (last - asked) - bent..=decided + bent;
+        assert!(expected.contains(&deadline), "{deadline} us for {expected:?}");
         assert_eq!(clock.kernel_deadline(Instant::NEVER), u64::MAX);
         assert!(clock.kernel_deadline(Instant::START) <= read(ClockId::CLOCK_BOOTTIME) * 1_000 + 1_000);
     }
@@ -177,6 +185,9 @@ mod tests {
         let clock = Clock::start_steady();
         let sleep = clock.sleep_until(clock.now() + Duration::from_secs(10)).unwrap();
         assert!(sleep <= Duration::from_secs(9), "{sleep:?}");
-        assert_eq!(clock.sleep_until(clock.now()), None);
+        let past = clock.now();
+        // The steady clock may step back by some microseconds.
+        std::thread::sleep(std::time::Duration::from_millis(1));
+        assert_eq!(clock.sleep_until(past), None);
     }
 }

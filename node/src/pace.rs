@@ -31,7 +31,7 @@ mod tests {
     fn a_long_look_is_not_repeated_at_once() {
         let (mut pace, mut looks) = (Pace::default(), 0);
         let began = Instant::now();
-        while began.elapsed() < Duration::from_millis(50) {
+        while looks == 0 || began.elapsed() < Duration::from_millis(50) {
             pace.look(|| {
                 looks += 1;
                 std::thread::sleep(Duration::from_millis(1));

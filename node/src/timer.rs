@@ -92,20 +92,21 @@ mod tests {
         let clock = Clock::start_steady();
         let mut timer = Timer::new(clock);
         let in_millis = |millis| Some(clock.now() + Duration::from_millis(millis));
+        // The steady clock may step back by this.
+        let has_come = |due| Some(clock.now() + Duration::from_micros(50)) >= due;
         for _ in 0..3 {
             let (soon, late) = (in_millis(20), in_millis(3_600_000));
             // Given up while another event comes first.
             for due in [late, soon, late] {
                 tokio::select! {
                     biased;
-                    () = timer.until(due) => panic!("it is early"),
+                    () = timer.until(due) => assert!(has_come(due), "it is early"),
                     () = tokio::task::yield_now() => {}
                 }
             }
             // The alarm rings for a time that is wanted no more.
             timer.until(soon).await;
-            // The steady clock may step back by this.
-            assert!(Some(clock.now() + Duration::from_micros(50)) >= soon);
+            assert!(has_come(soon));
         }
     }
 }

@@ -270,10 +270,18 @@ mod tests {
     /// Hangs, lies about its end, shouts, leaves a child behind, or is no command at all.
     #[tokio::test]
     async fn a_command_that_misbehaves_has_failed_and_leaves_nothing() {
-        let limit = Duration::from_millis(300);
+        // On a busy machine 300 ms may be over before a shell has begun.
+        let hang = async |command: &str| {
+            for limit in [300, 3_000, 30_000] {
+                let (outcome, output) = run_command(command, &[], Duration::from_millis(limit)).await;
+                if !output.is_empty() {
+                    return (outcome, output);
+                }
+            }
+            panic!("{command}: says nothing");
+        };
         for (command, wanted) in [
-            ("sleep 60", "not done when its time was over"),
-            ("sleep 1; exit 0", "not done when its time was over"),
+            ("echo begun; sleep 600; exit 0", "not done when its time was over: begun"),
             ("yes loud", "not done when its time was over: "),
             ("echo \"can't\u{7}\" >&2; exit 7", "exited with status 7: can't\\u{7}"),
             ("/no/such/program", "exited with status 127: "),
@@ -281,16 +289,22 @@ mod tests {
             ("seq 999; printf 'no\\tdisk\\n\\n '; exit 1", "exited with status 1: no disk"),
             ("printf ' 10 %%\\r 20 %%\\r'; exit 1", "exited with status 1: 20 %"),
         ] {
-            let (outcome, output) = run_command(command, &[], limit).await;
+            let (outcome, output) = match wanted.starts_with("not done") {
+                true => hang(command).await,
+                false => run_command(command, &[], Duration::from_secs(60)).await,
+            };
             assert!(output.len() < 70_000, "{command}: {}", output.len());
             let told = failure(outcome, &output).unwrap();
             assert!(told.starts_with(wanted), "{command}: {told}");
             assert!(told.len() < 1_000, "{told}");
         }
+        let (outcome, output) = run_command("sleep 600", &[], Duration::from_millis(300)).await;
+        assert_eq!(failure(outcome, &output).unwrap(), "not done when its time was over");
         let mark = format!("6{}", std::process::id());
         // One in its group, one in a session of its own, and one that has lost its parent besides.
-        let command = format!("sleep {mark} & (setsid sleep {mark} &); setsid sleep {mark}");
-        let (outcome, _) = run_command(&command, &[], limit).await;
+        let command =
+            format!("sleep {mark} & (setsid sleep {mark} &); setsid sleep {mark} & echo begun; wait");
+        let (outcome, _) = hang(&command).await;
         assert_eq!(outcome, Outcome::TimedOut);
         let runs = || {
             let found = std::process::Command::new("pgrep").args(["-f", &format!("^sleep {mark}")]).output();

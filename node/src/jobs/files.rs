@@ -306,8 +306,11 @@ mod tests {
 
     #[test]
     fn a_command_that_prints_a_file_has_bounds() {
-        let run =
-            |command: &str| printed(command, Duration::from_millis(500)).map_err(|error| error.to_string());
+        let run = |command: &str| {
+            // Only what is to run out of time has little of it: the machine may be busy.
+            let limit = Duration::from_millis(if command.contains("sleep") { 500 } else { 60_000 });
+            printed(command, limit).map_err(|error| error.to_string())
+        };
         assert_eq!(run("/bin/echo 10.0.0.1  -"), Ok(b"10.0.0.1 -\n".to_vec()));
         for (command, wanted) in [
             ("/bin/false", "exit status: 1"),

@@ -77,9 +77,12 @@ fn texts_of_a_run_are_no_markup() {
     assert!(!page.contains("{{") && !page.contains("http"), "nothing is missing, nothing is fetched");
 }
 
-/// Runs first in the page: what goes wrong later is seen.
-const BEFORE: &str =
-    "<script>const wrong = []; addEventListener('error', event => wrong.push(event.message));</script>";
+/// Runs first in the page: what goes wrong later is seen, and frames come by the browser's virtual time, as timers do.
+const BEFORE: &str = "<script>
+  const wrong = [];
+  addEventListener('error', event => wrong.push(event.message));
+  requestAnimationFrame = draw => setTimeout(draw, 16);
+</script>";
 
 /// Looks at the page as a reader would, and leaves what it saw in the document.
 const AFTER: &str = "<script>(async () => {
@@ -114,7 +117,8 @@ fn a_browser_draws_the_page_without_an_error() {
     let page = page(&story()).replace("<head>", &format!("<head>{BEFORE}"));
     fs::write(&file, page.replace("</body>", &format!("{AFTER}</body>"))).expect("a file can be written");
     let document = document(&file, &folder);
-    fs::remove_dir_all(&folder).expect("the browser has ended");
+    // The browser's helper processes may still write there.
+    let _ = fs::remove_dir_all(&folder);
 
     let seen = document.split_once("data-seen=\"").and_then(|(_, rest)| rest.split_once('"'));
     let seen = seen.unwrap_or_else(|| panic!("the page never came so far:\n{document}")).0;
