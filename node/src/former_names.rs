@@ -42,6 +42,52 @@ pub(crate) mod tls {
     #[deprecated(note = "now `CredentialsError`")]
     pub type Unfit = crate::gossip::tls::CredentialsError;
 }
+/// The guard was once told interface and prefix too.
+#[cfg(feature = "tokio")]
+pub(crate) mod guard {
+    use std::collections::BTreeSet;
+
+    use standin_core::host::Placed;
+
+    #[doc(hidden)]
+    impl crate::guard::Guard {
+        #[deprecated(note = "now `hold_addresses`")]
+        pub fn hold(&mut self, all: &[Placed]) -> std::io::Result<()> {
+            self.hold_addresses(&all.iter().map(|placed| placed.address).collect::<Vec<_>>())?;
+            self.placed = all.iter().cloned().collect();
+            Ok(())
+        }
+
+        #[deprecated(note = "now `addresses`")]
+        #[must_use]
+        pub const fn known(&self) -> &BTreeSet<Placed> {
+            &self.placed
+        }
+    }
+
+    #[deprecated(note = "now `encode_changes`")]
+    #[must_use]
+    pub fn encode(sign: char, all: &[Placed]) -> String {
+        all.iter().map(|one| format!("{sign}{} {}/{}\n", one.interface, one.address, one.prefix)).collect()
+    }
+
+    #[deprecated(note = "now `apply_changes`")]
+    pub fn apply(held: &mut BTreeSet<Placed>, changes: &str) {
+        let decode = |line: &str| {
+            let (interface, rest) = line.get(1..)?.split_once(' ')?;
+            let (address, prefix) = rest.split_once('/')?;
+            Some(Placed {
+                interface: interface.into(),
+                address: address.parse().ok()?,
+                prefix: prefix.parse().ok()?,
+            })
+        };
+        for line in changes.lines() {
+            let Some(placed) = decode(line) else { continue };
+            let _ = if line.starts_with('+') { held.insert(placed) } else { held.remove(&placed) };
+        }
+    }
+}
 #[cfg(feature = "tokio")]
 pub(crate) mod jobs {
     #[doc(hidden)]

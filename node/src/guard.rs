@@ -33,8 +33,11 @@ use nix::sys::socket::{
 };
 use nix::sys::time::TimeVal;
 use nix::unistd::{chdir, setsid};
+use standin_core::host::Placed;
 
 use crate::clock::{a_tenth_early, steady_now};
+#[doc(hidden)]
+pub use crate::former_names::guard::*;
 use crate::net::{Kernel, drop_everywhere, routes};
 use crate::realtime;
 
@@ -67,6 +70,8 @@ pub struct Guard {
     socket: OwnedFd,
     child: Child,
     known: BTreeSet<IpAddr>,
+    /// For the former `hold` and `known` alone.
+    pub(crate) placed: BTreeSet<Placed>,
 }
 
 impl Guard {
@@ -96,7 +101,7 @@ impl Guard {
             .stdin(Stdio::from(theirs))
             .stdout(Stdio::null())
             .spawn()?;
-        let mut guard = Self { socket, child, known: BTreeSet::new() };
+        let mut guard = Self { socket, child, known: BTreeSet::new(), placed: BTreeSet::new() };
         let mut answer = [0; READY.len()];
         let said = recv(guard.socket.as_raw_fd(), &mut answer, MsgFlags::empty());
         if said.is_err() || answer != READY {
@@ -113,17 +118,17 @@ impl Guard {
     /// # Errors
     /// If the guard is gone or takes nothing for two seconds. Then there is no guard any more: one
     /// that woke up later and found itself forgotten would release what a living daemon holds.
-    pub fn hold(&mut self, all: &[IpAddr]) -> io::Result<()> {
+    pub fn hold_addresses(&mut self, all: &[IpAddr]) -> io::Result<()> {
         let wanted: BTreeSet<IpAddr> = all.iter().copied().collect();
         // What comes goes first: a daemon that dies in between rather releases too much.
         let new: Vec<IpAddr> = wanted.difference(&self.known).copied().collect();
         let old: Vec<IpAddr> = self.known.difference(&wanted).copied().collect();
         for some in new.chunks(ENTRIES_MAX) {
-            self.say(encode('+', some).as_bytes(), MsgFlags::empty())?;
+            self.say(encode_changes('+', some).as_bytes(), MsgFlags::empty())?;
             self.known.extend(some);
         }
         for some in old.chunks(ENTRIES_MAX) {
-            self.say(encode('-', some).as_bytes(), MsgFlags::empty())?;
+            self.say(encode_changes('-', some).as_bytes(), MsgFlags::empty())?;
             self.known.retain(|address| !some.contains(address));
         }
         Ok(())
@@ -133,7 +138,7 @@ impl Guard {
     /// later one before, whether the daemon lives or not.
     ///
     /// # Errors
-    /// As [`hold`](Self::hold), but at once: a daemon that waited would lose its lease.
+    /// As [`hold_addresses`](Self::hold_addresses), but at once: a daemon that waited would lose its lease.
     pub fn hold_until(&mut self, end: u64) -> io::Result<()> {
         self.say(format!("={end}\n").as_bytes(), MsgFlags::MSG_DONTWAIT)
     }
@@ -159,7 +164,7 @@ impl Guard {
 
     /// What it was told of.
     #[must_use]
-    pub const fn known(&self) -> &BTreeSet<IpAddr> {
+    pub const fn addresses(&self) -> &BTreeSet<IpAddr> {
         &self.known
     }
 
@@ -271,7 +276,7 @@ fn guard(socket: BorrowedFd<'_>) -> io::Result<()> {
         match &message[..length] {
             FAREWELL => return Ok(()),
             [b'=', end @ ..] => lease = String::from_utf8_lossy(end).trim().parse().ok(),
-            changes => apply(&mut held, &String::from_utf8_lossy(changes)),
+            changes => apply_changes(&mut held, &String::from_utf8_lossy(changes)),
         }
     }
     release(&mut kernel, &held);
@@ -310,12 +315,12 @@ fn release(kernel: &mut Kernel, held: &BTreeSet<IpAddr>) {
 
 /// What a guard is told: one change a line, `+10.0.0.1` or `-10.0.0.1`.
 #[must_use]
-pub fn encode(sign: char, all: &[IpAddr]) -> String {
+pub fn encode_changes(sign: char, all: &[IpAddr]) -> String {
     all.iter().map(|address| format!("{sign}{address}\n")).collect()
 }
 
 /// What a guard holds once it has been told this. Lines that say nothing of the kind are passed over.
-pub fn apply(held: &mut BTreeSet<IpAddr>, changes: &str) {
+pub fn apply_changes(held: &mut BTreeSet<IpAddr>, changes: &str) {
     for line in changes.lines() {
         let Some(address) = line.get(1..).and_then(|text| text.parse().ok()) else { continue };
         if line.starts_with('+') {
@@ -334,15 +339,15 @@ mod tests {
     fn the_guard_reads_the_address_list_it_is_sent() {
         let (four, six) = ("10.0.0.1".parse().unwrap(), "fd00:88::105".parse().unwrap());
         let mut held = BTreeSet::new();
-        apply(&mut held, &encode('+', &[four, six]));
+        apply_changes(&mut held, &encode_changes('+', &[four, six]));
         assert_eq!(held, BTreeSet::from([four, six]));
-        apply(&mut held, &encode('-', &[four]));
+        apply_changes(&mut held, &encode_changes('-', &[four]));
         assert_eq!(held, BTreeSet::from([six]));
     }
 
     #[test]
     fn most_addresses_fit_into_a_message() {
         let long = "fd00:1111:2222:3333:4444:5555:6666:7777".parse().unwrap();
-        assert!(encode('+', &[long; ENTRIES_MAX]).len() <= MESSAGE_BYTES);
+        assert!(encode_changes('+', &[long; ENTRIES_MAX]).len() <= MESSAGE_BYTES);
     }
 }

@@ -2,6 +2,7 @@
 
 use super::notice::{ClusterState, NoVote};
 use super::types::Epoch;
+use crate::time::Duration;
 
 /// What a voter looks at.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,15 +19,16 @@ pub struct Ballot {
     pub master_failed: bool,
     /// This is a manual failover: the master need not have failed.
     pub forced: bool,
+    /// How long ago the voter last voted for a replica of that master, if it is to pause between such votes.
+    pub since_last: Option<Duration>,
+    /// The node timeout: that pause is twice as long.
+    pub node_timeout: Duration,
     /// Every slot asked for is free, or its owner's epoch is not later than the claim's.
     pub slots_fresh: bool,
 }
 
 /// Whether a voter gives its vote, by the rules in Redis' order. The caller has made sure that
 /// it is a master with a slot.
-///
-/// One vote an epoch is what safety takes. Redis up to 8 also waits for two node timeouts between votes for
-/// replicas of the same master, which only delays an election that has to be held again; Valkey does not.
 ///
 /// # Errors
 /// The first rule that says no.
@@ -42,6 +44,9 @@ pub fn vote(ballot: &Ballot) -> Result<(), NoVote> {
     }
     if !ballot.master_failed && !ballot.forced {
         return Err(NoVote::MasterWell);
+    }
+    if ballot.since_last.is_some_and(|since| since < ballot.node_timeout.times(2)) {
+        return Err(NoVote::TooSoon);
     }
     if !ballot.slots_fresh {
         return Err(NoVote::StaleSlots);
@@ -85,6 +90,8 @@ mod tests {
         is_replica: true,
         master_failed: true,
         forced: false,
+        since_last: None,
+        node_timeout: Duration::from_secs(2),
         slots_fresh: true,
     };
 

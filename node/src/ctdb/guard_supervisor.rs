@@ -37,7 +37,7 @@ impl GuardSupervisor {
     pub(super) fn hold(&self, public: Vec<IpAddr>) {
         let mut current = self.current.borrow_mut();
         current.public.clone_from(&public);
-        current.tell(|guard| guard.hold(&public));
+        current.tell(|guard| guard.hold_addresses(&public));
     }
 
     /// Has the guard take them off at this time of the steady clock, unless it hears of a later one.
@@ -52,7 +52,7 @@ impl GuardSupervisor {
         self.restarts.abort();
         let Some(guard) = self.current.borrow_mut().guard.take() else { return };
         // If the kernel gives no list, the guard looks for itself.
-        if local_addresses().map_or(true, |local| !local.is_disjoint(guard.known())) {
+        if local_addresses().map_or(true, |local| !local.is_disjoint(guard.addresses())) {
             tracing::warn!("public addresses are still on interfaces; guard process removes them");
             guard.dispatch();
         } else if let Err(error) = guard.farewell() {
@@ -86,7 +86,7 @@ impl Current {
         }
         self.restarted = Some(Instant::now());
         let informed = |mut guard: Guard| {
-            guard.hold(&self.public)?;
+            guard.hold_addresses(&self.public)?;
             self.until.map_or(Ok(()), |until| guard.hold_until(until)).map(|()| guard)
         };
         match Guard::spawn().and_then(informed) {

@@ -62,8 +62,8 @@ fn helper_process_of_the_guard_tests() {
     // More than is held at first, so that some of it is taken back.
     let mut more = holds.clone();
     more.push(address("10.0.0.99/24"));
-    guard.hold(&more).unwrap();
-    guard.hold(&holds).unwrap();
+    guard.hold_addresses(&more).unwrap();
+    guard.hold_addresses(&holds).unwrap();
     println!("\nguard {}", guard.id());
     if env::var_os(LEAVES).is_some() {
         guard.farewell().unwrap();
@@ -174,10 +174,10 @@ fn signals_to_the_daemon_do_not_end_its_guard() {
 fn a_guard_that_is_gone_is_noticed() {
     in_namespace(|| {
         let mut guard = Guard::spawn_from(Path::new(PROGRAM)).unwrap();
-        guard.hold(&[address("10.0.0.1/24")]).unwrap();
+        guard.hold_addresses(&[address("10.0.0.1/24")]).unwrap();
         kill(Pid::from_raw(guard.id().cast_signed()), Signal::SIGKILL).unwrap();
         let gone = [address("10.0.0.2/24")];
-        wait_until("an error", || guard.hold(&gone).is_err() || guard.hold(&[]).is_err());
+        wait_until("an error", || guard.hold_addresses(&gone).is_err() || guard.hold_addresses(&[]).is_err());
         assert!(guard.farewell().is_err());
     });
 }
@@ -197,7 +197,7 @@ fn an_unresponsive_guard_is_killed() {
     let id = guard.id();
     kill(Pid::from_raw(id.cast_signed()), Signal::SIGSTOP).unwrap();
     let some = [address("10.0.0.1/24")];
-    wait_until("an error", || guard.hold(&some).is_err() || guard.hold(&[]).is_err());
+    wait_until("an error", || guard.hold_addresses(&some).is_err() || guard.hold_addresses(&[]).is_err());
     assert!(!Path::new(&format!("/proc/{id}")).exists(), "or it would release, once it wakes");
 }
 

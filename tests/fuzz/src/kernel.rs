@@ -61,11 +61,11 @@ fn datagrams(mut input: Unstructured<'_>) {
 /// What a guard was told to hold is what it would tell another.
 fn guarded(changes: &str) {
     let mut held = BTreeSet::new();
-    guard::apply(&mut held, changes);
+    guard::apply_changes(&mut held, changes);
     let all: Vec<_> = held.iter().copied().collect();
     let mut again = BTreeSet::new();
-    guard::apply(&mut again, &guard::encode('+', &all));
+    guard::apply_changes(&mut again, &guard::encode_changes('+', &all));
     assert_eq!(held, again);
-    guard::apply(&mut again, &guard::encode('-', &all));
+    guard::apply_changes(&mut again, &guard::encode_changes('-', &all));
     assert!(again.is_empty());
 }

@@ -132,6 +132,8 @@ pub struct Node {
     pub(in super::super) met: When,
     /// When it was found failed.
     pub failed: Option<Instant>,
+    /// When we last voted for one of its replicas.
+    pub voted: Option<Instant>,
     /// Since when this master has been without a working replica.
     pub orphaned: Option<Instant>,
     /// Owners of slots that cannot reach it, and when they last said so.
@@ -175,6 +177,7 @@ impl Node {
             since: now,
             met: When::NEVER,
             failed: None,
+            voted: None,
             orphaned: None,
             reports: Vec::new(),
             newer: Vec::new(),
