@@ -51,7 +51,7 @@ pub(crate) mod guard {
 
     #[doc(hidden)]
     impl crate::guard::Guard {
-        #[deprecated(note = "now `hold_addresses`")]
+        #[deprecated(note = "now `hold_addresses`; a guard takes an address off every interface")]
         pub fn hold(&mut self, all: &[Placed]) -> std::io::Result<()> {
             self.hold_addresses(&all.iter().map(|placed| placed.address).collect::<Vec<_>>())?;
             self.placed = all.iter().cloned().collect();

@@ -1,4 +1,4 @@
-//! Calls into the libraries as they were written against the first release. They are never changed.
+//! Calls into the libraries as they were written against `23d65c6`. They are never changed.
 
 use std::collections::BTreeSet;
 

@@ -298,7 +298,7 @@ mod tests {
             assert!(told.starts_with(wanted), "{command}: {told}");
             assert!(told.len() < 1_000, "{told}");
         }
-        let (outcome, output) = run_command("sleep 600", &[], Duration::from_millis(300)).await;
+        let (outcome, output) = run_command("sleep 10; exit 0", &[], Duration::from_millis(300)).await;
         assert_eq!(failure(outcome, &output).unwrap(), "not done when its time was over");
         let mark = format!("6{}", std::process::id());
         // One in its group, one in a session of its own, and one that has lost its parent besides.
