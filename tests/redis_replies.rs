@@ -140,8 +140,8 @@ impl Theirs {
 
     /// Asks for its id: after a hard reset it has another.
     fn learn_id(&mut self) {
-        self.id = String::from("nobody's");
-        self.id = self.ask("CLUSTER MYID").split("\r\n").nth(1).unwrap_or("nobody's").to_owned();
+        self.id = String::from("unknown-id");
+        self.id = self.ask("CLUSTER MYID").split("\r\n").nth(1).unwrap_or("unknown-id").to_owned();
     }
 
     /// Everything that comes until nothing comes for a while.

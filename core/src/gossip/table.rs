@@ -29,7 +29,7 @@ pub struct Ix(u16);
 impl Ix {
     /// This node.
     pub const ME: Self = Self(0);
-    const NOBODY: u16 = u16::MAX;
+    const NONE: u16 = u16::MAX;
 
     /// The place with this number.
     pub(super) const fn at_number(number: usize) -> Self {
@@ -92,7 +92,7 @@ impl Table {
             news: VecDeque::new(),
             names,
             named: Vec::new(),
-            owners: alloc::vec![Ix::NOBODY; usize::from(SLOTS)],
+            owners: alloc::vec![Ix::NONE; usize::from(SLOTS)],
             unclaimed: SlotSet::new(),
             assigned: 0,
         };
@@ -219,7 +219,7 @@ impl Table {
 
     #[inline]
     fn who(&self, number: NameNumber) -> Option<Ix> {
-        self.named.get(number.at()).copied().filter(|&at| at != Ix::NOBODY).map(Ix)
+        self.named.get(number.at()).copied().filter(|&at| at != Ix::NONE).map(Ix)
     }
 
     /// How many places there ever were: every [`Ix::number`] is below it.
@@ -332,7 +332,7 @@ impl Table {
         let node = &self.nodes[at.number()];
         let Some(number) = self.names.enter(&node.id, &node.address) else { return self.enlist_anew() };
         if self.named.len() <= number.at() {
-            self.named.resize(number.at() + 1, Ix::NOBODY);
+            self.named.resize(number.at() + 1, Ix::NONE);
         }
         self.named[number.at()] = at.0;
         let glance = &mut self.glances[at.number()];
@@ -355,10 +355,10 @@ impl Table {
         assert!(at != Ix::ME, "a node cannot leave its own table");
         self.unbind_all(at);
         let left = &mut self.nodes[at.number()];
-        let nobody = Node::new(left.id, NodeFlags::empty(), Address::default(), left.since);
-        let node = core::mem::replace(left, nobody);
+        let empty = Node::new(left.id, NodeFlags::empty(), Address::default(), left.since);
+        let node = core::mem::replace(left, empty);
         let glance = core::mem::replace(&mut self.glances[at.number()], PacketFields::EMPTY);
-        self.named[glance.name.at()] = Ix::NOBODY;
+        self.named[glance.name.at()] = Ix::NONE;
         self.places.retain(|&place| place != at);
         self.news.retain(|&place| place != at);
         self.unwell.remove(at.number());
@@ -376,7 +376,7 @@ impl Table {
     /// A node's made-up name gives way to its own.
     pub(super) fn rename(&mut self, at: Ix, id: NodeId) {
         let former = self.glance(at).name;
-        self.named[former.at()] = Ix::NOBODY;
+        self.named[former.at()] = Ix::NONE;
         self.nodes[at.number()].id = id;
         self.enlist(at);
     }
@@ -386,7 +386,7 @@ impl Table {
     #[inline]
     pub fn owner(&self, slot: u16) -> Option<Ix> {
         let owner = *self.owners.get(usize::from(slot))?;
-        (owner != Ix::NOBODY).then_some(Ix(owner))
+        (owner != Ix::NONE).then_some(Ix(owner))
     }
 
     /// How many slots have an owner.
@@ -408,7 +408,7 @@ impl Table {
     pub(super) fn unbind(&mut self, slot: u16) {
         if let Some(owner) = self.owner(slot) {
             self.nodes[owner.number()].slots.remove(slot);
-            self.owners[usize::from(slot)] = Ix::NOBODY;
+            self.owners[usize::from(slot)] = Ix::NONE;
             self.assigned -= 1;
         }
         self.unclaimed.remove(slot);
@@ -465,9 +465,9 @@ impl Table {
         assert_eq!(held, self.assigned, "slots are counted wrongly");
         assert!(
             self.news.iter().all(|at| self.glances[at.number()].marks.contains(Marks::HERE)),
-            "news of nobody"
+            "news of a node that has left"
         );
-        let named = self.named.iter().filter(|&&at| at != Ix::NOBODY);
+        let named = self.named.iter().filter(|&&at| at != Ix::NONE);
         assert_eq!(named.count(), self.len(), "a name without a node");
     }
 }

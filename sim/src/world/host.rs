@@ -136,8 +136,8 @@ impl<M: Machine> Host<M> {
     /// Whether its daemon takes an input at once: it runs at full speed and none waits.
     #[inline]
     pub(super) fn takes_at_once(&self) -> bool {
-        let free = |process: &Process<M>| process.pace == Pace::Running && process.inbox.is_empty();
-        self.suspended.is_none() && self.process.as_ref().is_some_and(free)
+        let idle = |process: &Process<M>| process.pace == Pace::Running && process.inbox.is_empty();
+        self.suspended.is_none() && self.process.as_ref().is_some_and(idle)
     }
 
     /// Whether its daemon has taken all that has reached its kernel.

@@ -112,7 +112,7 @@ pub(crate) fn run(bytes: &[u8]) {
         kind => usize::from(kind) % (KINDS - 1),
     });
     let mut run = FuzzRun { cluster, clients, input, left: TIME_MAX };
-    while run.deed().is_some() {}
+    while run.next_action().is_some() {}
     run.cluster.run(5 * SECOND);
     run.cluster.check();
     (0..SEATS.len()).for_each(|at| run.listen(at));
@@ -126,7 +126,7 @@ struct FuzzRun<'a> {
 }
 
 impl FuzzRun<'_> {
-    fn deed(&mut self) -> Option<()> {
+    fn next_action(&mut self) -> Option<()> {
         match self.input.byte()? % 16 {
             0 => {
                 let us = u64::from(self.input.byte()?) * SECOND / 20;

@@ -74,7 +74,7 @@ pub(crate) fn run(bytes: &[u8]) {
     let mut input = Unstructured(bytes);
     let Some(kind) = input.byte() else { return };
     let mut run = FuzzRun::begin(kind & 1 != 0, input);
-    while run.deed().is_some() {}
+    while run.next_action().is_some() {}
     run.cluster.run(3 * SECOND);
     run.cluster.check();
     run.clients.into_iter().for_each(|client| run.listen(client));
@@ -119,7 +119,7 @@ impl<'a> FuzzRun<'a> {
         Self { cluster, clients, stranger: None, replicas: Vec::new(), input, left: TIME_MAX }
     }
 
-    fn deed(&mut self) -> Option<()> {
+    fn next_action(&mut self) -> Option<()> {
         match self.input.byte()? % 12 {
             0 => {
                 let us = u64::from(self.input.byte()?) * SECOND / 20;

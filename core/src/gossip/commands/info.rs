@@ -160,7 +160,7 @@ fn clients(machine: &Gossip, _: &Request<'_>, text: &mut String) {
     line!(text, "tracking_clients:{}", tracking.count());
 }
 
-/// All of it is what the process holds: there is no store to tell apart. Nothing where nobody counts,
+/// All of it is what the process holds: there is no store to tell apart. Nothing where no host counts,
 /// in a rehearsal.
 fn memory(machine: &Gossip, _: &Request<'_>, text: &mut String) {
     let Some(spent) = machine.spent else { return };

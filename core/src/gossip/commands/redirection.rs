@@ -18,7 +18,7 @@ use super::{Client, Request};
 /// The owner of a slot, as the node that is asked sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Owner {
-    Nobody,
+    Unassigned,
     Me,
     /// The master that we replicate.
     MyMaster,
@@ -75,7 +75,7 @@ fn route(
     let Some((&first, others)) = keys.split_first() else { return Route::Here };
     let number = key_slot(first);
     let slot = look(number);
-    if slot.owner == Owner::Nobody {
+    if slot.owner == Owner::Unassigned {
         return Route::Unbound;
     }
     if others.iter().any(|&key| key_slot(key) != number) {
@@ -246,7 +246,7 @@ impl Gossip {
     fn look(&self, slot: u16) -> Slot {
         let me = self.table.me();
         let owner = match self.table.owner(slot) {
-            None => Owner::Nobody,
+            None => Owner::Unassigned,
             Some(Ix::ME) => Owner::Me,
             Some(at) if me.replicates() == Some(at) => Owner::MyMaster,
             Some(_) => Owner::Other,
@@ -316,7 +316,7 @@ mod tests {
     const MASTERS: Slot = Slot { owner: Owner::MyMaster, ..MINE };
     const LEAVING: Slot = Slot { migrating: true, ..MINE };
     const COMING: Slot = Slot { importing: true, ..THEIRS };
-    const UNOWNED: Slot = Slot { owner: Owner::Nobody, ..MINE };
+    const UNOWNED: Slot = Slot { owner: Owner::Unassigned, ..MINE };
     const A: u16 = 15495;
 
     #[test]
@@ -334,7 +334,7 @@ mod tests {
             ("a tag", same, MINE, false, SERVED, Route::Here),
             ("two slots", cross, MINE, false, SERVED, Route::CrossSlot),
             ("two slots, even of another", cross, THEIRS, false, SERVED, Route::CrossSlot),
-            ("nobody's, met first", cross, UNOWNED, false, SERVED, Route::Unbound),
+            ("unowned, met first", cross, UNOWNED, false, SERVED, Route::Unbound),
             ("unowned, though down", one, UNOWNED, false, DOWN, Route::Unbound),
             ("two slots, though down", cross, MINE, true, DOWN, Route::CrossSlot),
             ("down", one, MINE, true, DOWN, Route::Down),

@@ -76,8 +76,8 @@ impl Gossip {
             out.notice(Notice::PfailCleared { id });
             self.todo |= Todo::STATE | Todo::SAVE;
         } else if node.flags.contains(NodeFlags::FAIL) {
-            let nobody_replaced_it = node.failed.is_none_or(|failed| now.since(failed) > patience);
-            if !node.is_owner() || nobody_replaced_it || early {
+            let not_replaced = node.failed.is_none_or(|failed| now.since(failed) > patience);
+            if !node.is_owner() || not_replaced || early {
                 node.flags.remove(NodeFlags::FAIL);
                 node.failed = None;
                 out.notice(Notice::FailCleared { id });

@@ -57,7 +57,7 @@ struct Able {
 struct Began {
     at: Moment,
     /// The node has met no other node since.
-    met_nobody: bool,
+    met_none: bool,
 }
 
 impl Elections {
@@ -85,13 +85,13 @@ impl Elections {
     /// the other did not hear.
     fn meet(&mut self, world: &World<Ctdb>, host: HostId, pnn: Pnn) {
         for one in [Some(host), host_of(world, &self.cluster, host, pnn)].into_iter().flatten() {
-            self.began.entry(one).and_modify(|began| began.met_nobody = false);
+            self.began.entry(one).and_modify(|began| began.met_none = false);
         }
     }
 
     /// A node has won an election and begins its first recovery.
     fn won(&mut self, world: &World<Ctdb>, winner: HostId) -> Result<(), Violation> {
-        let Some(Began { at: began, met_nobody }) = self.began.remove(&winner) else { return Ok(()) };
+        let Some(Began { at: began, met_none }) = self.began.remove(&winner) else { return Ok(()) };
         let Some(&Able { oldest: age, .. }) = self.able.get(&winner) else { return Ok(()) };
         // The word of the leader that left may come amid an election that began just then.
         if self.successor.is_some_and(|(successor, at)| successor == winner && began < at + THERE_BEFORE) {
@@ -105,7 +105,7 @@ impl Elections {
                 && counts_connected(&self.cluster, world, other, winner)
         };
         let mut running = world.members().filter(|host| *host != winner && world.host(*host).runs());
-        if !met_nobody || !running.all(meets) {
+        if !met_none || !running.all(meets) {
             return Ok(());
         }
         let others = self.able.iter().filter(|(other, _)| **other != winner);
@@ -153,7 +153,7 @@ impl Checker<Ctdb> for Elections {
                 self.able_now(world, *host, from.is_inactive());
             }
             News::Notice(host, Notice::ElectionStarted) => {
-                self.began.insert(*host, Began { at: world.now(), met_nobody: true });
+                self.began.insert(*host, Began { at: world.now(), met_none: true });
             }
             // A leader that leaves names the next leader, and ends what went on.
             News::Notice(host, Notice::LeaderChanged { to: Some(successor), .. })

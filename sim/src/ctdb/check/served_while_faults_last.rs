@@ -43,7 +43,7 @@ struct Standing {
     clock_jumps: u32,
     brisk: bool,
     flags: Option<NodeFlags>,
-    /// The node can vote, and its packets reach every connected host without delay.
+    /// The node can vote, and neither its host nor its port delays it.
     talks: bool,
     /// The node goes by CTDB's rules, or by another nodes file than the cluster's: then others may have to.
     is_odd: bool,
