@@ -346,3 +346,18 @@ impl Told {
         }
     }
 }
+
+#[cfg(test)]
+impl Cluster {
+    /// Nodes from 0 on, and whether each answers; node 0 serves the addresses.
+    pub(crate) fn of(answers: &[bool], addresses: &[IpAddr]) -> Self {
+        let node = |(number, &answers)| Node {
+            answers,
+            ..Node::new(Pnn(number), [10, 0, 0, 1].into(), NodeFlags::empty(), None)
+        };
+        let served = |&address| Address { address, node: Some(0), moved_by_hand: false };
+        let (nodes, addresses) =
+            ((0..).zip(answers).map(node).collect(), addresses.iter().map(served).collect());
+        Self { here: 0, majority: None, nodes, addresses, able: BTreeMap::new() }
+    }
+}

@@ -100,10 +100,28 @@ fn changes(before: &Cluster, now: &Cluster) -> Vec<Change> {
         changes.push(Change(object, format!("node {} is no longer in the cluster", gone.name())));
     }
     // Addresses are known from the nodes that answer: with a silent node, its addresses are only out of sight.
-    let all_answer = before.answering().all(|was| now.answering().any(|node| node.number == was.number));
-    for gone in before.addresses.iter().filter(|held| all_answer && now.address(held.address).is_none()) {
+    let fell_silent =
+        before.answering().any(|was| now.by_number(was.number).is_some_and(|node| !node.answers));
+    for gone in before.addresses.iter().filter(|held| !fell_silent && now.address(held.address).is_none()) {
         let object = json!({ "kind": "removed", "address": gone.address });
         changes.push(Change(object, format!("{} is no longer a public address", gone.address)));
     }
     changes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_is_told_as_removed_unless_a_node_fell_silent() {
+        let before = Cluster::of(&[true, true], &[[192, 0, 2, 10].into()]);
+        let told = |answers: &[bool]| -> Vec<Value> {
+            changes(&before, &Cluster::of(answers, &[])).into_iter().map(|change| change.0).collect()
+        };
+        let address = || json!({ "kind": "removed", "address": "192.0.2.10" });
+        assert_eq!(told(&[true, true]), [address()]);
+        assert!(told(&[true, false]).is_empty());
+        assert_eq!(told(&[true]), [json!({ "kind": "removed", "node": 1 }), address()]);
+    }
 }
