@@ -9,6 +9,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant, SystemTime};
 use std::{env, fs, io};
 
+use crate::failure::{Failure, no_cargo};
 use crate::{build, cargo, madsim, package, shell_status, simulator, tidy};
 
 /// Options of `ci`.
@@ -310,13 +311,7 @@ fn run_cargo(root: &Path, step: &Step, args: &[&str]) -> i32 {
 }
 
 fn status(cargo: &mut Command) -> i32 {
-    match cargo.status() {
-        Ok(status) => shell_status(status),
-        Err(why) => {
-            eprintln!("xtask: cargo did not start: {why}");
-            simulator::CANNOT_RUN
-        }
-    }
+    cargo.status().map_or_else(|why| Failure::cannot_run(no_cargo(why)).print(), shell_status)
 }
 
 fn has_tool(root: &Path, tool: &str) -> bool {

@@ -100,7 +100,7 @@ fn in_name(char: char) -> bool {
 
 /// The names in a file's table `notices!`, and their lines.
 fn kinds(text: &str) -> impl Iterator<Item = (usize, &str)> {
-    let table = (1..).zip(text.lines()).skip_while(|(_, row)| *row != "notices! {");
+    let table = (1..).zip(text.lines()).skip_while(|(_, row)| !row.starts_with("notices! {"));
     let rows = table.take_while(|(_, row)| *row != "}");
     // A row begins with its name; its text stands further in.
     rows.filter_map(|(line, row)| Some((line, row.strip_prefix("    \"")?.split('"').next()?)))
@@ -125,7 +125,7 @@ mod tests {
     use super::*;
     use crate::tidy::said;
 
-    const NOTICE: &str = r#"notices! {
+    const NOTICE: &str = r#"notices! { // why
     // "link-old"
     "link-up" Info Up [] =>
         "text";
