@@ -8,12 +8,17 @@ use standin_core::gossip::table::Node;
 use standin_core::gossip::types::Epoch;
 use standin_core::host::Placed;
 use standin_core::time::{Duration, Instant};
+use standin_node::ctdb::place::Place;
+use standin_node::ctdb::settings::{self, Settings};
 use standin_node::guard::{self, Guard};
 
 // These have to compile.
 const _: fn(&mut Guard, &[Placed]) -> std::io::Result<()> = Guard::hold;
 const _: fn(&Guard) -> &BTreeSet<Placed> = Guard::known;
 const _: fn(&Node) -> Option<Instant> = |node| node.voted;
+const _: fn(&Place, bool) -> Result<Settings, String> = settings::read;
+const _: fn(tokio::net::UnixListener, standin_node::jobs::scripts::Scripts) =
+    |listener, scripts| drop(standin_node::ctdb::eventd::serve(listener, scripts, "events".into()));
 
 #[test]
 fn what_is_encoded_for_a_guard_is_applied() {
