@@ -3,7 +3,6 @@
 use crate::sorted::SortedMap;
 use alloc::boxed::Box;
 use alloc::format;
-use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -11,7 +10,7 @@ use core::net::IpAddr;
 use super::{FILE_BYTES_MAX, Line, NodesConf};
 use crate::gossip::slots::{SLOTS, SlotSet};
 use crate::gossip::types::{Epoch, NodeFlags, NodeId};
-use crate::text::{Piece, Problem, Problems, lines, nearest};
+use crate::text::{Piece, Problem, Problems, decode, lines, nearest};
 
 const FIELDS: usize = 8;
 const EXPECTED_FIELDS: &str = "id, address, flags, master or `-`, ping sent, pong received, epoch, `connected` or `disconnected`, then slots";
@@ -25,7 +24,7 @@ pub(super) fn read(file: &[u8]) -> Result<NodesConf, Problems> {
         let what = format!("the file has {} bytes", file.len());
         return Err(start().problem(what, format!("at most {FILE_BYTES_MAX} bytes")).into());
     }
-    let text = String::from_utf8_lossy(file);
+    let text = decode(file);
     let mut problems = Problems::new();
     let mut conf = NodesConf::default();
     let mut seen = Seen::new();
