@@ -45,7 +45,7 @@ pub struct Membership {
     /// When the file was read, and whether it was told that another node's differs.
     read_at: Instant,
     told: bool,
-    /// Since when all others have another file.
+    /// Since when another file prevails.
     outvoted: Option<Instant>,
     /// When this node last looked what is to be done.
     looked: Instant,
@@ -298,9 +298,12 @@ impl Membership {
         if !leases.leads() || leases.lease_end().is_none() {
             return;
         }
-        if self.is_outvoted(now) {
+        if let Some(file) = self.outvoted_by(now) {
             // A node that has read the file leads on: this node may not even be in it.
-            return leases.make_way_for(now, |_| true, out);
+            let has_read = |member: &Member| {
+                self.list.get(*member).is_some_and(|entry| self.file_of(now, entry.address) == Some(file))
+            };
+            return leases.make_way_for(now, has_read, out);
         }
         let is_own = |next: &Next| next.by.is_none() && next.list.made.term == leases.term();
         if !self.next.as_ref().is_some_and(is_own) {
@@ -336,18 +339,21 @@ impl Membership {
         }
     }
 
-    /// Whether all other nodes of the list have said for a while that their files name the same nodes, and this one's others.
-    fn is_outvoted(&mut self, now: Instant) -> bool {
-        let others = self.heard.iter().filter(|(address, (at, _))| {
-            now.since(*at) < AWAY && **address != self.me && self.list.find(**address).is_some()
-        });
-        let mut says = others.map(|(_, (_, says))| *says);
-        let first = says.next().filter(|first| *first != 0 && *first != self.file.1);
-        if first.is_none() || !says.all(|other| Some(other) == first) || self.list.iter().count() < 3 {
-            self.outvoted = None;
-            return false;
-        }
-        now.since(*self.outvoted.get_or_insert(now)) >= PATIENCE
+    /// Another file that all other nodes have had for a while. If this node's file asks for no change, a majority is
+    /// enough: hosts that leave need not read the new one.
+    fn outvoted_by(&mut self, now: Instant) -> Option<u32> {
+        let others = self.list.iter().filter(|(_, entry)| entry.address != self.me);
+        let files: Vec<u32> = others.filter_map(|(_, entry)| self.file_of(now, entry.address)).collect();
+        let nodes = self.list.iter().count();
+        let is_at_rest = nodes == self.file.0.len() && self.list.keeps(&self.file.0);
+        let prevails = |file: &u32| {
+            let count = files.iter().filter(|other| *other == file).count();
+            count == files.len() || is_at_rest && count > nodes / 2
+        };
+        let differing = files.iter().copied().filter(|file| *file != 0 && *file != self.file.1);
+        let file = differing.filter(|_| nodes >= 3).find(prevails);
+        self.outvoted = file.and(self.outvoted.or(Some(now)));
+        file.filter(|_| self.outvoted.is_some_and(|since| now.since(since) >= PATIENCE))
     }
 
     /// Whether every node that is heard knows of lists: 0.2.0 does not.
