@@ -17,9 +17,9 @@ extern crate std;
 pub mod address_options;
 pub mod bytes;
 #[cfg(feature = "protocols")]
-pub mod ctdb;
+mod compat;
 #[cfg(feature = "protocols")]
-mod former_names;
+pub mod ctdb;
 #[cfg(feature = "protocols")]
 pub mod gossip;
 pub mod host;

@@ -20,7 +20,7 @@ use crate::streams::Handshake;
 use crate::streams::fd_limit::Caller;
 use crate::timer::Timer;
 
-pub use crate::former_names::driver::*;
+pub use crate::compat::driver::*;
 
 /// What a machine has its host do besides links and time: jobs, log lines, TLS.
 ///

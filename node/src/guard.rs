@@ -37,7 +37,7 @@ use standin_core::host::Placed;
 
 use crate::clock::{a_tenth_early, steady_now};
 #[doc(hidden)]
-pub use crate::former_names::guard::*;
+pub use crate::compat::guard::*;
 use crate::net::{Kernel, drop_everywhere, routes};
 use crate::realtime;
 

@@ -20,6 +20,7 @@ pub mod clock;
 pub mod cluster_file;
 #[cfg(feature = "tokio")]
 pub mod cluster_key;
+mod compat;
 #[cfg(feature = "tokio")]
 pub mod ctdb;
 #[cfg(feature = "tokio")]
@@ -28,7 +29,6 @@ pub mod daemon;
 mod datagrams;
 #[cfg(any(feature = "tokio", madsim))]
 pub mod driver;
-mod former_names;
 #[cfg(feature = "tokio")]
 pub mod gossip;
 #[cfg(feature = "tokio")]
@@ -82,4 +82,4 @@ pub mod words;
 pub const VERSION: &str = env!("STANDIN_VERSION");
 
 #[cfg(feature = "tokio")]
-pub use self::former_names::root::*;
+pub use self::compat::root::*;

@@ -22,7 +22,7 @@ use tokio::task::{AbortHandle, spawn_local};
 use crate::streams::fd_limit::{Caller, LogLimiter};
 use crate::streams::{Connected as _, Cut as _, Grip, Handshake, Here, Sockets as _, Stream, why};
 
-pub use crate::former_names::links::*;
+pub use crate::compat::links::*;
 
 /// Bytes that may wait to be written to one peer.
 pub const QUEUED_MAX: usize = 64 * 1024 * 1024;

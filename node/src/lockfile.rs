@@ -11,7 +11,7 @@ use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, Flock, FlockArg, fcntl};
 use nix::libc;
 
-pub use crate::former_names::lockfile::*;
+pub use crate::compat::lockfile::*;
 
 /// While its holder is dying a lock is not free yet.
 const DYING: Duration = Duration::from_millis(500);

@@ -24,7 +24,7 @@ use tracing_subscriber::{Layer, Registry};
 
 use crate::syslog::Syslog;
 
-pub use crate::former_names::log::*;
+pub use crate::compat::log::*;
 
 /// Where lines go.
 #[derive(Debug)]

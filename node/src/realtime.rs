@@ -19,7 +19,7 @@ use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction
 use nix::time::ClockId;
 use nix::unistd::{getppid, gettid};
 
-pub use crate::former_names::realtime::*;
+pub use crate::compat::realtime::*;
 
 /// The lowest real-time priority, which is above all that is not real-time.
 const PRIORITY: libc::c_int = 1;

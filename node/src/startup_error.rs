@@ -2,7 +2,7 @@
 
 use std::io;
 
-pub use crate::former_names::startup_error::*;
+pub use crate::compat::startup_error::*;
 
 /// A status and what to do.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -14,7 +14,7 @@ use standin_core::time::Duration;
 
 pub use self::addresses::{Addresses, Worst};
 use crate::check::Violation;
-pub use crate::former_names::campaign::*;
+pub use crate::compat::campaign::*;
 use crate::kit::{Kit, WrongSetting};
 use crate::outcome::{Outcome, Verdict};
 use crate::plan::{Generator, Overrides, Plan, expand};

@@ -4,7 +4,7 @@ pub(crate) mod backlog;
 
 use standin_core::machine::Machine;
 
-pub use crate::former_names::check::*;
+pub use crate::compat::check::*;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};

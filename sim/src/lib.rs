@@ -16,9 +16,9 @@ pub mod campaign;
 pub mod check;
 #[cfg(feature = "cli")]
 pub mod cli;
+mod compat;
 #[cfg(feature = "protocols")]
 pub mod ctdb;
-mod former_names;
 #[cfg(feature = "protocols")]
 pub mod gossip;
 pub mod history;

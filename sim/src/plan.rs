@@ -9,7 +9,7 @@ use standin_core::rng::Rng;
 use standin_core::time::Duration;
 
 use self::fault_families::general;
-pub use crate::former_names::plan::*;
+pub use crate::compat::plan::*;
 use crate::world::fault::Fault;
 use crate::world::time::Moment;
 

@@ -6,7 +6,7 @@ use standin_core::machine::{Level, Noticed};
 use standin_core::time::Duration;
 
 use crate::check::{BoundedWork, Checker, Violation};
-pub use crate::former_names::run::*;
+pub use crate::compat::run::*;
 use crate::kit::Kit;
 use crate::outcome::{AddressOutcome, Exit, Outcome, Verdict};
 use crate::plan::{Plan, Setup, StepAction};

@@ -44,7 +44,7 @@ use crate::streams::Handshake;
 use crate::streams::fd_limit::Caller;
 use crate::streams::noise::End;
 
-pub use crate::former_names::ctdb::*;
+pub use crate::compat::ctdb::*;
 
 /// The level of our log for one of ctdbd's: its NOTICE is information here.
 #[must_use]

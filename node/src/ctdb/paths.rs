@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-pub use crate::former_names::paths::*;
+pub use crate::compat::paths::*;
 
 /// Debian's compiled-in folders.
 const BASE: &str = "/etc/ctdb";

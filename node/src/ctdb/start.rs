@@ -47,7 +47,7 @@ use crate::streams::socket_file::SocketFile;
 use crate::syslog::Syslog;
 use crate::systemd::Service;
 
-pub use crate::former_names::start::*;
+pub use crate::compat::start::*;
 
 /// So long a service waits for what may come later, and so often it looks.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(10);

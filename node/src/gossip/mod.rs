@@ -43,7 +43,7 @@ use crate::metrics::Metrics;
 use crate::streams::Handshake;
 use crate::streams::fd_limit::Caller;
 
-pub use crate::former_names::gossip::*;
+pub use crate::compat::gossip::*;
 
 /// What the host does for the machine: reads and writes its state file, and writes its settings back into the
 /// file they came from; nothing else.

@@ -20,7 +20,7 @@ use tokio_rustls::rustls::{
 
 use crate::streams::Current;
 
-pub use crate::former_names::tls::*;
+pub use crate::compat::tls::*;
 
 /// Whether clients have to show a certificate (`tls-auth-clients`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -24,7 +24,7 @@ use tokio::task::{AbortHandle, spawn_blocking, spawn_local};
 use self::scripts::Scripts;
 use crate::net::Net;
 
-pub use crate::former_names::jobs::*;
+pub use crate::compat::jobs::*;
 
 /// What jobs need.
 #[derive(Clone, Debug)]

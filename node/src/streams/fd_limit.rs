@@ -12,7 +12,7 @@ use std::time::Duration;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use tokio::time::Instant;
 
-pub use crate::former_names::fd_limit::*;
+pub use crate::compat::fd_limit::*;
 
 /// Enough for all that a machine lets in; a host may allow a billion, and a script that goes through
 /// all that it could have open would never end.

@@ -7,7 +7,7 @@ use standin_core::text::nearest;
 use super::report::facts;
 use super::{Protocol, Refusal};
 use crate::check::{BoundedWork, OF_EVERY_RUN, Promise};
-use crate::former_names;
+use crate::compat;
 use crate::kit::Kit;
 use crate::plan::Setup;
 
@@ -46,7 +46,7 @@ pub(super) fn of<K: Kit>() -> Result<Vec<Check>, Refusal> {
     let mut checks: Vec<Check> = Vec::new();
     for checker in checkers {
         let name = checker.name();
-        let renamed = former_names::CHECKS.iter().find(|(of, _, now)| (*of, *now) == (K::NAME, name));
+        let renamed = compat::CHECKS.iter().find(|(of, _, now)| (*of, *now) == (K::NAME, name));
         let former_name = renamed.map(|(_, former, _)| *former).or(checker.former_name());
         if !checks.iter().any(|check| check.name == name) {
             checks.push(Check { name, former_name, promise: checker.promise() });

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process;
 
 use super::Refusal;
-pub use crate::former_names::output_file::*;
+pub use crate::compat::output_file::*;
 
 /// A file that appears under its name once it is complete.
 #[derive(Debug)]

@@ -13,7 +13,7 @@ use standin_core::machine::Endpoint;
 use standin_core::time::Duration;
 
 use super::tool::Packets;
-pub use crate::former_names::interface_script::*;
+pub use crate::compat::interface_script::*;
 use crate::world::ids::HostId;
 use crate::world::kernel::Kernel;
 use crate::world::scripts::ScriptAction;

@@ -11,7 +11,7 @@ use standin_core::gossip::types::{Epoch, NodeFlags, NodeId};
 use standin_core::sorted::SortedMap;
 
 use super::cluster_setup::Cluster;
-pub use crate::former_names::gossip_facts::*;
+pub use crate::compat::gossip_facts::*;
 use crate::scenario::words::word_of;
 use crate::world::World;
 use crate::world::fault::Target;

@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-pub use crate::former_names::gossip_verbs::*;
+pub use crate::compat::gossip_verbs::*;
 use crate::world::fault::Target;
 use crate::world::ids::HostId;
 

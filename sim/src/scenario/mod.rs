@@ -23,7 +23,7 @@ use std::fmt;
 
 use standin_core::time::Duration;
 
-pub use crate::former_names::scenario::*;
+pub use crate::compat::scenario::*;
 use crate::plan::{Setup, Step};
 use crate::world::time::Moment;
 

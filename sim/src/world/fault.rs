@@ -11,7 +11,7 @@ use super::disk::DiskFault;
 use super::ids::{HostId, Net};
 use super::network::Weather;
 use super::scripts::ScriptFault;
-pub use crate::former_names::fault::*;
+pub use crate::compat::fault::*;
 
 /// A word for every event.
 pub const ANY_EVENT: &str = "any";

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-pub use crate::former_names::ids::*;
+pub use crate::compat::ids::*;
 
 /// A computer of the world, numbered from 0. Prints as `n3`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]

@@ -25,7 +25,7 @@ use standin_core::host::{AddressError, Fact, Placed};
 use self::routes::PrefixRoute;
 use super::ids::Net;
 use super::time::Moment;
-pub use crate::former_names::kernel::*;
+pub use crate::compat::kernel::*;
 
 /// The network side of one host's kernel. A host that boots gets a new one.
 #[derive(Clone, Debug)]

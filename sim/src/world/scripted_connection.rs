@@ -12,7 +12,7 @@ use super::endpoint::{EndRef, Owner};
 use super::ids::HostId;
 pub use super::ids::ScriptedConnectionId;
 use super::time::Moment;
-pub use crate::former_names::scripted_connection::*;
+pub use crate::compat::scripted_connection::*;
 
 /// How far a connection has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

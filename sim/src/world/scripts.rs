@@ -14,7 +14,7 @@ use super::disk::Disk;
 use super::ids::HostId;
 use super::kernel::Kernel;
 use super::time::Moment;
-pub use crate::former_names::scripts::*;
+pub use crate::compat::scripts::*;
 
 /// How long a script takes at least and at most.
 const TAKES: (Duration, Duration) = (Duration::from_millis(3), Duration::from_millis(15));

@@ -18,7 +18,7 @@ pub use self::why::{
 use self::words::Hashed as _;
 use super::types::{Epoch, NodeId};
 use crate::bytes::DecodeError;
-pub use crate::former_names::gossip_notice::*;
+pub use crate::compat::gossip_notice::*;
 use crate::host::FileError;
 use crate::kinds::notices;
 use crate::machine::Why;

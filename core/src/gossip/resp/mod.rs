@@ -13,7 +13,7 @@ pub use self::replies::{DEPTH_MAX, REPLY_BYTES_MAX, Replies, VALUES_MAX, Value};
 pub use self::requests::{ARGUMENT_COST, ARGUMENTS_MAX, LINE_BYTES_MAX, REQUEST_BYTES_MAX, Requests};
 pub use self::write::ReplyWriter;
 pub(crate) use self::write::command;
-pub use crate::former_names::gossip_resp::*;
+pub use crate::compat::gossip_resp::*;
 
 use alloc::vec::Vec;
 use core::fmt;

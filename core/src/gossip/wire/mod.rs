@@ -23,7 +23,7 @@ pub use self::write::{
     finish, push_entries, push_fail, push_forgotten, push_hostname, push_module, push_publish, push_shard_id,
     push_template, push_update, push_zone, set_kind, set_mflags,
 };
-pub use crate::former_names::gossip_wire::*;
+pub use crate::compat::gossip_wire::*;
 
 /// Bytes of the header every packet begins with.
 pub const HEADER: usize = 2256;
