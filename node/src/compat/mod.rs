@@ -4,12 +4,22 @@
 #[cfg(feature = "tokio")]
 pub(crate) mod root {
     #[doc(hidden)]
-    pub use crate::{realtime as urgent, startup_error as refused};
+    pub use crate::cli::{import, manual, other_programs, rehearsal};
+    #[doc(hidden)]
+    pub use crate::os::{daemon, lockfile, log, process_one, realtime, startup_error, syslog, systemd};
+    #[doc(hidden)]
+    pub use crate::os::{realtime as urgent, startup_error as refused};
+    #[doc(hidden)]
+    pub use crate::runtime::{cluster_key, jobs, metrics};
+    #[doc(hidden)]
+    pub use crate::{cluster as cluster_file, config::words, net::guard};
 }
 #[cfg(feature = "tokio")]
 pub(crate) mod ctdb {
     #[doc(hidden)]
     pub use crate::ctdb::{log_level as loudness, paths as place};
+    #[doc(hidden)]
+    pub use crate::net::fence;
     #[deprecated(note = "now `CtdbHostOps`")]
     pub type CtdbHands = crate::ctdb::CtdbHostOps;
 }
@@ -26,9 +36,9 @@ pub(crate) mod start {
 #[cfg(any(feature = "tokio", madsim))]
 pub(crate) mod driver {
     #[doc(hidden)]
-    pub use crate::driver::{ClockFacts as Times, HostOps as Hands};
+    pub use crate::runtime::driver::{ClockFacts as Times, HostOps as Hands};
     #[deprecated(note = "now `HostEvent`")]
-    pub type News<M> = crate::driver::HostEvent<M>;
+    pub type News<M> = crate::runtime::driver::HostEvent<M>;
 }
 #[cfg(feature = "tokio")]
 pub(crate) mod gossip {
@@ -50,7 +60,7 @@ pub(crate) mod guard {
     use standin_core::host::Placed;
 
     #[doc(hidden)]
-    impl crate::guard::Guard {
+    impl crate::net::guard::Guard {
         #[deprecated(note = "now `hold_addresses`; a guard takes an address off every interface")]
         pub fn hold(&mut self, all: &[Placed]) -> std::io::Result<()> {
             self.hold_addresses(&all.iter().map(|placed| placed.address).collect::<Vec<_>>())?;
@@ -91,27 +101,27 @@ pub(crate) mod guard {
 #[cfg(feature = "tokio")]
 pub(crate) mod jobs {
     #[doc(hidden)]
-    pub use crate::jobs::cluster_lock as lock;
+    pub use crate::runtime::jobs::cluster_lock as lock;
 }
 #[cfg(any(feature = "tokio", madsim))]
 pub(crate) mod links {
     #[deprecated(note = "now `LinkEvent`")]
-    pub type Heard = crate::links::LinkEvent;
+    pub type Heard = crate::runtime::links::LinkEvent;
 }
 #[cfg(feature = "tokio")]
 pub(crate) mod lockfile {
     #[deprecated(note = "now `LockError`")]
-    pub type Refused = crate::lockfile::LockError;
+    pub type Refused = crate::os::lockfile::LockError;
 }
 #[cfg(feature = "tokio")]
 pub(crate) mod log {
     #[deprecated(note = "now `LevelControl`")]
-    pub type Volume = crate::log::LevelControl;
+    pub type Volume = crate::os::log::LevelControl;
 }
 #[cfg(feature = "tokio")]
 pub(crate) mod realtime {
     #[doc(hidden)]
-    pub use crate::realtime::{
+    pub use crate::os::realtime::{
         enable_realtime as claim_time, is_parent_realtime as is_claimed_by_parent,
         lock_memory as claim_memory,
     };
@@ -119,20 +129,20 @@ pub(crate) mod realtime {
 #[cfg(feature = "tokio")]
 pub(crate) mod startup_error {
     #[deprecated(note = "now `StartupError`")]
-    pub type Refused = crate::startup_error::StartupError;
+    pub type Refused = crate::os::startup_error::StartupError;
 }
 #[cfg(any(feature = "tokio", madsim))]
 pub(crate) mod streams {
     #[doc(hidden)]
-    pub use crate::streams::fd_limit as room;
+    pub use crate::runtime::streams::fd_limit as room;
 }
 #[cfg(any(feature = "tokio", madsim))]
 pub(crate) mod fd_limit {
     #[deprecated(note = "now `LogLimiter`")]
-    pub type Seldom = crate::streams::fd_limit::LogLimiter;
+    pub type Seldom = crate::runtime::streams::fd_limit::LogLimiter;
 }
 
-impl crate::clock::Clock {
+impl crate::runtime::clock::Clock {
     #[doc(hidden)]
     #[deprecated(note = "now `take_change`")]
     pub fn set_by_somebody(&mut self) -> Option<i64> {

@@ -19,8 +19,8 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{debug, warn};
 
-use crate::jobs::scripts::{EventEnd, Run, Scripts, stem};
-use crate::streams::socket_file::SocketFile;
+use crate::runtime::jobs::scripts::{EventEnd, Run, Scripts, stem};
+use crate::runtime::streams::socket_file::SocketFile;
 
 /// Clients at once; more wait to be accepted.
 const CLIENTS_MAX: usize = 64;
@@ -208,7 +208,7 @@ fn text(text: Option<&Text>) -> Option<&str> {
 
 fn status(run: Run) -> EventStatus {
     let summary = run.summary();
-    let one = |ran: crate::jobs::scripts::Ran| ScriptStatus {
+    let one = |ran: crate::runtime::jobs::scripts::Ran| ScriptStatus {
         name: Some(Text::from(ran.name.as_str())),
         begin: time(ran.begin),
         end: time(ran.end),

@@ -8,9 +8,9 @@ use standin_core::ctdb::{HOST_STATE, MOVES_OF};
 use standin_core::host::FileError;
 
 use super::moves;
-use crate::cluster_file::last_reload::LastReload;
-use crate::jobs::HostAnswers;
+use crate::cluster::last_reload::LastReload;
 use crate::net::{Net, OtherHolder};
+use crate::runtime::jobs::HostAnswers;
 
 /// What one host knows. Later versions may add to it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

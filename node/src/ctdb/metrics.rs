@@ -8,10 +8,10 @@ use standin_core::ctdb::moves::{Move, Reason, Unfit};
 use standin_core::ctdb::types::{NodeFlags, Pnn};
 use standin_core::time::{Duration, Instant};
 
-use crate::clock::Clock;
-use crate::jobs::scripts::Scripts;
-use crate::metrics::page::Page;
-use crate::metrics::{Metrics, State};
+use crate::runtime::clock::Clock;
+use crate::runtime::jobs::scripts::Scripts;
+use crate::runtime::metrics::page::Page;
+use crate::runtime::metrics::{Metrics, State};
 
 /// The least that was left of a lease is that of this time at least, and of twice as much at most.
 const MINUTE: Duration = Duration::from_secs(60);

@@ -2,8 +2,6 @@
 //! host do.
 
 pub mod eventd;
-pub mod fence;
-mod guard_supervisor;
 pub mod host_state;
 mod metrics;
 pub mod moves;
@@ -25,24 +23,24 @@ use standin_core::machine::{Datagram, Endpoint, JobId, Level, Machine as _, Port
 use standin_core::time::{Duration, Instant};
 use tokio::sync::mpsc::UnboundedSender;
 
-use self::fence::Deadline;
-use self::guard_supervisor::GuardSupervisor;
 use self::metrics::NodeMetrics;
 use self::moves::MoveRecord;
 use self::service_state::ServiceState;
-use crate::clock::Clock;
-use crate::cluster_key::guard::KeyGuard;
-use crate::driver::{ClockFacts, HostEvent, HostOps};
-use crate::guard::Guard;
-use crate::jobs::scripts::Scripts;
-use crate::jobs::{Jobs, Tools};
-use crate::log::{self, LevelControl};
 use crate::net::Net;
-use crate::pace::Pace;
-use crate::realtime;
-use crate::streams::Handshake;
-use crate::streams::fd_limit::Caller;
-use crate::streams::noise::End;
+use crate::net::fence::Deadline;
+use crate::net::guard::Guard;
+use crate::net::guard_supervisor::GuardSupervisor;
+use crate::os::log::{self, LevelControl};
+use crate::os::realtime;
+use crate::runtime::clock::Clock;
+use crate::runtime::cluster_key::guard::KeyGuard;
+use crate::runtime::driver::{ClockFacts, HostEvent, HostOps};
+use crate::runtime::jobs::scripts::Scripts;
+use crate::runtime::jobs::{Jobs, Tools};
+use crate::runtime::pace::Pace;
+use crate::runtime::streams::Handshake;
+use crate::runtime::streams::fd_limit::Caller;
+use crate::runtime::streams::noise::End;
 
 pub use crate::compat::ctdb::*;
 
@@ -296,7 +294,8 @@ impl HostOps<Ctdb> for CtdbHostOps {
             control.set(log_level(machine.config().debug_level));
         }
         if let Some(fence) = &mut self.packet_fence {
-            fence.follow(machine);
+            let unwanted = || machine.unwanted_addresses().collect();
+            fence.follow(machine.lease_end(), unwanted, |address| machine.is_unwanted(address));
         }
         self.by_leases = machine.goes_by_leases();
         if let Some(end) = machine.lease_end() {

@@ -22,7 +22,7 @@ use standin_core::host::FileError;
 use standin_core::time::{Duration, Instant};
 
 use super::plain_words::node_name;
-use crate::clock::Clock;
+use crate::runtime::clock::Clock;
 
 /// Moves that are kept.
 pub const KEPT: usize = 1000;
@@ -289,7 +289,7 @@ mod tests {
     use super::*;
 
     fn moved(number: u32) -> Move {
-        let (time, address) = (crate::log::timestamp(), IpAddr::from([192, 0, 2, 1]));
+        let (time, address) = (crate::os::log::timestamp(), IpAddr::from([192, 0, 2, 1]));
         Move { time, address, from: Some(number), to: None, why: "node 1 was lost".into() }
     }
 

@@ -6,7 +6,7 @@ use standin_core::ctdb::notice::{Cause, Notice};
 use standin_core::ctdb::types::{NodeFlags, Pnn, RunState};
 use standin_core::machine::{Level, Noticed as _};
 
-use crate::log;
+use crate::os::log;
 
 /// Logs a notice in ctdbd's place.
 #[expect(clippy::wildcard_enum_match_arm, reason = "most notices read well as they are")]

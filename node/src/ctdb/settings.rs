@@ -19,8 +19,8 @@ use super::log_level;
 use super::moves::lasting_folder;
 use super::paths::Paths;
 use super::startup_checks::{self, each_line};
-use crate::jobs::files;
-use crate::jobs::scripts::{Setting, is_enabled};
+use crate::runtime::jobs::files;
+use crate::runtime::jobs::scripts::{Setting, is_enabled};
 
 /// The file beside the socket that has the next start begin drained, for as many seconds as it says, or until an operator
 /// ends that.

@@ -2,6 +2,7 @@
 //! end of standard input.
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::AsFd as _;
@@ -12,6 +13,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use standin_core::ctdb::config::{ClusterConfig, Config, Databases, Fixes};
 use standin_core::ctdb::files::ctdb_conf::{self, LogLocation};
+use standin_core::ctdb::files::public_addresses::PublicAddresses;
 use standin_core::ctdb::{Ctdb, Order};
 use standin_core::host::Fact;
 use standin_core::leases::lists::SERVED_MAX;
@@ -22,30 +24,30 @@ use tokio::signal::unix::SignalKind;
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
-use super::fence::{Deadline, Fence, LeaseOptions};
 use super::host_state::HostFiles;
 use super::metrics::NodeMetrics;
 use super::moves::{self, MoveRecord};
 use super::paths::Paths;
 use super::settings::{self, Settings};
 use super::{CtdbHostOps, eventd, log_level, startup_checks};
-use crate::clock::Clock;
-use crate::cluster_key::ClusterKey;
-use crate::cluster_key::guard::KeyGuard;
-use crate::daemon::{self, PidFile, on_signal};
-use crate::driver::{Driver, HostEvent};
-use crate::guard::Guard;
-use crate::jobs::Tools;
-use crate::jobs::scripts::{BuiltIn, Scripts, Setting};
-use crate::log::{self, Form, LevelControl, LogFile};
-use crate::metrics::Metrics;
 use crate::net::Net;
+use crate::net::fence::{Deadline, Fence, LeaseOptions};
+use crate::net::guard::Guard;
 use crate::net::packet_fence::{Owner, PacketFence};
-use crate::realtime;
-use crate::startup_error::{StartupError, Status, system};
-use crate::streams::socket_file::SocketFile;
-use crate::syslog::Syslog;
-use crate::systemd::Service;
+use crate::os::daemon::{self, PidFile, on_signal};
+use crate::os::log::{self, Form, LevelControl, LogFile};
+use crate::os::realtime;
+use crate::os::startup_error::{StartupError, Status, system};
+use crate::os::syslog::Syslog;
+use crate::os::systemd::Service;
+use crate::runtime::clock::Clock;
+use crate::runtime::cluster_key::ClusterKey;
+use crate::runtime::cluster_key::guard::KeyGuard;
+use crate::runtime::driver::{Driver, HostEvent};
+use crate::runtime::jobs::Tools;
+use crate::runtime::jobs::scripts::{BuiltIn, Scripts, Setting};
+use crate::runtime::metrics::Metrics;
+use crate::runtime::streams::socket_file::SocketFile;
 
 pub use crate::compat::start::*;
 
@@ -215,7 +217,7 @@ pub(crate) fn start(
         owner.map_err(system("cannot remove the packet fence of a daemon that was killed"))?.flatten();
     let mut packet_fence = None;
     if let Some(quorum) = quorum.filter(|_| guarded) {
-        let (timing, packets) = quorum.begin(owner.as_ref(), &config);
+        let (timing, packets) = quorum.begin(owner.as_ref(), &interfaces(&config));
         (config.quorum, packet_fence) = (Some(timing), packets);
     }
     let watched = (guard, packet_fence, log_control);
@@ -402,4 +404,14 @@ fn end_with_stdin(tell: &UnboundedSender<HostEvent<Ctdb>>) {
 fn seed() -> u64 {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_nanos() as u64);
     now ^ u64::from(std::process::id()).rotate_left(40)
+}
+
+/// Where public addresses may be. A file that is wrong has none: the machine says so when it reads it.
+fn interfaces(config: &Config) -> BTreeSet<String> {
+    let file = || std::fs::read(&*config.public_addresses_file).unwrap_or_default();
+    let all = match &config.cluster {
+        Some(cluster) => cluster.addresses.clone(),
+        None => PublicAddresses::parse(&file()).unwrap_or_default(),
+    };
+    all.entries().iter().flat_map(|public| public.interfaces.iter().cloned()).collect()
 }

@@ -19,8 +19,8 @@ use standin_core::ctdb::files::public_addresses::PublicAddresses;
 use standin_core::text::{Problems, decode};
 
 use super::paths::Paths;
-use crate::jobs::files;
 use crate::net::local_addresses;
+use crate::runtime::jobs::files;
 
 /// Bytes a unix socket's path may have.
 const SOCKET_PATH_MAX: usize = 107;

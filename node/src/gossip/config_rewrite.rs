@@ -18,8 +18,8 @@ use toml::de::DeTable;
 
 use super::options::{self, Spec};
 use super::settings;
-use crate::jobs::files;
-use crate::toml_options::DefaultValue;
+use crate::config::toml_options::DefaultValue;
+use crate::runtime::jobs::files;
 
 /// The daemon's file.
 #[derive(Debug)]

@@ -3,8 +3,8 @@
 use standin_core::gossip::types::NodeFlags;
 use standin_core::gossip::{Gossip, Notice};
 
-use crate::metrics::page::Page;
-use crate::metrics::{Metrics, State};
+use crate::runtime::metrics::page::Page;
+use crate::runtime::metrics::{Metrics, State};
 
 /// Follows a machine.
 #[derive(Debug)]

@@ -35,13 +35,13 @@ use self::metrics::WitnessMetrics;
 use self::settings::Settings;
 use self::state_file::StateFile;
 use self::tls::{Credentials, Files};
-use crate::clock::Clock;
-use crate::daemon::{as_task, on_signal};
-use crate::driver::{ClockFacts, Driver, HostEvent, HostOps};
-use crate::log;
-use crate::metrics::Metrics;
-use crate::streams::Handshake;
-use crate::streams::fd_limit::Caller;
+use crate::os::daemon::{as_task, on_signal};
+use crate::os::log;
+use crate::runtime::clock::Clock;
+use crate::runtime::driver::{ClockFacts, Driver, HostEvent, HostOps};
+use crate::runtime::metrics::Metrics;
+use crate::runtime::streams::Handshake;
+use crate::runtime::streams::fd_limit::Caller;
 
 pub use crate::compat::gossip::*;
 

@@ -12,9 +12,9 @@ use standin_core::text::nearest;
 use standin_core::time::Duration;
 
 use super::tls::{AUTHORITY, Auth, CERTIFICATE, KEY};
-use crate::metrics;
-use crate::toml_options::OptionSpec;
-use crate::toml_value::{InvalidValue, Value};
+use crate::config::toml_options::OptionSpec;
+use crate::config::toml_value::{InvalidValue, Value};
+use crate::runtime::metrics;
 
 /// What a file says, as far as it has been read.
 #[derive(Clone, Debug)]

@@ -13,8 +13,8 @@ use toml::de::{DeTable, DeValue};
 
 use super::options::{self, ParsedOptions, ParsedTlsOptions};
 use super::tls::{self, AUTHORITY, Auth, CERTIFICATE, Files, KEY};
-use crate::toml_value::{self, Value, in_order, problem, text_of};
-use crate::words::{joined, quoted};
+use crate::config::toml_value::{self, Value, in_order, problem, text_of};
+use crate::config::words::{joined, quoted};
 
 /// What a daemon goes by.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -14,8 +14,8 @@ use nix::fcntl::Flock;
 use standin_core::host::FileError;
 use tokio::sync::Mutex;
 
-use crate::jobs::files;
-use crate::lockfile::{self, LockError};
+use crate::os::lockfile::{self, LockError};
+use crate::runtime::jobs::files;
 
 /// The state file, locked by this process.
 #[derive(Debug)]

@@ -18,7 +18,7 @@ use tokio_rustls::rustls::{
     ClientConfig, DigitallySignedStruct, Error, RootCertStore, ServerConfig, SignatureScheme,
 };
 
-use crate::streams::Current;
+use crate::runtime::streams::Current;
 
 pub use crate::compat::tls::*;
 

@@ -3,7 +3,8 @@
 //! Reading order: `kernel_state` (what the kernel has), `netlink_monitor` (that as facts), `addresses` (put on, taken
 //! off), `netlink` (how the kernel is asked), `request_thread` (where that may take its time), `arp`, `ndp` and `tickle` (packets as bytes),
 //! `raw_sockets` (sent), `tcp_kill` (connections ended), `duplicate_address` (who else has an address of
-//! ours), `packet_fence` (what the kernel lets pass), [`routes`] (what comes with an address).
+//! ours), `packet_fence` (what the kernel lets pass), [`routes`] (what comes with an address),
+//! `guard` (the process that removes addresses when the daemon dies), `fence` (which of the two a host uses).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -23,6 +24,11 @@ mod checksum;
 #[cfg(test)]
 mod ctdbd_frames;
 mod duplicate_address;
+#[doc(hidden)]
+pub mod fence;
+#[doc(hidden)]
+pub mod guard;
+pub(crate) mod guard_supervisor;
 mod kernel_state;
 mod ndp;
 mod netlink;

@@ -19,7 +19,7 @@ use tokio::sync::{Mutex, oneshot};
 use super::addresses;
 use super::kernel_state::Kernel;
 use super::packet_fence::FencedInterfaces;
-use crate::realtime;
+use crate::os::realtime;
 
 /// Addresses changed at a time: the kernel's state is locked meanwhile.
 const TOGETHER: usize = 100;

@@ -1,6 +1,6 @@
 use super::*;
+use crate::config::toml_options::DefaultValue;
 use crate::gossip::options::{CHOICES, template};
-use crate::toml_options::DefaultValue;
 use standin_core::gossip::config::Preferred;
 use standin_core::time::Duration;
 use tempfile::TempDir;

@@ -26,7 +26,7 @@ use self::program::Direction;
 use super::addresses::drop_everywhere;
 use super::kernel_state::Kernel;
 use super::netlink::{ANSWER_BYTES, Link, Netlink, messages, subscribe};
-use crate::realtime::has_capabilities;
+use crate::os::realtime::has_capabilities;
 
 mod attach;
 mod bpf;
@@ -132,7 +132,7 @@ impl PacketFence {
         Ok(fence)
     }
 
-    /// Lets packets pass until then, by [`Clock::kernel_deadline`](crate::clock::Clock::kernel_deadline).
+    /// Lets packets pass until then, by [`Clock::kernel_deadline`](crate::runtime::clock::Clock::kernel_deadline).
     pub(crate) fn open_until(&mut self, deadline: u64) -> Result<(), Errno> {
         self.deadline = deadline;
         self.set_state()
@@ -261,7 +261,7 @@ pub(crate) struct FencedInterfaces {
 
 impl FencedInterfaces {
     fn lock(&self) -> MutexGuard<'_, Option<BTreeSet<u32>>> {
-        crate::mutex::lock(&self.on)
+        crate::runtime::mutex::lock(&self.on)
     }
 
     /// Whether an interface has had them when it was last looked at.

@@ -7,7 +7,7 @@ use standin_testbed::Namespace;
 use standin_testbed::test_network::{cable, in_namespace, ip, wait_until};
 
 use super::*;
-use crate::clock::Clock;
+use crate::runtime::clock::Clock;
 
 const OWN: [&str; 2] = ["10.0.0.1", "fd00::1"];
 const PUBLIC: [&str; 2] = ["10.0.0.100", "fd00::100"];

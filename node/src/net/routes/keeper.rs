@@ -17,7 +17,7 @@ use nix::sys::socket::{MsgFlags, recv};
 use super::super::netlink::{ANSWER_BYTES, Message, messages, subscribe};
 use super::in_kernel::OwnRoutes;
 use super::{OWN_NUMBER, Route, Rule};
-use crate::mutex::lock;
+use crate::runtime::mutex::lock;
 
 /// What could not be put on is tried again after so long: an interface may be down, or a gateway not be
 /// reached yet.

@@ -1,0 +1,5 @@
+//! The daemon `standind`.
+
+fn main() -> std::process::ExitCode {
+    standin_node::cli::standind::main()
+}

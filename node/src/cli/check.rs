@@ -1,0 +1,244 @@
+//! `standin check`: is the file right, does it mean what was meant, and is this host as it needs it?
+
+use std::collections::BTreeSet;
+use std::io::ErrorKind;
+use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream, UdpSocket};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use crate::cli::other_programs::{self, OtherProgram};
+use crate::cluster::host::{Host, Role};
+use crate::cluster::{self, ClusterFile};
+use crate::config::words::joined;
+use crate::ctdb::settings::service_port;
+use crate::net::fence::Fence;
+use crate::os::realtime::may_change_addresses;
+use nix::unistd::geteuid;
+use serde::Serialize;
+use serde_json::json;
+use standin_core::ctdb::config::PORT;
+
+use super::client::Client;
+use super::cluster::Cluster;
+use super::failure::{CONFIG, Outcome, WELL};
+use super::{key, table};
+
+/// How long another node may take to answer a connection.
+const PATIENCE: Duration = Duration::from_secs(2);
+
+/// What was found.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Findings {
+    /// The daemon would not start, or not serve.
+    pub(crate) wrong: Vec<String>,
+    /// Odd, and perhaps meant.
+    pub(crate) warnings: Vec<String>,
+    /// What would keep addresses without a lease off the network here.
+    pub(crate) fence: Option<FenceHere>,
+    /// The file with the cluster's key.
+    pub(crate) key: Option<PathBuf>,
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct FenceHere {
+    /// As the option `fence` has it.
+    uses: &'static str,
+    /// Why it is not `packets`, if that was wanted.
+    why: Option<String>,
+}
+
+impl Findings {
+    /// What the file alone tells.
+    fn of(file: &ClusterFile) -> Self {
+        Self { warnings: file.warnings(), key: file.key_file.clone(), ..Self::default() }
+    }
+}
+
+/// Looks at the file, then at the host.
+pub(crate) fn check(file: Option<&Path>, no_host: bool, socket: Option<&Path>, as_json: bool) -> Outcome {
+    let path = file.unwrap_or(Path::new(cluster::PATH));
+    let findings = match cluster::read(path) {
+        Ok(file) if no_host => Findings::of(&file),
+        Ok(file) => on_this_host(path, &file, running(socket).as_ref()),
+        Err(why) => Findings { wrong: why.lines().map(str::to_owned).collect(), ..Findings::default() },
+    };
+    let Findings { wrong, warnings, fence, key } = &findings;
+    let right = wrong.is_empty();
+    if as_json {
+        let file = path.display().to_string();
+        table::print_json(json!({ "file": file, "right": right, "wrong": wrong, "warnings": warnings,
+            "fence": fence, "key": key,
+        }));
+    } else {
+        wrong.iter().for_each(table::say);
+        warnings.iter().for_each(|warning| table::say(format_args!("warning: {warning}")));
+        if right {
+            if let Some(FenceHere { uses, why }) = fence {
+                let why = why.as_ref().map(|why| format!("; packets cannot be dropped: {why}"));
+                table::say(format_args!("fence: {uses}{}", why.unwrap_or_default()));
+            }
+            match key {
+                Some(key) => table::say(format_args!("key: {}", key.display())),
+                None => table::say(format_args!("key: {}", key::NONE)),
+            }
+            let host = if no_host { "" } else { ", and this host is ready for it" };
+            table::say(format_args!("{} is right{host}.", path.display()));
+        }
+    }
+    Ok(if right { WELL } else { CONFIG })
+}
+
+/// What the daemon here sees, if one runs.
+fn running(socket: Option<&Path>) -> Option<Cluster> {
+    Cluster::read(&mut Client::open(socket).ok()?).ok()
+}
+
+fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Cluster>) -> Findings {
+    let mut findings = Findings::of(file);
+    // Another user cannot read the key, and need not.
+    if geteuid().is_root() {
+        findings.wrong.extend(file.keys().err());
+    }
+    findings.warnings.extend(file.status_group_problem());
+    let host = match Host::read() {
+        Ok(host) => host,
+        Err(error) => {
+            findings.wrong.push(format!("the system does not say which addresses this host has: {error}"));
+            return findings;
+        }
+    };
+    if !may_change_addresses() {
+        let why = "cannot see whether addresses may be changed here: run this as root, as the daemon is";
+        findings.warnings.push(why.to_owned());
+    } else {
+        let interfaces = file.addresses.iter().flat_map(|address| address.public.interfaces.iter().cloned());
+        let (fence, why) = Fence::here(file.fence, &interfaces.collect());
+        findings.fence = Some(FenceHere { uses: fence.name(), why });
+    }
+    let role = file.role_of(&host);
+    let Some(own) = role.node else {
+        let nodes = joined(&file.nodes, ", ");
+        findings.wrong.push(format!("this host has the address of no node (expected one of {nodes})"));
+        return findings;
+    };
+    let located = |what: &String| format!("{}:{what}", path.display());
+    findings.wrong.extend(role.complaints(&host).iter().map(located));
+    if !role.is_witness {
+        let served = look_for_programs(file, &host, &mut findings);
+        findings.warnings.extend(file.gateway_and_prefix_warnings(&host).iter().map(located));
+        look_for_links(file, &host, &role, &mut findings);
+        if running.is_none() {
+            look_for_addresses(file, &host, &served, &mut findings);
+        }
+    }
+    match running {
+        Some(cluster) => lost(file, cluster, &mut findings),
+        None => {
+            try_ports(own, &mut findings);
+            if let Some(at) = file.metrics
+                && let Err(error) = TcpListener::bind(at)
+            {
+                findings.warnings.push(format!("no metrics at {at}: {error}"));
+            }
+            file.nodes.iter().filter(|node| **node != own).for_each(|node| try_node(*node, &mut findings));
+        }
+    }
+    findings
+}
+
+/// An address had better have an interface with a link. A missing interface is misspelt, or another host's.
+fn look_for_links(file: &ClusterFile, host: &Host, role: &Role<'_>, findings: &mut Findings) {
+    for name in &role.absent {
+        findings.warnings.push(format!("there is no interface {name} here: it is used once there is"));
+    }
+    let wanted: BTreeSet<_> = file.addresses.iter().map(|address| &address.public.interfaces).collect();
+    for interfaces in wanted {
+        let mut here = interfaces.iter().filter_map(|name| host.interfaces.get(name)).peekable();
+        if here.peek().is_some() && here.all(|up| !up) {
+            let names = interfaces.join(", ");
+            let why = format!("{names} is down, or has no link: its addresses are not served here");
+            findings.warnings.push(why);
+        }
+    }
+}
+
+/// Two programs must not manage the same addresses on one host. Returns those that others serve here now.
+fn look_for_programs(file: &ClusterFile, host: &Host, findings: &mut Findings) -> BTreeSet<IpAddr> {
+    let mut all = BTreeSet::new();
+    for OtherProgram { name, addresses } in other_programs::running() {
+        let mut in_file = file.addresses.iter().map(|address| address.public.address);
+        let has_common = in_file.any(|address| addresses.contains(&address));
+        let here: Vec<_> = addresses.iter().filter(|address| host.addresses.contains_key(address)).collect();
+        let serves = match &here[..] {
+            [] => "serves no address here now".to_owned(),
+            here => format!("serves {}", joined(here, ", ")),
+        };
+        if !has_common {
+            findings.warnings.push(format!("{name} runs here too, and {serves}"));
+        } else {
+            findings.wrong.push(format!(
+                "{name} runs here and {serves}: stop it before the daemon starts on this host; docs/{} says how to move \
+                 addresses over without an outage",
+                if name == "keepalived" { "keepalived.md" } else { "pacemaker.md" }
+            ));
+        }
+        all.extend(here);
+    }
+    all
+}
+
+/// An address of the cluster belongs into no other configuration of the host.
+fn look_for_addresses(file: &ClusterFile, host: &Host, served: &BTreeSet<IpAddr>, findings: &mut Findings) {
+    let addresses = file.addresses.iter().map(|address| address.public.address);
+    for address in addresses.filter(|address| !served.contains(address)) {
+        if let Some(interface) = host.addresses.get(&address) {
+            findings.warnings.push(format!(
+                "{address} is on {interface} although no daemon runs here: take it out of the host's own network \
+                 configuration"
+            ));
+        }
+    }
+}
+
+/// Where the daemon and its peers listen.
+fn port() -> u16 {
+    service_port().unwrap_or(PORT)
+}
+
+/// The daemon needs its port for TCP and UDP.
+fn try_ports(own: IpAddr, findings: &mut Findings) {
+    let port = port();
+    let at = SocketAddr::new(own, port);
+    let tried = [("TCP", TcpListener::bind(at).map(drop)), ("UDP", UdpSocket::bind(at).map(drop))];
+    for (protocol, tried) in tried {
+        match tried {
+            Ok(()) => {}
+            Err(error) if error.kind() == ErrorKind::AddrInUse => {
+                findings.wrong.push(format!("another program has port {port} ({protocol}) of {own}"));
+            }
+            Err(error) => findings.wrong.push(format!("port {port} ({protocol}) of {own}: {error}")),
+        }
+    }
+}
+
+/// Another node answers, or at least its host does.
+fn try_node(node: IpAddr, findings: &mut Findings) {
+    let port = port();
+    match TcpStream::connect_timeout(&SocketAddr::new(node, port), PATIENCE) {
+        Ok(_) => {}
+        Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
+            findings.warnings.push(format!("node {node} is there, but no daemon runs on it yet"));
+        }
+        Err(error) => findings.warnings.push(format!(
+            "node {node} does not answer at port {port} ({error}): is it up, is its address right, is there a \
+             firewall?"
+        )),
+    }
+}
+
+/// Nodes that the running daemon has no connection with.
+fn lost(file: &ClusterFile, cluster: &Cluster, findings: &mut Findings) {
+    for node in cluster.nodes.iter().filter(|node| !node.up && file.nodes.contains(&node.address)) {
+        findings.warnings.push(format!("the daemon here has no connection with node {}", node.name()));
+    }
+}

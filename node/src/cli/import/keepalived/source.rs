@@ -1,0 +1,300 @@
+//! The text: files that include others, comments, conditions, definitions; and what is left of it, word by word.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use standin_core::text::decode;
+
+use super::super::notes::{Notes, Place, quoted};
+use super::repeats;
+use crate::runtime::jobs::files::read_now;
+
+/// The most files that a configuration may be made of.
+const FILES_MAX: usize = 1_000;
+/// How deep files may include each other.
+const DEPTH_MAX: usize = 16;
+/// How deep definitions may name each other.
+const NESTING_MAX: usize = 32;
+/// The most lines and bytes, once definitions and repetitions are filled in.
+const LINES_MAX: usize = 500_000;
+const BYTES_MAX: usize = 32 * 1024 * 1024;
+/// The most hosts that one file may speak of.
+const HOSTS_MAX: usize = 250;
+
+/// What a configuration is made of. A brace ends a line, wherever it stands.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Token {
+    /// A keyword and what it is given, without their quotes.
+    Line(Place, Vec<String>),
+    Open(Place),
+    Close(Place),
+}
+
+/// Reads a file as each host does that it speaks of: once, or once for each name behind an `@`.
+///
+/// # Errors
+/// What cannot be read, or is beyond a limit.
+pub(super) fn read(path: &Path, notes: &mut Notes) -> Result<Vec<Vec<Token>>, String> {
+    let (tokens, mut names) = read_as(path, "", notes)?;
+    match names.len() {
+        HOSTS_MAX.. => return Err(format!("{}: it names too many hosts behind `@`", path.display())),
+        0 => return Ok(vec![tokens]),
+        // `@web1 …` and a line for the others: two hosts.
+        1 => names.push(String::new()),
+        _ => {}
+    }
+    names.iter().map(|name| read_as(path, name, notes).map(|(tokens, _)| tokens)).collect()
+}
+
+/// Reads a file as the host of this name, and finds all names that the file has.
+fn read_as(path: &Path, host: &str, notes: &mut Notes) -> Result<(Vec<Token>, Vec<String>), String> {
+    let mut source = Source {
+        notes,
+        host,
+        names: Vec::new(),
+        definitions: BTreeMap::new(),
+        tokens: Vec::new(),
+        files: 0,
+        depth: 0,
+        lines: 0,
+        bytes: 0,
+        folder: PathBuf::new(),
+    };
+    source.file(path)?;
+    Ok((source.tokens, source.names))
+}
+
+pub(super) struct Source<'a> {
+    pub(super) notes: &'a mut Notes,
+    /// The name of the host that reads it, as `--config-id` gives it.
+    host: &'a str,
+    /// Names behind an `@`, in the order in which they come.
+    names: Vec<String>,
+    pub(super) definitions: BTreeMap<String, String>,
+    tokens: Vec<Token>,
+    files: usize,
+    depth: usize,
+    lines: usize,
+    bytes: usize,
+    folder: PathBuf,
+}
+
+impl Source<'_> {
+    fn file(&mut self, path: &Path) -> Result<(), String> {
+        let shown = path.display();
+        self.files += 1;
+        if self.files > FILES_MAX {
+            return Err(format!("{shown}: one file too many is included (expected at most {FILES_MAX})"));
+        }
+        let bytes = read_now(path).map_err(|error| format!("{shown}: {error}"))?;
+        let text = decode(&bytes).replace('\u{a0}', " ");
+        if text.contains('\0') {
+            return Err(format!("{shown}: this is no text"));
+        }
+        let file = self.notes.file(path);
+        let folder = path.parent().unwrap_or(Path::new("")).to_owned();
+        let folder = std::mem::replace(&mut self.folder, folder);
+        let mut lines = text.lines().map(|line| without_comment(line).trim()).zip(1..);
+        while let Some((first, line)) = lines.next() {
+            let mut whole = first.to_owned();
+            // Only definitions have several lines.
+            while definition(condition(first).map_or(first, |(.., rest)| rest)).is_some()
+                && whole.ends_with('\\')
+            {
+                whole.pop();
+                whole.push('\n');
+                whole += lines.next().map_or("", |(more, _)| more);
+            }
+            self.line(&whole, Place { file, line }, 0)?;
+        }
+        self.folder = folder;
+        Ok(())
+    }
+
+    /// Reads a line, or what a definition stands for.
+    pub(super) fn line(&mut self, text: &str, place: Place, nesting: usize) -> Result<(), String> {
+        let text = text.trim();
+        self.lines += 1;
+        self.bytes += text.len();
+        if self.lines > LINES_MAX || self.bytes > BYTES_MAX {
+            let what = "this is more than a configuration (expected at most 500,000 lines and 32 MiB, with all \
+                        definitions filled in)";
+            return Err(format!("{}: {what}", self.notes.shown(place)));
+        }
+        if let Some((name, is_negative, rest)) = condition(text) {
+            if !name.is_empty() && !self.names.iter().any(|known| known == name) {
+                self.names.push(name.to_owned());
+            }
+            return if (name == self.host) == is_negative { Ok(()) } else { self.line(rest, place, nesting) };
+        }
+        if let Some((name, value)) = definition(text) {
+            self.definitions.insert(name.to_owned(), value.to_owned());
+            return Ok(());
+        }
+        if text.starts_with('~') {
+            return repeats::line(self, text, place, nesting);
+        }
+        if let Some(pattern) = included(text) {
+            return self.include(pattern, place);
+        }
+        match self.filled(text) {
+            Some(_) if nesting == NESTING_MAX => {
+                self.notes.mistake(place, "definitions name each other for ever: the line is left out");
+                Ok(())
+            }
+            Some(filled) => filled.lines().try_for_each(|line| self.line(line, place, nesting + 1)),
+            None => {
+                self.words(text, place);
+                Ok(())
+            }
+        }
+    }
+
+    /// Reads the files that a pattern stands for, in order.
+    fn include(&mut self, pattern: &str, place: Place) -> Result<(), String> {
+        if self.depth == DEPTH_MAX {
+            let what = format!("files include each other too deeply (expected at most {DEPTH_MAX} levels)");
+            return Err(format!("{}: {what}", self.notes.shown(place)));
+        }
+        let path = self.folder.join(pattern);
+        let found = glob::glob(&path.to_string_lossy());
+        let mut files: Vec<_> = found.into_iter().flatten().flatten().filter(|path| !path.is_dir()).collect();
+        files.sort_unstable();
+        if files.is_empty() {
+            let what = format!(
+                "there is no file {}: keepalived goes on without it",
+                quoted(&path.to_string_lossy())
+            );
+            self.notes.mistake(place, what);
+        }
+        self.depth += 1;
+        files.iter().try_for_each(|file| self.file(file))?;
+        self.depth -= 1;
+        Ok(())
+    }
+
+    /// The text with what its definitions stand for; none if it has none.
+    fn filled(&self, text: &str) -> Option<String> {
+        let mut filled = String::new();
+        let mut rest = text;
+        let mut found = false;
+        while let Some((before, behind)) = rest.split_once('$') {
+            filled += before;
+            let (name, after) = match behind.strip_prefix('{').and_then(|behind| behind.split_once('}')) {
+                Some(inner) => inner,
+                None => behind.split_at(behind.find(char::is_whitespace).unwrap_or(behind.len())),
+            };
+            match self.definitions.get(name).cloned().or_else(|| self.predefined(name)) {
+                Some(value) if filled.len() <= BYTES_MAX => {
+                    filled += &value;
+                    found = true;
+                    rest = after;
+                }
+                _ => {
+                    filled.push('$');
+                    rest = behind;
+                }
+            }
+        }
+        found.then(|| filled + rest)
+    }
+
+    fn predefined(&self, name: &str) -> Option<String> {
+        match name.split_whitespace().next()? {
+            "_PWD" => Some(self.folder.display().to_string()),
+            "_INSTANCE" => Some(self.host.to_owned()),
+            "_HASH" => Some("#".to_owned()),
+            "_BANG" => Some("!".to_owned()),
+            "_RANDOM" => Some(name.split_whitespace().nth(1).unwrap_or("0").to_owned()),
+            _ => None,
+        }
+    }
+
+    /// Cuts a line into words and braces.
+    fn words(&mut self, text: &str, place: Place) {
+        let mut words = Vec::new();
+        let mut word: Option<String> = None;
+        let mut quote = None;
+        let mut letters = text.chars().peekable();
+        while let Some(letter) = letters.next() {
+            match (quote, letter) {
+                (Some(open), _) if open == letter => quote = None,
+                (Some(_), '\\') => word.get_or_insert_default().extend(letters.next()),
+                (Some(_), _) => word.get_or_insert_default().push(letter),
+                (None, '"' | '\'') => {
+                    quote = Some(letter);
+                    word.get_or_insert_default();
+                }
+                (None, '$') if letters.peek() == Some(&'{') => {
+                    let name: String = letters.by_ref().take_while(|letter| *letter != '}').skip(1).collect();
+                    let what = format!(
+                        "{} is defined nowhere: keepalived takes its braces for those of a block, and loses lines",
+                        quoted(&name)
+                    );
+                    self.notes.mistake(place, what);
+                    word.get_or_insert_default().push_str(&format!("${name}"));
+                }
+                (None, '{' | '}') => {
+                    words.extend(word.take());
+                    self.end_line(&mut words, place);
+                    self.tokens.push(if letter == '{' { Token::Open(place) } else { Token::Close(place) });
+                }
+                (None, _) if letter.is_whitespace() => words.extend(word.take()),
+                (None, _) => word.get_or_insert_default().push(letter),
+            }
+        }
+        words.extend(word);
+        if quote.is_some() {
+            let what =
+                format!("the quotes of {} are not closed: keepalived leaves it out", quoted(&words[0]));
+            self.notes.mistake(place, what);
+            words.clear();
+        }
+        self.end_line(&mut words, place);
+    }
+
+    fn end_line(&mut self, words: &mut Vec<String>, place: Place) {
+        if !words.is_empty() {
+            self.tokens.push(Token::Line(place, std::mem::take(words)));
+        }
+    }
+}
+
+/// A line up to its comment, which begins anywhere outside of quotes.
+fn without_comment(line: &str) -> &str {
+    let (mut quote, mut escaped) = (None, false);
+    let is_comment = |(_, letter): &(usize, char)| {
+        let skipped = escaped;
+        escaped = *letter == '\\' && !skipped;
+        match quote {
+            Some(open) if open == *letter && !skipped => quote = None,
+            None if matches!(letter, '"' | '\'') => quote = Some(*letter),
+            Some(_) => {}
+            None => return matches!(letter, '#' | '!'),
+        }
+        false
+    };
+    line.char_indices().find(is_comment).map_or(line, |(at, _)| &line[..at])
+}
+
+/// `@name rest` or `@^name rest`: the name, whether it is to be another, the rest.
+fn condition(text: &str) -> Option<(&str, bool, &str)> {
+    let text = text.strip_prefix('@')?;
+    let (name, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
+    Some((name.strip_prefix('^').unwrap_or(name), name.starts_with('^'), rest.trim_start()))
+}
+
+/// `$NAME=value`.
+fn definition(text: &str) -> Option<(&str, &str)> {
+    let (name, value) = text.strip_prefix('$')?.split_once('=')?;
+    let fits = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
+    (!name.is_empty() && name.chars().all(fits)).then(|| (name, value.trim_start()))
+}
+
+/// The pattern behind `include`, or another of its names.
+fn included(text: &str) -> Option<&str> {
+    let (keyword, pattern) = text.split_once(char::is_whitespace)?;
+    let is_include =
+        ["include", "includer", "includem", "includew", "includeb", "includea"].contains(&keyword);
+    is_include.then(|| pattern.trim().trim_matches('"'))
+}

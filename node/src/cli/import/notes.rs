@@ -1,0 +1,143 @@
+//! What an import has to say of the files it read: each line that needs a person's eye, and what to do.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::path::Path;
+
+use serde::Serialize;
+
+/// Where something stands: which of the files that were read, and the line, from 1.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Place {
+    pub(super) file: usize,
+    pub(super) line: usize,
+}
+
+/// How much a note matters; the first are told first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Kind {
+    /// The file does not say what was meant: what its own daemon makes of it.
+    Mistake,
+    /// There is no counterpart: what to do instead.
+    Missing,
+    /// The setting was taken over, and works in another way.
+    Different,
+    /// There is no counterpart, and nothing to do.
+    Needless,
+}
+
+impl Kind {
+    const fn heading(self) -> &'static str {
+        match self {
+            Self::Mistake => "Mistakes, and what is made of them:",
+            Self::Missing => "Not taken over; what to do instead:",
+            Self::Different => "Taken over, and different:",
+            Self::Needless => "Left out, with nothing to do:",
+        }
+    }
+}
+
+/// One thing to know, with all the places that it is about.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Note {
+    /// How much it matters.
+    pub kind: Kind,
+    /// `FILE:LINE`, in order.
+    pub places: Vec<String>,
+    /// A line of text.
+    pub text: String,
+}
+
+impl fmt::Display for Note {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (mut file, mut places) = ("", String::new());
+        for place in &self.places {
+            let (name, line) = place.rsplit_once(':').unwrap_or((place, ""));
+            if !places.is_empty() {
+                places += if name == file { "," } else { ", " };
+            }
+            places.push_str(if name == file { line } else { place });
+            file = name;
+        }
+        if places.is_empty() { f.write_str(&self.text) } else { write!(f, "{places}: {}", self.text) }
+    }
+}
+
+/// So many notes are kept; of the others only the number is told.
+const NOTES_MAX: usize = 500;
+
+/// Notes as they are found. The same text of several lines is one note.
+#[derive(Debug, Default)]
+pub(super) struct Notes {
+    files: Vec<String>,
+    found: BTreeMap<(Kind, String), BTreeSet<Place>>,
+    more: usize,
+}
+
+impl Notes {
+    /// The number of a file of this name.
+    pub(super) fn file(&mut self, path: &Path) -> usize {
+        let name = path.display().to_string();
+        let known = self.files.iter().position(|known| *known == name);
+        known.unwrap_or_else(|| {
+            self.files.push(name);
+            self.files.len() - 1
+        })
+    }
+
+    pub(super) fn add(&mut self, kind: Kind, place: Place, text: impl Into<String>) {
+        let key = (kind, text.into());
+        if self.found.len() < NOTES_MAX || self.found.contains_key(&key) {
+            self.found.entry(key).or_default().insert(place);
+        } else {
+            self.more += 1;
+        }
+    }
+
+    pub(super) fn mistake(&mut self, place: Place, text: impl Into<String>) {
+        self.add(Kind::Mistake, place, text);
+    }
+
+    /// `FILE:LINE`.
+    pub(super) fn shown(&self, place: Place) -> String {
+        format!("{}:{}", self.files[place.file], place.line)
+    }
+
+    /// All of them, what matters most first, else in the order of the lines.
+    pub(super) fn into_notes(mut self) -> Vec<Note> {
+        let mut found: Vec<_> = std::mem::take(&mut self.found).into_iter().collect();
+        found.sort_by(|((kind, _), places), ((other, _), others)| {
+            (kind, places.first()).cmp(&(other, others.first()))
+        });
+        let note = |((kind, text), places): ((Kind, String), BTreeSet<Place>)| {
+            let places =
+                places.iter().filter(|place| place.line > 0).map(|place| self.shown(*place)).collect();
+            Note { kind, places, text }
+        };
+        let mut notes: Vec<_> = found.into_iter().map(note).collect();
+        if self.more > 0 {
+            let text = format!("… and {} more", self.more);
+            let kind = notes.last().map_or(Kind::Mistake, |last| last.kind);
+            notes.push(Note { kind, places: Vec::new(), text });
+        }
+        notes
+    }
+}
+
+/// Notes for a person, under a heading for each kind.
+#[must_use]
+pub fn report(notes: &[Note]) -> String {
+    let mut text = String::new();
+    for part in notes.chunk_by(|one, other| one.kind == other.kind) {
+        text += part.first().map_or("", |note| note.kind.heading());
+        text.push('\n');
+        part.iter().for_each(|note| text += &format!("  {note}\n"));
+    }
+    text
+}
+
+/// A word of a file, for a sentence.
+pub(super) fn quoted(text: &str) -> String {
+    crate::config::words::quoted(text.lines().next().unwrap_or_default())
+}

@@ -1,0 +1,25 @@
+//! The command lines of `standind` and `standin`, and what the commands of `standin` do: one command a file.
+
+mod check;
+mod client;
+mod cluster;
+mod drain;
+mod failure;
+pub mod import;
+mod import_command;
+mod key;
+pub mod manual;
+mod move_address;
+pub mod other_programs;
+mod plan;
+pub mod rehearsal;
+mod rehearse;
+mod reload;
+pub mod standin;
+pub mod standind;
+mod status;
+mod table;
+mod troubles;
+mod wait;
+mod watch;
+mod why;

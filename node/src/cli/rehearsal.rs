@@ -1,0 +1,198 @@
+//! A cluster as the simulator knows it: the head of a scenario, from `standin.toml` or from CTDB's folder.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::path::Path;
+use std::time::Duration;
+
+use standin_core::ctdb::files::public_addresses::{PublicAddress, PublicAddresses};
+use standin_core::ctdb::files::{ctdb_conf, nodes::Nodes, tunables};
+use standin_core::text::decode;
+
+use crate::cluster::{Check, ClusterFile, IfDown, Profile};
+use crate::config::words::joined;
+use crate::runtime::jobs::files::{parsed, parsed_if_there, read_if_there, tunables_files};
+
+/// So many addresses tell what all do; with thousands a rehearsal would take hours.
+const ADDRESSES_MAX: usize = 50;
+
+/// A cluster to rehearse, and what was assumed of it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Rehearsal {
+    /// The head of a scenario.
+    pub head: String,
+    /// The simulated hosts in their order: each node's number and address. Deleted nodes have a number, and no host.
+    pub nodes: Vec<(u32, IpAddr)>,
+    /// How long each check takes to find out that its service has stopped.
+    pub checks: Vec<(String, Duration)>,
+    /// What is not known, and was assumed.
+    pub assumed: Vec<String>,
+}
+
+impl Rehearsal {
+    fn new(nodes: Vec<(u32, IpAddr)>, public: &[PublicAddress]) -> Self {
+        let mut new = Self { head: format!("nodes {}\n", nodes.len()), nodes, ..Self::default() };
+        new.set("addresses", joined(new.nodes.iter().map(|(_, address)| address), ","));
+        let some = &public[..public.len().min(ADDRESSES_MAX)];
+        if some.len() < public.len() {
+            let others = public.len() - some.len();
+            new.assume(format!("the other {others} addresses do as these {ADDRESSES_MAX}"));
+        }
+        let listed: Vec<_> = some.iter().map(|one| format!("{}/{}", one.address, one.bits)).collect();
+        match &listed[..] {
+            [] => new.set("public", 0),
+            listed => new.set("public-addresses", listed.join(",")),
+        }
+        if !some.is_empty() && some.iter().all(|one| one.interfaces.len() > 1) {
+            new.set("public-interfaces", 2);
+        }
+        if some.iter().any(|one| one.interfaces != some[0].interfaces) {
+            new.assume("a host's cables to the clients' networks fail together");
+        }
+        new
+    }
+
+    fn set(&mut self, name: &str, value: impl std::fmt::Display) {
+        self.head += &format!("set {name} {value}\n");
+    }
+
+    fn assume(&mut self, what: impl Into<String>) {
+        self.assumed.push(what.into());
+    }
+
+    /// What a cluster by `standin.toml` does.
+    #[must_use]
+    pub fn of(file: &ClusterFile) -> Self {
+        let public: Vec<_> = file.addresses.iter().map(|one| one.public.clone()).collect();
+        let mut new = Self::new((0..).zip(file.nodes.iter().copied()).collect(), &public);
+        let numbers = |nodes: &[IpAddr]| -> Vec<_> {
+            nodes.iter().filter_map(|node| file.nodes.iter().position(|known| known == node)).collect()
+        };
+        new.set("leases-only", 1);
+        new.set("quorum", if file.timing == Profile::Fast { "fast" } else { "1" });
+        new.set("scripts", "builtin");
+        new.set("MonitorInterval", 1);
+        new.set("NoIPFailback", u8::from(!file.return_home));
+        new.set("return-home-after", file.return_home_after.as_secs().min(3_600));
+        match file.fence {
+            Some(fence) => new.set("fence", fence.name()),
+            None => {
+                new.assume("the hosts' kernels can drop packets when a lease ends (`standin check` says)");
+            }
+        }
+        if file.checks.iter().any(|check| check.if_down == IfDown::ServeLast) {
+            new.assume("an address is out while its service is, also with `serve-last`");
+        }
+        if !file.witnesses.is_empty() {
+            new.set("publicless", joined(numbers(&file.witnesses), ","));
+        }
+        let some = &file.addresses[..file.addresses.len().min(ADDRESSES_MAX)];
+        let preferring = some.iter().filter(|one| !one.prefer.is_empty());
+        let prefer: Vec<_> = preferring
+            .map(|one| format!("{}@{}", one.public.address, joined(numbers(&one.prefer), "+")))
+            .collect();
+        if !prefer.is_empty() {
+            new.set("prefer", prefer.join(","));
+        }
+        let groups: BTreeSet<_> = some.iter().filter_map(|one| one.group.as_ref()).collect();
+        let members = |group: &&String| {
+            let members = some.iter().filter(|one| one.group.as_ref() == Some(*group));
+            joined(members.map(|one| one.public.address), "+")
+        };
+        if !groups.is_empty() {
+            new.set("groups", joined(groups.iter().map(members), ","));
+        }
+        let noticed = |check: &Check| Duration::from_micros(check.every.as_micros()) * check.down_after;
+        new.checks = file.checks.iter().map(|check| (check.name.clone(), noticed(check))).collect();
+        new
+    }
+
+    /// What a cluster by CTDB's own files does, if its daemons run with `--quorum` or without.
+    ///
+    /// # Errors
+    /// What is wrong with a file.
+    pub fn of_folder(folder: &Path, quorum: bool) -> Result<Self, String> {
+        let conf = parsed_if_there(&folder.join("ctdb.conf"), |bytes| ctdb_conf::read(bytes).into_conf())?;
+        let conf = conf.unwrap_or_default();
+        // A command that prints the nodes is not run.
+        let nodes = conf.nodes_list.as_deref().filter(|list| !list.starts_with('!')).unwrap_or("nodes");
+        let nodes = parsed(&folder.join(nodes), Nodes::parse)?;
+        let nodes = nodes.iter().filter_map(|(number, address)| Some((number, address?))).collect();
+        let public = parsed_if_there(&folder.join("public_addresses"), PublicAddresses::parse)?;
+        let mut new = Self::new(nodes, public.unwrap_or_default().entries());
+        let files = tunables_files(folder).into_iter().filter_map(|path| read_if_there(&path).ok()?);
+        let all: Vec<String> = files.map(|bytes| decode(&bytes).into_owned()).collect();
+        let (tuned, _) = tunables::parse_lenient(all.join("\n").as_bytes());
+        for (name, value) in tuned.changed() {
+            new.set(name, value);
+        }
+        if let Some(seconds) = conf.leader_timeout_s {
+            new.set("leader-timeout", seconds);
+        }
+        if conf.failover_disabled == Some(true) {
+            new.set("failover", "off");
+        }
+        if conf.lock().is_some() {
+            new.set("lock", 1);
+            new.assume("a host that is cut off keeps the cluster lock, one without power does not");
+        }
+        let every = Duration::from_secs(tuned.get("MonitorInterval").unwrap_or_default().into());
+        new.checks = vec![("monitor".to_owned(), every)];
+        new.assume("every node has this host's files, and event scripts succeed");
+        if quorum {
+            new.set("quorum", 1);
+        } else {
+            new.assume("the daemons run without `--quorum` (expected --quorum if they have it)");
+        }
+        Ok(new)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+    use crate::cluster;
+
+    #[test]
+    fn a_file_becomes_the_head_of_a_scenario() {
+        let file = "nodes = [\"10.0.0.1\", \"10.0.0.2\", \"10.0.0.3\"]\nwitnesses = [\"10.0.0.3\"]\ntiming = \"fast\"\n\
+                    fence = \"guard\"\n\
+                    [[address]]\naddress = \"10.1.0.1/24\"\ninterface = \"eth0\"\nprefer = [\"10.0.0.2\", \"10.0.0.1\"]\n\
+                    group = \"web\"\n[[address]]\naddress = \"10.1.0.2/24\"\ninterface = \"eth0\"\ngroup = \"web\"\n\
+                    [[check]]\nname = \"web\"\ncommand = \"true\"\nevery = \"2s\"\n";
+        let file = cluster::parse(file).unwrap();
+        let Rehearsal { head, nodes, checks, assumed } = Rehearsal::of(&file);
+        for line in [
+            "nodes 3",
+            "set addresses 10.0.0.1,10.0.0.2,10.0.0.3",
+            "set public-addresses 10.1.0.1/24,10.1.0.2/24",
+            "set quorum fast",
+            "set fence guard",
+            "set publicless 2",
+            "set prefer 10.1.0.1@1+0",
+            "set groups 10.1.0.1+10.1.0.2",
+        ] {
+            assert!(head.lines().any(|one| one == line), "{line} is not in\n{head}");
+        }
+        assert_eq!(nodes[2], (2, file.nodes[2]));
+        assert_eq!(checks, vec![("web".to_owned(), Duration::from_secs(4))]);
+        assert_eq!(assumed, [""; 0]);
+    }
+
+    #[test]
+    fn ctdbs_folder_becomes_one_too() {
+        let folder = tempfile::tempdir().unwrap();
+        let folder = folder.path();
+        let missing = Rehearsal::of_folder(folder, false).unwrap_err();
+        assert!(missing.contains("nodes: "), "{missing}");
+        fs::write(folder.join("nodes"), "10.0.0.1\n10.0.0.2\n").unwrap();
+        fs::write(folder.join("public_addresses"), "10.1.0.1/24 eth0\n").unwrap();
+        fs::write(folder.join("ctdb.conf"), "[cluster]\n  cluster lock = /shared/lock\n").unwrap();
+        fs::write(folder.join("ctdb.tunables"), "KeepaliveLimit=3\n").unwrap();
+        let head = Rehearsal::of_folder(folder, false).unwrap().head;
+        let rest = "set public-addresses 10.1.0.1/24\nset KeepaliveLimit 3\nset lock 1\n";
+        assert_eq!(head, format!("nodes 2\nset addresses 10.0.0.1,10.0.0.2\n{rest}"));
+    }
+}

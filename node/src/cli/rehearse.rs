@@ -1,0 +1,175 @@
+//! `standin rehearse`: what clients of this cluster would meet if something broke.
+//!
+//! The simulator answers; here the cluster's own files and the words of `standin` become a scenario.
+
+use std::env;
+use std::ffi::OsString;
+use std::fmt::Write as _;
+use std::io::{ErrorKind, Write as _};
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use crate::cli::rehearsal::Rehearsal;
+use crate::cluster;
+use crate::cluster::last_reload::IN_FORCE;
+use crate::config::words::joined;
+use crate::ctdb::paths::Paths;
+
+use super::client::Client;
+use super::cluster::Cluster;
+use super::failure::{Failure, OUT, Outcome};
+
+/// What to rehearse.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Rehearse {
+    /// The file [default: /etc/standin/standin.toml]
+    file: Option<PathBuf>,
+    /// A folder of CTDB's files instead
+    #[arg(long, value_name = "DIR", conflicts_with = "file")]
+    base: Option<PathBuf>,
+    /// With --base: the daemons run with --quorum
+    #[arg(long, requires = "base")]
+    quorum: bool,
+    /// Begin as the cluster is now: the file in force, and nodes that are lost, ill or drained
+    #[arg(long)]
+    live: bool,
+    /// Ask one question: this node loses power
+    #[arg(long, value_name = "NODE")]
+    off: Vec<String>,
+    /// This node reboots, which takes a minute
+    #[arg(long, value_name = "NODE")]
+    reboot: Vec<String>,
+    /// These two nodes cannot reach each other
+    #[arg(long, value_names = ["NODE", "NODE"], num_args = 2)]
+    cut: Vec<String>,
+    /// The service that this check looks at stops on this node
+    #[arg(long, value_names = ["CHECK", "NODE"], num_args = 2)]
+    stop_service: Vec<String>,
+    /// Exit with 1 if a single fault takes an address out for longer, or puts one on two hosts: `2s`
+    #[arg(long, value_name = "TIME")]
+    at_most: Option<String>,
+    /// Write a page for each kind of fault into this folder
+    #[arg(long, value_name = "DIR")]
+    html: Option<PathBuf>,
+}
+
+/// When the first minute is over, in which everything starts.
+const AT: u64 = 60;
+
+/// Writes the scenario and has the simulator play it.
+pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) -> Outcome {
+    let mut daemon = args.live.then(|| Client::open(socket)).transpose()?;
+    let now = daemon.as_mut().map(Cluster::read).transpose()?;
+    let quorum = args.quorum || now.as_ref().is_some_and(|now| now.majority.is_some());
+    let of_file = |path: &Path| cluster::read(path).map(|file| Rehearsal::of(&file));
+    let cluster = match (&args.base, &args.file, &daemon) {
+        (Some(folder), ..) => Rehearsal::of_folder(folder, quorum),
+        (_, Some(file), _) => of_file(file),
+        (.., Some(daemon)) if daemon.is_by_cluster_file() => of_file(&daemon.socket.with_file_name(IN_FORCE)),
+        (.., Some(_)) => Rehearsal::of_folder(&Paths::find(None).base, quorum),
+        (.., None) => of_file(Path::new(cluster::PATH)),
+    };
+    let mut cluster = cluster.map_err(Failure::config)?;
+    if let Some(now) = &now {
+        as_it_is(&mut cluster, now);
+    }
+    let asked = question(args, &cluster)?;
+    let mut options: Vec<OsString> = Vec::new();
+    let mut option = |name: &str, value: OsString| options.extend([name.into(), value]);
+    if let Some(slowest) = cluster.checks.iter().map(|(_, noticed)| *noticed).max() {
+        option("--service-noticed-after", format!("{}ms", slowest.as_millis()).into());
+    }
+    if let Some(most) = &args.at_most {
+        option("--at-most", most.into());
+    }
+    if let Some(folder) = &args.html {
+        option("--html", folder.into());
+    }
+    if as_json {
+        options.push("--json".into());
+    }
+    // Not among what another program reads.
+    let status = simulate(&format!("{}{asked}", cluster.head), &options)?;
+    cluster.assumed.iter().for_each(|assumed| eprintln!("Assumed: {assumed}."));
+    Ok(status)
+}
+
+/// What is out of order now is so before anything else breaks.
+fn as_it_is(rehearsal: &mut Rehearsal, now: &Cluster) {
+    for node in now.nodes.iter().filter(|node| !node.is_well()) {
+        let Some(host) = rehearsal.nodes.iter().position(|(_, address)| *address == node.address) else {
+            continue;
+        };
+        let steps: &[&str] =
+            if node.up { &["disable n#", "start-as n# disabled"] } else { &["power-off n#"] };
+        for step in steps {
+            let _ = writeln!(rehearsal.head, "at 10s {}", step.replace('#', &host.to_string()));
+        }
+        rehearsal.assumed.push(format!("node {} stays as it is ({})", node.name(), node.state()));
+    }
+}
+
+/// The steps of the one thing that was asked; none if all is to be tried.
+fn question(args: &Rehearse, cluster: &Rehearsal) -> Outcome<String> {
+    let node = |named: &String| {
+        let host = match named.parse::<IpAddr>() {
+            Ok(address) => cluster.nodes.iter().position(|(_, known)| *known == address.to_canonical()),
+            Err(_) => cluster.nodes.iter().position(|(number, _)| named.parse() == Ok(*number)),
+        };
+        host.ok_or_else(|| {
+            let all = cluster.nodes.iter().map(|(number, address)| format!("{number} ({address})"));
+            Failure::usage(format!("no node is called {named}; there are {}", joined(all, ", ")))
+        })
+    };
+    let mut steps: Vec<(Duration, String)> = Vec::new();
+    let at = Duration::from_secs(AT);
+    for named in &args.off {
+        steps.push((at, format!("power-off n{}", node(named)?)));
+    }
+    for named in &args.reboot {
+        let node = node(named)?;
+        steps.push((at, format!("power-off n{node}")));
+        steps.push((at + Duration::from_secs(60), format!("power-on n{node}")));
+    }
+    for pair in args.cut.chunks_exact(2) {
+        steps.push((at, format!("cut private n{} <-> n{}", node(&pair[0])?, node(&pair[1])?)));
+    }
+    for pair in args.stop_service.chunks_exact(2) {
+        let (check, node) = (&pair[0], node(&pair[1])?);
+        let Some((_, noticed)) = cluster.checks.iter().find(|(name, _)| name == check) else {
+            let all = joined(cluster.checks.iter().map(|(name, _)| name), ", ");
+            let all = if all.is_empty() { "there is none".into() } else { format!("there are {all}") };
+            return Err(Failure::usage(format!("no check is called {check}; {all}")));
+        };
+        // Clients wait from when it stops on.
+        steps.push((at, "look".into()));
+        steps.push((at + *noticed, format!("script-fail n{node} monitor 1")));
+    }
+    steps.sort();
+    let Some((last, _)) = steps.last() else { return Ok(String::new()) };
+    let end = format!("end {}ms\n", (*last + Duration::from_secs(60)).as_millis());
+    let lines = steps.iter().map(|(at, step)| format!("at {}ms {step}\n", at.as_millis()));
+    Ok(lines.collect::<String>() + &end)
+}
+
+/// Hands a scenario to the simulator, which prints what came of it.
+fn simulate(scenario: &str, options: &[OsString]) -> Outcome {
+    const NAME: &str = "standin-sim";
+    let beside = env::current_exe().map(|here| here.with_file_name(NAME)).ok().filter(|path| path.exists());
+    let program = beside.unwrap_or_else(|| NAME.into());
+    let mut command = Command::new(&program);
+    let started = command.arg("rehearse").arg("-").args(options).stdin(Stdio::piped()).spawn();
+    let mut simulator = started.map_err(|error| {
+        let is_missing = error.kind() == ErrorKind::NotFound;
+        let where_from = if is_missing { " (expected it beside this program, or in the PATH)" } else { "" };
+        Failure::refused(format!("{}: {error}{where_from}", program.display()))
+    })?;
+    if let Some(mut input) = simulator.stdin.take() {
+        // A simulator that refuses its options says so itself, and reads nothing.
+        let _ = input.write_all(scenario.as_bytes());
+    }
+    let ended = simulator.wait().map_err(Failure::refused)?;
+    Ok(ended.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(OUT))
+}

@@ -1,0 +1,205 @@
+//! `standind`: the command line. A copy named `ctdbd` goes to the background by itself, as ctdbd does.
+
+use std::io::{self, Write as _};
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use crate::cli::manual;
+use crate::cluster::Profile;
+use crate::ctdb::settings::ctdb_version;
+use crate::ctdb::start::{self, StartOptions};
+use crate::gossip::state_file::StateFile;
+use crate::net::fence::{self, Fence, LeaseOptions};
+use crate::net::guard;
+use crate::os::log::{self, Form};
+use crate::os::startup_error::{StartupError, system};
+use crate::os::{daemon, process_one};
+use crate::runtime::metrics::parse_address;
+use crate::runtime::streams::fd_limit;
+use crate::{cluster, gossip};
+use clap::{CommandFactory as _, Parser};
+use standin_core::ctdb::config::DATABASE_BYTES_MAX;
+use standin_core::machine::Level;
+
+/// Default of `--database-mib`.
+const DATABASE_MIB: u32 = (DATABASE_BYTES_MAX >> 20) as u32;
+
+/// Keeps a cluster's addresses served: with --config as one file describes it, else in ctdbd's place, with
+/// ctdbd's own files and protocol.
+///
+/// With --gossip it is a member of a Redis Cluster instead: a witness that votes and stores nothing.
+#[derive(Debug, Parser)]
+#[command(
+    name = "standind",
+    version = crate::VERSION,
+    after_help = "Exit status:
+  0   stopped in order
+  1   the cluster runs another version, or the nodes file lacks this node; with --gossip,
+      the state could not be saved at the end
+  64  this command line is not understood
+  71  the system refuses a socket, a file or a process
+  77  a capability is missing: CAP_NET_ADMIN and CAP_NET_RAW
+  78  a configuration file is wrong or missing, a script refuses to let us start, or
+      another daemon runs here; with --gossip, the state file is wrong or another
+      daemon's, or a port is taken"
+)]
+struct Arguments {
+    /// Directory of ctdb.conf, nodes, public_addresses, ctdb.tunables and scripts [default: $CTDB_BASE,
+    /// else /etc/ctdb]
+    #[arg(long, value_name = "DIR")]
+    base: Option<PathBuf>,
+
+    /// Stay in the foreground and log to standard error (ctdbd: --interactive)
+    #[arg(long, short = 'i', alias = "interactive")]
+    foreground: bool,
+
+    /// Go to the background, write the pid file and log to a file, as a copy of this program named ctdbd does
+    #[arg(long, conflicts_with_all = ["foreground", "gossip", "config"])]
+    background: bool,
+
+    /// Format of log lines
+    #[arg(long, value_name = "FORM", value_enum, default_value_t = Form::Text)]
+    log: Form,
+
+    /// Behave exactly like ctdbd, including its bugs
+    #[arg(long)]
+    strict: bool,
+
+    /// Move a lost host's addresses within a second, and never serve one from two hosts: a majority of the
+    /// nodes decides who has which. All nodes need this option, and there have to be three or more. See
+    /// docs/quorum.md
+    #[arg(long, conflicts_with = "strict")]
+    quorum: bool,
+
+    /// With --quorum: how soon a silent node counts as lost; `fast` is for quiet hosts on one local network
+    #[arg(long, value_name = "PROFILE", value_enum, requires = "quorum", default_value_t = Profile::Normal)]
+    timing: Profile,
+
+    /// With --quorum: what keeps addresses off the network when a host has lost its lease [default: packets where the
+    /// kernel can, else guard]
+    #[arg(long, value_name = "FENCE", value_enum, requires = "quorum")]
+    fence: Option<Fence>,
+
+    /// CTDB version to announce to other nodes, 4.17 or later, as `ctdb version` prints it [default: that
+    /// of the nodes that run already]
+    #[arg(long, value_name = "VERSION", value_parser = ctdb_version)]
+    ctdb_version: Option<u32>,
+
+    /// Lead clusters whose other nodes keep databases, and recover these databases: each is in memory
+    /// while it is recovered, none on disk. This node is no location master then. See docs/databases.md
+    #[arg(long)]
+    recover_databases: bool,
+
+    /// With --recover-databases: largest database to recover, in MiB; a record counts as its key, its data
+    /// and 160 bytes. With a larger one another node has to lead
+    #[arg(long, value_name = "MIB", requires = "recover_databases", default_value_t = DATABASE_MIB)]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=1_048_576))]
+    database_mib: u32,
+
+    /// Serve metrics for Prometheus there: `0.0.0.0:4380` or `[::]:4380` for all addresses of this host. See docs/metrics.md
+    #[arg(long, value_name = "ADDRESS:PORT", value_parser = parse_address)]
+    metrics: Option<SocketAddr>,
+
+    /// Run the cluster that this file describes, in the foreground [default: /etc/standin/standin.toml]. See
+    /// docs/cluster-file.md
+    #[arg(long, value_name = "FILE", num_args = 0..=1, default_missing_value = cluster::PATH)]
+    #[arg(conflicts_with_all = ["base", "strict", "quorum", "timing", "fence", "recover_databases", "ctdb_version", "metrics", "gossip"])]
+    config: Option<PathBuf>,
+
+    /// Print a template for --config with every option, its unit and its default
+    #[arg(long, exclusive = true)]
+    template: bool,
+
+    /// Join a Redis Cluster as this file configures it; always in the foreground
+    #[arg(long, value_name = "FILE.toml", conflicts_with_all = ["base", "strict", "recover_databases", "ctdb_version", "metrics"])]
+    gossip: Option<PathBuf>,
+
+    /// Print a template for --gossip with every option, its unit and its default
+    #[arg(long, exclusive = true)]
+    gossip_template: bool,
+
+    /// Remove the packet fence that a killed daemon left, and the public addresses behind it. A start does that, too
+    #[arg(long, exclusive = true)]
+    clear_fence: bool,
+
+    /// Write manual pages and completions into a folder
+    #[arg(long, value_name = "DIR", exclusive = true, hide = true)]
+    write_manual: Option<PathBuf>,
+}
+
+/// Runs the daemon with the arguments of this process.
+#[must_use]
+pub fn main() -> ExitCode {
+    if guard::is_asked_for() {
+        guard::run();
+    }
+    match begin() {
+        Ok(status) => ExitCode::from(status),
+        Err(StartupError { status, what }) => {
+            for line in what.lines() {
+                let _ = writeln!(io::stderr(), "standind: {line}");
+            }
+            ExitCode::from(status as u8)
+        }
+    }
+}
+
+fn begin() -> Result<u8, StartupError> {
+    let arguments = match Arguments::try_parse() {
+        Ok(arguments) => arguments,
+        Err(error) => {
+            let _ = error.print();
+            return Ok(if error.use_stderr() { 64 } else { 0 });
+        }
+    };
+    if arguments.template {
+        let _ = io::stdout().write_all(cluster::template().as_bytes());
+        return Ok(0);
+    }
+    if arguments.gossip_template {
+        let _ = io::stdout().write_all(gossip::template().as_bytes());
+        return Ok(0);
+    }
+    if let Some(folder) = arguments.write_manual {
+        manual::write(Arguments::command(), &folder).map_err(system("cannot write the manual"))?;
+        return Ok(0);
+    }
+    if arguments.clear_fence {
+        return fence::clear().map(|()| 0);
+    }
+    process_one::stand_aside().map_err(|errno| system("cannot start a process")(errno.into()))?;
+    // If this fails, the old limit holds.
+    let _ = fd_limit::raise();
+    if let Some(file) = &arguments.config {
+        return cluster::start::begin(file, arguments.log);
+    }
+    if let Some(file) = &arguments.gossip {
+        return begin_gossip(file, arguments.log);
+    }
+    let options = StartOptions {
+        base: arguments.base,
+        foreground: arguments.foreground || !(arguments.background || is_ctdbd()),
+        log: arguments.log,
+        strict: arguments.strict,
+        version: arguments.ctdb_version,
+        recover_databases: arguments.recover_databases.then_some((arguments.database_mib as usize) << 20),
+        metrics: arguments.metrics,
+    };
+    let leases = LeaseOptions { timing: arguments.timing.timing(), fence: arguments.fence };
+    start::begin_with(&options, arguments.quorum.then_some(leases))
+}
+
+/// Whether we are called by the name of the stock daemon.
+fn is_ctdbd() -> bool {
+    let name = std::env::args_os().next();
+    name.is_some_and(|name| Path::new(&name).file_name().is_some_and(|name| name == "ctdbd"))
+}
+
+/// A member of a Redis Cluster, in the foreground.
+fn begin_gossip(file: &Path, form: Form) -> Result<u8, StartupError> {
+    let settings = gossip::settings::read(file).map_err(StartupError::config)?;
+    let state = StateFile::take(&settings.state_file()).map_err(StartupError::config)?;
+    let _volume = log::begin(log::To::terminal(form), form, Level::Info);
+    daemon::in_runtime(async { gossip::serve(file, settings, state).await.map_err(system("cannot start")) })
+}

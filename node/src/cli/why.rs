@@ -1,0 +1,109 @@
+//! `standin why`: which node had an address when, and why it moved.
+
+use std::net::IpAddr;
+use std::path::Path;
+use std::time::Duration;
+
+use crate::ctdb::moves::{self, Move};
+use serde_json::json;
+use standin_core::ctdb::types::Pnn;
+
+use super::client::{Client, sockets};
+use super::cluster::Cluster;
+use super::failure::{Failure, Outcome, well_if};
+use super::table;
+
+/// Moves that are shown.
+const SHOWN: usize = 100;
+
+/// What this node's daemon has written down, also while it does not run.
+pub(crate) fn why(address: IpAddr, socket: Option<&Path>, as_json: bool) -> Outcome {
+    let address = address.to_canonical();
+    let mut client = Client::open(socket);
+    let cluster = client.as_mut().ok().and_then(|client| Cluster::read(client).ok());
+    let theirs = match (&mut client, &cluster) {
+        (Ok(client), Some(cluster)) => told_by_others(client, cluster, address),
+        _ => Vec::new(),
+    };
+    let sockets = client.map_or_else(|_| sockets(socket), |client| vec![client.socket]);
+    let file = sockets.first().map(|socket| moves::file_of(socket)).unwrap_or_default();
+    let all = moves::read(&file).map_err(|error| Failure::refused(format!("{}: {error}", file.display())))?;
+    let mut all: Vec<_> = all.into_iter().filter(|one| one.address == address).collect();
+    theirs.into_iter().for_each(|one| complete(&mut all, one));
+    let moves = all.split_off(all.len().saturating_sub(SHOWN));
+    let now = cluster.as_ref().and_then(|now| now.address(address));
+    if now.is_none() && moves.is_empty() {
+        return Err(Failure::refused(match cluster {
+            Some(_) => format!("{address} is no address of this cluster"),
+            None => format!("no daemon answers here, and {} knows nothing of {address}", file.display()),
+        }));
+    }
+    let node = now.and_then(|now| now.node);
+    if as_json {
+        table::print_json(json!({ "address": address, "node": node, "moves": moves }));
+    } else {
+        if cluster.is_some() && now.is_none() {
+            table::say(format_args!("{address} is no address of this cluster any more."));
+        }
+        print(address, cluster.as_ref(), node, &moves);
+        if !file.exists() {
+            table::say("There is no record of moves on this host: ctdbd keeps none.");
+        }
+    }
+    Ok(well_if(now.is_none() || node.is_some()))
+}
+
+/// What the other nodes have written down of their own part: a node knows best why it gave an address up, and it alone
+/// knows of a repair.
+fn told_by_others(client: &mut Client, cluster: &Cluster, address: IpAddr) -> Vec<Move> {
+    let mut told = Vec::new();
+    for node in cluster.answering().filter(|node| node.number != cluster.here) {
+        let moves = client.moves_of(address, Pnn(node.number)).unwrap_or_default();
+        told.extend(moves.into_iter().filter(|one| one.from == Some(node.number)));
+    }
+    told
+}
+
+/// Clocks of hosts differ, and a node hears of a move later than the one that the address leaves.
+const SAME_MOVE: Duration = Duration::from_secs(3);
+
+/// Puts in what another node knows of its own part.
+fn complete(all: &mut Vec<Move>, one: Move) {
+    let time = |one: &Move| humantime::parse_rfc3339(&one.time).ok();
+    let Some(at) = time(&one) else { return };
+    let apart = |other: &Move| match time(other)?.duration_since(at) {
+        Ok(later) => Some(later),
+        Err(earlier) => Some(earlier.duration()),
+    };
+    let is_same = |other: &&mut Move| {
+        (other.from, other.to) == (one.from, one.to) && apart(other).is_some_and(|apart| apart < SAME_MOVE)
+    };
+    if one.from == one.to {
+        let place = all.iter().take_while(|other| time(other) <= Some(at)).count();
+        all.insert(place, one);
+    } else if let Some(known) = all.iter_mut().find(is_same) {
+        known.why = one.why;
+    }
+}
+
+fn print(address: IpAddr, cluster: Option<&Cluster>, node: Option<u32>, moves: &[Move]) {
+    let name = |node: Option<u32>| match (node, cluster) {
+        (Some(node), Some(cluster)) => cluster.name_of(node),
+        (Some(node), None) => node.to_string(),
+        (None, _) => "none".to_owned(),
+    };
+    match (cluster, node) {
+        (None, _) => table::say("No daemon answers here, or only root may ask it: this is what it knew."),
+        (_, Some(_)) => table::say(format_args!("{address} is served by node {}.", name(node))),
+        (Some(cluster), None) if cluster.unserved().contains(&address) => {
+            table::say(format_args!("{address} is NOT SERVED."));
+        }
+        (Some(_), None) => {}
+    }
+    if moves.is_empty() {
+        return;
+    }
+    table::say("");
+    let row = |one: &Move| [table::moment(&one.time), name(one.from), name(one.to), one.why.clone()];
+    table::print(["TIME (UTC)", "FROM NODE", "TO NODE", "WHY"], moves.iter().map(row));
+}

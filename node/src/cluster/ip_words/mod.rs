@@ -1,0 +1,156 @@
+//! Routes and rules in the words of `ip route` and `ip rule`.
+
+mod route;
+mod rule;
+
+use std::fs;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::str::FromStr;
+
+use standin_core::text::nearest;
+
+pub(super) use self::route::route;
+pub(super) use self::rule::rule;
+use crate::config::toml_value::InvalidValue;
+use crate::config::words::quoted;
+
+/// An address and how many bits of it count.
+type Prefix = (IpAddr, u8);
+
+/// The words of a text, one after the other.
+#[derive(Debug)]
+struct Words<'a> {
+    text: &'a str,
+    /// Where the last one stands.
+    last: Range<usize>,
+}
+
+impl<'a> Words<'a> {
+    const fn of(text: &'a str) -> Self {
+        Self { text, last: 0..0 }
+    }
+
+    fn next(&mut self) -> Option<&'a str> {
+        let rest = &self.text[self.last.end..];
+        let begin = self.last.end + (rest.len() - rest.trim_start().len());
+        let word = self.text[begin..].split(char::is_whitespace).next().filter(|word| !word.is_empty())?;
+        self.last = begin..begin + word.len();
+        Some(word)
+    }
+
+    /// What stands behind the last word.
+    fn value(&mut self) -> Result<&'a str, InvalidValue> {
+        let name = &self.text[self.last.clone()];
+        let missing = self.wrong(format!("{} has no value", quoted(name)));
+        self.next().ok_or(missing)
+    }
+
+    /// The last word is wrong.
+    fn wrong(&self, what: impl Into<String>) -> InvalidValue {
+        InvalidValue::says(what).within(self.last.clone())
+    }
+
+    fn unknown(&self, word: &str, known: impl IntoIterator<Item = &'static str>) -> InvalidValue {
+        let wrong = self.wrong(format!("{} is not understood here", quoted(word)));
+        wrong.or_meant(nearest(word, known))
+    }
+
+    fn read<T: FromStr>(&mut self, kind: &str) -> Result<T, InvalidValue> {
+        let word = self.value()?;
+        word.parse().map_err(|_| self.wrong(format!("{} is no {kind}", quoted(word))))
+    }
+
+    /// A number, which may be written in hexadecimal.
+    fn number<T: TryFrom<u64>>(&mut self) -> Result<T, InvalidValue> {
+        let word = self.value()?;
+        number(word).ok_or_else(|| self.wrong(format!("{} is no such number", quoted(word))))
+    }
+
+    fn interface(&mut self) -> Result<String, InvalidValue> {
+        let word = self.value()?;
+        let fits = word.len() < 16 && !word.contains(['/', ':']) && word != "." && word != "..";
+        let wrong = || self.wrong(format!("{} is no interface's name", quoted(word)));
+        fits.then(|| word.to_owned()).ok_or_else(wrong)
+    }
+
+    /// A table's number, or its name.
+    fn table(&mut self) -> Result<u32, InvalidValue> {
+        let word = self.value()?;
+        let found = number(word).or_else(|| match word {
+            "default" => Some(253),
+            "main" => Some(254),
+            "local" => Some(255),
+            _ => named_table(word),
+        });
+        let wrong = || self.wrong(format!("{} is no table of routes on this host", quoted(word)));
+        found.filter(|table| *table != 0).ok_or_else(wrong)
+    }
+
+    /// The last word as an address, or as a network.
+    fn prefix(&self, word: &str) -> Result<Prefix, InvalidValue> {
+        let wrong = |what: &str| self.wrong(format!("{} {what}", quoted(word)));
+        let all = if word.contains(':') { 128 } else { 32 };
+        let (address, bits) = match word.split_once('/') {
+            Some((address, bits)) => (address, bits.parse().ok().filter(|bits| *bits <= all)),
+            None => (word, Some(all)),
+        };
+        let (address, bits) = short_address(address).zip(bits).ok_or_else(|| wrong("is no network"))?;
+        let network = masked(address, bits);
+        if network != address {
+            return Err(wrong("has bits behind its network's").meant(format!("{network}/{bits}")));
+        }
+        Ok((address, bits))
+    }
+}
+
+fn number<T: TryFrom<u64>>(word: &str) -> Option<T> {
+    let hexadecimal = word.strip_prefix("0x").map(|digits| u64::from_str_radix(digits, 16));
+    hexadecimal.unwrap_or_else(|| word.parse()).ok()?.try_into().ok()
+}
+
+/// `10.1` is `10.1.0.0`, as for `ip`.
+fn short_address(text: &str) -> Option<IpAddr> {
+    if text.contains(':') {
+        return text.parse().ok();
+    }
+    let parts: Vec<u8> = text.split('.').map(str::parse).collect::<Result<_, _>>().ok()?;
+    let mut octets = [0; 4];
+    octets.get_mut(..parts.len())?.copy_from_slice(&parts);
+    Some(octets.into())
+}
+
+fn masked(address: IpAddr, bits: u8) -> IpAddr {
+    let bits = u32::from(bits);
+    match address {
+        IpAddr::V4(four) => {
+            Ipv4Addr::from_bits(four.to_bits() & u32::MAX.checked_shl(32 - bits).unwrap_or(0)).into()
+        }
+        IpAddr::V6(six) => {
+            Ipv6Addr::from_bits(six.to_bits() & u128::MAX.checked_shl(128 - bits).unwrap_or(0)).into()
+        }
+    }
+}
+
+/// What the files of `ip` call a table: lines of a number and a name.
+fn named_table(name: &str) -> Option<u32> {
+    let folders = ["/etc/iproute2", "/usr/share/iproute2", "/usr/lib/iproute2"].map(Path::new);
+    let parts = |folder: &Path| -> Vec<PathBuf> {
+        let parts = fs::read_dir(folder.join("rt_tables.d")).into_iter().flatten().flatten();
+        let parts =
+            parts.map(|part| part.path()).filter(|part| part.extension().is_some_and(|it| it == "conf"));
+        parts.chain([folder.join("rt_tables")]).collect()
+    };
+    folders.into_iter().flat_map(parts).find_map(|file| {
+        let text = fs::read_to_string(file).ok()?;
+        text.lines().find_map(|line| {
+            let mut words = line.split('#').next()?.split_whitespace();
+            let (table, called) = (number(words.next()?)?, words.next()?);
+            (called == name).then_some(table)
+        })
+    })
+}
+
+#[cfg(test)]
+mod tests;

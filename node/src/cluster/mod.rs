@@ -1,0 +1,243 @@
+//! `standin.toml`: the one file of a cluster, the same on all its nodes.
+//!
+//! Reading order: this file (what it says), `options` (the table of all options, the template), `option_values` and
+//! `ip_words`, `reader`, [`host`] (what it means on one host), `status_access`, [`checks`] and `user_commands` (what is
+//! run), [`start`], [`last_reload`]; `base` (the same for CTDB's tools).
+
+mod base;
+pub mod checks;
+pub mod host;
+mod ip_words;
+pub mod last_reload;
+mod late_network;
+mod option_values;
+mod options;
+mod processes;
+mod reader;
+mod sections;
+pub mod start;
+mod status_access;
+mod user_commands;
+
+use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
+
+use standin_core::ctdb::config::{ClusterConfig, Preference};
+use standin_core::ctdb::files::public_addresses::PublicAddress;
+use standin_core::leases::timing::Timing;
+use standin_core::time::Duration;
+
+use crate::net::fence::{Fence, LeaseOptions};
+use crate::net::routes::{Route, Rule};
+use crate::runtime::cluster_key::{Keys, key_file};
+
+pub use self::options::template;
+pub use self::reader::{parse, read};
+
+/// Where the file is, unless a command line says otherwise.
+pub const PATH: &str = "/etc/standin/standin.toml";
+
+/// Where a daemon that goes by such a file has its sockets and what it writes.
+pub const RUN: &str = "/run/standin";
+
+/// The most nodes a file may name.
+const NODES_MAX: usize = 250;
+
+/// The most checks: each is a process every few seconds.
+const CHECKS_MAX: usize = 100;
+
+/// What a file says: complete, and right as far as it can be known without the host.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ClusterFile {
+    /// The nodes' private addresses. A node's number, which other programs show, is its place here, from 0.
+    pub nodes: Vec<IpAddr>,
+    /// The nodes that only vote: they serve no address.
+    pub witnesses: Vec<IpAddr>,
+    /// The file with the secret that all nodes share; without one every host that can send from a node's address is heard.
+    pub key_file: Option<PathBuf>,
+    /// Nodes without the key are heard all the same.
+    pub accept_without_key: bool,
+    /// The group whose members may ask how the cluster is.
+    pub status_group: Option<String>,
+    /// How soon a silent node counts as lost.
+    pub timing: Profile,
+    /// What keeps addresses off the network after their lease; none for the best that a host has.
+    pub fence: Option<Fence>,
+    /// Where each node's metrics are.
+    pub metrics: Option<SocketAddr>,
+    /// The addresses that the cluster serves, in the order of the file.
+    pub addresses: Vec<Address>,
+    /// Whether an address goes back when a node that it prefers is there again.
+    pub return_home: bool,
+    /// For how long that node has to be well before.
+    pub return_home_after: Duration,
+    /// What a node has to pass to have addresses.
+    pub checks: Vec<Check>,
+    /// What is run when an address comes or goes.
+    pub commands: Commands,
+}
+
+/// How soon a silent node counts as lost.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+pub enum Profile {
+    /// Within a second.
+    #[default]
+    #[value(help = None)]
+    Normal,
+    /// In half that time, on quiet hosts.
+    #[value(help = None)]
+    Fast,
+}
+
+/// An address that the cluster serves.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Address {
+    /// The address, its network's bits, and the interfaces it may be on.
+    pub public: PublicAddress,
+    /// The nodes that it prefers, the best first; none if it may be anywhere.
+    pub prefer: Vec<IpAddr>,
+    /// Addresses of one group are on one node.
+    pub group: Option<String>,
+    /// What tools call it.
+    pub label: Option<String>,
+    /// Routes that come and go with it.
+    pub routes: Vec<Route>,
+    /// Rules that come and go with it.
+    pub rules: Vec<Rule>,
+    /// The line of the file that its section begins in.
+    pub line: usize,
+}
+
+/// What says whether this node may have addresses.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Check {
+    /// Unique in the file.
+    pub name: String,
+    /// What is looked at.
+    pub test: Test,
+    /// What this node does while it is down.
+    pub if_down: IfDown,
+    /// Time between two starts.
+    pub every: Duration,
+    /// When it is ended, and has failed.
+    pub timeout: Duration,
+    /// The check is down after so many failures in a row.
+    pub down_after: u32,
+    /// The check is up again after so many successes in a row.
+    pub up_after: u32,
+}
+
+/// What a check looks at.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Test {
+    /// A command for `/bin/sh -c`, which has to succeed.
+    Command(String),
+    /// A process of this name, which has to run.
+    Process(String),
+}
+
+/// What a node does while a check is down there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IfDown {
+    /// The node has no addresses.
+    ServeNothing,
+    /// The node has the addresses that no other node can serve.
+    ServeLast,
+}
+
+/// Commands for `/bin/sh -c`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Commands {
+    /// Run when an address has come to this node.
+    pub address_up: Option<String>,
+    /// Run when an address has left this node.
+    pub address_down: Option<String>,
+    /// Run when the daemon has started.
+    pub start: Option<String>,
+    /// Run when this node may not have addresses any more.
+    pub unfit: Option<String>,
+    /// Run when it may have some.
+    pub fit: Option<String>,
+    /// When such a command is ended.
+    pub timeout: Duration,
+}
+
+impl Profile {
+    /// Its intervals.
+    #[must_use]
+    pub const fn timing(self) -> Timing {
+        match self {
+            Self::Normal => Timing::NORMAL,
+            Self::Fast => Timing::FAST,
+        }
+    }
+}
+
+impl Address {
+    /// Whether anything comes along with it.
+    #[must_use]
+    pub const fn has_routes(&self) -> bool {
+        !self.routes.is_empty() || !self.rules.is_empty()
+    }
+}
+
+impl ClusterFile {
+    /// How long leases last, and what fences them. Every node has to know how many addresses the others may have to take
+    /// off, a witness too.
+    #[must_use]
+    pub fn leases(&self) -> LeaseOptions {
+        LeaseOptions { timing: self.timing.timing().waiting_for(self.addresses.len()), fence: self.fence }
+    }
+
+    /// The keys that count by this file, read from the file that it names.
+    ///
+    /// # Errors
+    /// What is wrong with that file.
+    pub fn keys(&self) -> Result<Keys, String> {
+        let all = self.key_file.as_deref().map(key_file::read).transpose()?.unwrap_or_default();
+        Ok(Keys { all, file: self.key_file.clone(), or_none: self.accept_without_key })
+    }
+
+    /// What a node acts on. A witness serves no address, and may have to say which node does.
+    #[must_use]
+    pub fn config(&self, witness: bool) -> ClusterConfig {
+        let addresses = self.addresses.iter().filter(|_| !witness).map(|address| address.public.clone());
+        let preference = |one: &Address| Preference {
+            address: one.public.address,
+            nodes: one.prefer.clone(),
+            group: one.group.clone(),
+        };
+        ClusterConfig {
+            nodes: self.nodes.clone(),
+            addresses: addresses.collect(),
+            placement: self.addresses.iter().map(preference).collect(),
+            return_home: self.return_home,
+            return_home_after: self.return_home_after,
+        }
+    }
+
+    /// What is odd and no mistake, a line each.
+    #[must_use]
+    pub fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        if self.nodes.len() == 2 {
+            warnings.push(
+                "of two nodes neither is a majority: while they cannot reach each other both serve all addresses \
+                 (expected a third node, which may be one of `witnesses`)"
+                    .into(),
+            );
+        }
+        if self.key_file.is_some() && self.accept_without_key {
+            warnings.push(
+                "`accept-without-key`: nodes without the key are heard, too (take this out once all nodes have it)".into(),
+            );
+        }
+        if self.addresses.is_empty() {
+            warnings.push("there is no address to serve (expected an [[address]])".into());
+        }
+        warnings
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,167 @@
+//! What the values of options can be: addresses, names, commands, spans of time.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
+
+use standin_core::ctdb::files::nodes::Nodes;
+use standin_core::ctdb::files::public_addresses::{PublicAddress, PublicAddresses};
+use standin_core::text::{Problems, parse_duration};
+use standin_core::time::Duration;
+
+use crate::config::toml_value::{InvalidValue, Value};
+
+/// A problem that a reader of CTDB's files found in a line made of this value.
+pub(super) fn first(problems: &Problems) -> InvalidValue {
+    let problem = problems.iter().next();
+    let what = problem.map_or_else(String::new, |problem| problem.what.clone());
+    let nearest = problem.and_then(|problem| problem.nearest.as_ref());
+    InvalidValue::says(what).or_meant(nearest.map(|nearest| format!("\"{nearest}\"")))
+}
+
+/// Text that is one word of a line, and no comment.
+pub(super) fn one_line<'a>(value: &Value<'_>, text: &'a str) -> Result<&'a str, InvalidValue> {
+    let odd = |letter: char| letter.is_whitespace() || letter.is_control() || letter == '#';
+    if text.is_empty() || text.contains(odd) {
+        return Err(value.wrong("is none"));
+    }
+    Ok(text)
+}
+
+pub(super) fn node(value: &Value<'_>) -> Result<IpAddr, InvalidValue> {
+    let text = one_line(value, value.text()?.trim())?;
+    // The network's size is no matter here, and no mistake.
+    let is_size =
+        |size: &str| size.parse::<u8>().is_ok_and(|bits| bits <= 128) || size.parse::<Ipv4Addr>().is_ok();
+    let text = text.split_once('/').filter(|(_, size)| is_size(size)).map_or(text, |(address, _)| address);
+    let nodes = Nodes::parse(text.as_bytes()).map_err(|problems| first(&problems))?;
+    let found = nodes.iter().find_map(|(_, address)| address);
+    found.ok_or_else(|| value.wrong("is no address"))
+}
+
+/// An address with its network's bits, which may be written as a mask.
+pub(super) fn public_address(value: &Value<'_>) -> Result<PublicAddress, InvalidValue> {
+    let text: String = value.text()?.split_whitespace().collect();
+    let text = one_line(value, &text)?;
+    let (address, bits) = text.split_once('/').unwrap_or((text, ""));
+    let bits = match bits.parse::<Ipv4Addr>() {
+        Ok(mask) if mask.to_bits().leading_ones() == mask.to_bits().count_ones() => {
+            mask.to_bits().count_ones().to_string()
+        }
+        Ok(mask) => return Err(InvalidValue::says(format!("{mask} is no network's mask"))),
+        Err(_) => bits.to_owned(),
+    };
+    if !text.contains('/') && address.parse::<IpAddr>().is_ok() {
+        return Err(value.wrong("has no network bits"));
+    }
+    let read = PublicAddresses::parse(format!("{address}/{bits} lo").as_bytes());
+    let read = read.map_err(|problems| first(&problems))?;
+    let mut public = read.entries().first().cloned().ok_or_else(|| InvalidValue::says("no address"))?;
+    public.interfaces.clear();
+    if public.address.to_canonical().is_loopback() {
+        return Err(value.wrong("is an address of each host's own, which its programs need"));
+    }
+    if public.bits == 0 {
+        return Err(value.wrong("is in no network: each address would be"));
+    }
+    if let IpAddr::V4(address) = public.address
+        && public.bits < 31
+    {
+        let host = address.to_bits() & (u32::MAX >> public.bits);
+        if host == 0 || host == u32::MAX >> public.bits {
+            let what = if host == 0 { "the network itself" } else { "its broadcast address" };
+            return Err(value.wrong(format!("is {what}, no host's address")));
+        }
+    }
+    Ok(public)
+}
+
+pub(super) fn name(value: &Value<'_>) -> Result<String, InvalidValue> {
+    let name = value.text()?;
+    let fits = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
+    if name.is_empty() || name.len() > 64 || !name.chars().all(fits) {
+        return Err(value.wrong("is no such name"));
+    }
+    Ok(name.into())
+}
+
+/// The kernel's limits for the label of an address, and those of `ip`.
+pub(super) fn label(value: &Value<'_>, of: &PublicAddress) -> Result<String, InvalidValue> {
+    let label = one_line(value, value.text()?)?;
+    if of.address.is_ipv6() {
+        return Err(InvalidValue::says(format!("{} is an IPv6 address, which has no label", of.address)));
+    }
+    if label.len() > LABEL_MAX {
+        return Err(value.wrong("is too long"));
+    }
+    // What is wrong with the interfaces themselves is told there.
+    let fits = of.interfaces.is_empty() || of.interfaces.iter().any(|name| label.starts_with(name.as_str()));
+    if fits { Ok(label.into()) } else { Err(value.wrong("is no such label")) }
+}
+
+const LABEL_MAX: usize = 15;
+
+pub(super) fn process(value: &Value<'_>) -> Result<String, InvalidValue> {
+    let name = value.text()?;
+    let program = name.rsplit('/').next().filter(|program| *program != name && !program.is_empty());
+    let wrong = || value.wrong("is no process's name");
+    match program {
+        Some(program) => Err(wrong().meant(format!("\"{program}\""))),
+        None if name.trim() != name || name.is_empty() || name.chars().any(char::is_control) => Err(wrong()),
+        None => Ok(name.into()),
+    }
+}
+
+/// Where a file is, whatever folder a program runs in.
+pub(super) fn path(value: &Value<'_>) -> Result<PathBuf, InvalidValue> {
+    let path = Path::new(value.text()?.trim());
+    if !path.is_absolute() || path.to_string_lossy().contains(char::is_control) {
+        return Err(value.wrong("does not begin with `/`"));
+    }
+    Ok(path.into())
+}
+
+pub(super) fn command(value: &Value<'_>) -> Result<String, InvalidValue> {
+    let command = value.text()?;
+    if command.trim().is_empty() || command.contains('\0') {
+        return Err(value.wrong("is no command"));
+    }
+    Ok(command.into())
+}
+
+/// A span of time, in the units that people write too: `5 s`, `5sec`, `2 minutes`.
+pub(super) fn duration(
+    value: &Value<'_>,
+    within: RangeInclusive<Duration>,
+) -> Result<Duration, InvalidValue> {
+    if value.value.is_integer() {
+        return Err(value.wrong("has no unit").meant(format!("\"{}s\"", value.written)));
+    }
+    let time = match parse_duration(&with_short_units(value.text()?)) {
+        Ok(time) => time,
+        Err(_) => value.duration()?,
+    };
+    value.bounded(time, within)
+}
+
+fn with_short_units(text: &str) -> String {
+    let text: String = text.split_whitespace().collect::<String>().to_ascii_lowercase();
+    let mut short = String::with_capacity(text.len());
+    let mut rest = text.as_str();
+    while !rest.is_empty() {
+        let unit = rest.find(char::is_alphabetic).unwrap_or(rest.len());
+        let (number, behind) = rest.split_at(unit);
+        let end = behind.find(|letter: char| !letter.is_alphabetic()).unwrap_or(behind.len());
+        let (unit, behind) = behind.split_at(end);
+        short.push_str(number);
+        short.push_str(match unit {
+            "msec" | "msecs" | "millisecond" | "milliseconds" => "ms",
+            "sec" | "secs" | "second" | "seconds" => "s",
+            "min" | "mins" | "minute" | "minutes" => "m",
+            "hr" | "hrs" | "hour" | "hours" => "h",
+            unit => unit,
+        });
+        rest = behind;
+    }
+    short
+}

@@ -1,0 +1,182 @@
+//! Every option of the file: its section, its name, what it takes, its default, and what a person is told
+//! of it. The template is printed from this table, and files are read by it.
+
+mod address;
+mod check;
+mod cluster;
+mod commands;
+mod placement;
+
+use std::net::{IpAddr, Ipv4Addr};
+
+use standin_core::ctdb::files::public_addresses::PublicAddress;
+use standin_core::time::Duration;
+
+use super::option_values::node;
+use super::{Address, Check, ClusterFile, Commands, IfDown, Test};
+use crate::config::toml_options::OptionSpec;
+use crate::config::toml_value::{InvalidValue, Value};
+
+/// Where in the file an option stands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Section {
+    /// Above all sections.
+    Top,
+    /// `[[address]]`, any number of them.
+    Address,
+    Placement,
+    /// `[[check]]`, any number of them.
+    Check,
+    Commands,
+}
+
+impl Section {
+    pub(super) const ALL: [Self; 5] =
+        [Self::Top, Self::Address, Self::Placement, Self::Check, Self::Commands];
+
+    pub(super) fn name(self) -> &'static str {
+        self.header().trim_matches(['[', ']'])
+    }
+
+    /// As files have it.
+    pub(super) const fn header(self) -> &'static str {
+        match self {
+            Self::Top => "",
+            Self::Address => "[[address]]",
+            Self::Placement => "[placement]",
+            Self::Check => "[[check]]",
+            Self::Commands => "[commands]",
+        }
+    }
+
+    /// Whether there may be several.
+    pub(super) const fn repeats(self) -> bool {
+        matches!(self, Self::Address | Self::Check)
+    }
+
+    /// What the template says of it.
+    const fn says(self) -> &'static [&'static str] {
+        match self {
+            Self::Top => &[],
+            Self::Address => {
+                &["An address that the cluster serves. Repeat the section for each, 5000 at most."]
+            }
+            Self::Placement => &["Where addresses go."],
+            Self::Check => &[
+                "What says whether this node may have addresses: a command, or a process that has to run. Repeat the",
+                "section for each. All checks run side by side. Of what a command prints, the last 64 KiB are kept.",
+            ],
+            Self::Commands => &[
+                "What this node runs by `/bin/sh -c`. In the environment STANDIN_REASON says why, and for an address",
+                "there are STANDIN_ADDRESS, STANDIN_PREFIX (the network's bits) and STANDIN_INTERFACE. Addresses do not",
+                "wait for it; commands of one address run one after the other, and so do the others. One that fails is",
+                "logged, and changes nothing.",
+            ],
+        }
+    }
+}
+
+/// What has been read so far. Options of a section that repeats are those of its last one.
+#[derive(Debug)]
+pub(super) struct Parsed {
+    pub(super) file: ClusterFile,
+    /// No node was misspelt, so an address that is not in the list is no node.
+    pub(super) nodes_are_known: bool,
+}
+
+impl Default for Parsed {
+    fn default() -> Self {
+        let commands = Commands { timeout: Duration::from_secs(10), ..Commands::default() };
+        let return_home_after = Duration::from_secs(40);
+        let file = ClusterFile { return_home_after, commands, ..ClusterFile::default() };
+        Self { file, nodes_are_known: false }
+    }
+}
+
+impl Parsed {
+    /// Begins a section, with its defaults.
+    pub(super) fn begin(&mut self, section: Section, line: usize) {
+        match section {
+            Section::Address => {
+                let address = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
+                let public = PublicAddress { address, bits: 0, interfaces: Vec::new() };
+                self.file.addresses.push(Address {
+                    public,
+                    prefer: Vec::new(),
+                    group: None,
+                    label: None,
+                    routes: Vec::new(),
+                    rules: Vec::new(),
+                    line,
+                });
+            }
+            Section::Check => self.file.checks.push(Check {
+                name: String::new(),
+                test: Test::Command(String::new()),
+                if_down: IfDown::ServeNothing,
+                every: Duration::from_secs(1),
+                timeout: Duration::from_secs(3),
+                down_after: 2,
+                up_after: 2,
+            }),
+            Section::Top | Section::Placement | Section::Commands => {}
+        }
+    }
+
+    fn address(&mut self) -> &mut Address {
+        self.file.addresses.last_mut().expect("its section has begun")
+    }
+
+    fn check(&mut self) -> &mut Check {
+        self.file.checks.last_mut().expect("its section has begun")
+    }
+}
+
+pub(super) type Spec = OptionSpec<Parsed>;
+
+/// All options, in the template's order. They are read in this order too: nodes before the options that
+/// name them.
+pub(super) fn all() -> impl Iterator<Item = &'static Spec> + Clone {
+    Section::ALL.into_iter().flat_map(of)
+}
+
+/// The options of a section.
+pub(super) fn of(section: Section) -> impl Iterator<Item = &'static Spec> + Clone {
+    let options = match section {
+        Section::Top => cluster::CLUSTER,
+        Section::Address => address::ADDRESS,
+        Section::Placement => placement::PLACEMENT,
+        Section::Check => check::CHECK,
+        Section::Commands => commands::COMMANDS,
+    };
+    options.iter()
+}
+
+fn one_of_the_nodes(value: &Value<'_>, parsed: &Parsed) -> Result<IpAddr, InvalidValue> {
+    let node = node(value)?;
+    if parsed.nodes_are_known && !parsed.file.nodes.contains(&node) {
+        return Err(InvalidValue::says(format!("{node} is none of the nodes")));
+    }
+    Ok(node)
+}
+
+/// A file with every option, its unit and its default. Without its comments' marks it is a valid file, but for
+/// `process`, which stands in the place of `command`.
+#[must_use]
+pub fn template() -> String {
+    let mut out = String::from(
+        "# The cluster's file, the same on all nodes. A line that is missing means its default; lines that begin\n\
+         # with `#` and no blank are examples. `systemctl reload standin` reads it again.\n",
+    );
+    for section in Section::ALL {
+        if section != Section::Top {
+            out.push('\n');
+            section.says().iter().for_each(|line| out.push_str(&format!("# {line}\n")));
+            // An example of what repeats would be one of it.
+            let mark = if section.repeats() { "#" } else { "" };
+            out.push_str(&format!("{mark}{}\n", section.header()));
+        }
+        of(section).for_each(|option| option.describe(&mut out, section.repeats()));
+    }
+    out
+}

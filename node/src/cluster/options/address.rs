@@ -1,0 +1,97 @@
+//! Options of `[[address]]`.
+
+use standin_core::ctdb::files::public_addresses::PublicAddresses;
+
+use super::super::ip_words;
+use super::super::option_values::{first, label, name, one_line, public_address};
+use super::{Spec, one_of_the_nodes};
+use crate::config::toml_value::InvalidValue;
+
+pub(super) const ADDRESS: &[Spec] = &[
+    Spec::new("address")
+        .takes("an IP address and its network's bits: \"192.0.2.10/24\"")
+        .required("\"192.0.2.10/24\"")
+        .says(&["None of the nodes' own."])
+        .read(|value, parsed| {
+            let public = public_address(value)?;
+            let address = public.address;
+            if parsed.file.nodes.contains(&address) {
+                return Err(InvalidValue::says(format!("{address} is a node's own address")));
+            }
+            if parsed.file.addresses.iter().any(|other| other.public.address == address) {
+                return Err(InvalidValue::says(format!("{address} has a section already")));
+            }
+            parsed.address().public = public;
+            Ok(())
+        }),
+    Spec::new("interface")
+        .takes_list("an interface's name, or a list of them: \"eth0\", [\"eth0\", \"eth1\"]")
+        .required("\"eth0\"")
+        .says(&[
+            "Where it is put. Of a list, an interface that is up: each host needs one of them, and more may come later.",
+        ])
+        .read(|value, parsed| {
+            for name in value.text()?.split(',') {
+                let name = one_line(value, name.trim())?;
+                let line = format!("192.0.2.1/24 {name}");
+                let read = PublicAddresses::parse(line.as_bytes()).map_err(|problems| first(&problems))?;
+                let interfaces = &mut parsed.address().public.interfaces;
+                for name in read.entries().iter().flat_map(|entry| &entry.interfaces) {
+                    if interfaces.contains(name) {
+                        return Err(InvalidValue::says(format!("`{name}` is named twice")));
+                    }
+                    interfaces.push(name.clone());
+                }
+            }
+            Ok(())
+        }),
+    Spec::new("prefer")
+        .takes_list("addresses out of `nodes`, the best first")
+        .unset("any node: addresses are spread evenly", "[\"10.0.0.1\"]")
+        .says(&["The nodes that serve it if they can."])
+        .read(|value, parsed| {
+            let node = one_of_the_nodes(value, parsed)?;
+            if parsed.file.witnesses.contains(&node) {
+                return Err(InvalidValue::says(format!("{node} is a witness and serves no address")));
+            }
+            parsed.address().prefer.push(node);
+            Ok(())
+        }),
+    Spec::new("group")
+        .takes("a name of at most 64 letters, digits, `-`, `_` and `.`")
+        .unset("it goes alone", "\"web\"")
+        .says(&["Addresses of one group are always on one node."])
+        .read(|value, parsed| name(value).map(|name| parsed.address().group = Some(name))),
+    Spec::new("label")
+        .takes("at most 15 letters that begin with the interface's name")
+        .unset("none", "\"eth0:web\"")
+        .says(&["What `ip address` and `ifconfig` call an IPv4 address."])
+        .read(|value, parsed| {
+            let label = label(value, &parsed.address().public)?;
+            parsed.address().label = Some(label);
+            Ok(())
+        }),
+    Spec::new("routes")
+        .takes_list("a list of routes in the words of `ip route`")
+        .unset("none", "[\"default via 192.0.2.1 table 100\"]")
+        .says(&[
+            "Routes that come and go with the address, and are put back if something removes them. Without `via` and",
+            "`dev` packets leave by the interface that the address is on.",
+        ])
+        .read(|value, parsed| {
+            let address = parsed.address();
+            let route = ip_words::route(value, address.public.address.is_ipv4())?;
+            address.routes.push(route);
+            Ok(())
+        }),
+    Spec::new("rules")
+        .takes_list("a list of rules in the words of `ip rule`")
+        .unset("none", "[\"from 192.0.2.10 table 100\"]")
+        .says(&["The same for rules that say which table of routes counts."])
+        .read(|value, parsed| {
+            let address = parsed.address();
+            let rule = ip_words::rule(value, address.public.address.is_ipv4())?;
+            address.rules.push(rule);
+            Ok(())
+        }),
+];

@@ -1,0 +1,237 @@
+use proptest::prelude::*;
+
+use super::*;
+use crate::net::fence::Fence;
+
+const SMALL: &str = "nodes = [\"10.0.0.1\", \"10.0.0.2\", \"10.0.0.3\"]\n\
+                     [[address]]\naddress = \"192.0.2.10/24\"\ninterface = \"eth0\"\n";
+
+/// The file, or each problem as one line.
+fn reads(text: &str) -> Result<ClusterFile, Vec<String>> {
+    parse(text).map_err(|problems| problems.iter().map(ToString::to_string).collect())
+}
+
+/// The template with its examples as lines that count. A check has a command or a process.
+fn examples() -> String {
+    let line = |line: &str| match line.strip_prefix('#') {
+        Some(example) if example.starts_with("process") => String::new(),
+        Some(example) if !example.starts_with(' ') => format!("{example}\n"),
+        _ => format!("{line}\n"),
+    };
+    template().lines().map(line).collect()
+}
+
+#[test]
+fn five_lines_are_a_cluster() {
+    let file = reads(SMALL).unwrap();
+    assert_eq!(file.nodes.len(), 3);
+    assert_eq!(file.addresses[0].public.to_string(), "192.0.2.10/24 eth0");
+    assert_eq!((file.timing, file.return_home), (Profile::Normal, false));
+    assert!(file.warnings().is_empty());
+    assert_eq!(file.fence, None);
+    for (name, fence) in [("packets", Fence::Packets), ("guard", Fence::Guard), ("kernel", Fence::Kernel)] {
+        let file = reads(&format!("fence = \"{name}\"\n{SMALL}")).unwrap();
+        assert_eq!((file.fence, fence.name()), (Some(fence), name));
+    }
+}
+
+#[test]
+fn the_template_with_its_examples_is_valid_and_says_every_option() {
+    let uncommented = examples();
+    let file =
+        parse(&uncommented).unwrap_or_else(|wrong| panic!("{}", wrong.render("template", &uncommented)));
+    assert_eq!((file.nodes.len(), file.addresses.len(), file.checks.len()), (3, 1, 1));
+    // What the template says is the default is it.
+    let plain = reads(&format!("{SMALL}[[check]]\nname = \"web\"\ncommand = \"true\"\n")).unwrap();
+    assert_eq!((file.timing, file.return_home), (plain.timing, plain.return_home));
+    assert_eq!(file.commands.timeout, plain.commands.timeout);
+    let test = plain.checks[0].test.clone();
+    assert_eq!(Check { test, ..file.checks[0].clone() }, plain.checks[0]);
+    let process = reads(&format!("{SMALL}[[check]]\nname = \"web\"\nprocess = \"nginx\"\n")).unwrap();
+    assert_eq!(process.checks[0].test, Test::Process("nginx".into()));
+}
+
+#[test]
+fn more_addresses_than_nodes_can_tell_each_other_of_are_refused() {
+    let file = |count: u32, address: fn(u32) -> String| {
+        let addresses = (0..count).map(|at| format!("[[address]]\naddress = \"{}\"\n", address(at)));
+        let addresses: String = addresses.map(|section| section + "interface = \"eth0\"\n").collect();
+        reads(&format!("nodes = [\"192.0.2.1\"]\n{addresses}")).map(|file| file.addresses.len())
+    };
+    let four = |at| format!("10.{}.{}.7/8", at / 256, at % 256);
+    assert_eq!(file(5_000, four), Ok(5_000));
+    assert_eq!(
+        file(5_001, four),
+        Err(vec!["15002:1: 5001 addresses are too many (expected at most 5000)".into()])
+    );
+    let six = |at| format!("fd00::{at:x}:0/64");
+    assert_eq!(
+        file(2_000, six).unwrap_err(),
+        [
+            "5999:1: 2000 addresses are too many (expected neighbours: of IPv6 addresses that differ in more than the \
+          last byte at most 1700)"
+        ]
+    );
+}
+
+#[test]
+fn the_manual_has_the_template() {
+    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/cluster-file.md");
+    let page = std::fs::read_to_string(page).unwrap();
+    assert!(page.contains(&template()), "put the output of `standind --template` into docs/cluster-file.md");
+    let first = page.split("```toml\n").nth(1).and_then(|text| text.split("```").next()).unwrap();
+    // With a key, in one more line.
+    let with_key = SMALL.replacen('\n', "\nkey-file = \"/etc/standin/key\"\n", 1);
+    assert_eq!(reads(first), reads(&with_key));
+}
+
+#[test]
+fn files_are_read_as_people_save_them() {
+    let windows = format!("\u{feff}{}", SMALL.replace('\n', "\r\n").replace(" = ", "\t=\t"));
+    assert_eq!(reads(&windows), reads(SMALL));
+    let commented = SMALL.replace("\"eth0\"", "\"eth0\"   # the switch on the left");
+    assert_eq!(reads(&commented), reads(SMALL));
+    assert_eq!(reads(&SMALL.replace("/24", "/255.255.255.0")), reads(SMALL));
+    assert_eq!(reads(&SMALL.replace("10.0.0.3", "10.0.0.3/255.255.255.0")), reads(SMALL));
+    assert_eq!(reads(&SMALL.replace("/24", " / 24")), reads(SMALL));
+    assert_eq!(reads(&SMALL.replace("[[address]]", "[address]")), reads(SMALL));
+    let two = reads(&SMALL.replace("eth0", "eth0, eth1")).unwrap();
+    assert_eq!(two, reads(&SMALL.replace("\"eth0\"", "[\"eth0\", \"eth1\"]")).unwrap());
+    for (written, seconds) in
+        [("5 s", 5), ("5sec", 5), ("1m30s", 90), ("1 min 30 seconds", 90), ("2 Minutes", 120), ("1.0s", 1)]
+    {
+        let check = format!("{SMALL}[[check]]\nname = \"web\"\ncommand = \"true\"\nevery = \"{written}\"\n");
+        assert_eq!(reads(&check).unwrap().checks[0].every, Duration::from_secs(seconds), "{written}");
+    }
+}
+
+#[test]
+fn a_file_is_read_as_it_was_saved_and_a_missing_one_is_told() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("standin.toml");
+    assert!(read(&path).unwrap_err().contains("`standind --template` prints a file to begin with"));
+    let text = SMALL.replace(" = ", "\u{a0}=\u{a0}") + "[commands]\naddress-up = \"echo '\u{a0}'\"\n";
+    let utf_16: Vec<u8> = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for bytes in [text.into_bytes(), utf_16] {
+        std::fs::write(&path, bytes).unwrap();
+        let file = read(&path).unwrap();
+        // What stands in quotes is a user's own.
+        assert_eq!(file.commands.address_up.as_deref(), Some("echo '\u{a0}'"));
+        assert_eq!(file.addresses, reads(SMALL).unwrap().addresses);
+    }
+}
+
+#[test]
+fn two_nodes_and_a_file_without_addresses_are_told() {
+    let two = reads(&SMALL.replace(", \"10.0.0.3\"", "")).unwrap();
+    assert!(matches!(&two.warnings()[..], [one] if one.starts_with("of two nodes neither is a majority")));
+    let none = reads(SMALL.lines().next().unwrap()).unwrap();
+    assert!(matches!(&none.warnings()[..], [one] if one.starts_with("there is no address to serve")));
+}
+
+#[test]
+fn mistakes_are_told_with_their_place_and_the_nearest_word() {
+    let check = "[[check]]\nname = \"web\"\ncommand = \"true\"\n";
+    let mut differ = Vec::new();
+    for (text, wanted) in [
+        (
+            SMALL.replace("10.0.0.3", "10.0.0.300"),
+            &["1:34: `300` in `10.0.0.300` is not part of an address"][..],
+        ),
+        (SMALL.replace("10.0.0.3", "10.0.0.1"), &["1:34: 10.0.0.1 is named twice"]),
+        (SMALL.replace("nodes", "node"), &["1:1: `node` is no option"]),
+        (SMALL.replace("nodes", "node") + "prefer = \"10.0.0.1\"\n", &["1:1: `node` is no option"]),
+        (SMALL.replace("/24", ""), &["3:11: `192.0.2.10` has no network bits"]),
+        (SMALL.replace("/24", "/0"), &["3:11: `192.0.2.10/0` is in no network"]),
+        (
+            SMALL.replace("192.0.2.10/24", "127.0.0.1/8"),
+            &["3:11: `127.0.0.1/8` is an address of each host's own"],
+        ),
+        (SMALL.replace("192.0.2.10/24", "::1/128"), &["3:11: `::1/128` is an address of each host's own"]),
+        (SMALL.replace("10.0.0.3", "fd00::3"), &["1:34: fd00::3 cannot reach 10.0.0.1"]),
+        (SMALL.replace("/24", "/33"), &["3:11: `33` network bits"]),
+        (SMALL.replace("2.10/24", "2.0/24"), &["3:11: `192.0.2.0/24` is the network itself"]),
+        (SMALL.replace("192.0.2.10/", "10.0.0.1/"), &["3:11: 10.0.0.1 is a node's own address"]),
+        (SMALL.replace("\"eth0\"", "eth0"), &["4:13: "]),
+        (
+            SMALL.replace("interface", "iface"),
+            &["2:1: this section has no `interface`", "4:1: `iface` is no option"],
+        ),
+        (SMALL.replace("[[address]]", "[[adress]]"), &["2:3: `adress` is no section"]),
+        (SMALL.replace("\"eth0\"", "“eth0”"), &["4:13: these are a letter's quotes"]),
+        (format!("{SMALL}timing = \"fast\"\n"), &["5:1: `timing` is no option of [[address]]"]),
+        (format!("{SMALL}prefer = \"10.0.0.9\"\n"), &["5:10: 10.0.0.9 is none of the nodes"]),
+        (format!("{SMALL}{check}every = 5\n"), &["8:9: `5` has no unit"]),
+        (format!("{SMALL}{check}every = \"20ms\"\n"), &["8:9: `20ms` is too short"]),
+        (format!("{SMALL}[placement]\nreturn-home = yes\n"), &["6:15: this is no value of `return-home`"]),
+        (format!("{SMALL}{check}{check}"), &["9:8: another check is called `web`"]),
+        (format!("{SMALL}{check}timeout = \"5 parsecs\"\n"), &["8:"]),
+        (
+            format!("{SMALL}[[check]]\nname = \"web\"\n"),
+            &["5:1: this section has neither `command` nor `process`"],
+        ),
+        (format!("{SMALL}{check}process = \"nginx\"\n"), &["8:11: this check has a `command` already"]),
+        (format!("{SMALL}{check}if-down = \"serve\"\n"), &["8:11: "]),
+        (
+            format!("{SMALL}[[check]]\nname = \"web\"\nprocess = \"/usr/sbin/nginx\"\n"),
+            &["7:11: `/usr/sbin/nginx` is no process's name"],
+        ),
+        (format!("metrics = 4380\n{SMALL}"), &["1:11: `4380` is no address with a port"]),
+        (String::new(), &["1:1: there is no `nodes`"]),
+    ] {
+        let told = reads(&text).unwrap_err();
+        let fits = told.len() == wanted.len()
+            && told.iter().zip(wanted).all(|(told, wanted)| told.starts_with(wanted));
+        if !fits {
+            differ.push((text, told, wanted));
+        }
+    }
+    assert!(differ.is_empty(), "{differ:#?}");
+    let near = |text: &str| reads(text).unwrap_err().join("\n");
+    assert!(near(&SMALL.replace("[[address]]", "[[adress]]")).contains("did you mean `[[address]]`"));
+    assert!(near(&format!("{SMALL}{check}every = 5\n")).contains("did you mean `\"5s\"`"));
+    let twice = SMALL.replace("[[address]]", "[address]");
+    let twice = format!("{twice}{}", &twice[twice.find("[a").unwrap()..]);
+    assert!(near(&twice).contains("[[address]], with two brackets"), "{}", near(&twice));
+}
+
+const PIECES: [&str; 18] = [
+    "\"",
+    "[",
+    "]",
+    "[[",
+    "=",
+    "\n",
+    "\r",
+    "#",
+    "'''",
+    "é",
+    "“",
+    "\\u0000",
+    "{",
+    "}",
+    ",",
+    "0x",
+    "1979-05-27",
+    "\t",
+];
+
+proptest! {
+    /// Whatever is done to a part of a file.
+    #[test]
+    fn any_text_is_read_or_refused(
+        lines in prop::sample::subsequence(examples().lines().map(String::from).collect::<Vec<_>>(), 0..60),
+        edits in prop::collection::vec((any::<prop::sample::Index>(), 0_usize..6, prop::sample::select(&PIECES[..])), 0..8),
+        tail in "\\PC{0,20}",
+    ) {
+        let mut text: Vec<char> = lines.join("\n").chars().chain(tail.chars()).collect();
+        for (at, cut, piece) in edits {
+            let at = at.index(text.len() + 1);
+            text.splice(at..(at + cut).min(text.len()), piece.chars());
+        }
+        let text: String = text.into_iter().collect();
+        if let Err(problems) = parse(&text) {
+            prop_assert!(!problems.render("standin.toml", &text).is_empty());
+        }
+    }
+}

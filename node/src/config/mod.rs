@@ -1,0 +1,5 @@
+//! TOML reading and the wording of its errors, shared by `standin.toml` and the witness's configuration file.
+
+pub(crate) mod toml_options;
+pub(crate) mod toml_value;
+pub mod words;

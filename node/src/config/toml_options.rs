@@ -1,0 +1,102 @@
+//! An option of a TOML file: how it is read, and what the file's template says of it.
+
+use std::fmt::Write as _;
+
+use standin_core::text::Problem;
+
+use crate::config::toml_value::{InvalidValue, Value};
+
+/// One option of a file that is read into a `T`: [`new`](Self::new), and then a call for each field.
+pub(crate) struct OptionSpec<T> {
+    /// As files have it.
+    pub(crate) name: &'static str,
+    /// As Redis has it; empty if Redis has no such option.
+    pub(crate) redis: &'static str,
+    /// Whether a list is read value by value; one value is a list of one.
+    pub(crate) is_list: bool,
+    /// What it takes, with its unit; read after the word "expected".
+    pub(crate) takes: &'static str,
+    pub(crate) default: DefaultValue,
+    /// A few lines for the template.
+    says: &'static [&'static str],
+    read: Read<T>,
+}
+
+type Read<T> = fn(&Value<'_>, &mut T) -> Result<(), InvalidValue>;
+
+/// What an option is without a line of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DefaultValue {
+    /// This value.
+    Is(&'static str),
+    /// Nothing, which means something, or an error if that is empty; and an example.
+    Unset { means: &'static str, example: &'static str },
+}
+
+impl<T> OptionSpec<T> {
+    pub(crate) const fn new(name: &'static str) -> Self {
+        let default = DefaultValue::Is("");
+        Self { name, redis: "", is_list: false, takes: "", default, says: &[], read: |_, _| Ok(()) }
+    }
+
+    pub(crate) const fn redis(self, redis: &'static str) -> Self {
+        Self { redis, ..self }
+    }
+
+    pub(crate) const fn takes(self, takes: &'static str) -> Self {
+        Self { takes, ..self }
+    }
+
+    pub(crate) const fn takes_list(self, takes: &'static str) -> Self {
+        Self { takes, is_list: true, ..self }
+    }
+
+    pub(crate) const fn default(self, value: &'static str) -> Self {
+        Self { default: DefaultValue::Is(value), ..self }
+    }
+
+    pub(crate) const fn unset(self, means: &'static str, example: &'static str) -> Self {
+        Self { default: DefaultValue::Unset { means, example }, ..self }
+    }
+
+    pub(crate) const fn required(self, example: &'static str) -> Self {
+        self.unset("", example)
+    }
+
+    pub(crate) const fn says(self, says: &'static [&'static str]) -> Self {
+        Self { says, ..self }
+    }
+
+    pub(crate) const fn read(self, read: Read<T>) -> Self {
+        Self { read, ..self }
+    }
+
+    pub(crate) fn is_required(&self) -> bool {
+        matches!(self.default, DefaultValue::Unset { means: "", .. })
+    }
+
+    /// Reads a value of a file with this text.
+    pub(crate) fn read_into(&self, parsed: &mut T, text: &str, value: &Value<'_>) -> Result<(), Problem> {
+        (self.read)(value, parsed).map_err(|invalid| value.problem(text, invalid, self.takes))
+    }
+
+    /// Writes the option into a template: what is said of it, what it takes, its default, and its line, which is
+    /// an example if there is no default or if it is `within_example`.
+    pub(crate) fn describe(&self, out: &mut String, within_example: bool) {
+        out.push('\n');
+        for line in self.says {
+            let _ = writeln!(out, "# {line}");
+        }
+        let (default, is_example, value) = match self.default {
+            DefaultValue::Is(value) => (format!("Default: {value}."), within_example, value),
+            DefaultValue::Unset { means: "", example } => ("Required.".into(), true, example),
+            DefaultValue::Unset { means, example } => (format!("Default: {means}."), true, example),
+        };
+        let mut letters = self.takes.chars();
+        let first = letters.next().map(|letter| letter.to_ascii_uppercase()).unwrap_or_default();
+        let redis = if self.redis.is_empty() { String::new() } else { format!(" Redis: {}.", self.redis) };
+        let _ = writeln!(out, "# {first}{}. {default}{redis}", letters.as_str());
+        let mark = if is_example { "#" } else { "" };
+        let _ = writeln!(out, "{mark}{} = {value}", self.name);
+    }
+}

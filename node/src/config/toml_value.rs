@@ -1,0 +1,219 @@
+//! One value of a TOML file, what can be wrong with it, and where.
+
+use std::borrow::Cow;
+use std::fmt::Display;
+use std::ops::{Range, RangeInclusive};
+
+use standin_core::text::{Problem, Problems, decode, nearest, parse_duration};
+use standin_core::time::Duration;
+use toml::Spanned;
+use toml::de::DeValue;
+
+use crate::config::words::quoted;
+
+/// A value, and how it is written.
+#[derive(Debug)]
+pub(crate) struct Value<'a> {
+    pub(crate) value: &'a DeValue<'a>,
+    pub(crate) written: &'a str,
+    /// The first of its bytes in the file.
+    start: usize,
+}
+
+/// Why a value is not taken.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct InvalidValue {
+    pub(crate) what: String,
+    pub(crate) nearest: Option<String>,
+    /// Which bytes of a text are to blame; all of it otherwise.
+    pub(crate) part: Option<Range<usize>>,
+}
+
+impl InvalidValue {
+    pub(crate) fn says(what: impl Into<String>) -> Self {
+        Self { what: what.into(), nearest: None, part: None }
+    }
+
+    pub(crate) fn within(self, part: Range<usize>) -> Self {
+        Self { part: Some(part), ..self }
+    }
+
+    pub(crate) fn meant(self, nearest: impl Into<String>) -> Self {
+        self.or_meant(Some(nearest))
+    }
+
+    pub(crate) fn or_meant(self, nearest: Option<impl Into<String>>) -> Self {
+        Self { nearest: nearest.map(Into::into), ..self }
+    }
+}
+
+impl<'a> Value<'a> {
+    /// A value of a file with this text.
+    pub(crate) fn of(text: &'a str, value: &'a Spanned<DeValue<'a>>) -> Self {
+        let span = value.span();
+        Self { value: value.get_ref(), start: span.start, written: &text[span] }
+    }
+
+    /// What is wrong with it, where it stands.
+    pub(crate) fn problem(&self, text: &str, invalid: InvalidValue, expected: &str) -> Problem {
+        let InvalidValue { what, nearest, part } = invalid;
+        // Within the quotes, unless something there is not written as itself.
+        let plain = self.value.as_str().is_some_and(|inner| inner.len() + 2 == self.written.len());
+        let span = match part {
+            Some(part) if plain => self.start + 1 + part.start..self.start + 1 + part.end,
+            _ => self.start..self.start + self.written.len(),
+        };
+        problem(text, span, what, expected).or_nearest(nearest)
+    }
+
+    /// The value as it is written, and what is wrong with it: `is too long`.
+    pub(crate) fn wrong(&self, what: impl Display) -> InvalidValue {
+        let text = self.value.as_str().unwrap_or(self.written);
+        InvalidValue::says(format!("{} {what}", quoted(text.lines().next().unwrap_or_default())))
+    }
+
+    pub(crate) fn is_no(&self, kind: &str) -> InvalidValue {
+        let is = match self.value {
+            DeValue::String(_) => "text",
+            DeValue::Integer(_) | DeValue::Float(_) => "a number",
+            DeValue::Boolean(_) => "true or false",
+            DeValue::Datetime(_) => "a date",
+            DeValue::Array(_) => "a list",
+            DeValue::Table(_) => "a section",
+        };
+        self.wrong(format!("is {is}, not {kind}"))
+    }
+
+    pub(crate) fn text(&self) -> Result<&'a str, InvalidValue> {
+        self.value.as_str().ok_or_else(|| {
+            let plain = matches!(self.value, DeValue::Integer(_) | DeValue::Float(_) | DeValue::Boolean(_));
+            let wrong = self.is_no("text in quotes");
+            if plain { wrong.meant(format!("\"{}\"", self.written)) } else { wrong }
+        })
+    }
+
+    pub(crate) fn yes_no(&self) -> Result<bool, InvalidValue> {
+        self.value.as_bool().ok_or_else(|| {
+            let wrong = self.is_no("true or false");
+            match self.value.as_str().map(str::to_ascii_lowercase).as_deref() {
+                Some("yes" | "true" | "on" | "1") => wrong.meant("true"),
+                Some("no" | "false" | "off" | "0") => wrong.meant("false"),
+                _ => wrong,
+            }
+        })
+    }
+
+    pub(crate) fn number(&self, within: RangeInclusive<u64>) -> Result<u64, InvalidValue> {
+        let Some(number) = self.value.as_integer() else {
+            let bare = self.value.as_str().filter(|text| text.parse::<u64>().is_ok());
+            return Err(self.is_no("a whole number").or_meant(bare));
+        };
+        let number = u64::from_str_radix(number.as_str(), number.radix()).ok();
+        number.filter(|number| within.contains(number)).ok_or_else(|| {
+            let (least, most) = within.into_inner();
+            self.wrong(format!("is not from {least} to {most}"))
+        })
+    }
+
+    /// What one of a few words stands for.
+    pub(crate) fn one_of<T: Copy>(&self, words: &[(&str, T)]) -> Result<T, InvalidValue> {
+        let text = self.text()?;
+        let found = words.iter().find(|(word, _)| *word == text).map(|(_, meaning)| *meaning);
+        let meant = || nearest(text, words.iter().map(|(word, _)| *word)).map(|word| format!("\"{word}\""));
+        found.ok_or_else(|| self.wrong("is none of them").or_meant(meant()))
+    }
+
+    /// The time that was read of this value, if it is within the bounds.
+    pub(crate) fn bounded(
+        &self,
+        time: Duration,
+        within: RangeInclusive<Duration>,
+    ) -> Result<Duration, InvalidValue> {
+        let what = if time < *within.start() { "is too short" } else { "is too long" };
+        if within.contains(&time) { Ok(time) } else { Err(self.wrong(what)) }
+    }
+
+    pub(crate) fn duration(&self) -> Result<Duration, InvalidValue> {
+        // Redis counts most of its times in milliseconds, and some in seconds.
+        if let DeValue::Integer(_) = self.value {
+            let unit = if self.written.len() > 3 { "ms" } else { "s" };
+            let meant = format!("\"{}{unit}\"", self.written);
+            return Err(self.wrong("has no unit").meant(meant));
+        }
+        let text = self.text()?;
+        parse_duration(text).map_err(|wrong| {
+            self.wrong(format!("is not a duration: {}", wrong.why)).within(wrong.start..wrong.end)
+        })
+    }
+}
+
+/// A file's text, in whichever way it was saved.
+///
+/// # Errors
+/// Where it is none.
+pub(crate) fn text_of(bytes: &[u8]) -> Result<Cow<'_, str>, Problem> {
+    let text = decode(bytes);
+    if let Some(at) = text.find(char::REPLACEMENT_CHARACTER) {
+        return Err(problem(&text, at..at + 1, "these bytes are no text", "UTF-8, as TOML is written in"));
+    }
+    Ok(if text.contains(NO_BREAK) { with_plain_blanks(&text).into() } else { text })
+}
+
+/// A blank that keeps words together: copied from a web page, it looks as any other.
+const NO_BREAK: char = '\u{a0}';
+
+/// The text with plain blanks outside of quotes.
+fn with_plain_blanks(text: &str) -> String {
+    let (mut quote, mut escaped) = (None, false);
+    let plain = |letter: char| {
+        match (quote, letter) {
+            (_, '\n') => quote = None,
+            (None, '"' | '\'') => quote = Some(letter),
+            (Some(open), _) if open == letter && !escaped => quote = None,
+            _ => {}
+        }
+        escaped = letter == '\\' && !escaped;
+        if letter == NO_BREAK && quote.is_none() { ' ' } else { letter }
+    };
+    text.chars().map(plain).collect()
+}
+
+/// These problems in the order of their places.
+pub(crate) fn in_order(mut found: Vec<Problem>) -> Problems {
+    found.sort_by_key(|problem| (problem.line, problem.column));
+    let mut problems = Problems::new();
+    found.into_iter().for_each(|problem| problems.push(problem));
+    problems
+}
+
+/// A place that is no TOML.
+pub(crate) fn misspelt(text: &str, error: &toml::de::Error) -> Problem {
+    let span = error.span().unwrap_or(0..0);
+    let what = error.message().split_once(", expected ").map_or(error.message(), |(what, _)| what);
+    problem(text, span, what, "`name = value` in a line, text in quotes")
+}
+
+/// A problem with these bytes of the text, or with those of them in the first line.
+pub(crate) fn problem(
+    text: &str,
+    span: Range<usize>,
+    what: impl Into<String>,
+    expected: impl Into<String>,
+) -> Problem {
+    let start = text.floor_char_boundary(span.start);
+    let end = text.floor_char_boundary(span.end).max(start);
+    let before = &text[..start];
+    let line_start = before.rfind('\n').map_or(0, |at| at + 1);
+    // Between the two bytes of a line's end is behind the line.
+    let line = text[line_start..].lines().next().unwrap_or_default();
+    let start = start.min(line_start + line.len());
+    let width = text[start..end].lines().next().unwrap_or_default().chars().count();
+    Problem {
+        line: before.matches('\n').count() + 1,
+        column: text[line_start..start].chars().count() + 1,
+        width: width.max(1),
+        what: what.into(),
+        expected: expected.into(),
+        nearest: None,
+    }
+}

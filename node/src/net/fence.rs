@@ -1,0 +1,174 @@
+//! What keeps addresses off the network after their lease has ended, whether the daemon runs or not.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::net::IpAddr;
+
+use standin_core::leases::timing::Timing;
+use standin_core::time::Instant;
+
+use crate::net::packet_fence::{Owner, PacketFence, try_it};
+use crate::os::startup_error::{StartupError, system};
+use crate::runtime::clock::Clock;
+
+/// The ways there are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum Fence {
+    /// The kernel drops their packets, even if all processes hang; a kernel that cannot leaves it to the guard
+    Packets,
+    /// The guard process takes them off
+    Guard,
+    /// The kernel takes them off as well; others wait 2.5 s longer for a lost host, and all nodes need the same
+    Kernel,
+}
+
+impl Fence {
+    /// As options have them, in the order of the variants.
+    pub const NAMES: [&str; 3] = ["packets", "guard", "kernel"];
+
+    /// Its name.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        Self::NAMES[self as usize]
+    }
+
+    /// What this host uses if `asked` for, by default packets, and public addresses may be on these interfaces; and why
+    /// not packets, if they were wanted. Changes nothing.
+    #[must_use]
+    pub fn here(asked: Option<Self>, interfaces: &BTreeSet<String>) -> (Self, Option<String>) {
+        match asked {
+            None | Some(Self::Packets) => match try_it(interfaces) {
+                Ok(()) => (Self::Packets, None),
+                Err(error) => (Self::Guard, Some(error.to_string())),
+            },
+            Some(other) => (other, None),
+        }
+    }
+}
+
+/// Public addresses by leases: how long they last, and what fences them. Without a word packets do where the kernel can,
+/// else the guard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LeaseOptions {
+    /// Without what the fence adds.
+    pub timing: Timing,
+    /// Which one is asked for.
+    pub fence: Option<Fence>,
+}
+
+impl LeaseOptions {
+    /// The intervals of a node behind this fence that serves so many addresses.
+    pub(crate) fn by(self, fence: Fence, addresses: usize) -> Timing {
+        let timing = self.timing.with_addresses(addresses);
+        match fence {
+            Fence::Packets => timing.with_packet_fence(),
+            Fence::Guard => timing,
+            Fence::Kernel => timing.with_kernel_fence(),
+        }
+    }
+
+    /// Puts up the fence, and says in the log which one it is. The intervals are those that the node lives by.
+    pub(crate) fn begin(
+        self,
+        owner: Option<&Owner>,
+        interfaces: &BTreeSet<String>,
+    ) -> (Timing, Option<PacketFence>) {
+        let Self { timing, fence } = self;
+        let why = match fence {
+            Some(Fence::Kernel) => {
+                tracing::info!("fence: addresses have a lifetime in the kernel (kernel)");
+                return (timing.with_kernel_fence(), None);
+            }
+            Some(Fence::Guard) => String::new(),
+            None | Some(Fence::Packets) => {
+                let started = match owner {
+                    Some(_) => PacketFence::start(interfaces),
+                    None => Err(io::Error::other("another daemon has addresses in this network")),
+                };
+                match started {
+                    Ok(packets) => {
+                        tracing::info!(
+                            "fence: the kernel drops packets of addresses without a lease (packets)"
+                        );
+                        return (timing.with_packet_fence(), Some(packets));
+                    }
+                    Err(error) => format!("; packets cannot be dropped: {error}"),
+                }
+            }
+        };
+        if fence == Some(Fence::Packets) {
+            tracing::warn!("fence: the guard process takes addresses off (guard){why}");
+        } else {
+            tracing::info!("fence: the guard process takes addresses off (guard){why}");
+        }
+        (timing, None)
+    }
+}
+
+/// Removes the packet fence that a killed daemon left, and the addresses behind it before.
+///
+/// # Errors
+/// If a daemon runs here, or the kernel refuses.
+pub fn clear() -> Result<(), StartupError> {
+    match Owner::claim().map_err(system("cannot remove the packet fence"))? {
+        Some(_) => Ok(()),
+        None => Err(StartupError::config(
+            "a daemon runs here: stop it first, and it removes its packet fence".into(),
+        )),
+    }
+}
+
+/// Moves the packet fence's deadline with the lease.
+#[derive(Debug)]
+pub(crate) struct Deadline {
+    fence: PacketFence,
+    clock: Clock,
+    /// What the fence was last told.
+    end: Option<Instant>,
+    /// What this host still has from an earlier lease.
+    left: BTreeSet<IpAddr>,
+}
+
+impl Deadline {
+    pub(crate) fn new(fence: PacketFence, clock: Clock) -> Self {
+        Self { fence, clock, end: None, left: BTreeSet::new() }
+    }
+
+    /// The machine has had an input. The fence is open until its lease ends. What this host still has from a lease
+    /// before that one stays shut until it is gone: another may serve it by now.
+    pub(crate) fn follow(
+        &mut self,
+        end: Option<Instant>,
+        unwanted: impl FnOnce() -> BTreeSet<IpAddr>,
+        is_unwanted: impl Fn(IpAddr) -> bool,
+    ) {
+        let opens = end != self.end && self.end.is_none_or(|end| self.clock.now() >= end);
+        let mut moved = Ok(());
+        if opens || !self.left.is_empty() {
+            let left: BTreeSet<IpAddr> = match end {
+                Some(Instant::NEVER) => BTreeSet::new(),
+                _ if opens => unwanted(),
+                _ => self.left.iter().copied().filter(|one| is_unwanted(*one)).collect(),
+            };
+            if left != self.left {
+                moved = self.fence.mark(left.clone());
+                self.left = left;
+            }
+        }
+        if end != self.end {
+            let deadline = end.map_or(0, |end| self.clock.kernel_deadline(end));
+            moved = moved.and_then(|()| self.fence.open_until(deadline));
+            self.end = end;
+        }
+        if let Err(errno) = moved {
+            tracing::error!("the packet fence does not move: {}", errno.desc());
+        }
+    }
+
+    /// The public addresses have changed.
+    pub(crate) fn hold(&mut self, public: &[IpAddr]) {
+        if let Err(errno) = self.fence.hold(public.iter().copied().collect()) {
+            tracing::error!("not all public addresses are behind the packet fence: {}", errno.desc());
+        }
+    }
+}

@@ -1,0 +1,353 @@
+//! The guard: a tiny process that takes public addresses off when the daemon dies.
+//!
+//! A daemon killed outright releases nothing, and its host goes on answering for addresses that
+//! another node takes over. So the daemon starts this same program once more as its guard and
+//! tells it the public addresses. When their socket closes without a farewell, the daemon is dead,
+//! however it died, and the guard takes them off, on whatever interface and with whatever prefix
+//! the kernel has them.
+//!
+//! The guard has a session of its own and blocks every signal. Only SIGKILL ends it: a service
+//! manager that kills a whole control group outright leaves no process that could release anything. (systemd
+//! sends SIGTERM first and gives the guard more time than it needs.) A third of a megabyte is its
+//! own memory, the rest are pages of the program's file. A release takes milliseconds, of a
+//! thousand addresses a tenth of a second.
+
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
+use std::io::{self, Write as _};
+use std::net::IpAddr;
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::{Child, Command, Stdio, exit};
+use std::thread::sleep;
+use std::time::Duration;
+use std::{env, fs};
+
+use nix::errno::Errno;
+use nix::poll::{PollFd, PollFlags, poll};
+use nix::sys::signal::SigSet;
+use nix::sys::socket::{
+    AddressFamily, MsgFlags, Shutdown, SockFlag, SockType, recv, send, setsockopt, shutdown, socketpair,
+    sockopt,
+};
+use nix::sys::time::TimeVal;
+use nix::unistd::{chdir, setsid};
+use standin_core::host::Placed;
+
+#[doc(hidden)]
+pub use crate::compat::guard::*;
+use crate::net::{Kernel, drop_everywhere, routes};
+use crate::os::realtime;
+use crate::runtime::clock::{a_tenth_early, steady_now};
+
+/// The argument that makes this program a guard.
+pub const ARGUMENT: &str = "--guard";
+
+const NAME: &str = "standind-guard";
+
+/// Most addresses in one message, and most bytes: an address takes 41.
+const ENTRIES_MAX: usize = 500;
+const MESSAGE_BYTES: usize = 32 * 1024;
+
+/// A script that the daemon left behind may still put its address on; it is looked for once more.
+/// The next daemon does not take an address as early as this.
+const SECOND_LOOK: Duration = Duration::from_millis(500);
+
+/// Without a lease the guard looks this often whether an address is there again, in microseconds.
+const LEASELESS_LOOK: u64 = 50_000;
+
+/// Seconds the daemon waits for its guard: to be there, and to make room for a message.
+const PATIENCE: i64 = 2;
+
+const READY: &[u8] = b"ready";
+const FAREWELL: &[u8] = b"farewell";
+
+/// The daemon's end. Dropped without [`farewell`](Self::farewell), it is a death: what is held is
+/// released.
+#[derive(Debug)]
+pub struct Guard {
+    socket: OwnedFd,
+    child: Child,
+    known: BTreeSet<IpAddr>,
+    /// For the former `hold` and `known` alone.
+    pub(crate) placed: BTreeSet<Placed>,
+}
+
+impl Guard {
+    /// Starts a guard. It is ready, and safe from the daemon's signals, when this returns: within
+    /// milliseconds, at most two seconds.
+    ///
+    /// # Errors
+    /// If it cannot be started, or does not say that it is ready.
+    pub fn spawn() -> io::Result<Self> {
+        Self::spawn_from(Path::new("/proc/self/exe"))
+    }
+
+    /// The same with the program named, for programs that are not `standind` themselves.
+    ///
+    /// # Errors
+    /// As [`spawn`](Self::spawn).
+    pub fn spawn_from(program: &Path) -> io::Result<Self> {
+        // Packets keep messages apart; closed on exec, so that no script holds the daemon's end.
+        let (socket, theirs) =
+            socketpair(AddressFamily::Unix, SockType::SeqPacket, None, SockFlag::SOCK_CLOEXEC)?;
+        let patience = TimeVal::new(PATIENCE, 0);
+        setsockopt(&socket, sockopt::ReceiveTimeout, &patience)?;
+        setsockopt(&socket, sockopt::SendTimeout, &patience)?;
+        let child = Command::new(program)
+            .arg0(NAME)
+            .arg(ARGUMENT)
+            .stdin(Stdio::from(theirs))
+            .stdout(Stdio::null())
+            .spawn()?;
+        let mut guard = Self { socket, child, known: BTreeSet::new(), placed: BTreeSet::new() };
+        let mut answer = [0; READY.len()];
+        let said = recv(guard.socket.as_raw_fd(), &mut answer, MsgFlags::empty());
+        if said.is_err() || answer != READY {
+            guard.stop();
+            said?;
+            return Err(io::Error::other("the guard ended at once"));
+        }
+        Ok(guard)
+    }
+
+    /// Says what is to go with the daemon: everything, not only what is new. Only the difference
+    /// travels. To be called before an address is put on.
+    ///
+    /// # Errors
+    /// If the guard is gone or takes nothing for two seconds. Then there is no guard any more: one
+    /// that woke up later and found itself forgotten would release what a living daemon holds.
+    pub fn hold_addresses(&mut self, all: &[IpAddr]) -> io::Result<()> {
+        let wanted: BTreeSet<IpAddr> = all.iter().copied().collect();
+        // What comes goes first: a daemon that dies in between rather releases too much.
+        let new: Vec<IpAddr> = wanted.difference(&self.known).copied().collect();
+        let old: Vec<IpAddr> = self.known.difference(&wanted).copied().collect();
+        for some in new.chunks(ENTRIES_MAX) {
+            self.say(encode_changes('+', some).as_bytes(), MsgFlags::empty())?;
+            self.known.extend(some);
+        }
+        for some in old.chunks(ENTRIES_MAX) {
+            self.say(encode_changes('-', some).as_bytes(), MsgFlags::empty())?;
+            self.known.retain(|address| !some.contains(address));
+        }
+        Ok(())
+    }
+
+    /// Has the guard take the addresses off at this time of the steady clock (in microseconds) unless it hears of a
+    /// later one before, whether the daemon lives or not.
+    ///
+    /// # Errors
+    /// As [`hold_addresses`](Self::hold_addresses), but at once: a daemon that waited would lose its lease.
+    pub fn hold_until(&mut self, end: u64) -> io::Result<()> {
+        self.say(format!("={end}\n").as_bytes(), MsgFlags::MSG_DONTWAIT)
+    }
+
+    /// Dismisses the guard: it ends and touches nothing. Waits for that, at most two seconds.
+    ///
+    /// # Errors
+    /// If it is gone already, or takes nothing for two seconds and is ended.
+    pub fn farewell(mut self) -> io::Result<()> {
+        self.say(FAREWELL, MsgFlags::empty())?;
+        // Its end closes the socket. If it does not come, it has to be stopped before we go.
+        if recv(self.socket.as_raw_fd(), &mut [0], MsgFlags::empty()).is_err() {
+            let _ = self.child.kill();
+        }
+        self.child.wait().map(drop)
+    }
+
+    /// The guard's process id.
+    #[must_use]
+    pub fn id(&self) -> u32 {
+        self.child.id()
+    }
+
+    /// What it was told of.
+    #[must_use]
+    pub const fn addresses(&self) -> &BTreeSet<IpAddr> {
+        &self.known
+    }
+
+    /// A second descriptor of the daemon's end, to notice when the guard exits. The connection stays open as
+    /// long as this does.
+    ///
+    /// # Errors
+    /// If the system has no descriptor left.
+    pub fn socket(&self) -> io::Result<OwnedFd> {
+        self.socket.try_clone()
+    }
+
+    /// Ends a guard that is of no use any more; nothing is released.
+    pub fn end(mut self) {
+        self.stop();
+    }
+
+    /// Has it release what is held, as if the daemon had died, without waiting for it.
+    pub fn dispatch(self) {
+        let _ = shutdown(self.socket.as_raw_fd(), Shutdown::Both);
+    }
+
+    fn stop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+
+    /// Sends a message, or else stops the guard.
+    fn say(&mut self, message: &[u8], how: MsgFlags) -> io::Result<()> {
+        loop {
+            match send(self.socket.as_raw_fd(), message, how | MsgFlags::MSG_NOSIGNAL) {
+                Ok(_) => return Ok(()),
+                Err(Errno::EINTR) => {}
+                Err(error) => {
+                    self.stop();
+                    return Err(error.into());
+                }
+            }
+        }
+    }
+}
+
+impl Drop for Guard {
+    fn drop(&mut self) {
+        // A guard that ended before us leaves nothing behind.
+        let _ = self.child.try_wait();
+    }
+}
+
+/// Whether this process is to be a guard. To be asked before anything else.
+#[must_use]
+pub fn is_asked_for() -> bool {
+    env::args_os().nth(1).as_deref() == Some(OsStr::new(ARGUMENT))
+}
+
+/// Is the guard, over standard input, until the daemon is gone.
+pub fn run() -> ! {
+    if let Err(error) = guard(io::stdin().as_fd()) {
+        let _ = writeln!(io::stderr(), "{NAME}: {error}");
+        exit(1);
+    }
+    exit(0)
+}
+
+fn guard(socket: BorrowedFd<'_>) -> io::Result<()> {
+    // Signals are meant for the daemon. A standard error whose reader is gone raises one too.
+    SigSet::all().thread_block()?;
+    // Refused only to the leader of a group, which a spawned process is not.
+    setsid()?;
+    // Process lists and systemd's messages name it by this.
+    let _ = fs::write("/proc/self/comm", NAME);
+    // No file system stays in use because of us.
+    chdir("/")?;
+    // Scheduled like the daemon: on a busy host too its addresses have to go at once.
+    if realtime::is_parent_realtime() {
+        let _ = realtime::enable_realtime();
+    }
+    let _ = realtime::lock_memory();
+    // The last to go when memory runs out; refused without privileges.
+    let _ = fs::write("/proc/self/oom_score_adj", "-1000");
+    // Opened while all is well.
+    let mut kernel = Kernel::open()?;
+    send(socket.as_raw_fd(), READY, MsgFlags::MSG_NOSIGNAL)?;
+
+    let mut held = BTreeSet::new();
+    let mut lease: Option<u64> = None;
+    let mut message = vec![0; MESSAGE_BYTES];
+    loop {
+        realtime::resume_realtime();
+        // All that was said is read first: a later end may be waiting.
+        if let Some(end) = lease {
+            let left = end.saturating_sub(steady_now());
+            if !hears_within(socket, milliseconds(left))? {
+                if left == 0 {
+                    release(&mut kernel, &held);
+                    lease = Some(steady_now() + LEASELESS_LOOK);
+                }
+                continue;
+            }
+        }
+        // While there is a lease its end is not waited past: what there was to read may have been a signal.
+        let flags = if lease.is_some() { MsgFlags::MSG_DONTWAIT } else { MsgFlags::empty() };
+        let length = match recv(socket.as_raw_fd(), &mut message, flags) {
+            Err(Errno::EINTR | Errno::EAGAIN) => continue,
+            // Closed; an error of the socket's is no better.
+            Ok(0) | Err(_) => break,
+            Ok(length) => length,
+        };
+        match &message[..length] {
+            FAREWELL => return Ok(()),
+            [b'=', end @ ..] => lease = String::from_utf8_lossy(end).trim().parse().ok(),
+            changes => apply_changes(&mut held, &String::from_utf8_lossy(changes)),
+        }
+    }
+    release(&mut kernel, &held);
+    // What came along with them: it does no harm for a moment.
+    let _ = routes::remove_all(&mut kernel);
+    sleep(SECOND_LOOK);
+    release(&mut kernel, &held);
+    Ok(())
+}
+
+/// How long to wait before the clock is looked at again, from microseconds left.
+fn milliseconds(left: u64) -> u16 {
+    let wait = a_tenth_early(standin_core::time::Duration::from_micros(left));
+    u16::try_from(wait.as_micros().div_ceil(1_000)).unwrap_or(u16::MAX)
+}
+
+/// Whether there is something to read within so many milliseconds.
+fn hears_within(socket: BorrowedFd<'_>, milliseconds: u16) -> io::Result<bool> {
+    let mut wanted = [PollFd::new(socket, PollFlags::POLLIN)];
+    match poll(&mut wanted, milliseconds) {
+        Ok(ready) => Ok(ready > 0),
+        // The socket is asked again.
+        Err(Errno::EINTR) => Ok(true),
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn release(kernel: &mut Kernel, held: &BTreeSet<IpAddr>) {
+    // Standard error may have gone with the daemon.
+    let _ = match drop_everywhere(kernel, held) {
+        Ok(0) => Ok(()),
+        Ok(failed) => writeln!(io::stderr(), "{NAME}: {failed} addresses could not be released"),
+        Err(error) => writeln!(io::stderr(), "{NAME}: addresses could not be released: {error}"),
+    };
+}
+
+/// What a guard is told: one change a line, `+10.0.0.1` or `-10.0.0.1`.
+#[must_use]
+pub fn encode_changes(sign: char, all: &[IpAddr]) -> String {
+    all.iter().map(|address| format!("{sign}{address}\n")).collect()
+}
+
+/// What a guard holds once it has been told this. Lines that say nothing of the kind are passed over.
+pub fn apply_changes(held: &mut BTreeSet<IpAddr>, changes: &str) {
+    for line in changes.lines() {
+        let Some(address) = line.get(1..).and_then(|text| text.parse().ok()) else { continue };
+        if line.starts_with('+') {
+            held.insert(address);
+        } else {
+            held.remove(&address);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_guard_reads_the_address_list_it_is_sent() {
+        let (four, six) = ("10.0.0.1".parse().unwrap(), "fd00:88::105".parse().unwrap());
+        let mut held = BTreeSet::new();
+        apply_changes(&mut held, &encode_changes('+', &[four, six]));
+        assert_eq!(held, BTreeSet::from([four, six]));
+        apply_changes(&mut held, &encode_changes('-', &[four]));
+        assert_eq!(held, BTreeSet::from([six]));
+    }
+
+    #[test]
+    fn most_addresses_fit_into_a_message() {
+        let long = "fd00:1111:2222:3333:4444:5555:6666:7777".parse().unwrap();
+        assert!(encode_changes('+', &[long; ENTRIES_MAX]).len() <= MESSAGE_BYTES);
+    }
+}

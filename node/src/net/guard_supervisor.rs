@@ -1,0 +1,152 @@
+//! Keeps a guard process running and informed of the public addresses. A guard that exits is replaced.
+
+use std::cell::RefCell;
+use std::io;
+use std::net::IpAddr;
+use std::os::fd::OwnedFd;
+use std::rc::{Rc, Weak};
+use std::time::Duration;
+
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
+use tokio::task::{AbortHandle, spawn_local};
+use tokio::time::{Instant, sleep};
+
+use crate::net::guard::Guard;
+use crate::net::local_addresses;
+
+/// Shortest time between two starts of a guard.
+const RESTART_INTERVAL: Duration = Duration::from_secs(10);
+
+/// A guard process and the task that restarts it.
+#[derive(Debug)]
+pub(crate) struct GuardSupervisor {
+    current: Rc<RefCell<Current>>,
+    restarts: AbortHandle,
+}
+
+impl GuardSupervisor {
+    /// Takes over a guard that runs. To be called inside a `LocalSet` or a `LocalRuntime`.
+    pub(crate) fn new(guard: Guard) -> Self {
+        let current = Rc::new(RefCell::new(Current { guard: Some(guard), ..Current::default() }));
+        let restarts = spawn_local(restart_on_exit(Rc::downgrade(&current))).abort_handle();
+        Self { current, restarts }
+    }
+
+    /// Sets the addresses that are released if the daemon dies.
+    pub(crate) fn hold(&self, public: Vec<IpAddr>) {
+        let mut current = self.current.borrow_mut();
+        current.public.clone_from(&public);
+        current.tell(|guard| guard.hold_addresses(&public));
+    }
+
+    /// Has the guard take them off at this time of the steady clock, unless it hears of a later one.
+    pub(crate) fn hold_until(&self, end: u64) {
+        let mut current = self.current.borrow_mut();
+        current.until = Some(end);
+        current.tell(|guard| guard.hold_until(end));
+    }
+
+    /// The daemon ends: so does the guard, unless public addresses are left for it to remove.
+    pub(crate) fn end(self) {
+        self.restarts.abort();
+        let Some(guard) = self.current.borrow_mut().guard.take() else { return };
+        // If the kernel gives no list, the guard looks for itself.
+        if local_addresses().map_or(true, |local| !local.is_disjoint(guard.addresses())) {
+            tracing::warn!("public addresses are still on interfaces; guard process removes them");
+            guard.dispatch();
+        } else if let Err(error) = guard.farewell() {
+            tracing::warn!(%error, "guard process was not told of the shutdown");
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+struct Current {
+    guard: Option<Guard>,
+    public: Vec<IpAddr>,
+    /// When they are to go, by the steady clock.
+    until: Option<u64>,
+    /// When the last restart was.
+    restarted: Option<Instant>,
+}
+
+impl Current {
+    /// Where no guard runs, the next is told when it starts.
+    fn tell(&mut self, say: impl FnOnce(&mut Guard) -> io::Result<()>) {
+        if let Some(Err(error)) = self.guard.as_mut().map(say) {
+            tracing::warn!(%error, "guard process does not respond; restarting");
+            self.restart();
+        }
+    }
+
+    fn restart(&mut self) {
+        if let Some(before) = self.guard.take() {
+            before.end();
+        }
+        self.restarted = Some(Instant::now());
+        let informed = |mut guard: Guard| {
+            guard.hold_addresses(&self.public)?;
+            self.until.map_or(Ok(()), |until| guard.hold_until(until)).map(|()| guard)
+        };
+        match Guard::spawn().and_then(informed) {
+            Ok(guard) => self.guard = Some(guard),
+            Err(error) => {
+                tracing::error!(%error, "no guard process: public addresses stay if this daemon is killed");
+            }
+        }
+    }
+
+    fn pid(&self) -> Option<u32> {
+        self.guard.as_ref().map(Guard::id)
+    }
+
+    /// Waits until the guard exits; done at once where none runs.
+    fn exited(&self) -> impl Future<Output = io::Result<()>> + use<> {
+        let socket = self.guard.as_ref().map(Guard::socket);
+        async { if let Some(socket) = socket { hung_up(socket?).await } else { Ok(()) } }
+    }
+
+    /// Time until another guard may be started.
+    fn pause(&self) -> Duration {
+        let left = |restarted: Instant| RESTART_INTERVAL.saturating_sub(restarted.elapsed());
+        self.restarted.map_or(Duration::ZERO, left)
+    }
+}
+
+/// Starts another guard when one exits, for as long as the supervisor lives.
+async fn restart_on_exit(supervised: Weak<RefCell<Current>>) {
+    loop {
+        let Some(now) = supervised.upgrade() else { return };
+        let (watched, exited) = (now.borrow().pid(), now.borrow().exited());
+        drop(now);
+        if let Err(error) = exited.await {
+            tracing::warn!(%error, "cannot monitor the guard process");
+            sleep(RESTART_INTERVAL).await;
+            continue;
+        }
+        let Some(now) = supervised.upgrade() else { return };
+        if now.borrow().pid() != watched {
+            continue;
+        }
+        let pause = now.borrow().pause();
+        if watched.is_some() {
+            tracing::warn!("guard process exited; restarting in {} s", pause.as_secs());
+        }
+        drop(now);
+        sleep(pause).await;
+        let Some(now) = supervised.upgrade() else { return };
+        let mut now = now.borrow_mut();
+        // `hold` may have restarted it in the meantime.
+        if now.pid() == watched {
+            now.restart();
+        }
+    }
+}
+
+/// Waits until the other end is closed. A guard sends nothing once it is ready.
+async fn hung_up(socket: OwnedFd) -> io::Result<()> {
+    // SAFETY: an `OwnedFd` is open until it is dropped, which `AsyncFd` does itself.
+    let socket = unsafe { AsyncFd::register_with_interest(socket, Interest::READABLE)? };
+    socket.readable().await.map(drop)
+}

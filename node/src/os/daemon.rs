@@ -1,0 +1,106 @@
+//! Into the background, with a pid file that one daemon at a time can hold; the runtime, and signals.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Seek as _, SeekFrom, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+
+use nix::fcntl::Flock;
+use tokio::runtime::LocalOptions;
+use tokio::signal::unix::{SignalKind, signal};
+
+use crate::os::lockfile::{self, LockError};
+use crate::os::startup_error::{StartupError, system};
+
+/// A pid file, held until it is dropped, when it disappears. A process that is forked holds it
+/// too, and its parent does not have to keep it.
+#[derive(Debug)]
+pub struct PidFile {
+    path: PathBuf,
+    held: Flock<File>,
+}
+
+impl PidFile {
+    /// Takes it, and writes this process's number. A folder that is missing is made. What a dead
+    /// daemon left is taken over; one that is just dying has half a second.
+    ///
+    /// # Errors
+    /// [`io::ErrorKind::AddrInUse`] if another daemon holds it; any other if it cannot be written.
+    pub fn take(path: &Path) -> io::Result<Self> {
+        if let Some(folder) = path.parent() {
+            fs::create_dir_all(folder)?;
+        }
+        let how = OpenOptions::new().create(true).truncate(false).write(true).mode(0o644).clone();
+        let held = lockfile::take(path, &how).map_err(|refused| match refused {
+            LockError::Open(error) => error,
+            LockError::Lock(errno) => errno.into(),
+            LockError::Held => io::ErrorKind::AddrInUse.into(),
+        })?;
+        // As ctdbd locks it, so that neither starts beside the other.
+        if !lockfile::lock_range(&held, 0)? {
+            return Err(io::ErrorKind::AddrInUse.into());
+        }
+        let mut file = Self { path: path.to_owned(), held };
+        file.renew()?;
+        Ok(file)
+    }
+
+    /// Writes this process's number, which a fork has changed.
+    ///
+    /// # Errors
+    /// If it cannot be written.
+    pub fn renew(&mut self) -> io::Result<()> {
+        // Overwritten in place: a full disk must not cost us the room we have.
+        let text = format!("{}\n", std::process::id());
+        self.held.seek(SeekFrom::Start(0))?;
+        self.held.write_all(text.as_bytes())?;
+        self.held.set_len(text.len() as u64)
+    }
+}
+
+impl Drop for PidFile {
+    fn drop(&mut self) {
+        let _ = fs::remove_file(&self.path);
+    }
+}
+
+/// Goes to the background: the caller's parent goes on at once. Standard input and output are
+/// `/dev/null` from now on.
+///
+/// # Errors
+/// If the system cannot fork.
+pub fn to_background() -> io::Result<()> {
+    nix::unistd::daemon(true, false).map_err(io::Error::from)
+}
+
+/// Runs a daemon on this thread to its end.
+///
+/// # Errors
+/// If there can be no runtime, and whatever the daemon ends with.
+pub fn in_runtime(daemon: impl Future<Output = Result<u8, StartupError>>) -> Result<u8, StartupError> {
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    // Sockets are looked at after so many tasks. With the usual 61 a heartbeat waits for thousands of addresses' jobs.
+    runtime.enable_all().event_interval(8);
+    let runtime = runtime.build_local(LocalOptions::default()).map_err(system("cannot start"))?;
+    runtime.block_on(daemon)
+}
+
+/// Does this as a task of its own: to wake the future that the runtime was given takes a system call each time.
+pub(crate) async fn as_task<T: 'static>(work: impl Future<Output = T> + 'static) -> T {
+    // Ends with this future.
+    let mut task = tokio::task::JoinSet::new();
+    task.spawn_local(work);
+    let done = task.join_next().await.expect("it was spawned");
+    done.unwrap_or_else(|panicked| std::panic::resume_unwind(panicked.into_panic()))
+}
+
+/// Does something each time that a signal of this kind comes.
+pub(crate) fn on_signal(kind: SignalKind, mut act: impl FnMut() + 'static) -> io::Result<()> {
+    let mut signals = signal(kind)?;
+    tokio::task::spawn_local(async move {
+        while signals.recv().await.is_some() {
+            act();
+        }
+    });
+    Ok(())
+}

@@ -1,0 +1,289 @@
+//! Notices and our own words as log lines: text on a terminal or in a file, fields in systemd's
+//! journal, bare text in the system's log, JSON by flag.
+
+mod json;
+
+use std::env;
+use std::fs::{File, OpenOptions};
+use std::io::{self, IsTerminal as _, Write};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use clap::ValueEnum;
+use nix::sys::stat::fstat;
+use serde::Serialize;
+use standin_core::machine::{Level, Noticed};
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::fmt::format::{Writer, debug_fn};
+use tracing_subscriber::fmt::time::{FormatTime as _, SystemTime};
+use tracing_subscriber::fmt::{self, MakeWriter};
+use tracing_subscriber::layer::{Layered, SubscriberExt as _};
+use tracing_subscriber::reload::{self, Handle};
+use tracing_subscriber::util::SubscriberInitExt as _;
+use tracing_subscriber::{Layer, Registry};
+
+use crate::os::syslog::Syslog;
+
+pub use crate::compat::log::*;
+
+/// Where lines go.
+#[derive(Debug)]
+pub enum To {
+    /// Standard error.
+    Stderr,
+    /// The end of a file. What cannot be written to it, the disk being full, is lost.
+    File(LogFile),
+    /// systemd's journal, with fields.
+    Journal,
+    /// The system's log, which knows by itself when a line came and how bad it is.
+    Syslog(Syslog),
+}
+
+impl To {
+    /// The end of a file, which is made if it is missing.
+    ///
+    /// # Errors
+    /// If it cannot be opened.
+    pub fn file(path: &Path) -> io::Result<Self> {
+        LogFile::open(path).map(Self::File)
+    }
+
+    /// Standard error, or where it leads.
+    #[must_use]
+    pub fn terminal(form: Form) -> Self {
+        if is_journal() && form == Form::Text { Self::Journal } else { Self::Stderr }
+    }
+}
+
+/// A file that lines go to the end of, until it is opened anew: what rotates logs moves it away
+/// under our hands.
+#[derive(Clone, Debug)]
+pub struct LogFile {
+    path: PathBuf,
+    held: Arc<Mutex<File>>,
+}
+
+impl LogFile {
+    fn open(path: &Path) -> io::Result<Self> {
+        // Found again from wherever we are by then.
+        let path = std::path::absolute(path)?;
+        let held = Arc::new(Mutex::new(Self::at(&path)?));
+        Ok(Self { path, held })
+    }
+
+    fn at(path: &Path) -> io::Result<File> {
+        OpenOptions::new().create(true).append(true).open(path)
+    }
+
+    /// Opens what is at its path by now, or makes it. Where that cannot be, lines go where they
+    /// went, and say so.
+    pub fn reopen(&self) {
+        match Self::at(&self.path) {
+            Ok(file) => *self.held.lock().unwrap_or_else(PoisonError::into_inner) = file,
+            Err(error) => {
+                tracing::error!(%error, "cannot reopen the log file {}; still writing to the old one", self.path.display());
+            }
+        }
+    }
+}
+
+impl Write for &LogFile {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        self.held.lock().unwrap_or_else(PoisonError::into_inner).write(line)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// How lines look.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub enum Form {
+    /// A readable line each
+    #[default]
+    Text,
+    /// A JSON object each
+    Json,
+}
+
+/// Changes the log level while the daemon runs.
+#[derive(Debug)]
+pub struct LevelControl {
+    filter: Handle<Targets, Registry>,
+    level: Level,
+    file: Option<LogFile>,
+}
+
+impl LevelControl {
+    /// The file that lines go to, if it is one.
+    #[must_use]
+    pub fn file(&self) -> Option<LogFile> {
+        self.file.clone()
+    }
+
+    /// Logs as much as this level wants, from now on. `STANDIN_LOG` holds until another level
+    /// is asked for.
+    pub fn set(&mut self, level: Level) {
+        if std::mem::replace(&mut self.level, level) == level {
+            return;
+        }
+        if let Err(error) = self.filter.reload(only(level)) {
+            tracing::warn!(%error, "cannot change the log level");
+        }
+    }
+}
+
+fn only(level: Level) -> Targets {
+    Targets::new().with_default(match level {
+        Level::Error => tracing::Level::ERROR,
+        Level::Warn => tracing::Level::WARN,
+        Level::Info => tracing::Level::INFO,
+        Level::Debug => tracing::Level::DEBUG,
+        Level::Trace => tracing::Level::TRACE,
+    })
+}
+
+/// Begins to log; `STANDIN_LOG`, in tracing's words, overrules the level.
+#[must_use]
+pub fn begin(to: To, form: Form, level: Level) -> LevelControl {
+    let told = env::var("STANDIN_LOG").ok();
+    let filter = told.as_deref().map(str::parse::<Targets>);
+    let wrong = matches!(filter, Some(Err(_)));
+    let filter = filter.and_then(Result::ok).unwrap_or_else(|| only(level));
+    let (filter, handle) = reload::Layer::new(filter);
+    let file = if let To::File(file) = &to { Some(file.clone()) } else { None };
+    let lines = match to {
+        To::Stderr => to_stderr(form),
+        // A journal that cannot be reached reads standard error.
+        To::Journal => tracing_journald::layer().map_or_else(|_| to_stderr(form), |journal| journal.boxed()),
+        To::File(file) => lines(form, Decoration::Plain, Arc::new(file)),
+        To::Syslog(log) => lines(form, Decoration::Bare, log),
+    };
+    tracing_subscriber::registry().with(filter).with(lines).init();
+    tracing::info!("standind {}", crate::VERSION);
+    if wrong {
+        tracing::warn!(STANDIN_LOG = told, "ignored (expected a level or a list of TARGET=LEVEL)");
+    }
+    LevelControl { filter: handle, level, file }
+}
+
+/// What writes lines, behind the filter.
+type Lines = Box<dyn Layer<Layered<reload::Layer<Targets, Registry>, Registry>> + Send + Sync>;
+
+fn to_stderr(form: Form) -> Lines {
+    let decoration = if io::stderr().is_terminal() { Decoration::Coloured } else { Decoration::Plain };
+    lines(form, decoration, io::stderr)
+}
+
+/// What a readable line has besides its text.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Decoration {
+    /// Time and level, in colours.
+    Coloured,
+    /// The same without colours.
+    Plain,
+    /// Nothing: syslog adds both.
+    Bare,
+}
+
+fn lines(
+    form: Form,
+    decoration: Decoration,
+    writer: impl for<'w> MakeWriter<'w> + Send + Sync + 'static,
+) -> Lines {
+    // The words are in the line already.
+    let words = debug_fn(|line, field, value| match field.name() {
+        "message" => write!(line, "{value:?}"),
+        "kind" | "facts" => Ok(()),
+        name => write!(line, " {name}={value:?}"),
+    });
+    // A complaint about the log would go to standard error, and where that cannot be written
+    // either, panic.
+    let layer = fmt::layer().with_target(false).log_internal_errors(false).with_writer(writer);
+    match form {
+        Form::Text if decoration == Decoration::Bare => {
+            layer.fmt_fields(words).with_ansi(false).without_time().with_level(false).boxed()
+        }
+        Form::Text => layer.fmt_fields(words).with_ansi(decoration == Decoration::Coloured).boxed(),
+        Form::Json => layer.event_format(json::Lines).boxed(),
+    }
+}
+
+/// Whether standard error is the journal's: systemd names its device and inode.
+#[must_use]
+pub fn is_journal() -> bool {
+    let Ok(named) = env::var("JOURNAL_STREAM") else { return false };
+    fstat(io::stderr()).is_ok_and(|stream| named == format!("{}:{}", stream.st_dev, stream.st_ino))
+}
+
+/// The target of notices and script output, which `STANDIN_LOG` and the journal's field `TARGET` name.
+const TARGET: &str = "standin_node::log";
+
+/// An event of a level that is known at run time only.
+macro_rules! at {
+    ($level:expr, $($event:tt)+) => {
+        match $level {
+            Level::Trace => tracing::trace!(target: TARGET, $($event)+),
+            Level::Debug => tracing::debug!(target: TARGET, $($event)+),
+            Level::Info => tracing::info!(target: TARGET, $($event)+),
+            Level::Warn => tracing::warn!(target: TARGET, $($event)+),
+            Level::Error => tracing::error!(target: TARGET, $($event)+),
+        }
+    };
+}
+
+/// The time now, in the form that lines have it in.
+#[must_use]
+pub fn timestamp() -> String {
+    let mut text = String::new();
+    // A text can always be written to.
+    let _ = SystemTime.format_time(&mut Writer::new(&mut text));
+    text
+}
+
+/// One notice, one line.
+pub fn notice<N: Noticed + Serialize>(notice: &N) {
+    notice_as(notice.level(), notice);
+}
+
+/// One notice, one line of another level than its own.
+pub fn notice_as<N: Noticed + Serialize>(level: Level, notice: &N) {
+    notice_in(level, notice, &notice.to_string());
+}
+
+/// One notice, one line in other words than its own.
+pub fn notice_in<N: Noticed + Serialize>(level: Level, notice: &N, words: &str) {
+    let kind = N::KINDS.get(notice.kind()).copied().unwrap_or("?");
+    at!(level, kind, facts = %json::Facts(notice), "{kind} {words}");
+}
+
+/// A line that a script printed.
+pub fn printed(level: Level, script: &str, event: &str, line: &str) {
+    at!(level, script, event, "{line}");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::fs;
+
+    #[test]
+    fn a_rotated_log_file_gets_no_lines_after_reopening() {
+        let folder = tempfile::tempdir().unwrap();
+        let (path, moved) = (folder.path().join("log"), folder.path().join("log.1"));
+        let log = LogFile::open(&path).unwrap();
+        (&log).write_all(b"one\n").unwrap();
+        fs::rename(&path, &moved).unwrap();
+        (&log).write_all(b"two\n").unwrap();
+        log.reopen();
+        (&log).write_all(b"three\n").unwrap();
+        assert_eq!(fs::read_to_string(&moved).unwrap(), "one\ntwo\n");
+        assert_eq!(fs::read_to_string(&path).unwrap(), "three\n");
+        // Where it cannot be opened, the old one is better than none.
+        fs::remove_file(&path).unwrap();
+        fs::create_dir(&path).unwrap();
+        log.reopen();
+        (&log).write_all(b"four\n").unwrap();
+    }
+}

@@ -1,0 +1,12 @@
+//! The daemon as a process of the operating system: systemd, logging, scheduling, pid and lock files, child processes.
+
+pub mod daemon;
+mod descendants;
+pub mod lockfile;
+pub mod log;
+pub(crate) mod process;
+pub mod process_one;
+pub mod realtime;
+pub mod startup_error;
+pub mod syslog;
+pub mod systemd;

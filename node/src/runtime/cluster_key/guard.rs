@@ -1,0 +1,81 @@
+//! What a daemon does with the cluster's key: only nodes that have it are heard.
+
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::rc::Rc;
+use std::time::Instant;
+
+use standin_core::machine::Datagram;
+
+use super::peers::Peers;
+use super::sealed_datagrams::SealedDatagrams;
+use super::{ClusterKey, Keys};
+use crate::runtime::streams::Handshake;
+use crate::runtime::streams::noise::End;
+
+/// Stands between a daemon and the network.
+#[derive(Debug)]
+pub struct KeyGuard {
+    key: ClusterKey,
+    /// The keys that counted when they were last looked at.
+    followed: Rc<Keys>,
+    /// None before this node has an address.
+    datagrams: Option<SealedDatagrams>,
+    peers: Peers,
+    /// Where [`Peers`] are written.
+    run: PathBuf,
+}
+
+impl KeyGuard {
+    /// Goes by these keys, and by those that replace them.
+    #[must_use]
+    pub fn new(key: ClusterKey, run: PathBuf) -> Self {
+        Self { key, followed: Rc::default(), datagrams: None, peers: Peers::default(), run }
+    }
+
+    /// How a connection with another node begins.
+    #[must_use]
+    pub fn handshake(&self, end: End) -> Handshake {
+        Handshake::Node(self.key.clone(), end)
+    }
+
+    /// What travels of these datagrams, which are sent from `own`.
+    pub(crate) fn seal(&mut self, own: IpAddr, datagrams: Vec<Datagram>) -> Vec<Datagram> {
+        self.follow(own);
+        let (now, keys, mut out) = (Instant::now(), self.key.get(), Vec::new());
+        if let Some(sessions) = &mut self.datagrams {
+            datagrams.into_iter().for_each(|datagram| sessions.seal(now, &keys, datagram, &mut out));
+        }
+        out
+    }
+
+    /// What the sender of a datagram to `own` meant, if that is a node.
+    pub(crate) fn open(
+        &mut self,
+        own: IpAddr,
+        datagram: Datagram,
+        answers: &mut Vec<Datagram>,
+    ) -> Option<Datagram> {
+        self.follow(own);
+        let (keys, peer) = (self.key.get(), datagram.peer);
+        let opened = self.datagrams.as_mut()?.open(Instant::now(), &keys, datagram, answers);
+        if opened.has.is_some_and(|has| self.peers.note(peer.ip(), has)) {
+            self.peers.write(&self.run);
+        }
+        opened.bytes.map(|bytes| Datagram { peer, bytes })
+    }
+
+    /// Takes over keys that have changed.
+    fn follow(&mut self, own: IpAddr) {
+        if self.datagrams.as_ref().is_none_or(|sessions| sessions.own() != own) {
+            self.datagrams = Some(SealedDatagrams::new(own));
+        }
+        let keys = self.key.get();
+        if !Rc::ptr_eq(&self.followed, &keys) {
+            self.followed = Rc::clone(&keys);
+            self.datagrams.iter_mut().for_each(|sessions| sessions.follow(&keys));
+            self.peers = Peers { key_file: keys.file.clone(), or_none: keys.or_none, ..Peers::default() };
+            self.peers.write(&self.run);
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! Which node has which key, as this one sees it: in a file for `standin status`, and in the log.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use serde::{Deserialize, Serialize};
+
+use crate::runtime::jobs::files::{read_json, write_json};
+
+/// The file's name.
+const NAME: &str = "keys.json";
+
+/// What another node has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Has {
+    /// The key that this node uses.
+    This,
+    /// Only a key that this node accepts besides.
+    Older,
+    /// A key that this node does not know.
+    Other,
+    /// None.
+    None,
+}
+
+/// What this node knows of keys.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Peers {
+    /// Where this node's key is, if it has one.
+    pub key_file: Option<PathBuf>,
+    /// Nodes without a key are heard, too.
+    pub or_none: bool,
+    /// The other nodes that were heard.
+    pub peers: BTreeMap<IpAddr, Has>,
+    /// When a problem of each was last noted.
+    #[serde(skip)]
+    pub(super) noted: BTreeMap<IpAddr, Instant>,
+}
+
+/// A node that seems to have one key and then another is told of no more often: such packets can be forged.
+const NOTED_EVERY: Duration = Duration::from_secs(60);
+
+impl Peers {
+    /// What the daemon with this folder wrote.
+    ///
+    /// # Errors
+    /// If there is none, or it goes by no `standin.toml`.
+    pub fn read(run: &Path) -> io::Result<Self> {
+        read_json(&run.join(NAME))
+    }
+
+    /// For `standin status`. A full disk costs that, and nothing else.
+    pub fn write(&self, run: &Path) {
+        write_json(&run.join(NAME), self);
+    }
+
+    /// Notes what a node has. What is to be done about it is told once.
+    pub(super) fn note(&mut self, peer: IpAddr, has: Has) -> bool {
+        let known = self.peers.get(&peer) == Some(&has);
+        let Some(what) = self.problem(has).filter(|_| !known) else {
+            return self.peers.insert(peer, has) != Some(has);
+        };
+        if self.noted.get(&peer).is_some_and(|noted| noted.elapsed() < NOTED_EVERY) {
+            return false;
+        }
+        self.noted.insert(peer, Instant::now());
+        tracing::warn!("{peer} {what}");
+        self.peers.insert(peer, has);
+        true
+    }
+
+    /// What keeps a node out, in words that go on from its name.
+    #[must_use]
+    pub fn problem(&self, has: Has) -> Option<String> {
+        let file = self.key_file.as_ref().map(|file| file.display().to_string());
+        match (has, file) {
+            (Has::Other, Some(file)) => Some(format!(
+                "has another key than this node, and is not heard: copy {file} from a node that serves to the one that \
+                 does not, and run `standin reload` there"
+            )),
+            (Has::Other, None) => Some(
+                "has a key, and this node has none: copy the key file from there, name it as `key-file` in standin.toml, \
+                 and run `standin reload` here"
+                    .into(),
+            ),
+            (Has::None, Some(file)) if !self.or_none => Some(format!(
+                "has no key, and is not heard: copy {file} there, name it as `key-file` in its standin.toml, and run \
+                 `standin reload` there"
+            )),
+            _ => None,
+        }
+    }
+}

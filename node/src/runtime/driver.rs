@@ -1,0 +1,368 @@
+//! Runs a machine on a real host: feeds it inputs, carries out its effects, and decides nothing.
+//!
+//! One turn: an input, then every effect it had, in order. What finishes later (a link's bytes, a job's
+//! answer, a fact) comes back as a later input.
+
+use std::fmt;
+
+use standin_core::machine::{
+    Datagram, Depth, Effect, Endpoint, Input, JobId, LinkInput, Machine, Outbox, PortId, Why,
+};
+use standin_core::time::{Duration, Instant};
+use tokio::sync::mpsc;
+
+use crate::runtime::clock::Clock;
+use crate::runtime::datagrams::Datagrams;
+use crate::runtime::links::{LinkEvent, Links};
+use crate::runtime::pace::Pace;
+use crate::runtime::streams::Connected as _;
+use crate::runtime::streams::Handshake;
+use crate::runtime::streams::fd_limit::Caller;
+use crate::runtime::timer::Timer;
+
+pub use crate::compat::driver::*;
+
+/// What a machine has its host do besides links and time: jobs, log lines, TLS.
+///
+/// [`start`](Self::start) begins a job and returns at once; its answers are [`HostEvent::Job`]. After the
+/// effects of each input [`turned`](Self::turned) is called, and [`ended`](Self::ended) once at the end.
+pub trait HostOps<M: Machine> {
+    /// Begins a job.
+    fn start(&mut self, job: JobId, what: M::Job);
+    /// Ends a job; later answers of it are dropped.
+    fn cancel(&mut self, job: JobId);
+    /// Whether an answer counts: its job is under way. The last one ends it.
+    fn counts(&mut self, job: JobId, done: &M::Done) -> bool;
+    /// Something worth a line happened.
+    fn noticed(&mut self, machine: &M, notice: &M::Notice);
+    /// TCP keepalive of a connection just accepted on `port`: probes begin after this much silence, and it
+    /// is closed after as long again. `None`: the system's two hours.
+    fn patience(&self, machine: &M, port: PortId) -> Option<std::time::Duration> {
+        let _ = (machine, port);
+        None
+    }
+    /// What kind of caller connects to a port that listens on `on`.
+    fn caller(&self, port: PortId, on: &Endpoint) -> Caller {
+        let _ = (port, on);
+        Caller::Client
+    }
+    /// The TLS settings of a port that speaks it.
+    fn tls_of(&self, port: PortId) -> Option<Handshake> {
+        let _ = port;
+        None
+    }
+    /// The TLS settings for outgoing connections, if they speak it.
+    fn tls_to_dial(&self) -> Option<Handshake> {
+        None
+    }
+    /// A deadline of the machine was seen so late.
+    fn woke_late(&mut self, delay: Duration) {
+        let _ = delay;
+    }
+    /// What travels of the machine's datagrams.
+    fn seal(&mut self, machine: &M, datagrams: Vec<Datagram>) -> Vec<Datagram> {
+        let _ = machine;
+        datagrams
+    }
+    /// The datagram as its sender meant it, if it is genuine; what is to be answered at once goes to `answers`.
+    fn open(&mut self, machine: &M, datagram: Datagram, answers: &mut Vec<Datagram>) -> Option<Datagram> {
+        let _ = (machine, answers);
+        Some(datagram)
+    }
+    /// The effects of an input are done.
+    fn turned(&mut self, machine: &M) {
+        let _ = machine;
+    }
+    /// The machine has ended.
+    fn ended(&mut self) {}
+}
+
+/// What reaches the machine besides links and facts.
+#[derive(Debug)]
+pub enum HostEvent<M: Machine> {
+    /// A job's answer.
+    Job(JobId, M::Done),
+    /// An operator's request: a signal, a reload.
+    Order(M::Order),
+}
+
+/// Facts of time, in the machine's words.
+pub trait ClockFacts<M: Machine> {
+    /// The time of day, as [`Clock::offset`] has it.
+    fn time_of_day(&self, offset: i64) -> M::Fact;
+    /// The host was suspended.
+    fn woke(&self, slept: Duration) -> M::Fact;
+}
+
+/// A wake this late means that this process stood still. What waits on the links comes first, so that peers
+/// are not taken for silent.
+const LATE: Duration = Duration::from_millis(200);
+/// How often the others may run before such a wake, and how much is heard before it.
+const YIELDS: u32 = 32;
+const EVENTS_FIRST: u32 = 4096;
+/// How often the clock is checked for having been set.
+const CLOCK_EVERY: std::time::Duration = std::time::Duration::from_secs(1);
+
+/// Runs one machine: [`new`](Self::new), then [`run`](Self::run) to its end.
+///
+/// The machine's time is this driver's [`Clock`], which counts from its start and never goes back.
+pub struct Driver<M: Machine, H> {
+    machine: M,
+    host: H,
+    clock: Clock,
+    timer: Timer,
+    links: Links,
+    link_events: mpsc::Receiver<LinkEvent>,
+    facts: mpsc::UnboundedReceiver<M::Fact>,
+    host_events: mpsc::UnboundedReceiver<HostEvent<M>>,
+    datagrams: Datagrams,
+    out: Outbox<M>,
+    now: Instant,
+    status: Option<u8>,
+    /// How often all of the machine's invariants are checked.
+    checks: Pace,
+}
+
+impl<M: Machine, H> fmt::Debug for Driver<M, H> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Driver").field("now", &self.now).finish_non_exhaustive()
+    }
+}
+
+impl<M: Machine, H: HostOps<M> + ClockFacts<M>> Driver<M, H> {
+    /// A machine that has not been woken yet. Must be made and run inside a `LocalSet`, or
+    /// on a node of madsim.
+    #[must_use]
+    pub fn new(
+        machine: M,
+        host: H,
+        clock: Clock,
+        facts: mpsc::UnboundedReceiver<M::Fact>,
+        host_events: mpsc::UnboundedReceiver<HostEvent<M>>,
+    ) -> Self {
+        let (links, link_events) = Links::new();
+        let now = clock.now();
+        Self {
+            machine,
+            host,
+            clock,
+            timer: Timer::new(clock),
+            links,
+            link_events,
+            facts,
+            host_events,
+            datagrams: Datagrams::new(),
+            out: Outbox::new(),
+            now,
+            status: None,
+            checks: Pace::default(),
+        }
+    }
+
+    /// Runs the machine to its end; its exit status.
+    ///
+    /// The facts that wait already are told right after its birth, before anything else. Later
+    /// ones are told before any news that comes after them.
+    pub async fn run(mut self) -> u8 {
+        self.input(Input::Wake);
+        let offset = self.clock.offset();
+        self.input(Input::Fact(self.host.time_of_day(offset)));
+        self.take_facts();
+        let mut looks = tokio::time::interval(CLOCK_EVERY);
+        looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
+        // A host event waits for the facts before it, one at a time: thousands in one go would hold up the others' heartbeats.
+        let mut waiting = None;
+        while self.status.is_none() {
+            if self.facts.is_empty()
+                && let Some(event) = waiting.take()
+            {
+                self.host_event(event);
+                continue;
+            }
+            let due = self.machine.next_deadline().map(|deadline| deadline.at);
+            if self.datagrams.wanted() != self.machine.datagrams_at() {
+                self.datagrams.open(self.machine.datagrams_at()).await;
+            }
+            let datagrams = self.out.take_datagrams();
+            if !datagrams.is_empty() {
+                self.datagrams.send(self.host.seal(&self.machine, datagrams)).await;
+            }
+            tokio::select! {
+                datagram = self.datagrams.next() => {
+                    let mut answers = Vec::new();
+                    let opened = self.host.open(&self.machine, datagram, &mut answers);
+                    self.datagrams.send(answers).await;
+                    if let Some(datagram) = opened {
+                        self.check_for_suspend();
+                        self.turn(|machine, now, out| machine.datagram(now, &datagram, out));
+                    }
+                }
+                event = self.link_events.recv() => if let Some(event) = event {
+                    self.check_for_suspend();
+                    self.link_event(event);
+                },
+                Some(fact) = self.facts.recv() => {
+                    self.check_for_suspend();
+                    self.input(Input::Fact(fact));
+                }
+                Some(event) = self.host_events.recv(), if waiting.is_none() => {
+                    self.check_for_suspend();
+                    waiting = Some(event);
+                }
+                () = self.timer.until(due) => self.wake(due).await,
+                _ = looks.tick() => {
+                    self.check_clock();
+                    self.datagrams.retry().await;
+                }
+            }
+        }
+        self.host.ended();
+        self.links.close_all();
+        // What was queued in order is still written.
+        for _ in 0..YIELDS {
+            tokio::task::yield_now().await;
+        }
+        self.status.unwrap_or_default()
+    }
+
+    fn take_facts(&mut self) {
+        while self.status.is_none()
+            && let Ok(fact) = self.facts.try_recv()
+        {
+            self.input(Input::Fact(fact));
+        }
+    }
+
+    async fn wake(&mut self, due: Option<Instant>) {
+        let delay = due.map_or(Duration::ZERO, |due| self.clock.now().since(due));
+        self.host.woke_late(delay);
+        if delay >= LATE {
+            self.check_clock();
+            let mut left = EVENTS_FIRST;
+            for _ in 0..YIELDS {
+                tokio::task::yield_now().await;
+                while left > 0
+                    && self.status.is_none()
+                    && let Ok(event) = self.link_events.try_recv()
+                {
+                    left -= 1;
+                    self.link_event(event);
+                }
+            }
+        }
+        if self.status.is_none() {
+            self.input(Input::Wake);
+        }
+    }
+
+    /// After a while without input the host may have slept: the machine learns that first.
+    fn check_for_suspend(&mut self) {
+        if self.clock.now().since(self.now) >= LATE {
+            self.check_clock();
+        }
+    }
+
+    fn check_clock(&mut self) {
+        if let Some(slept) = self.clock.woke() {
+            self.input(Input::Fact(self.host.woke(slept)));
+        }
+        if let Some(offset) = self.clock.take_change() {
+            self.input(Input::Fact(self.host.time_of_day(offset)));
+        }
+    }
+
+    fn link_event(&mut self, event: LinkEvent) {
+        match event {
+            LinkEvent::Opened(link, stream) => {
+                let local = stream.local();
+                if self.links.opened(link, stream) {
+                    self.input(Input::Link(link, LinkInput::Opened { local }));
+                }
+            }
+            LinkEvent::Accepted(port, stream, from) => {
+                let local = stream.local();
+                let peer_pid = stream.peer_pid();
+                let link = self.links.accept(stream, self.host.patience(&self.machine, port));
+                self.input(Input::Link(link, LinkInput::Accepted { port, from, local, peer_pid }));
+            }
+            // The machine has given that link up meanwhile.
+            LinkEvent::Bytes(link, _) | LinkEvent::Drained(link) | LinkEvent::Closed(link, _)
+                if !self.links.has(link) => {}
+            LinkEvent::Bytes(link, bytes) => self.input(Input::Link(link, LinkInput::Bytes(&bytes))),
+            LinkEvent::Drained(link) => self.input(Input::Link(link, LinkInput::Drained)),
+            LinkEvent::Closed(link, why) => {
+                self.links.ended(link);
+                self.input(Input::Link(link, LinkInput::Closed(why)));
+            }
+        }
+    }
+
+    fn host_event(&mut self, event: HostEvent<M>) {
+        match event {
+            HostEvent::Job(job, done) => {
+                if self.host.counts(job, &done) {
+                    self.input(Input::Job(job, done));
+                }
+            }
+            HostEvent::Order(order) => self.input(Input::Order(order)),
+        }
+    }
+
+    fn input(&mut self, input: Input<'_, M>) {
+        self.turn(|machine, now, out| machine.handle(now, input, out));
+    }
+
+    /// One turn, and those that follow from effects that fail at once.
+    fn turn(&mut self, give: impl FnOnce(&mut M, Instant, &mut Outbox<M>)) {
+        self.now = self.now.max(self.clock.now());
+        give(&mut self.machine, self.now, &mut self.out);
+        let mut later = self.effects();
+        while let Some(follows) = later.pop() {
+            if self.status.is_some() {
+                return;
+            }
+            self.machine.handle(self.now, follows, &mut self.out);
+            later.extend(self.effects());
+        }
+        self.host.turned(&self.machine);
+    }
+
+    fn effects(&mut self) -> Vec<Input<'static, M>> {
+        let mut follows = Vec::new();
+        let mut noticed = false;
+        let mut effects = self.out.take();
+        for effect in effects.drain(..) {
+            match effect {
+                Effect::Listen { port, on } => {
+                    let caller = self.host.caller(port, &on);
+                    let opened = self.links.listen(port, &on, caller, self.host.tls_of(port));
+                    follows.push(Input::Port(port, opened));
+                }
+                Effect::Unlisten { port } => self.links.unlisten(port),
+                Effect::Dial { link, from, to } => self.links.dial(link, from, to, self.host.tls_to_dial()),
+                Effect::Send { link, bytes } => {
+                    if !self.links.send(link, bytes) {
+                        tracing::warn!(link = link.0, "a peer does not read: its connection is closed");
+                        follows.push(Input::Link(link, LinkInput::Closed(Why::Overflow)));
+                    }
+                }
+                Effect::Close { link, how } => self.links.close(link, how),
+                Effect::Start { job, what } => self.host.start(job, what),
+                Effect::Cancel { job } => self.host.cancel(job),
+                Effect::Notice(notice) => {
+                    noticed = true;
+                    self.host.noticed(&self.machine, &notice);
+                }
+                Effect::Exit { status } => self.status = Some(status),
+            }
+        }
+        self.out.restore(effects);
+        self.machine.check(Depth::Quick);
+        if noticed {
+            self.checks.look(|| self.machine.check(Depth::Whole));
+        }
+        // The last is taken first.
+        follows.reverse();
+        follows
+    }
+}
