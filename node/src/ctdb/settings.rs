@@ -1,10 +1,11 @@
 //! `ctdb.conf` and `ctdb.tunables` as a start finds them, with everything wrong named by file, line
 //! and column. (The machine reads the tunables again when it is told to.)
 
-use std::fs;
+use std::mem::MaybeUninit;
 use std::net::IpAddr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::{fs, ptr};
 
 use nix::libc;
 use standin_core::ctdb::config::{ClusterConfig, Config, Fixes, VERSION};
@@ -291,9 +292,32 @@ fn scripts_that_need_databases(events: &Path) -> Vec<String> {
 /// The port that the services database (`/etc/services`) has for CTDB, if it names it.
 #[must_use]
 pub fn service_port() -> Option<u16> {
-    // SAFETY: both names end with a zero. The answer lies where the next call may write: there is
-    // no other call, and it is read before this returns.
-    let port = unsafe { libc::getservbyname(c"ctdb".as_ptr(), c"tcp".as_ptr()).as_ref()?.s_port };
+    // The reentrant form: `getservbyname` returns a buffer that all threads share. glibc and musl have it.
+    unsafe extern "C" {
+        fn getservbyname_r(
+            name: *const libc::c_char,
+            protocol: *const libc::c_char,
+            entry: *mut libc::servent,
+            buffer: *mut libc::c_char,
+            length: usize,
+            found: *mut *mut libc::servent,
+        ) -> libc::c_int;
+    }
+    let (mut entry, mut buffer, mut found) = (MaybeUninit::uninit(), [0; 4096], ptr::null_mut());
+    // SAFETY: both names end with a zero, and the buffer has the stated length. Afterwards `found` is null or points
+    // to `entry`, which is then initialised.
+    let port = unsafe {
+        let (name, protocol) = (c"ctdb".as_ptr(), c"tcp".as_ptr());
+        getservbyname_r(
+            name,
+            protocol,
+            entry.as_mut_ptr(),
+            buffer.as_mut_ptr(),
+            buffer.len(),
+            &raw mut found,
+        );
+        found.as_ref()?.s_port
+    };
     // Two bytes in the network's order.
     u16::try_from(port).ok().map(u16::from_be)
 }

@@ -1,6 +1,7 @@
 //! As process 1 of a container: collects processes whose parents have ended, as init does on a host. Else each that a
 //! check leaves behind would stay as a zombie, until no more can start.
 
+use std::fs;
 use std::process::exit;
 
 use nix::errno::Errno;
@@ -9,17 +10,22 @@ use nix::sys::signal::{SigSet, SigmaskHow, Signal, kill};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{ForkResult, Pid, fork, getpid};
 
-/// Returns in a child if this is process 1, which passes signals on to it and ends as it does. To be called before
-/// there are threads.
+/// Returns in a child if this is process 1, which passes signals on to it and ends as it does. Does nothing
+/// without `/proc`, where it cannot count threads.
 ///
 /// # Errors
-/// If there can be no child.
+/// `EBUSY` if process 1 already has a second thread, whose locks the child would inherit; or the error of `fork`.
 pub fn stand_aside() -> Result<(), Errno> {
     if getpid() != Pid::from_raw(1) {
         return Ok(());
     }
+    match thread_count() {
+        Some(1) => {}
+        Some(_) => return Err(Errno::EBUSY),
+        None => return Ok(()),
+    }
     let before = SigSet::all().thread_swap_mask(SigmaskHow::SIG_SETMASK)?;
-    // SAFETY: there is one thread.
+    // SAFETY: there is one thread, as counted above, and it has started no other since.
     match unsafe { fork() }? {
         ForkResult::Child => before.thread_set_mask(),
         ForkResult::Parent { child } => {
@@ -37,6 +43,10 @@ pub fn stand_aside() -> Result<(), Errno> {
     }
 }
 
+fn thread_count() -> Option<usize> {
+    fs::read_dir("/proc/self/task").ok().map(Iterator::count)
+}
+
 /// Collects all that have ended; ends with the daemon.
 fn collect(daemon: Pid) {
     loop {
@@ -47,5 +57,13 @@ fn collect(daemon: Pid) {
             Ok(WaitStatus::Signaled(pid, signal, _)) if pid == daemon => exit(128 + signal as i32),
             Ok(_) => {}
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_second_thread_is_counted() {
+        assert!(std::thread::spawn(super::thread_count).join().unwrap().unwrap() > 1);
     }
 }

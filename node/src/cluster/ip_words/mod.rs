@@ -68,6 +68,17 @@ impl<'a> Words<'a> {
         number(word).ok_or_else(|| self.wrong(format!("{} is no such number", quoted(word))))
     }
 
+    /// A type of service. `ip` reads it as hexadecimal even without `0x`. Existing files have it in decimal, so that
+    /// reading wins wherever the kernel can use it: the two low bits are ECN's and must be zero.
+    fn tos(&mut self) -> Result<u8, InvalidValue> {
+        let word = self.value()?;
+        let (decimal, hexadecimal) = (number::<u8>(word), u8::from_str_radix(word, 16).ok());
+        let usable = [decimal, hexadecimal].into_iter().flatten().find(|tos| tos.is_multiple_of(4));
+        let wrong =
+            || self.wrong(format!("{} is not a type of service (expected 0x00 to 0xfc)", quoted(word)));
+        usable.or(decimal).ok_or_else(wrong)
+    }
+
     fn interface(&mut self) -> Result<String, InvalidValue> {
         let word = self.value()?;
         let fits = word.len() < 16 && !word.contains(['/', ':']) && word != "." && word != "..";

@@ -102,7 +102,7 @@ impl Read {
             "src" => self.source = Some(words.read("address")?),
             "table" => self.table = Some(words.table()?),
             "metric" | "priority" | "preference" => self.metric = Some(words.number()?),
-            "tos" | "dsfield" => self.tos = words.number()?,
+            "tos" | "dsfield" => self.tos = words.tos()?,
             "scope" => {
                 self.scope = Some(match words.value()? {
                     "global" | "universe" => RouteScope::Universe,

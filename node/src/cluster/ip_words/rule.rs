@@ -66,7 +66,7 @@ pub(in super::super) fn rule(value: &Value<'_>, for_ipv4: bool) -> Result<Rule, 
             }
             "iif" | "dev" => attributes.push(RuleAttribute::Iifname(words.interface()?)),
             "oif" => attributes.push(RuleAttribute::Oifname(words.interface()?)),
-            "tos" | "dsfield" => header.tos = words.number()?,
+            "tos" | "dsfield" => header.tos = words.tos()?,
             "ipproto" => {
                 let protocol = words.value()?;
                 attributes.push(RuleAttribute::IpProtocol(match protocol {

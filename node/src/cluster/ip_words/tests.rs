@@ -82,6 +82,13 @@ fn what_is_wrong_with_a_route_or_rule_is_told_with_its_place() {
 }
 
 #[test]
+fn tos_is_hexadecimal_unless_it_is_valid_in_decimal() {
+    let tos = |word: &str| super::Words::of(word).tos().ok();
+    assert_eq!(["0x10", "10", "16", "1c", "20", "255"].map(tos), [0x10, 0x10, 16, 0x1c, 20, 255].map(Some));
+    assert_eq!(["256", "low", ""].map(tos), [None; 3]);
+}
+
+#[test]
 fn a_label_is_one_that_the_kernel_takes() {
     let label = |label| parse(&file(V4, "label", label)).unwrap().addresses[0].label.clone();
     assert_eq!(label("eth0:web").as_deref(), Some("eth0:web"));

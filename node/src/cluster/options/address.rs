@@ -87,7 +87,7 @@ pub(super) const ADDRESS: &[Spec] = &[
     Spec::new("rules")
         .takes_list("a list of rules in the words of `ip rule`")
         .unset("none", "[\"from 192.0.2.10 table 100\"]")
-        .says(&["The same for rules that say which table of routes counts."])
+        .says(&["The same for rules that say which table of routes counts.", "In both, write `tos` with `0x`: a bare number is decimal if that gives a multiple of 4, otherwise", "hexadecimal as for `ip`."])
         .read(|value, parsed| {
             let address = parsed.address();
             let rule = ip_words::rule(value, address.public.address.is_ipv4())?;

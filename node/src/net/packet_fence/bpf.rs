@@ -88,7 +88,8 @@ impl<const K: usize, const V: usize> Map<K, V> {
         Entry { map: self.0.as_raw_fd(), _pad: 0, key: key.as_ptr(), value, flags: 0 }
     }
 
-    /// Writes an entry, new or not; programs see all of it or nothing.
+    /// Writes an entry, new or not. A hash map replaces it atomically. An array copies it in place, so a program may
+    /// read one field from before the write and another from after it.
     pub(super) fn set(&self, key: &[u8; K], value: &[u8; V]) -> Result<(), Errno> {
         // SAFETY: both are as long as the map's.
         unsafe { bpf(MAP_UPDATE_ELEM, &mut self.entry(key, value.as_ptr())) }.map(drop)
