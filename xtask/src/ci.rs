@@ -119,6 +119,7 @@ const STEPS: &[Step] = &[
         work: Work::Run("--example", "lease", &["scenario", "check", "sim/examples/lease"]),
         ..STEP
     },
+    Step { name: "api", work: Work::Cargo(&["xtask", "api"]), ..STEP },
     Step {
         name: "doc",
         work: Work::Cargo(&["doc", "--no-deps", "--workspace"]),

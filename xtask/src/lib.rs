@@ -2,12 +2,13 @@
 //!
 //! Reading order: [`simulator`] (build it, hand it the command line), [`cluster`] (real daemons in
 //! namespaces, by hand), [`mod@bench`] (the same, measured; each command has a module), [`madsim`] (the driver in
-//! virtual time), [`fuzz`] (any bytes for every reader), [`tidy`] (what the compiler does not check), [`package`]
-//! (what people install), [`ci`] (every check in order).
+//! virtual time), [`fuzz`] (any bytes for every reader), [`tidy`] (what the compiler does not check), [`api`]
+//! (the public items of every release), [`package`] (what people install), [`ci`] (every check in order).
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 
+pub mod api;
 pub mod bench;
 mod bench_bus;
 mod bench_calm;

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::process::exit;
 
 use clap::Parser;
-use xtask::{bench, ci, cluster, fuzz, madsim, package, root, simulator, tidy};
+use xtask::{api, bench, ci, cluster, fuzz, madsim, package, root, simulator, tidy};
 
 /// The workspace's own commands.
 #[derive(Parser)]
@@ -34,6 +34,8 @@ enum Command {
     Fuzz(fuzz::Args),
     /// Check what the compiler does not: layers, packages, names, lengths, snapshots.
     Tidy(tidy::Args),
+    /// Check that the public Rust items of every release are still there, with their signatures.
+    Api(api::Args),
     /// The tests a change needs while one works on it: no root, two minutes at most. Arguments go to
     /// cargo; a word runs the tests with that in their names.
     Test(simulator::Args),
@@ -46,7 +48,7 @@ enum Command {
 const EXIT_STATUS: &str = "\
 Exit status:
   0   all is well
-  1   tidy or fuzz found something, a step of ci or a seed of madsim failed, or cluster could not do it
+  1   tidy, api or fuzz found something, a step of ci or a seed of madsim failed, or cluster could not do it
   64  this command line is not understood
   70  the simulator, the daemon or the fuzzer could not be built or started
 sim, scenario, bench and allocate otherwise end with the simulator's own status, cluster
@@ -65,6 +67,7 @@ fn main() {
         Command::Madsim(args) => madsim::run(&root, &args),
         Command::Fuzz(args) => fuzz::run(&root, &args),
         Command::Tidy(args) => tidy::run(&root, &args),
+        Command::Api(args) => api::run(&root, &args),
         Command::Test(args) => ci::quick(&root, &args.args),
         Command::Package(args) => package::run(&root, &args),
         Command::Ci(args) => ci::run(&root, &args),
@@ -87,6 +90,7 @@ fn parse(mut line: Vec<OsString>) -> Result<Command, i32> {
         | Command::Madsim(_)
         | Command::Fuzz(_)
         | Command::Tidy(_)
+        | Command::Api(_)
         | Command::Package(_)
         | Command::Ci(_) => {}
     }

@@ -1,0 +1,170 @@
+//! The gate on small crates, read by the real rustdoc.
+
+use std::fs;
+use std::process::Command;
+
+use super::exceptions::findings;
+use super::facts::Api;
+use super::release::{Break, Release};
+use super::{FLAGS, RUSTDOC, load};
+
+/// A module before and after a change, and the items that the change breaks.
+type Case = (&'static str, &'static str, &'static [&'static str]);
+
+#[rustfmt::skip]
+const BREAKING: &[Case] = &[
+    ("pub fn f() {}", "", &["::f"]),
+    ("#[doc(hidden)] pub fn f() {}", "pub(crate) fn f() {}", &["::f"]),
+    ("pub struct S { a: u8 }", "", &["::S"]),
+    ("pub mod m { pub const C: u8 = 0; }", "mod m { pub const C: u8 = 0; }", &["::m"]),
+    ("pub const C: u8 = 0; pub const D: u8 = 0;", "pub const D: u16 = 0;", &["::C", "::D"]),
+    ("pub enum E { A, B(u8), C { a: u8 } }", "pub enum E { B(u16), C { a: u8, b: u8 } }", &["::E::A", "::E::B", "::E::C"]),
+    ("pub struct S { pub a: u8, pub b: u8, c: u8 }", "pub struct S { a: u8, pub b: u16, c: u8 }", &["::S::a", "::S::b"]),
+    ("#[derive(Clone, Copy)] pub struct S;", "#[derive(Clone)] pub struct S;", &["::S impl Copy"]),
+    ("pub struct S(u8);", "pub struct S(*const u8);", &["::S impl Send", "::S impl Sync"]),
+    ("pub struct S; impl From<S> for u8 { fn from(_: S) -> u8 { 0 } }", "pub struct S;", &["::S impl From"]),
+    ("pub fn f(_: u8) {}", "pub fn f(_: u16) {}", &["::f"]),
+    ("pub fn f() -> Option<u8> { None }", "pub fn f() -> Option<u16> { None }", &["::f"]),
+    ("pub const fn f() {}", "pub fn f() {}", &["::f"]),
+    ("pub fn f<T>(_: T) {}", "pub fn f<T: Copy>(_: T) {}", &["::f"]),
+    ("pub fn f<T: ?Sized>(_: &T) {}", "pub fn f<T>(_: &T) {}", &["::f"]),
+    ("pub fn f(_: &str) {}", "pub fn f(_: &'static str) {}", &["::f"]),
+    ("pub struct S; impl S { pub fn f(&self) {} }", "pub struct S; impl S { pub fn f(&mut self) {} }", &["::S::f"]),
+    ("pub type A = u8; pub fn f(_: A) {}", "pub type A = u16; pub fn f(_: A) {}", &["::f", "::A"]),
+    ("pub trait T {}", "pub trait T { fn f(&self); }", &["::T implementable"]),
+    ("pub trait T { fn f(&self) {} }", "pub trait T { fn f(&self); }", &["::T implementable"]),
+    ("pub trait T {}", "pub trait T { fn f<A>(&self, _: A) {} }", &["::T dyn"]),
+    ("pub trait T {}", "pub trait T: Send {}", &["::T"]),
+    ("pub trait T { type A; } impl T for u8 { type A = u8; }", "pub trait T { type A; } impl T for u8 { type A = i8; }", &["::T impl Self"]),
+    ("pub struct S { pub a: u8 }", "#[derive(Default)] pub struct S { pub a: u8, pub b: u8 }", &["::S literal"]),
+    ("#[derive(Default)] pub struct S { pub a: u8 }", "#[derive(Default)] pub struct S { pub a: u8, b: u8 }", &["::S literal"]),
+    ("pub enum E { A }", "#[non_exhaustive] pub enum E { A }", &["::E"]),
+    ("pub struct S { pub a: u8 }", "#[non_exhaustive] pub struct S { pub a: u8 }", &["::S literal", "::S"]),
+    ("pub struct S(pub u8);", "pub struct N(pub u8); pub type S = N;", &["::S"]),
+    // The name stays, and stands for another type than the function takes.
+    ("pub struct S; pub fn f(_: S) {}", "pub struct S; pub mod m { pub struct S; } pub fn f(_: m::S) {}", &["::f"]),
+    ("pub struct S; pub use self::S as Z;", "pub struct S; pub struct Z;", &["::Z"]),
+];
+
+#[rustfmt::skip]
+const COMPATIBLE: &[Case] = &[
+    ("pub struct S; pub fn f(_: S) {}", "mod m { pub struct S; pub fn f(_: S) {} } pub use self::m::*;", &[]),
+    ("pub mod m { pub struct S; pub fn f(_: &[S]) {} }", "pub mod a { pub mod b { pub struct N; pub use self::N as S; pub fn f(_: &[N]) {} } } #[doc(hidden)] pub use self::a::b as m;", &[]),
+    ("pub struct S<T> { pub a: T } pub fn f(_: S<u8>) {}", "pub struct N<U> { pub a: U } pub type S<T> = N<T>; pub fn f(_: N<u8>) {}", &[]),
+    ("pub struct S { a: u8 } impl S { pub fn f(self) {} }", "mod m { pub struct N { a: u8 } impl N { pub fn f(self) {} } } pub type S = m::N;", &[]),
+    ("pub trait T {} pub fn f(_: &dyn T, _: impl T) {}", "pub trait N {} pub use self::N as T; pub fn f(_: &dyn N, _: impl N) {}", &[]),
+    ("pub struct S; impl S { pub fn f(&self) -> Self { S } }", "pub struct S; mod m { #[doc(hidden)] impl super::S { pub fn f(&self) -> super::S { Self } } }", &[]),
+    ("pub fn f<'a, T: Copy + Send>(a: &'a T) {}", "pub const fn f<U>(b: &U) where U: Copy {}", &[]),
+    ("pub fn f(_: Option<u8>) {}", "type A<T> = Option<T>; pub type B = u8; pub fn f(_: A<B>) {}", &[]),
+    ("pub enum E { A }", "pub enum E { B(u8), A }", &[]),
+    ("pub enum E { A }", "#[derive(PartialEq)] pub enum E { B } impl E { pub const A: Self = Self::B; }", &[]),
+    ("#[derive(Default)] pub struct S { pub a: u8 }", "#[derive(Default)] pub struct S { pub b: u8, pub a: u8 }", &[]),
+    ("pub struct S { pub a: u8, b: u8 }", "pub struct S { pub a: u8, pub c: u8, d: u8 }", &[]),
+    ("#[non_exhaustive] pub enum E { #[non_exhaustive] A { a: u8 } }", "pub enum E { #[non_exhaustive] A { a: u8, b: u8 } }", &[]),
+    ("pub trait T { fn f(&self); }", "pub trait T { fn f(&self) {} fn g(&self) {} }", &[]),
+];
+
+/// The API of crates, each of which may use the first.
+fn api(test: &str, crates: &[(&str, &str)]) -> Api {
+    let folder = std::env::temp_dir().join(format!("standin-api-{test}-{}", std::process::id()));
+    fs::create_dir_all(&folder).unwrap();
+    for (index, (name, source)) in crates.iter().enumerate() {
+        fs::write(folder.join("lib.rs"), source).unwrap();
+        let run = |tool: &mut Command| {
+            tool.args(["--edition=2024", "--crate-type=lib", "--crate-name", name, "--out-dir"]).arg(&folder);
+            if index > 0 {
+                tool.args(["--extern", crates[0].0, "-L"]).arg(&folder);
+            }
+            assert!(tool.arg(folder.join("lib.rs")).status().unwrap().success());
+        };
+        run(Command::new(crate::root().join(RUSTDOC)).args(FLAGS.split(' ')));
+        if index + 1 < crates.len() {
+            run(Command::new("rustc").args(["--emit=metadata", "--cap-lints=allow"]));
+        }
+    }
+    let api = load(crates.iter().map(|(name, _)| folder.join(format!("{name}.json")))).unwrap();
+    fs::remove_dir_all(folder).unwrap();
+    api
+}
+
+/// What `after` breaks of `before`, by way of the list's text.
+fn breaks(before: &Api, after: &Api) -> Vec<Break> {
+    Release::parse("46ad6a15", &Release::new("46ad6a15", before, &[]).text()).unwrap().breaks(after)
+}
+
+fn check_cases(test: &str, cases: &[Case]) {
+    let api = |source: fn(&Case) -> &str| {
+        let module = |(index, case)| format!("pub mod case{index}_ {{ {} }}\n", source(case));
+        api(test, &[("standin_core", &cases.iter().enumerate().map(module).collect::<String>())])
+    };
+    let breaks = breaks(&api(|case| case.0), &api(|case| case.1));
+    for (index, (before, after, expected)) in cases.iter().enumerate() {
+        let module = format!("core::case{index}_");
+        let found: Vec<&str> = breaks.iter().filter_map(|it| it.item.strip_prefix(&module)).collect();
+        assert_eq!(found, *expected, "from `{before}` to `{after}`");
+    }
+}
+
+#[test]
+fn changes_that_break_programs_are_found() {
+    check_cases("breaking", BREAKING);
+}
+
+#[test]
+fn items_may_move_be_renamed_and_grow() {
+    check_cases("compatible", COMPATIBLE);
+}
+
+#[test]
+fn a_type_keeps_its_identity_across_crates() {
+    let api = |core, node| api("crates", &[("standin_core", core), ("standin_node", node)]);
+    let before = api("pub struct S;", "pub struct Own; pub fn f(_: standin_core::S, _: Own) {}");
+    let core = "mod m { pub struct N; pub struct Moved; } pub use m::{N as S, Moved}; pub type A = S;";
+    let moved = api(core, "pub use standin_core::Moved as Own; pub fn f(_: standin_core::A, _: Own) {}");
+    assert!(breaks(&before, &moved).is_empty());
+    let changed = api(core, "pub struct Own; pub fn f(_: standin_core::Moved, _: Own) {}");
+    let found: Vec<String> = breaks(&before, &changed).iter().map(Break::to_string).collect();
+    let message = "`node::f` of release 46ad6a15 has changed
+    was: fn f(core::S, node::Own)
+    now: fn f(core::Moved, node::Own)
+    help: keep it as it was, as a deprecated adapter in the crate's `compat`; give the new form a new name";
+    assert_eq!(found, [message]);
+}
+
+#[test]
+fn a_new_list_holds_only_what_is_new() {
+    let api = |source| api("record", &[("standin_core", source)]);
+    let first = Release::new("1", &api("pub enum Old {} pub fn f(_: Old) {}"), &[]);
+    let second = api("pub enum New {} pub type Old = New; pub fn f(_: New) {} pub fn g() {}");
+    let text = Release::new("2", &second, &[first]).text();
+    assert_eq!(text.lines().skip(1).collect::<Vec<_>>(), ["core", " fn g()", " type Old = core::New"]);
+}
+
+#[test]
+fn an_exception_is_a_real_break_of_an_old_release_and_in_the_changelog() {
+    let api = |source| api("exceptions", &[("standin_core", source)]);
+    let breaks = breaks(&api("pub enum E { A }"), &api("pub enum E {}"));
+    let (exception, changelog) = ("# Why.\n46ad6a15 core::E::A\n", "## Next\n\n- `E::{A, B}` are\n  gone.\n");
+    assert_eq!(findings(&breaks, exception, changelog), [""; 0]);
+    for (exceptions, changelog, expected) in [
+        ("", changelog, "`core::E::A` of release 46ad6a15 is gone"),
+        (
+            exception,
+            "- `E` and A.\n- `A`.",
+            ":2: `46ad6a15 core::E::A`: no entry of CHANGELOG.md names `E` and `A`",
+        ),
+        (
+            &format!("{exception}23d65c6 core::E::A"),
+            changelog,
+            ":3: `23d65c6 core::E::A`: there is no such break",
+        ),
+        (
+            &format!("{exception}908dc854 core::E::A"),
+            changelog,
+            "only 23d65c6 and 46ad6a15 can have exceptions",
+        ),
+    ] {
+        let found = findings(&breaks, exceptions, changelog);
+        assert!(matches!(&found[..], [one] if one.contains(expected)), "{found:?}");
+    }
+}
