@@ -3,8 +3,9 @@
 use alloc::sync::Arc;
 
 use super::Member;
+use super::lists::Digested;
 use super::members::Members;
-use super::message::{Lists, Report};
+use super::message::Report;
 use super::relative::Shift;
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
@@ -13,16 +14,18 @@ use crate::time::{Duration, Instant};
 const SHUNNED: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Contact {
     /// When it last said anything.
     heard: Option<Instant>,
     /// The digest of this node's lists that it knows.
     knows: u64,
     /// Its own lists, with their digest.
-    lists: Option<(u64, Arc<Lists>)>,
+    lists: Option<Digested>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Contacts {
     members: SortedMap<Member, Contact>,
     /// The nodes that the leader has all others shun, and until when that counts.
@@ -65,19 +68,19 @@ impl Contacts {
     /// The digest of the lists that this node knows of another.
     pub(super) fn known_of(&self, member: Member) -> u64 {
         let lists = self.members.get(&member).and_then(|contact| contact.lists.as_ref());
-        lists.map_or(0, |(digest, _)| *digest)
+        lists.map_or(0, |known| known.digest)
     }
 
     /// A report with the lists that its digest stands for; none if they are not known.
     pub(super) fn complete(&mut self, from: Member, report: Report) -> Option<Report> {
         let known = &mut self.members.entry(from).or_default().lists;
         if let Some(lists) = &report.lists {
-            if known.as_ref().is_none_or(|(digest, _)| *digest != report.digest) {
-                *known = Some((report.digest, Arc::clone(lists)));
+            if known.as_ref().is_none_or(|known| known.digest != report.digest) {
+                *known = Some(Digested { digest: report.digest, lists: Arc::clone(lists) });
             }
             return Some(report);
         }
-        let (_, lists) = known.as_ref().filter(|(digest, _)| *digest == report.digest)?;
+        let Digested { lists, .. } = known.as_ref().filter(|known| known.digest == report.digest)?;
         Some(Report { lists: Some(Arc::clone(lists)), ..report })
     }
 

@@ -19,6 +19,7 @@ const BEST_FIRST: Duration = Duration::from_secs(1);
 
 /// An election that this node would win.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Candidacy {
     term: Term,
     real: bool,

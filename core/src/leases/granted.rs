@@ -9,6 +9,7 @@ use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Grant {
     /// The newest life that was heard of.
     life: u64,
@@ -23,6 +24,7 @@ struct Grant {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Granted {
     members: SortedMap<Member, Grant>,
     /// Lives of which a majority has said that their lease ended.

@@ -1,12 +1,12 @@
 //! Heartbeats: each asks for a lease, and says what its sender has.
 
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use super::granted::Heard;
 use super::hosted::State;
 use super::leader::Leader;
+use super::lists::Digested;
 use super::members::Members;
 use super::message::{Lists, Message, Report, Term};
 use super::timing::OTHER_RULES_WAIT;
@@ -27,9 +27,14 @@ impl Leases {
             let coming = self.may.iter().filter(comes).copied().collect();
             let all = self.hosted.iter().map(|(address, _)| address);
             let leaving = all.filter(|address| !self.may.contains(address)).collect();
-            self.set_lists(Lists { holds: self.may.clone(), coming, leaving, ..Lists::clone(&self.lists.1) });
+            self.set_lists(Lists {
+                holds: self.may.clone(),
+                coming,
+                leaving,
+                ..Lists::clone(&self.lists.lists)
+            });
         }
-        let (digest, lists) = self.lists.clone();
+        let Digested { digest, lists } = self.lists.clone();
         Report {
             life: self.life,
             order: self.order,
@@ -43,7 +48,7 @@ impl Leases {
     }
 
     pub(super) fn set_lists(&mut self, lists: Lists) {
-        self.lists = (lists.digest(), Arc::new(lists));
+        self.lists = Digested::new(lists);
     }
 
     pub(super) fn beat(&mut self, now: Instant, out: &mut Vec<Effect>) {

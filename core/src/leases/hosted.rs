@@ -5,6 +5,7 @@ use core::net::IpAddr;
 
 /// How an address stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) enum State {
     /// The address is to be put on.
     Comes,
@@ -16,6 +17,7 @@ pub(super) enum State {
 
 /// Each address, and how many there are of each state: thousands may change one after the other.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Hosted {
     all: BTreeMap<IpAddr, State>,
     counts: [usize; 3],
@@ -46,6 +48,12 @@ impl Hosted {
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (IpAddr, State)> {
         self.all.iter().map(|(address, state)| (*address, *state))
+    }
+
+    pub(super) fn check(&self) {
+        let mut counts = [0; 3];
+        self.all.values().for_each(|state| counts[*state as usize] += 1);
+        assert_eq!(counts, self.counts, "addresses are counted by their state");
     }
 }
 

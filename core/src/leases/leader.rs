@@ -34,6 +34,7 @@ const SHUN_DOUBLED_MAX: u32 = 6;
 
 /// What the leader knows of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Entry {
     /// Its life; none if its lease has surely ended.
     life: Option<u64>,
@@ -51,6 +52,7 @@ struct Entry {
 
 /// Whether the lease of a node has ended, asked of all others.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Question {
     number: u64,
     asked: Instant,
@@ -63,6 +65,7 @@ struct Question {
 
 /// A node that keeps others waiting.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Blocked {
     since: Option<Instant>,
     /// Until when all shun it at least; longer if its lease has not ended by then.
@@ -103,11 +106,13 @@ impl View<'_> {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Leader {
     term: Term,
     since: Option<Instant>,
     table: BTreeMap<Member, Entry>,
     /// Orders given, by node and life: an older one may still be under way.
+    #[cfg_attr(feature = "serde", serde(with = "super::serde_as::pairs"))]
     orders: BTreeMap<(Member, u64), Vec<(u64, Addresses)>>,
     questions: BTreeMap<Member, Question>,
     blocked: BTreeMap<Member, Blocked>,
@@ -452,6 +457,24 @@ impl Leader {
             out.extend(
                 others.map(|voter| Effect::Send(*voter, Message::HasEnded { of, number, term, lasts })),
             );
+        }
+    }
+}
+
+impl Leader {
+    /// Checks the invariants, given the node's term and the last sequence number it has used.
+    pub(super) fn check(&self, term: Term, last: u64) {
+        assert_eq!(self.term, term, "a leader steps down when it learns of a later term");
+        for ((member, life), orders) in &self.orders {
+            let numbers = orders.iter().map(|(number, _)| *number);
+            assert!(numbers.chain([last + 1]).is_sorted_by(|a, b| a < b), "assignment numbers increase");
+            if let Some(entry) = self.table.get(member).filter(|entry| entry.life == Some(*life)) {
+                let mut sent = orders.iter().flat_map(|(_, addresses)| addresses);
+                assert!(sent.all(|one| entry.may.contains(one)), "an assignment in flight counts as held");
+            }
+        }
+        for (of, question) in &self.questions {
+            assert!(*of != term.leader && question.number <= last, "expiry queries are about other nodes");
         }
     }
 }

@@ -32,6 +32,7 @@ pub fn expected_instead_of(addresses: &Addresses) -> Option<&'static str> {
 
 /// The public addresses of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Lists {
     /// Those that it has by the last order, or may still put on.
     pub holds: Addresses,
@@ -101,6 +102,21 @@ impl Lists {
         let mut next = || take_addresses(&mut from);
         let (leaving, offers, refused, failed, wants) = (next()?, next()?, next()?, next()?, next()?);
         Ok((digest(bytes), Arc::new(Self { holds, coming, leaving, offers, refused, failed, wants })))
+    }
+}
+
+/// [`Lists`] with their digest, shared between a node's state and its messages.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Digested {
+    pub(super) digest: u64,
+    #[cfg_attr(feature = "serde", serde(with = "super::serde_as::lists"))]
+    pub(super) lists: Arc<Lists>,
+}
+
+impl Digested {
+    pub(super) fn new(lists: Lists) -> Self {
+        Self { digest: lists.digest(), lists: Arc::new(lists) }
     }
 }
 

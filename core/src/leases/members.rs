@@ -4,6 +4,7 @@ use super::Member;
 
 /// Some of the nodes: those with a number below [`Members::MAX`] can be in it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Members(pub(super) [u64; 4]);
 
 impl Members {

@@ -27,6 +27,7 @@ const SLOW_DISKS: Duration = Duration::from_secs(1);
 
 /// One node's part.
 #[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Membership {
     /// This node's address.
     me: IpAddr,
@@ -54,6 +55,7 @@ pub struct Membership {
 }
 
 #[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Next {
     list: NodeList,
     /// The list is on this node's disk.
@@ -86,6 +88,23 @@ impl Membership {
             outvoted: None,
             looked: Instant::START,
             news: true,
+        }
+    }
+
+    /// Checks the invariants. They hold between any two calls, whatever peers have sent.
+    ///
+    /// # Panics
+    /// If one does not hold, which is a bug in this module.
+    pub fn check(&self) {
+        assert_eq!(self.file.1, stands_for(&self.file.0), "the digest is that of the configured nodes");
+        assert!(self.is_new() || self.list.find(self.me).is_some(), "the committed list names this node");
+        assert!(
+            self.former.iter().all(|node| self.list.find(*node).is_none()),
+            "removed nodes are not listed"
+        );
+        if let Some(next) = &self.next {
+            assert!(next.list.find(self.me).is_some(), "the pending list names this node");
+            assert!(!(next.kept && next.in_use), "a list that is stored and committed is no longer pending");
         }
     }
 
@@ -373,7 +392,7 @@ impl Membership {
         }
         let term = leases.term();
         let is_own = self.list.made.term == term;
-        list.made = Made { term, number: if is_own { self.list.made.number + 1 } else { 0 } };
+        list.made = Made { term, number: if is_own { self.list.made.number.saturating_add(1) } else { 0 } };
         if list.iter().ne(self.list.iter()) || self.list.made == Made::default() {
             return Some(list);
         }

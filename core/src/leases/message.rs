@@ -33,6 +33,7 @@ pub struct Term {
 
 /// What a node says of itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Report {
     /// Its life.
     pub life: u64,
@@ -49,6 +50,7 @@ pub struct Report {
     /// [`Lists::digest`] of `lists`.
     pub digest: u64,
     /// Its addresses; none if the receiver knows them by their digest.
+    #[cfg_attr(feature = "serde", serde(with = "super::serde_as::optional_lists"))]
     pub lists: Option<Arc<Lists>>,
 }
 
@@ -82,6 +84,7 @@ impl Report {
 
 /// A datagram's content.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Message {
     /// Asks for a lease.
     Heartbeat {

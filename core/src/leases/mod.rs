@@ -20,6 +20,7 @@
 //! - A node that has no lease waits while others serve by another list of voters (`other_lists`).
 //! - Of two nodes either is enough (`Config::pairs`): one serves all once the other has been silent for a whole lease.
 
+mod check;
 mod contacts;
 mod election;
 mod granted;
@@ -39,6 +40,8 @@ mod own_lease;
 mod planted;
 mod received;
 pub mod relative;
+#[cfg(feature = "serde")]
+mod serde_as;
 pub mod timing;
 mod voter_list_change;
 
@@ -53,6 +56,7 @@ use self::election::Candidacy;
 use self::granted::Granted;
 use self::hosted::{Hosted, State};
 use self::leader::Leader;
+use self::lists::Digested;
 pub use self::members::Members;
 use self::message::{Addresses, Lists, Message, Report, Term};
 use self::node_list::NodeList;
@@ -68,6 +72,7 @@ pub struct Member(pub u32);
 
 /// What a node knows when it starts.
 #[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Config {
     /// This node.
     pub me: Member,
@@ -85,6 +90,7 @@ pub struct Config {
 
 /// What happens to a node.
 #[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Input {
     /// A deadline has come.
     Wake,
@@ -98,6 +104,7 @@ pub enum Input {
 
 /// What a node wants done.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Effect {
     /// Send this, once.
     Send(Member, Message),
@@ -117,6 +124,7 @@ pub enum Effect {
 
 /// One node's part.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Leases {
     me: Member,
     voters: Vec<Member>,
@@ -154,7 +162,7 @@ pub struct Leases {
     /// What the machine says of this node.
     word: u64,
     /// What this node has and could have, with its digest.
-    lists: (u64, Arc<Lists>),
+    lists: Digested,
     /// Counts changes of what this node has, and how many of them `lists` knows.
     changes: u64,
     listed: u64,
@@ -218,7 +226,7 @@ impl Leases {
             granted: Granted::default(),
             contacts: Contacts::default(),
             word: 0,
-            lists: (Lists::default().digest(), Arc::default()),
+            lists: Digested::new(Lists::default()),
             changes: 0,
             listed: 0,
             reports: BTreeMap::new(),
@@ -316,7 +324,7 @@ impl Leases {
     /// Says which addresses this node could serve now: `offers`, `refused`, `failed` and `wants` of [`Lists`]; what it
     /// says of the rest does not count. The others hear of it at once.
     pub fn offer(&mut self, now: Instant, could: &Lists) {
-        let known = &*self.lists.1;
+        let known = &*self.lists.lists;
         if (&known.offers, &known.refused, &known.failed, &known.wants)
             != (&could.offers, &could.refused, &could.failed, &could.wants)
         {
@@ -391,7 +399,7 @@ impl Leases {
     /// What this node has and could have.
     #[must_use]
     pub fn lists(&self) -> Arc<Lists> {
-        Arc::clone(&self.lists.1)
+        Arc::clone(&self.lists.lists)
     }
 
     /// Grows with each change of what this node is to serve.

@@ -12,6 +12,7 @@ use crate::time::{Duration, Instant};
 const SENT_MAX: usize = 64;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct OwnLease {
     /// When each heartbeat was sent, the newest last.
     sent: VecDeque<(u64, Instant)>,
@@ -82,6 +83,16 @@ impl OwnLease {
         self.moments.clear();
         self.sent.clear();
         self.former = None;
+    }
+
+    /// Checks the invariants, given the number of the last heartbeat.
+    pub(super) fn check(&self, last: u64) {
+        let numbers = self.sent.iter().map(|(number, _)| *number);
+        assert!(self.sent.len() <= SENT_MAX, "the heartbeat history is bounded");
+        assert!(numbers.chain([last + 1]).is_sorted_by(|a, b| a < b), "heartbeat numbers increase");
+        let mut granted: Vec<Instant> = self.answered.values().copied().collect();
+        granted.sort_unstable();
+        assert_eq!(granted, self.moments, "each voter's grant counts once");
     }
 }
 

@@ -62,7 +62,6 @@ use crate::time::Instant;
 pub struct Ctdb {
     daemon: Daemon,
     recovery: RecoveryDaemon,
-    #[cfg_attr(feature = "serde", serde(skip))]
     quorum: Option<Quorum>,
 }
 

@@ -26,6 +26,7 @@ const USUAL_BYTES: usize = 320;
 
 /// Where datagrams do not pass.
 #[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(in super::super) struct LeasePaths {
     /// Since when none has come from nodes that are connected, and whether that was logged.
     silent: SortedMap<Pnn, (Instant, bool)>,

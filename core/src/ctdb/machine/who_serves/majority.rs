@@ -32,6 +32,7 @@ use crate::time::{Duration, Instant};
 
 /// This node's part in the leases.
 #[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(in super::super) struct Quorum {
     pub(super) leases: Leases,
     /// Which nodes belong to the cluster, where no nodes file of ctdbd's says so.
@@ -52,8 +53,10 @@ pub(in super::super) struct Quorum {
     count: u32,
     /// Nodes get or lose their vote one after the other.
     in_steps: bool,
-    /// A list of nodes is being written, and this one is to be written next: two at once could end in either order.
-    pub(super) keeping: Option<Option<Box<NodeList>>>,
+    /// A list of nodes is being written.
+    pub(super) writing: bool,
+    /// The list to write next: two writes at once could end in either order.
+    pub(super) write_next: Option<Box<NodeList>>,
     /// When this node last looked what follows from its leases.
     tended: Instant,
 }
@@ -95,7 +98,8 @@ impl Quorum {
             paths: LeasePaths::default(),
             count: 0,
             in_steps: false,
-            keeping: None,
+            writing: false,
+            write_next: None,
             tended: now,
         };
         quorum.name(&daemon.state);
@@ -184,6 +188,10 @@ impl Ctdb {
     /// # Panics
     /// If what is noted of the leases is not what they say.
     pub(in super::super) fn check_leased(&self) {
+        if let Some(quorum) = &self.quorum {
+            quorum.leases.check();
+            quorum.membership.iter().for_each(Membership::check);
+        }
         if let (Some(lease), Some(quorum)) = (self.daemon.rules.lease(), &self.quorum) {
             let same = lease.serves.iter().copied().eq(quorum.leases.serving());
             assert!(same, "each address that the leases want here is noted, and no other");

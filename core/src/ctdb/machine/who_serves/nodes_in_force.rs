@@ -108,7 +108,10 @@ impl Ctdb {
         if let Err(error) = wrote {
             out.notice(Notice::NodesNotKept { error });
         }
-        let next = self.quorum.as_mut().and_then(|quorum| quorum.keeping.take()).flatten();
+        let next = self.quorum.as_mut().and_then(|quorum| {
+            quorum.writing = false;
+            quorum.write_next.take()
+        });
         if let Some(next) = next {
             self.keep_list(out, next);
         }
@@ -153,11 +156,11 @@ impl Ctdb {
         let (Some(quorum), Some(file)) = (&mut self.quorum, &self.daemon.config.node_list_file) else {
             return;
         };
-        if let Some(next) = &mut quorum.keeping {
-            *next = Some(list);
+        if quorum.writing {
+            quorum.write_next = Some(list);
             return;
         }
-        quorum.keeping = Some(None);
+        quorum.writing = true;
         let job = Job::WriteFile { name: (**file).into(), content: write(&list).into_bytes() };
         self.daemon.jobs.start(out, Purpose::KeepList(list.name()), job);
     }

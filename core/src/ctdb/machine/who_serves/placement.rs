@@ -54,7 +54,6 @@ pub(in super::super) struct Placement {
     /// When the cluster will have started, at the latest.
     starts_until: Option<Instant>,
     /// Nodes that could serve something, and since when.
-    #[cfg_attr(feature = "serde", serde(skip))]
     well: BTreeMap<Member, Instant>,
     /// The last order of an operator for an address: where it was to go, and when that was heard. None once a
     /// leader by CTDB's rules has placed it.
