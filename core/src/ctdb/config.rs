@@ -1,7 +1,6 @@
 //! What a CTDB machine is told at birth.
 
 use alloc::boxed::Box;
-use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
@@ -11,6 +10,7 @@ use super::plant::Plants;
 use super::tunables::Tunables;
 use super::types::Capabilities;
 use super::wire::DebugLevel;
+pub use crate::addresses::placement::Preference;
 pub use crate::leases::timing::Timing;
 use crate::time::Duration;
 
@@ -200,18 +200,6 @@ pub struct ClusterConfig {
     pub return_home: bool,
     /// For how long that node has to be well before.
     pub return_home_after: Duration,
-}
-
-/// What one address of a cluster wants.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub struct Preference {
-    /// The address.
-    pub address: IpAddr,
-    /// The nodes it prefers, the best first.
-    pub nodes: Vec<IpAddr>,
-    /// Addresses of one group are served by one node.
-    pub group: Option<String>,
 }
 
 impl Config {

@@ -21,7 +21,6 @@ pub mod files;
 pub mod ipalloc;
 mod jobs;
 mod keepalive;
-mod kernel_addresses;
 mod machine;
 mod monitor;
 pub mod moves;

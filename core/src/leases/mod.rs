@@ -21,6 +21,7 @@
 //! - Of two nodes either is enough (`Config::pairs`): one serves all once the other has been silent for a whole lease.
 
 mod check;
+pub(crate) mod clock_rate;
 mod contacts;
 mod election;
 mod granted;
@@ -33,6 +34,7 @@ mod members;
 pub mod membership;
 pub mod message;
 pub mod node_list;
+pub mod node_list_file;
 mod orders;
 mod other_lists;
 mod other_rules;
@@ -41,7 +43,7 @@ mod planted;
 mod received;
 pub mod relative;
 #[cfg(feature = "serde")]
-mod serde_as;
+pub(crate) mod serde_as;
 pub mod timing;
 mod voter_list_change;
 

@@ -1,7 +1,7 @@
 //! Serde adapters for the few fields whose types have no usable representation of their own.
 
 /// Shared lists, by value.
-pub(super) mod lists {
+pub(crate) mod lists {
     use alloc::sync::Arc;
 
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -18,7 +18,7 @@ pub(super) mod lists {
 }
 
 /// Optional shared lists, by value.
-pub(super) mod optional_lists {
+pub(crate) mod optional_lists {
     use alloc::sync::Arc;
 
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -35,7 +35,7 @@ pub(super) mod optional_lists {
 }
 
 /// A map as a sequence of pairs: a tuple cannot be the key of a JSON object.
-pub(super) mod pairs {
+pub(crate) mod pairs {
     use alloc::collections::BTreeMap;
     use alloc::vec::Vec;
 

@@ -63,18 +63,21 @@ const TABLE: &[Row] = &[
     Row { module: "sorted", may: &[] },
     Row { module: "text", may: &[&["time"]] },
     // What the machine that lives by leases drives.
-    Row { module: "leases", may: &[&["plants", "rng", "time", "bytes", "sorted"]] },
+    Row { module: "leases", may: &[&["plants", "rng", "time", "bytes", "sorted", "text"]] },
+    // What both machines that hold addresses by leases do with them.
+    Row { module: "addresses", may: &[BELOW, &["leases"]] },
+    Row { module: "cluster", may: &[BELOW, &["leases", "addresses"]] },
     // The rooms of the machine, where the parts meet: they see the whole folder.
     Row { module: "ctdb", may: &[BELOW] },
-    Row { module: "ctdb::machine", may: &[BELOW, &["ctdb", "leases"]] },
+    Row { module: "ctdb::machine", may: &[BELOW, &["ctdb", "leases", "addresses"]] },
     Row { module: "ctdb::types", may: &[BELOW] },
     Row { module: "ctdb::wire", may: &[&["bytes", "ctdb::types"]] },
     // Pure arithmetic over what a leader has gathered.
-    Row { module: "ctdb::ipalloc", may: &[&["ctdb::types"]] },
+    Row { module: "ctdb::ipalloc", may: &[&["ctdb::types", "addresses"]] },
     Row { module: "ctdb::tunables", may: &[&["text", "time"]] },
     // The file of tunables is read against their table.
     Row { module: "ctdb::files", may: &[&["kinds", "sorted", "text", "time", "ctdb::tunables", "leases"]] },
-    Row { module: "ctdb::config", may: &[BELOW, SHARED, &["leases"]] },
+    Row { module: "ctdb::config", may: &[BELOW, SHARED, &["leases", "addresses"]] },
     Row { module: "ctdb::notice", may: &[BELOW, SHARED] },
     Row { module: "ctdb::state", may: &[BELOW, SHARED] },
     Row { module: "ctdb::pending_requests", may: &[BELOW, SHARED] },
@@ -82,9 +85,7 @@ const TABLE: &[Row] = &[
     Row { module: "ctdb::jobs", may: &[BELOW, SHARED, &["ctdb::machine"]] },
     // The context names the machine, whose outbox it is.
     Row { module: "ctdb::context", may: &[BELOW, SHARED, &["ctdb::machine"]] },
-    // What the host reports of its kernel, kept; the addresses are checked against it.
-    Row { module: "ctdb::kernel_addresses", may: &[BELOW] },
-    Row { module: "ctdb::public_addresses", may: &[BELOW, SHARED, &["ctdb::kernel_addresses"]] },
+    Row { module: "ctdb::public_addresses", may: &[BELOW, SHARED, &["addresses"]] },
     // The tests of events read the machine's outbox.
     Row { module: "ctdb::events", may: &[BELOW, SHARED, &["ctdb::machine"]] },
     // The record of moves looks at the machine from outside.

@@ -1,110 +1,13 @@
-//! The list of nodes in force as a node keeps it on disk: the leader that made it, then a line for each node.
-
-use alloc::format;
-use alloc::string::String;
+//! The stored node list, numbered as CTDB's protocol needs it.
 
 use super::nodes::Nodes;
 use crate::leases::Member;
-use crate::leases::message::Term;
-use crate::leases::node_list::{Entry, Made, NodeList};
-use crate::text::{Piece, Problem, lines};
-
-/// The file of a list.
-#[must_use]
-pub fn write(list: &NodeList) -> String {
-    let Made { term: Term { number, leader, life }, number: lists } = list.made;
-    let mut text = format!("made {number} {} {life} {lists}\n", leader.0);
-    for (member, Entry { address, votes, stays }) in list.iter() {
-        let votes = if *votes { " votes" } else { "" };
-        let stays = if *stays { " stays" } else { "" };
-        text += &format!("{} {address}{votes}{stays}\n", member.0);
-    }
-    text
-}
+use crate::leases::node_list::NodeList;
+pub use crate::leases::node_list_file::{parse, write};
 
 /// Its nodes by number, as CTDB's protocol has them.
 #[must_use]
 pub fn numbered(list: &NodeList) -> Nodes {
     let count = list.iter().last().map_or(0, |(last, _)| last.0 + 1);
     Nodes::of((0..count).map(|number| list.get(Member(number)).map(|entry| entry.address)))
-}
-
-/// Reads what [`write()`] has written.
-///
-/// # Errors
-/// The first line that it has not.
-pub fn parse(text: &str) -> Result<NodeList, Problem> {
-    let mut rows = lines(text);
-    let first = rows.next().unwrap_or(Piece::START);
-    let number = |word: Option<&str>| word?.parse::<u64>().ok();
-    let made = || {
-        let mut words = first.text.strip_prefix("made ")?.split(' ');
-        let mut next = || number(words.next());
-        let term = Term { number: next()?, leader: Member(next()?.try_into().ok()?), life: next()? };
-        Some(Made { term, number: next()?.try_into().ok()? })
-    };
-    let made = made().ok_or_else(|| first.problem("this does not say who made the list", "made 3 0 17 1"))?;
-    let mut list = NodeList::default();
-    list.made = made;
-    for row in rows {
-        let node = || {
-            let mut words = row.text.split(' ');
-            let member = Member(number(words.next())?.try_into().ok()?);
-            let mut entry = Entry { address: words.next()?.parse().ok()?, votes: false, stays: false };
-            for word in words {
-                match word {
-                    "votes" => entry.votes = true,
-                    "stays" => entry.stays = true,
-                    _ => return None,
-                }
-            }
-            Some((member, entry))
-        };
-        let added = node().and_then(|(member, entry)| list.add(member, entry));
-        added.ok_or_else(|| {
-            row.problem("this is no node, or one that is there already", "0 10.0.0.1 votes stays")
-        })?;
-    }
-    if list.voters().next().is_none() {
-        return Err(first.problem("no node has a vote", "a list as it was written"));
-    }
-    Ok(list)
-}
-
-#[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-
-    use super::*;
-
-    #[test]
-    fn a_damaged_list_is_refused_with_its_line() {
-        let read = |text: &str| parse(text).map_err(|problem| problem.line);
-        assert_eq!(read("made 1 2 3 4\n0 10.0.0.1 votes stays\n").map(|list| list.made.number), Ok(4));
-        for (text, line) in [
-            ("", 1),
-            ("made 1 2 3\n0 10.0.0.1 votes\n", 1),
-            ("made 1 2 3 4\n", 1),
-            ("made 1 2 3 4\n0 10.0.0.1 votes\n0 10.0.0.2 votes\n", 3),
-            ("made 1 2 3 4\n0 10.0.0.1 votes\n1 10.0.0.1 votes\n", 3),
-            ("made 1 2 3 4\n0 10.0.0.1 vot", 2),
-        ] {
-            assert_eq!(read(text), Err(line), "{text}");
-        }
-    }
-
-    proptest! {
-        #[test]
-        fn what_is_written_is_read(last in proptest::collection::btree_set(any::<u8>(), 1..9), life in any::<u64>()) {
-            let nodes: alloc::vec::Vec<_> = last.iter().map(|last| [10, 0, 0, *last].into()).collect();
-            let mut list = NodeList::of_file(&nodes);
-            list.made.term.life = life;
-            prop_assert_eq!(parse(&write(&list)).ok(), Some(list));
-        }
-
-        #[test]
-        fn any_text_is_read_or_refused(text in "(made [0-9 ]{0,9}|[0-9. a-z\n]){0,20}") {
-            let _ = parse(&text);
-        }
-    }
 }

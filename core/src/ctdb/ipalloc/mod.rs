@@ -5,50 +5,20 @@
 //! CTDB's own, address for address, ties and 32-bit wrap-around included: which node leads, and
 //! which program it runs, never moves an address.
 //!
-//! What all three share (merging, order, "unsuitable", "best node") is in `board`; each
-//! algorithm has its file. Only LCP2 is hard to do fast; `lcp2` tells how. `naive` is all of it
-//! once more for the tests, word for word as the behaviour is described and slow.
+//! The algorithms are in `addresses::spread`, which placement by leases uses too. `naive` repeats them for the
+//! tests, word for word as the behaviour is described, and slowly.
 
-mod board;
-mod deterministic;
-mod even_numbers;
-mod lcp2;
 #[cfg(test)]
 mod naive;
-mod nondeterministic;
 #[cfg(test)]
 mod tests;
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use self::board::Board;
 use super::types::Pnn;
-
-/// How addresses are spread: the tunable `IPAllocAlgorithm`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub enum Algorithm {
-    /// Each address has a home node, wherever it is now.
-    Deterministic,
-    /// Equal numbers of addresses.
-    NonDeterministic,
-    /// Addresses of a network far from each other; what is served stays where it is.
-    #[default]
-    Lcp2,
-}
-
-impl Algorithm {
-    /// The algorithm a value of the tunable stands for; unknown values stand for LCP2.
-    #[must_use]
-    pub const fn from_tunable(value: u32) -> Self {
-        match value {
-            0 => Self::Deterministic,
-            1 => Self::NonDeterministic,
-            _ => Self::Lcp2,
-        }
-    }
-}
+pub use crate::addresses::spread::Algorithm;
+use crate::addresses::spread::{Board, deterministic, even_numbers, lcp2, nondeterministic};
 
 /// What one node says about the public addresses.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -87,9 +57,9 @@ pub struct Plan {
 /// Spreads any number of addresses evenly, in time that grows with them alone.
 #[must_use]
 pub fn allocate_evenly(problem: &Problem) -> Plan {
-    let mut board = Board::of(problem);
+    let mut board = board_of(problem);
     even_numbers::run(&mut board, problem.no_ip_failback);
-    board.into_plan()
+    plan_of(board)
 }
 
 /// Says which node shall serve which address.
@@ -101,11 +71,33 @@ pub fn allocate(problem: &Problem) -> Plan {
 /// The same where addresses have a home by choice, which counts for the deterministic algorithm.
 #[must_use]
 pub fn allocate_with_homes(problem: &Problem, homes: &[(IpAddr, u32)]) -> Plan {
-    let mut board = Board::of(problem);
+    let mut board = board_of(problem);
     match problem.algorithm {
         Algorithm::Deterministic => deterministic::run(&mut board, homes),
         Algorithm::NonDeterministic => nondeterministic::run(&mut board, problem.no_ip_failback),
-        Algorithm::Lcp2 => lcp2::run(&mut board, problem),
+        Algorithm::Lcp2 => {
+            let forced: Vec<usize> = problem.forced.iter().map(|pnn| pnn.0 as usize).collect();
+            lcp2::run(&mut board, &forced, problem.no_ip_failback);
+        }
     }
-    board.into_plan()
+    plan_of(board)
+}
+
+/// Merges what the nodes say: an address is held by the last node that claims it for itself.
+fn board_of(problem: &Problem) -> Board {
+    let known = problem.nodes.iter().flat_map(|node| &node.known).map(|(address, _)| *address);
+    let mut board = Board::new(problem.nodes.len(), known, !problem.no_ip_takeover);
+    for (node, view) in problem.nodes.iter().enumerate() {
+        let own = view.known.iter().filter(|(_, owner)| owner.is_some_and(|Pnn(pnn)| pnn as usize == node));
+        own.for_each(|(address, _)| board.claim(node, *address));
+        view.available.iter().for_each(|address| board.offer(node, *address));
+    }
+    board
+}
+
+fn plan_of(board: Board) -> Plan {
+    // Node numbers came from 32 bits or index a list of nodes.
+    let numbered =
+        |(address, holder): (IpAddr, Option<usize>)| (address, holder.map(|node| Pnn(node as u32)));
+    Plan { assignments: board.into_holders().map(numbered).collect() }
 }

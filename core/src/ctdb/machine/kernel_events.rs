@@ -3,13 +3,13 @@
 use core::net::IpAddr;
 
 use super::super::context::Wake;
-use super::super::kernel_addresses::Change;
 use super::super::notice::{AddressFault, Notice};
 use super::super::plant::Plant;
 use super::super::public_addresses::{Entry, Wrong};
 use super::super::types::{RecoveryMode, RunState};
 use super::super::wire::{PublicIp, WireAddr};
 use super::{Daemon, Out};
+use crate::addresses::kernel::Change;
 use crate::host::Fact;
 use crate::time::{Duration, Instant};
 

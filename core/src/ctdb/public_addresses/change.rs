@@ -6,10 +6,10 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use super::super::files::public_addresses::{ADDRESSES_MAX, PublicAddress, PublicAddresses};
-use super::super::kernel_addresses::Kernel;
 use super::super::notice::AddRefused;
 use super::super::wire::{AddrInfo, PUBLIC_IPS_MAX};
 use super::Addresses;
+use crate::addresses::kernel::Kernel;
 
 /// What became of an address that is to be deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

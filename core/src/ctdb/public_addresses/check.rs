@@ -5,10 +5,10 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use super::super::kernel_addresses::Kernel;
 use super::super::notice::AddressFault;
 use super::super::types::{NodeFlags, Pnn};
 use super::{Addresses, Entry};
+use crate::addresses::kernel::Kernel;
 
 /// The interfaces as the last check saw them.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,12 +4,12 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use super::super::kernel_addresses::Kernel;
 use super::super::types::Pnn;
 use super::super::wire::{
     Interface, InterfaceList, InterfaceName, PublicIp, PublicIpInfo, PublicIpList, WireAddr,
 };
 use super::{Addresses, Entry, Link};
+use crate::addresses::kernel::Kernel;
 
 impl Addresses {
     /// GET_PUBLIC_IPS: every address with its holder.

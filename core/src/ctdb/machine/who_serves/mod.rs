@@ -5,7 +5,6 @@
 //! does both, and nothing else puts an address on or takes it off. [`majority`] drives [`crate::leases`], and by
 //! [`nodes_in_force`] a cluster changes its nodes.
 
-pub(super) mod clock_rates;
 pub(super) mod give_up;
 pub(super) mod lease_notices;
 pub(super) mod lease_paths;

@@ -13,7 +13,7 @@ use crate::host::{Fact, Placed};
 /// The kernel in the eyes of this daemon.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Kernel {
+pub(crate) struct Kernel {
     interfaces: SortedMap<String, Interface>,
     /// Where each address is, in the order of the reports; never nowhere.
     addresses: SortedMap<IpAddr, Vec<On>>,
@@ -38,7 +38,7 @@ struct On {
 
 /// What a report changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Change<'f> {
+pub(crate) enum Change<'f> {
     /// Nothing: known already, or no matter of the kernel's network.
     Nothing,
     /// An interface is new, or up or down. `lost` was on one of that name that was not reported
@@ -54,12 +54,12 @@ pub(super) enum Change<'f> {
 
 impl Kernel {
     /// A kernel that is never looked at, as in test mode.
-    pub(super) fn blind() -> Self {
+    pub(crate) fn blind() -> Self {
         Self { blind: true, ..Self::default() }
     }
 
     /// Takes a report in.
-    pub(super) fn apply<'f>(&mut self, fact: &'f Fact) -> Change<'f> {
+    pub(crate) fn apply<'f>(&mut self, fact: &'f Fact) -> Change<'f> {
         match fact {
             Fact::Interface { name, index, up } => self.interface(name, *index, *up),
             Fact::InterfaceGone { name } => {
@@ -120,23 +120,23 @@ impl Kernel {
 
     /// Whether an address is this host's own: on an interface, or a loopback address. In test
     /// mode, where no kernel is watched, any may be.
-    pub(super) fn is_local(&self, address: IpAddr) -> bool {
+    pub(crate) fn is_local(&self, address: IpAddr) -> bool {
         self.blind || address.is_loopback() || self.holds(address)
     }
 
     /// Whether an address is on any interface.
-    pub(super) fn holds(&self, address: IpAddr) -> bool {
+    pub(crate) fn holds(&self, address: IpAddr) -> bool {
         self.addresses.contains_key(&address)
     }
 
     /// A rough answer of [`holds`](Self::holds) for many addresses at once.
-    pub(super) fn rough(&self) -> Rough {
+    pub(crate) fn rough(&self) -> Rough {
         Rough(self.addresses.keys().fold(0, |bits, address| bits | bit(*address)))
     }
 
     /// Every interface that an address is on, in the order of the reports, each once: with the first
     /// reported prefix, if it is there with several.
-    pub(super) fn places_of(&self, address: IpAddr) -> Vec<Placed> {
+    pub(crate) fn places_of(&self, address: IpAddr) -> Vec<Placed> {
         let mut places: Vec<Placed> = Vec::new();
         for On { interface, prefix } in self.addresses.get(&address).into_iter().flatten() {
             if places.iter().all(|placed| placed.interface != *interface) {
@@ -147,12 +147,12 @@ impl Kernel {
     }
 
     /// Whether there is an interface of this name.
-    pub(super) fn has_interface(&self, name: &str) -> bool {
+    pub(crate) fn has_interface(&self, name: &str) -> bool {
         self.blind || self.interfaces.contains_key(name)
     }
 
     /// Whether an interface is up and has a carrier; not if there is none.
-    pub(super) fn is_up(&self, name: &str) -> bool {
+    pub(crate) fn is_up(&self, name: &str) -> bool {
         self.blind || self.interfaces.get(name).is_some_and(|interface| interface.up)
     }
 }
@@ -160,11 +160,11 @@ impl Kernel {
 /// Which addresses may be on an interface: a bit is set for every one that is. A node knows
 /// every public address of the cluster and has few, so mostly this spares it the search.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Rough(u64);
+pub(crate) struct Rough(u64);
 
 impl Rough {
     /// False if the address is on no interface for sure.
-    pub(super) const fn may_hold(self, address: IpAddr) -> bool {
+    pub(crate) const fn may_hold(self, address: IpAddr) -> bool {
         self.0 & bit(address) != 0
     }
 }

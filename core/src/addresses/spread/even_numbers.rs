@@ -5,7 +5,7 @@
 use super::board::Board;
 
 /// Fills the gaps, then moves addresses from nodes that hold at least two more than another.
-pub(super) fn run(board: &mut Board, no_failback: bool) {
+pub(crate) fn run(board: &mut Board, no_failback: bool) {
     board.unassign_unsuitable();
     board.give_unassigned_to_best();
     let mut moves = !no_failback;

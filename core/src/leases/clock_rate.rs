@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use crate::time::{Duration, Instant};
 
 /// How often a node says what its clock shows.
-pub(in super::super) const SAID_EVERY: Duration = Duration::from_secs(60);
+pub(crate) const SAID_EVERY: Duration = Duration::from_secs(60);
 /// Words that come sooner after another do not count: the way would be most of what is measured.
 const APART_LEAST: Duration = Duration::from_secs(30);
 const WORDS: usize = 3;
@@ -18,7 +18,7 @@ const APART_MAX: u32 = 10_000;
 /// The clock of another node, since it is connected.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(in super::super) struct ClockRate {
+pub(crate) struct ClockRate {
     /// The quickest of the three words before `words`: when it came, and how far that clock was behind ours.
     before: Option<(Instant, i64)>,
     /// The same of each word since, three at most.
@@ -29,7 +29,7 @@ pub(in super::super) struct ClockRate {
 impl ClockRate {
     /// Another node's clock shows `theirs`. By how many millionths it runs fast, if that is too much and was not
     /// said before; a clock that stood still for a while counts as slow.
-    pub(in super::super) fn heard(&mut self, now: Instant, theirs: u64) -> Option<i32> {
+    pub(crate) fn heard(&mut self, now: Instant, theirs: u64) -> Option<i32> {
         let last = self.words.last().or(self.before.as_ref());
         if last.is_some_and(|(at, _)| now.since(*at) < APART_LEAST) {
             return None;

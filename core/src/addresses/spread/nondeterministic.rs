@@ -6,7 +6,7 @@ use super::board::Board;
 const MORE_MOVES: usize = 5;
 
 /// Fills the gaps, then evens out.
-pub(super) fn run(board: &mut Board, no_failback: bool) {
+pub(crate) fn run(board: &mut Board, no_failback: bool) {
     board.unassign_unsuitable();
     board.give_unassigned_to_best();
     if no_failback {

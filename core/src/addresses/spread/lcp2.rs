@@ -20,23 +20,20 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
-use super::Problem;
 use super::board::Board;
-use crate::ctdb::types::Pnn;
 
 /// As many addresses on a node cannot make a cost wrap.
 const UNWRAPPED_MAX: usize = (u32::MAX / (127 * 127)) as usize;
 
 /// Fills the gaps, then moves addresses to nodes that held nothing or are forced to take part.
-pub(super) fn run(board: &mut Board, problem: &Problem) {
+pub(crate) fn run(board: &mut Board, forced: &[usize], no_failback: bool) {
     board.unassign_unsuitable();
-    let forced = |node: usize| problem.forced.iter().any(|&Pnn(pnn)| pnn as usize == node);
     let candidates: Vec<usize> =
-        (0..board.nodes()).filter(|&node| board.coverage(node) == 0 || forced(node)).collect();
+        (0..board.nodes()).filter(|&node| board.coverage(node) == 0 || forced.contains(&node)).collect();
     let mut costs = Costs::of(board);
     let costs_may_wrap = board.keys().len() > UNWRAPPED_MAX;
     place(board, &mut costs, costs_may_wrap);
-    if !problem.no_ip_failback {
+    if !no_failback {
         even_out(board, &mut costs, &candidates);
     }
 }
@@ -230,29 +227,30 @@ fn squared_distance(one: u128, other: u128) -> u32 {
 mod tests {
     use core::net::{IpAddr, Ipv4Addr};
 
-    use super::super::NodeView;
     use super::*;
 
     #[test]
     fn what_is_remembered_changes_no_choice() {
         let addresses: Vec<IpAddr> =
             (0..60).map(|at| Ipv4Addr::from_bits(8 * at * at + at % 7).into()).collect();
-        let view = |node: usize| {
-            let own = |&at: &usize| !(at * 31 + node).is_multiple_of(5);
-            let available = (0..addresses.len()).filter(own).map(|at| addresses[at]).collect();
-            let known =
-                addresses.iter().zip(0..).map(|(&address, at)| (address, Some(Pnn(at / 5)))).collect();
-            NodeView { known, available }
-        };
-        let problem = Problem { nodes: (0..5).map(view).collect(), ..Problem::default() };
         let [remembered, asked] = [false, true].map(|costs_may_wrap| {
-            let mut board = Board::of(&problem);
+            let mut board = Board::new(5, addresses.iter().copied(), true);
+            for (node, (at, &address)) in
+                (0..5).flat_map(|node| core::iter::repeat(node).zip(addresses.iter().enumerate()))
+            {
+                if at / 5 == node {
+                    board.claim(node, address);
+                }
+                if !(at * 31 + node).is_multiple_of(5) {
+                    board.offer(node, address);
+                }
+            }
             board.unassign_unsuitable();
             let mut costs = Costs::of(&board);
             place(&mut board, &mut costs, costs_may_wrap);
-            board.into_plan()
+            board.into_holders().collect::<Vec<_>>()
         });
         assert_eq!(remembered, asked);
-        assert!(remembered.assignments.iter().all(|(_, holder)| holder.is_some()));
+        assert!(remembered.iter().all(|(_, holder)| holder.is_some()));
     }
 }

@@ -5,7 +5,7 @@ use core::net::IpAddr;
 use super::board::Board;
 
 /// Every address goes home; where its home cannot serve it, to the node that holds the fewest.
-pub(super) fn run(board: &mut Board, homes: &[(IpAddr, u32)]) {
+pub(crate) fn run(board: &mut Board, homes: &[(IpAddr, u32)]) {
     let nodes = board.nodes();
     for at in 0..board.keys().len() {
         // Deleted and dead nodes are homes too: numbers must not shift.

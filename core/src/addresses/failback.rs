@@ -1,0 +1,86 @@
+//! When a node that has returned may take addresses from others.
+//!
+//! While a cluster starts, each node that arrives gets its share at once. Afterwards a node must be eligible for a
+//! configured delay first: its switch port may not forward yet, or its cable may flap.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+
+use crate::leases::Member;
+use crate::leases::message::{Addresses, Report};
+use crate::time::{Duration, Instant};
+
+/// The longest that a cluster counts as starting.
+const STARTUP_MAX: Duration = Duration::from_secs(120);
+/// How long it counts as starting once all nodes have arrived.
+const STARTUP_AFTER_ALL: Duration = Duration::from_secs(3);
+/// A new leader has known no node for long: those that it finds eligible within this time count as stable.
+const FOUND_AT_ONCE: Duration = Duration::from_secs(1);
+
+/// Tracks the cluster's start-up, and on the leader since when each node has been eligible.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Failback {
+    started: bool,
+    startup_ends: Option<Instant>,
+    eligible_since: BTreeMap<Member, Instant>,
+}
+
+impl Failback {
+    /// Whether the start-up is over: from then on addresses stay where they are, unless failback is configured.
+    pub(crate) const fn has_started(&self) -> bool {
+        self.started
+    }
+
+    /// Another node reports that the start-up is over.
+    pub(crate) const fn set_started(&mut self) {
+        self.started = true;
+    }
+
+    /// Called while this node has a lease. Every node tracks the start-up, because any may lead next.
+    pub(crate) fn poll_startup(&mut self, now: Instant, all_arrived: bool) {
+        let ends = self.startup_ends.get_or_insert(now + STARTUP_MAX);
+        if all_arrived {
+            *ends = (*ends).min(now + STARTUP_AFTER_ALL);
+        }
+        self.started |= now >= *ends;
+    }
+
+    /// This node does not lead, and so does not follow which nodes are eligible.
+    pub(crate) fn forget_nodes(&mut self) {
+        self.eligible_since.clear();
+    }
+
+    /// How many nodes have been eligible for `delay`. Placement is repeated when this changes.
+    pub(crate) fn stable_nodes(&self, now: Instant, delay: Duration) -> usize {
+        self.eligible_since.values().filter(|since| self.is_stable(now, **since, delay)).count()
+    }
+
+    fn is_stable(&self, now: Instant, since: Instant, delay: Duration) -> bool {
+        !self.started || now.since(since) >= delay
+    }
+
+    /// Turns the offers of nodes that are not stable yet into last resorts. Such a node keeps what it holds, and gets
+    /// what an operator moves there.
+    pub(crate) fn hold_back(&mut self, now: Instant, delay: Duration, reports: &mut [(Member, Report)]) {
+        let eligible = |(member, report): &(Member, Report)| {
+            let since = self.eligible_since.get(member).copied().unwrap_or(now);
+            (report.leased && !report.lists().offers.is_empty()).then_some((*member, since))
+        };
+        self.eligible_since = reports.iter().filter_map(eligible).collect();
+        let first = self.eligible_since.values().min().map_or(now, |first| *first + FOUND_AT_ONCE);
+        let is_stable = |since: Instant| self.is_stable(now, since, delay) || since <= first;
+        let stable = self.eligible_since.iter().filter(|(_, since)| is_stable(**since));
+        let stable: BTreeSet<Member> = stable.map(|(member, _)| *member).collect();
+        if stable.len() == self.eligible_since.len() {
+            return;
+        }
+        let offered = reports.iter().filter(|(member, _)| stable.contains(member));
+        let offered: Addresses =
+            offered.flat_map(|(_, report)| report.lists().offers.iter().copied()).collect();
+        for (_, report) in reports.iter_mut().filter(|(member, _)| !stable.contains(member)) {
+            report.offer_as_last_resort(|lists, address| {
+                offered.contains(address) && !lists.holds.contains(address) && !lists.wants.contains(address)
+            });
+        }
+    }
+}

@@ -1,0 +1,229 @@
+//! Which address moved from which node to which, and why, as one node sees it.
+//!
+//! The machine reports each change of an address's holder. A move is complete once the address has been at rest for a
+//! while: it is on no node in between, and why it left may be known only later.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use super::reason::{Obstacle, Reason};
+use crate::leases::Member;
+use crate::time::{Duration, Instant};
+
+/// A move is complete after this long without another change.
+const SETTLED: Duration = Duration::from_secs(2);
+/// For this long after a node has become eligible, addresses move to it for that reason.
+const FAILBACK_WINDOW: Duration = Duration::from_secs(60);
+/// For this long after a reload, addresses move because of it.
+const RELOAD_WINDOW: Duration = Duration::from_secs(5);
+
+/// What the history needs to know of the cluster.
+pub(crate) trait Evidence {
+    /// What keeps a node from serving an address now.
+    fn obstacle(&self, node: Member, address: IpAddr) -> Option<Obstacle>;
+    /// The node that an operator last moved an address to, and when this node learnt of that.
+    fn manual_move(&self, address: IpAddr) -> Option<(Member, Instant)>;
+    /// How long a node must be eligible before addresses fail back to it.
+    fn failback_delay(&self) -> Duration;
+}
+
+/// One complete move of one address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Move {
+    /// When the address left its node, or that node was last heard.
+    pub(crate) began: Instant,
+    pub(crate) address: IpAddr,
+    pub(crate) from: Option<Member>,
+    /// The same as `from` for a repair.
+    pub(crate) to: Option<Member>,
+    /// For how long no node held it, as far as this node knows.
+    pub(crate) downtime: Duration,
+    pub(crate) reason: Reason,
+}
+
+/// A move that is not complete yet.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Pending {
+    began: Instant,
+    changed: Instant,
+    from: Option<Member>,
+    unobserved: bool,
+    /// What kept the holder from serving the address when it left.
+    obstacle: Option<Obstacle>,
+    /// Where an operator wanted it, if it went there.
+    manual: Option<Member>,
+}
+
+/// The holders of all addresses, and the moves in progress.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct History {
+    holders: BTreeMap<IpAddr, Option<Member>>,
+    /// Addresses whose holder is known only from an earlier run.
+    stale: BTreeSet<IpAddr>,
+    pending: BTreeMap<IpAddr, Pending>,
+    complete: Vec<Move>,
+    /// When each node last became eligible.
+    eligible: BTreeMap<Member, Instant>,
+    /// For each address, the last manual move that has been accounted for.
+    accounted: BTreeMap<IpAddr, Instant>,
+    reloaded: Option<Instant>,
+}
+
+impl History {
+    /// Continues the history of an earlier run, which ended with these holders.
+    pub(crate) fn resume(holders: BTreeMap<IpAddr, Option<Member>>) -> Self {
+        Self { stale: holders.keys().copied().collect(), holders, ..Self::default() }
+    }
+
+    /// A node has become eligible for addresses.
+    pub(crate) fn node_eligible(&mut self, now: Instant, node: Member) {
+        self.eligible.insert(node, now);
+    }
+
+    /// The configuration was reloaded.
+    pub(crate) const fn reloaded(&mut self, now: Instant) {
+        self.reloaded = Some(now);
+    }
+
+    /// Records a move that is complete already, such as a repair.
+    pub(crate) fn push(&mut self, complete: Move) {
+        self.complete.push(complete);
+    }
+
+    /// Reports the holder of an address, changed or not. `is_local`: the holder is this node.
+    pub(crate) fn observe(
+        &mut self,
+        now: Instant,
+        (address, holder): (IpAddr, Option<Member>),
+        is_local: bool,
+        evidence: &dyn Evidence,
+    ) {
+        let before = self.holders.insert(address, holder);
+        let unobserved = self.stale.remove(&address) && !is_local;
+        let from = before.flatten();
+        if from == holder {
+            return;
+        }
+        // If it leaves the node that an operator chose, that move is over.
+        self.account_for_manual_move(address, from, evidence);
+        if from.is_some()
+            && let Some(earlier) = self.pending.remove(&address)
+        {
+            self.finish(now, address, earlier, from, evidence);
+        }
+        let obstacle = from.and_then(|from| evidence.obstacle(from, address));
+        let new = Pending { began: now, changed: now, from, unobserved, obstacle, manual: None };
+        self.pending.entry(address).or_insert(new).changed = now;
+    }
+
+    /// Whether [`take_complete`](Self::take_complete) may return something, now or later.
+    pub(crate) fn has_moves(&self) -> bool {
+        !self.pending.is_empty() || !self.complete.is_empty()
+    }
+
+    /// The moves that have completed. With `hurry`, as before an exit, an address that has a holder counts as settled.
+    pub(crate) fn take_complete(&mut self, now: Instant, hurry: bool, evidence: &dyn Evidence) -> Vec<Move> {
+        for (address, mut one) in core::mem::take(&mut self.pending) {
+            let holder = self.holders.get(&address).copied().flatten();
+            // The operator's command may be reported later than the move.
+            one.manual = self.account_for_manual_move(address, holder, evidence).or(one.manual);
+            if now.since(one.changed) >= SETTLED || hurry && holder.is_some() {
+                self.finish(now, address, one, holder, evidence);
+            } else {
+                self.pending.insert(address, one);
+            }
+        }
+        core::mem::take(&mut self.complete)
+    }
+
+    /// Why the node `here` is acquiring an address right now, or releasing it.
+    pub(crate) fn reason_now(
+        &self,
+        now: Instant,
+        (here, address): (Member, IpAddr),
+        acquiring: bool,
+        evidence: &dyn Evidence,
+    ) -> Reason {
+        let last = self.holders.get(&address).copied().flatten();
+        let manual = evidence.manual_move(address).map(|(to, _)| to);
+        let from = if acquiring { last.filter(|last| *last != here) } else { Some(here) };
+        let obstacle = from.and_then(|from| evidence.obstacle(from, address));
+        let new = Pending { began: now, changed: now, from, unobserved: false, obstacle, manual };
+        let known = self.pending.get(&address).filter(|_| acquiring);
+        let one = known.map_or(new, |known| Pending { manual, ..known.clone() });
+        // Where a released address goes is known only for a manual move.
+        let to = if acquiring { Some(here) } else { manual.filter(|to| *to != here) };
+        self.reason(now, address, &one, to, evidence)
+    }
+
+    /// Returns `holder` if an operator wanted the address there, once for each command.
+    fn account_for_manual_move(
+        &mut self,
+        address: IpAddr,
+        holder: Option<Member>,
+        evidence: &dyn Evidence,
+    ) -> Option<Member> {
+        let (to, at) = evidence.manual_move(address).filter(|(to, _)| Some(*to) == holder)?;
+        (self.accounted.insert(address, at) != Some(at)).then_some(to)
+    }
+
+    /// Completes a move, unless the address is back where it was.
+    fn finish(
+        &mut self,
+        now: Instant,
+        address: IpAddr,
+        one: Pending,
+        to: Option<Member>,
+        evidence: &dyn Evidence,
+    ) {
+        if one.from == to {
+            return;
+        }
+        let reason =
+            if one.unobserved { Reason::Unobserved } else { self.reason(now, address, &one, to, evidence) };
+        let began = if let Reason::Ineligible(_, Obstacle::Lost { heard: Some(heard) }) = &reason {
+            one.began.min(*heard)
+        } else {
+            one.began
+        };
+        let end = if to.is_some() { one.changed } else { now };
+        self.complete.push(Move { began, address, from: one.from, to, downtime: end.since(began), reason });
+    }
+
+    fn reason(
+        &self,
+        now: Instant,
+        address: IpAddr,
+        one: &Pending,
+        to: Option<Member>,
+        evidence: &dyn Evidence,
+    ) -> Reason {
+        let current = || evidence.obstacle(one.from?, address);
+        // The holder may have said why only afterwards, or have handed its addresses over and then exited.
+        let obstacle = match (&one.obstacle, current()) {
+            (Some(Obstacle::Unknown), Some(Obstacle::Lost { .. })) => Some(Obstacle::ShuttingDown),
+            (Some(Obstacle::Unknown) | None, later @ Some(_)) => later,
+            (
+                Some(Obstacle::Unhealthy { check: None }),
+                later @ Some(Obstacle::Unhealthy { .. } | Obstacle::NoLink { .. }),
+            ) => later,
+            (earlier, _) => earlier.clone(),
+        };
+        let window = FAILBACK_WINDOW + evidence.failback_delay();
+        let has_returned = |node: Member| self.eligible.get(&node).is_some_and(|at| now.since(*at) < window);
+        match (one.from, obstacle, to) {
+            (Some(from), Some(obstacle), _) => Reason::Ineligible(from, obstacle),
+            (_, _, Some(_)) if one.manual == to => Reason::Manual,
+            _ if self.reloaded.is_some_and(|at| now.since(at) < RELOAD_WINDOW) => Reason::Reloaded,
+            (Some(_), None, Some(to)) if has_returned(to) => Reason::Failback(to),
+            (Some(_), None, Some(_)) => Reason::Rebalanced,
+            (None, _, Some(to)) => Reason::First(to),
+            (Some(from), None, None) => Reason::NotTaken(from),
+            (None, _, None) => Reason::Unobserved,
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! Why addresses move: as values, as metric labels and in words.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use crate::leases::Member;
+use crate::time::Instant;
+
+/// Why an address moved.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) enum Reason {
+    /// Its holder could no longer serve it.
+    Ineligible(Member, Obstacle),
+    /// An operator moved it.
+    Manual,
+    /// The configuration was reloaded.
+    Reloaded,
+    /// It failed back to this node.
+    Failback(Member),
+    /// Addresses were rebalanced.
+    Rebalanced,
+    /// It was not served, and this node was the first that could.
+    First(Member),
+    /// This node released it, and no other acquired it.
+    NotTaken(Member),
+    /// It had vanished from this interface, and was restored.
+    Restored { interface: String },
+    /// It moved to another interface of the same host.
+    OtherInterface { from: String, to: String },
+    /// It moved while this node could not observe the cluster.
+    Unobserved,
+}
+
+/// What keeps a node from serving an address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) enum Obstacle {
+    Removed,
+    /// The node is silent; when it was last heard, if that is known.
+    Lost {
+        heard: Option<Instant>,
+    },
+    Banned,
+    Stopped,
+    /// From which other node it was drained, if that is known.
+    Drained {
+        from: Option<Member>,
+    },
+    ShuttingDown,
+    NoQuorum,
+    /// Which check fails and what it printed, if that is known.
+    Unhealthy {
+        check: Option<String>,
+    },
+    NoLink {
+        interfaces: Vec<String>,
+    },
+    KernelRefused,
+    ScriptFailed,
+    /// The node does not offer the address, and has not said why.
+    Unknown,
+}
+
+impl Reason {
+    /// The label `cause` of the metric that counts moves.
+    pub(crate) const fn label(&self) -> &'static str {
+        match self {
+            Self::Ineligible(_, obstacle) => match obstacle {
+                Obstacle::Removed => "removed",
+                Obstacle::Lost { .. } => "lost",
+                Obstacle::Banned => "banned",
+                Obstacle::Stopped => "stopped",
+                Obstacle::Drained { .. } => "drained",
+                Obstacle::ShuttingDown => "shutdown",
+                Obstacle::NoQuorum => "no_majority",
+                Obstacle::Unhealthy { .. } => "unhealthy",
+                Obstacle::NoLink { .. } => "no_link",
+                Obstacle::KernelRefused | Obstacle::ScriptFailed => "refused",
+                Obstacle::Unknown => "unknown",
+            },
+            Self::Manual => "by_hand",
+            Self::Reloaded => "reload",
+            Self::Failback(_) | Self::First(_) => "node_ready",
+            Self::Rebalanced => "spread",
+            Self::Restored { .. } => "put_back",
+            Self::OtherInterface { .. } => "other_interface",
+            Self::NotTaken(_) | Self::Unobserved => "unknown",
+        }
+    }
+
+    /// The reason in words, given how a `node` and a `time` are written.
+    pub(crate) fn describe(
+        &self,
+        node: &dyn Fn(Member) -> String,
+        time: &dyn Fn(Instant) -> String,
+    ) -> String {
+        match self {
+            Self::Ineligible(member, obstacle) => {
+                format!("{} {}", node(*member), obstacle.describe(node, time))
+            }
+            Self::Manual => "moved by hand".into(),
+            Self::Reloaded => "the configuration was read again".into(),
+            Self::Failback(member) => format!("{} can serve again", node(*member)),
+            Self::Rebalanced => "addresses were spread anew".into(),
+            Self::First(member) => format!("{} can serve it", node(*member)),
+            Self::NotTaken(member) => format!("{} gave it up, and no other took it", node(*member)),
+            Self::Restored { interface } => format!("vanished from {interface}, and was put back"),
+            Self::OtherInterface { from, to } => format!("went from {from}, which had no link, to {to}"),
+            Self::Unobserved => "moved while the daemon on this node did not run".into(),
+        }
+    }
+}
+
+impl Obstacle {
+    fn describe(&self, node: &dyn Fn(Member) -> String, time: &dyn Fn(Instant) -> String) -> String {
+        match self {
+            Self::Removed => "was removed".into(),
+            Self::Lost { heard: None } => "was lost".into(),
+            Self::Lost { heard: Some(heard) } => format!("was lost: last heard at {}", time(*heard)),
+            Self::Banned => "was banned after errors".into(),
+            Self::Stopped => "was stopped by hand".into(),
+            Self::Drained { from: Some(from) } => format!("was drained from {}", node(*from)),
+            Self::Drained { from: None } => "was drained".into(),
+            Self::ShuttingDown => "was told to stop".into(),
+            Self::NoQuorum => "had lost the majority".into(),
+            Self::Unhealthy { check: None } => "was unhealthy".into(),
+            Self::Unhealthy { check: Some(check) } => format!("was unhealthy: {check}"),
+            Self::NoLink { interfaces } => format!("had no link on {}", interfaces.join(", ")),
+            Self::KernelRefused => "could not put it on an interface: its kernel refused".into(),
+            Self::ScriptFailed => "could not serve it: an event script failed there".into(),
+            Self::Unknown => "said that it cannot serve it".into(),
+        }
+    }
+}
