@@ -3,8 +3,8 @@
 //! Reading order: [`time`], [`rng`], [`machine`] (the border), [`host`] (what a machine may ask
 //! of a computer), [`address_options`] (how its kernel keeps public addresses), [`timers`], [`bytes`]
 //! (cursor and framing), [`sorted`] (maps and sets), [`text`] (complaints about files), [`plants`]
-//! (bugs planted on purpose), [`leases`] (which node may hold an address, by majority), then [`ctdb`], the
-//! CTDB machine, and [`gossip`], Redis Cluster's.
+//! (bugs planted on purpose), [`leases`] (which node may hold an address, by majority), then the three
+//! machines: [`cluster`] (a cluster configured by `standin.toml`), [`ctdb`] and [`gossip`] (Redis Cluster).
 #![no_std]
 // What only the protocols use.
 #![cfg_attr(not(feature = "protocols"), allow(dead_code, unused_imports, unused_macros))]
@@ -15,7 +15,11 @@ extern crate alloc;
 extern crate std;
 
 pub mod address_options;
+#[cfg(feature = "protocols")]
+mod addresses;
 pub mod bytes;
+#[cfg(feature = "protocols")]
+pub mod cluster;
 #[cfg(feature = "protocols")]
 mod compat;
 #[cfg(feature = "protocols")]

@@ -1,0 +1,94 @@
+//! The leader's part: when addresses are placed again, and by which policy.
+
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use super::config::Config;
+use super::heartbeat::NodeState;
+use super::quorum::Quorum;
+use crate::addresses::failback::Failback;
+use crate::addresses::placement::{Policy, Preference, manual_moves};
+use crate::addresses::spread::Algorithm;
+use crate::leases::Member;
+use crate::leases::message::Report;
+use crate::time::Instant;
+
+/// The placement policy, and the inputs of the last placement.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Assignment {
+    preferences: Vec<Preference>,
+    failback: Failback,
+    /// The revision of all offers, and the number of stable nodes; none if placement is due.
+    placed: Option<(u64, usize)>,
+}
+
+impl Assignment {
+    pub(super) fn configure(&mut self, config: &Config) {
+        self.preferences = config.preferences();
+        self.invalidate();
+    }
+
+    /// Has the addresses placed again, if this node leads.
+    pub(super) const fn invalidate(&mut self) {
+        self.placed = None;
+    }
+
+    pub(super) const fn cluster_started(&self) -> bool {
+        self.failback.has_started()
+    }
+
+    /// Another node reports that the cluster's start-up is over.
+    pub(super) const fn set_cluster_started(&mut self) {
+        self.failback.set_started();
+    }
+
+    /// Tracks the cluster's start-up. If this node leads, places the addresses whenever an input of that has changed.
+    pub(super) fn poll(&mut self, now: Instant, config: &Config, quorum: &mut Quorum) {
+        let Quorum { leases, membership, effects, .. } = quorum;
+        if !self.failback.has_started() && leases.lease_end().is_some() {
+            self.failback.poll_startup(now, leases.all_say(now, has_arrived));
+        }
+        if !leases.leads() {
+            self.failback.forget_nodes();
+            return self.invalidate();
+        }
+        let inputs = (leases.offers_changed(), self.failback.stable_nodes(now, config.return_home_after));
+        if !leases.all_by_lease(now) || self.placed.replace(inputs) == Some(inputs) {
+            return;
+        }
+        let (mut reports, list) = (leases.reports(now), membership.list());
+        for (member, report) in &mut reports {
+            if list.get(*member).is_some_and(|entry| !entry.stays) {
+                report.offer_as_last_resort(|_, _| true);
+            }
+            withdraw_superseded_moves(report);
+        }
+        self.failback.hold_back(now, config.return_home_after, &mut reports);
+        let policy = Policy {
+            preferences: &self.preferences,
+            manual: &manual_moves(&reports),
+            numbers: list.iter().last().map_or(0, |(Member(last), _)| last as usize + 1),
+            number_of: &|address| list.find(address),
+            algorithm: Algorithm::Lcp2,
+            takeover: true,
+            failback: config.return_home || !self.failback.has_started(),
+        };
+        leases.assign(now, policy.place(&reports), effects);
+    }
+}
+
+/// Whether a node has come as far as the start-up waits for: it has a lease, and offers something unless it is a witness.
+fn has_arrived(report: &Report) -> bool {
+    report.leased && (NodeState::decode(report.word, None).witness || !report.lists().offers.is_empty())
+}
+
+/// A node that is releasing an address may still report the manual move that once brought it there.
+fn withdraw_superseded_moves(report: &mut Report) {
+    if let Some(lists) =
+        report.lists.as_mut().filter(|lists| !lists.wants.is_empty() && !lists.leaving.is_empty())
+    {
+        let lists = Arc::make_mut(lists);
+        lists.wants.retain(|address| !lists.leaving.contains(address));
+    }
+}

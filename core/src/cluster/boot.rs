@@ -1,0 +1,155 @@
+//! From the first input until the node takes part: read the stored node list, choose the fence, open the port.
+
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::SocketAddr;
+
+use super::config::{Fence, Startup};
+use super::context::{Context, Purpose};
+use super::host::{Done, Fact, Job, Order};
+use super::node::Node;
+use super::notice::Notice;
+use super::{Cluster, PEER_PORT};
+use crate::host::FileError;
+use crate::leases::node_list::NodeList;
+use crate::leases::node_list_file;
+use crate::machine::{Effect, Endpoint, Input};
+
+/// The exit status of a refused start (`EX_CONFIG`).
+const EXIT_CONFIG: u8 = 78;
+
+/// A node that is starting.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Boot {
+    startup: Startup,
+    begun: bool,
+    exited: bool,
+    list_read: bool,
+    stored: Option<NodeList>,
+    fence: Option<Fence>,
+    /// What has arrived meanwhile, for the running node.
+    facts: Vec<Fact>,
+    orders: Vec<Order>,
+}
+
+impl Boot {
+    pub(super) const fn new(startup: Startup) -> Self {
+        Self {
+            startup,
+            begun: false,
+            exited: false,
+            list_read: false,
+            stored: None,
+            fence: None,
+            facts: Vec::new(),
+            orders: Vec::new(),
+        }
+    }
+
+    pub(super) const fn startup(&self) -> &Startup {
+        &self.startup
+    }
+
+    /// Takes one input, and returns the node once it takes part.
+    pub(super) fn handle(&mut self, cx: &mut Context<'_>, input: Input<'_, Cluster>) -> Option<Node> {
+        match input {
+            _ if self.exited => {}
+            Input::Wake if !self.begun => self.begin(cx),
+            Input::Wake | Input::Link(..) => {}
+            Input::Fact(fact) => self.facts.push(fact),
+            Input::Order(Order::Stop) => {
+                cx.notice(Notice::Stopping);
+                self.exit(cx, 0);
+            }
+            Input::Order(order) => self.orders.push(order),
+            Input::Job(job, done) => {
+                match (cx.jobs.finish(job)?, done) {
+                    (Purpose::ReadNodeList, Done::Read(read)) => self.list_read(cx, read),
+                    (Purpose::PacketFence, Done::PacketFence(Ok(()))) => {
+                        self.use_fence(cx, Fence::Packets, None)
+                    }
+                    (Purpose::PacketFence, Done::PacketFence(Err(why))) => {
+                        self.use_fence(cx, Fence::Guard, Some(why))
+                    }
+                    _ => return None,
+                }
+                if self.list_read && self.fence.is_some() {
+                    cx.out.push(Effect::Listen { port: PEER_PORT, on: Endpoint::Tcp(self.endpoint()) });
+                }
+            }
+            Input::Port(_, Err(why)) => {
+                self.refuse(cx, format!("cannot listen on {}: {why}", self.endpoint()))
+            }
+            Input::Port(_, Ok(_)) => return self.join(cx),
+        }
+        None
+    }
+
+    fn begin(&mut self, cx: &mut Context<'_>) {
+        self.begun = true;
+        cx.start(Purpose::ReadNodeList, Job::ReadNodeList);
+        match self.startup.config.fence {
+            Some(fence @ (Fence::Guard | Fence::Kernel)) => self.use_fence(cx, fence, None),
+            Some(Fence::Packets) | None => {
+                let addresses = self.startup.config.addresses_of(self.startup.address);
+                let interfaces: BTreeSet<&String> =
+                    addresses.iter().flat_map(|one| &one.interfaces).collect();
+                cx.start(
+                    Purpose::PacketFence,
+                    Job::AttachPacketFence { interfaces: interfaces.into_iter().cloned().collect() },
+                );
+            }
+        }
+    }
+
+    fn use_fence(&mut self, cx: &mut Context<'_>, fence: Fence, packets_failed: Option<String>) {
+        self.fence = Some(fence);
+        cx.notice(Notice::FenceChosen {
+            fence,
+            packets_failed,
+            required: self.startup.config.fence.is_some(),
+        });
+    }
+
+    /// A list that cannot be read is no reason to fall back on the file: a minority could be a majority of that.
+    fn list_read(&mut self, cx: &mut Context<'_>, read: Result<Vec<u8>, FileError>) {
+        let problem = match read.map(|text| node_list_file::parse(&String::from_utf8_lossy(&text))) {
+            Ok(Ok(list)) => return (self.list_read, self.stored) = (true, Some(list)),
+            Err(FileError::Missing) => return self.list_read = true,
+            Ok(Err(problem)) => format!("is damaged in line {}", problem.line),
+            Err(error) => format!("cannot be read: {error}"),
+        };
+        let remedy =
+            "copy it from another node, or remove it if the `nodes` of standin.toml are the cluster's";
+        self.refuse(cx, format!("the stored node list (/var/lib/standin/nodes) {problem}: {remedy}"));
+    }
+
+    fn join(&mut self, cx: &mut Context<'_>) -> Option<Node> {
+        let facts = core::mem::take(&mut self.facts);
+        let Some(mut node) = Node::start(cx, &self.startup, self.fence?, self.stored.take(), facts) else {
+            self.refuse(cx, format!("{} is none of the nodes", self.startup.address));
+            return None;
+        };
+        for order in self.orders.drain(..) {
+            node.turn(cx, |node, cx| node.input(cx, Input::Order(order)));
+        }
+        Some(node)
+    }
+
+    const fn endpoint(&self) -> SocketAddr {
+        SocketAddr::new(self.startup.address, self.startup.port)
+    }
+
+    fn refuse(&mut self, cx: &mut Context<'_>, reason: String) {
+        cx.notice(Notice::StartRefused(reason));
+        self.exit(cx, EXIT_CONFIG);
+    }
+
+    fn exit(&mut self, cx: &mut Context<'_>, status: u8) {
+        self.exited = true;
+        cx.out.push(Effect::Exit { status });
+    }
+}

@@ -1,0 +1,279 @@
+//! What `standin.toml` says, as a typed value, and what else a node knows when it starts.
+//!
+//! Options that only concern the host (key file, metrics address, status group) stay with the driver.
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use crate::addresses::placement::Preference;
+use crate::leases::Plants;
+use crate::leases::timing::Timing;
+use crate::time::Duration;
+
+/// The port, TCP and UDP, on which nodes reach each other.
+pub const PORT: u16 = 4379;
+
+/// A cluster's configuration; the same on all its nodes. [`Default`] has the manual's defaults, and no nodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct Config {
+    /// The nodes' own addresses.
+    pub nodes: Vec<IpAddr>,
+    /// Nodes that vote, but serve no address and run no check.
+    pub witnesses: Vec<IpAddr>,
+    /// How soon a silent node counts as lost.
+    pub timing: TimingProfile,
+    /// What keeps addresses off the network after a lease has ended; none for the best that the host has.
+    pub fence: Option<Fence>,
+    /// The floating addresses, in the order of the file.
+    pub addresses: Vec<AddressConfig>,
+    /// Whether addresses fail back to preferred nodes, and are rebalanced, when a node returns.
+    pub return_home: bool,
+    /// How long a node must be healthy before addresses fail back to it.
+    pub return_home_after: Duration,
+    /// The health checks.
+    pub checks: Vec<CheckConfig>,
+    /// The commands that run when something happens to this node.
+    pub hooks: HookConfig,
+    /// The path of the file, for messages.
+    pub file: String,
+    /// A digest of each section of the file, by name. Nodes compare theirs.
+    pub sections: BTreeMap<String, String>,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self {
+            nodes: Vec::new(),
+            witnesses: Vec::new(),
+            timing: TimingProfile::Normal,
+            fence: None,
+            addresses: Vec::new(),
+            return_home: false,
+            return_home_after: Duration::from_secs(40),
+            checks: Vec::new(),
+            hooks: HookConfig::default(),
+            file: String::new(),
+            sections: BTreeMap::new(),
+        }
+    }
+}
+
+impl Config {
+    /// The addresses that a node may serve: none for a witness.
+    #[must_use]
+    pub fn addresses_of(&self, node: IpAddr) -> &[AddressConfig] {
+        if self.witnesses.contains(&node) { &[] } else { &self.addresses }
+    }
+
+    /// The checks that a node runs: none for a witness.
+    #[must_use]
+    pub fn checks_of(&self, node: IpAddr) -> &[CheckConfig] {
+        if self.witnesses.contains(&node) { &[] } else { &self.checks }
+    }
+
+    /// The lease timing of a node that uses `fence`. A witness too must know how long others need to remove their
+    /// addresses.
+    #[must_use]
+    pub fn lease_timing(&self, node: IpAddr, fence: Fence) -> Timing {
+        let base = match self.timing {
+            TimingProfile::Normal => Timing::NORMAL,
+            TimingProfile::Fast => Timing::FAST,
+        };
+        let timing = base.waiting_for(self.addresses.len()).with_addresses(self.addresses_of(node).len());
+        match fence {
+            Fence::Packets => timing.with_packet_fence(),
+            Fence::Guard => timing,
+            Fence::Kernel => timing.with_kernel_fence(),
+        }
+    }
+
+    /// The changes that take effect only after a restart, a line each, for a node that started with this option `fence`.
+    #[must_use]
+    pub fn needs_restart(&self, fence_at_start: Option<Fence>) -> Vec<String> {
+        (self.fence != fence_at_start)
+            .then(|| "changing `fence` requires a restart".into())
+            .into_iter()
+            .collect()
+    }
+
+    pub(super) fn preferences(&self) -> Vec<Preference> {
+        let preference = |one: &AddressConfig| Preference {
+            address: one.address,
+            nodes: one.prefer.clone(),
+            group: one.group.clone(),
+        };
+        self.addresses.iter().map(preference).collect()
+    }
+
+    /// An address and the others of its group.
+    pub(super) fn group_of(&self, address: IpAddr) -> Vec<IpAddr> {
+        let group =
+            self.addresses.iter().find(|one| one.address == address).and_then(|one| one.group.as_ref());
+        let belongs =
+            |one: &&AddressConfig| one.address == address || group.is_some() && one.group.as_ref() == group;
+        self.addresses.iter().filter(belongs).map(|one| one.address).collect()
+    }
+}
+
+/// How soon a silent node counts as lost.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
+#[non_exhaustive]
+pub enum TimingProfile {
+    /// [`Timing::NORMAL`].
+    #[default]
+    Normal,
+    /// [`Timing::FAST`].
+    Fast,
+}
+
+/// What keeps addresses off the network after a lease has ended, even if the daemon hangs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
+#[non_exhaustive]
+pub enum Fence {
+    /// The kernel drops their packets.
+    Packets,
+    /// The guard process removes them.
+    Guard,
+    /// They have a lifetime in the kernel, and the guard process removes them too.
+    Kernel,
+}
+
+/// One floating address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct AddressConfig {
+    /// The address.
+    pub address: IpAddr,
+    /// Its prefix length.
+    pub prefix: u8,
+    /// The interfaces that it may be on.
+    pub interfaces: Vec<String>,
+    /// The nodes that it prefers, the best first.
+    pub prefer: Vec<IpAddr>,
+    /// Addresses of one group are served by one node.
+    pub group: Option<String>,
+    /// Routes that follow the address, in the syntax of `ip route`.
+    pub routes: Vec<String>,
+    /// Rules that follow the address, in the syntax of `ip rule`.
+    pub rules: Vec<String>,
+}
+
+impl AddressConfig {
+    /// An address without preference, group, routes or rules.
+    #[must_use]
+    pub const fn new(address: IpAddr, prefix: u8, interfaces: Vec<String>) -> Self {
+        Self {
+            address,
+            prefix,
+            interfaces,
+            prefer: Vec::new(),
+            group: None,
+            routes: Vec::new(),
+            rules: Vec::new(),
+        }
+    }
+}
+
+/// One health check.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct CheckConfig {
+    /// Unique among the checks.
+    pub name: String,
+    /// What is checked.
+    pub probe: Probe,
+    /// While the check is down the node still serves what no other node can (`if-down = "serve-last"`).
+    pub serve_last: bool,
+    /// The time from one start to the next.
+    pub every: Duration,
+    /// After this a run is killed, and counts as failed.
+    pub timeout: Duration,
+    /// Consecutive failures after which the check is down.
+    pub down_after: u32,
+    /// Consecutive successes after which it is up again.
+    pub up_after: u32,
+}
+
+impl CheckConfig {
+    /// A check with the manual's defaults.
+    #[must_use]
+    pub const fn new(name: String, probe: Probe) -> Self {
+        let (every, timeout) = (Duration::from_secs(1), Duration::from_secs(3));
+        Self { name, probe, serve_last: false, every, timeout, down_after: 2, up_after: 2 }
+    }
+}
+
+/// What a health check tests.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum Probe {
+    /// A shell command exits with 0.
+    Command(String),
+    /// A process of this name runs.
+    Process(String),
+}
+
+/// The shell commands of the section `[commands]`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct HookConfig {
+    /// Runs when this node has acquired an address.
+    pub address_up: Option<String>,
+    /// Runs when this node has released an address.
+    pub address_down: Option<String>,
+    /// Runs when the daemon has started.
+    pub start: Option<String>,
+    /// Runs when this node has become eligible for addresses.
+    pub fit: Option<String>,
+    /// Runs when it has become ineligible.
+    pub unfit: Option<String>,
+    /// After this a command is killed.
+    pub timeout: Duration,
+}
+
+impl Default for HookConfig {
+    fn default() -> Self {
+        let timeout = Duration::from_secs(10);
+        Self { address_up: None, address_down: None, start: None, fit: None, unfit: None, timeout }
+    }
+}
+
+/// What a node knows when it starts.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct Startup {
+    /// This node's own address.
+    pub address: IpAddr,
+    /// The configuration.
+    pub config: Config,
+    /// The port of all nodes.
+    pub port: u16,
+    /// The node starts drained, as after a package upgrade.
+    pub drained: bool,
+    /// That drain ends by itself after this time.
+    pub drained_for: Option<Duration>,
+    /// The last holder of each address, by node number, according to the stored history of moves.
+    pub last_holders: BTreeMap<IpAddr, Option<u32>>,
+    /// A bug planted in the leases, to test the simulator's checkers.
+    pub plants: Plants,
+}
+
+impl Startup {
+    /// An ordinary start of the node with this address.
+    #[must_use]
+    pub fn new(address: IpAddr, config: Config) -> Self {
+        let (last_holders, plants) = Default::default();
+        Self { address, config, port: PORT, drained: false, drained_for: None, last_holders, plants }
+    }
+}

@@ -1,0 +1,119 @@
+//! The requests and responses of the control protocol. With the feature `serde` their JSON form is the one that
+//! `docs/control-protocol.md` documents.
+
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use super::host::Connection;
+use super::status::Status;
+
+/// Pairs a response with its request; chosen by the driver.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub struct RequestId(pub u64);
+
+/// What a client asks of the daemon on its host. Nodes are named by their numbers in [`Status`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(tag = "command", rename_all = "kebab-case"))]
+#[non_exhaustive]
+pub enum Request {
+    /// A snapshot of the cluster: [`Response::Status`].
+    Status,
+    /// Reload the configuration file on this node: [`Response::Reloaded`].
+    Reload,
+    /// Make a node ineligible for addresses. Answered when the node has accepted that, before its addresses have moved.
+    Drain {
+        /// The node.
+        node: u32,
+        /// The state to put it in.
+        #[cfg_attr(feature = "serde", serde(default))]
+        state: Maintenance,
+        /// End that state after so many seconds.
+        #[cfg_attr(feature = "serde", serde(default))]
+        seconds: Option<u32>,
+        /// Drain it even if no other node can serve one of its addresses.
+        #[cfg_attr(feature = "serde", serde(default))]
+        force: bool,
+    },
+    /// End a [`Request::Drain`].
+    Undrain {
+        /// The node.
+        node: u32,
+        /// The state to end.
+        #[cfg_attr(feature = "serde", serde(default))]
+        state: Maintenance,
+    },
+    /// Move an address, with its group, and keep it there while that node can serve it. Answered when it has arrived.
+    Move {
+        /// The address.
+        address: IpAddr,
+        /// The node to move it to.
+        node: u32,
+    },
+    /// Register a client's connection: the next holder of its address resets it.
+    AddConnection(Connection),
+    /// Forget a registered connection.
+    RemoveConnection(Connection),
+    /// The registered connections of an address: [`Response::Connections`].
+    Connections {
+        /// The address.
+        address: IpAddr,
+    },
+}
+
+impl Request {
+    /// Whether the request changes nothing, and so is open to the members of `status-group`.
+    #[must_use]
+    pub const fn is_read_only(&self) -> bool {
+        matches!(self, Self::Status | Self::Connections { .. })
+    }
+}
+
+/// A state in which an operator keeps a node from serving addresses. They differ in name only, and end independently.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
+#[non_exhaustive]
+pub enum Maintenance {
+    /// Set by `standin drain` and `ctdb disable`.
+    #[default]
+    Drained,
+    /// Set by `ctdb stop`.
+    Stopped,
+    /// Set by `ctdb ban`.
+    Banned,
+}
+
+/// The daemon's answer to a [`Request`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(tag = "result", rename_all = "kebab-case"))]
+#[non_exhaustive]
+pub enum Response {
+    /// The request was carried out.
+    Done,
+    /// The request was not carried out, or its result is unknown.
+    Refused {
+        /// Why, in words.
+        reason: String,
+    },
+    /// The state of the cluster.
+    Status {
+        /// The snapshot.
+        status: Box<Status>,
+    },
+    /// The result of a reload.
+    Reloaded {
+        /// What is wrong with the file, a line each. If there is any, the previous configuration stays active.
+        errors: Vec<String>,
+        /// The changes that take effect only after a restart, a line each.
+        needs_restart: Vec<String>,
+    },
+    /// The registered connections of an address.
+    Connections {
+        /// In ascending order.
+        connections: Vec<Connection>,
+    },
+}

@@ -1,0 +1,143 @@
+//! What the cluster machine adds to a lease heartbeat: the report's free 64-bit field, and a trailer.
+//!
+//! Earlier releases ignore bytes after a lease message, so the trailer also tells the releases apart.
+
+use alloc::vec::Vec;
+
+use super::control::Maintenance;
+use crate::time::Instant;
+
+bitflags::bitflags! {
+    /// Why a node is ineligible for addresses. Values and names are those of earlier releases.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+    #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+    pub struct NodeFlags: u32 {
+        /// It is starting, a check is down, or no interface has a link.
+        const UNHEALTHY = 0x02;
+        /// [`Maintenance::Drained`].
+        const PERMANENTLY_DISABLED = 0x04;
+        /// [`Maintenance::Banned`].
+        const BANNED = 0x08;
+        /// [`Maintenance::Stopped`].
+        const STOPPED = 0x20;
+    }
+}
+
+impl NodeFlags {
+    pub(super) const fn of(state: Maintenance) -> Self {
+        match state {
+            Maintenance::Drained => Self::PERMANENTLY_DISABLED,
+            Maintenance::Stopped => Self::STOPPED,
+            Maintenance::Banned => Self::BANNED,
+        }
+    }
+
+    pub(super) const fn is_in(self, state: Maintenance) -> bool {
+        self.contains(Self::of(state))
+    }
+
+    pub(super) const fn describe(self) -> &'static str {
+        match self {
+            _ if self.is_in(Maintenance::Stopped) => "is stopped",
+            _ if self.is_in(Maintenance::Banned) => "is banned",
+            _ if self.is_in(Maintenance::Drained) => "is drained",
+            _ if self.contains(Self::UNHEALTHY) => "is unhealthy",
+            _ => "is healthy",
+        }
+    }
+}
+
+/// What a node reports of itself in every heartbeat.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct NodeState {
+    pub(super) flags: NodeFlags,
+    /// The cluster's start-up is over.
+    pub(super) cluster_started: bool,
+    /// The node has no address to serve.
+    pub(super) witness: bool,
+    /// A digest of the `nodes` in its file, in 30 bits.
+    pub(super) file: u32,
+    /// Its checks have not all run yet. Travels in the trailer.
+    pub(super) starting: bool,
+    /// It is about to exit. Travels in the trailer.
+    pub(super) stopping: bool,
+}
+
+/// Ends a trailer.
+const MAGIC: [u8; 4] = *b"STDN";
+
+impl NodeState {
+    /// The report's free field.
+    pub(super) fn word(&self) -> u64 {
+        u64::from(self.flags.bits())
+            | u64::from(self.cluster_started) << 32
+            | u64::from(self.witness) << 33
+            | u64::from(self.file) << 34
+    }
+
+    pub(super) fn decode(word: u64, trailer: Option<Trailer>) -> Self {
+        let bit = |at: u8| trailer.is_some_and(|trailer| trailer.bits >> at & 1 != 0);
+        Self {
+            flags: NodeFlags::from_bits_truncate(word as u32),
+            cluster_started: word >> 32 & 1 != 0,
+            witness: word >> 33 & 1 != 0,
+            file: (word >> 34) as u32,
+            starting: bit(0),
+            stopping: bit(1),
+        }
+    }
+
+    /// Appends the trailer: u64 clock, u8 bits, then u8 length of those fields and the magic. Later releases may add fields
+    /// before the length.
+    pub(super) fn append_trailer(&self, now: Instant, datagram: &mut Vec<u8>) {
+        datagram.extend(now.0.to_le_bytes());
+        datagram.extend([u8::from(self.starting) | u8::from(self.stopping) << 1, 9]);
+        datagram.extend(MAGIC);
+    }
+}
+
+/// The fields after a heartbeat.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Trailer {
+    /// The sender's monotonic clock, in microseconds.
+    pub(super) clock: u64,
+    bits: u8,
+}
+
+impl Trailer {
+    /// The trailer of a heartbeat; none if an earlier release sent it.
+    pub(super) fn of(datagram: &[u8]) -> Option<Self> {
+        let (length, rest) = datagram.strip_suffix(&MAGIC)?.split_last()?;
+        let fields = rest.get(rest.len().checked_sub(usize::from(*length))?..)?;
+        let (clock, fields) = fields.split_first_chunk()?;
+        Some(Self { clock: u64::from_le_bytes(*clock), bits: *fields.first()? })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn a_state_survives_the_heartbeat(flags: u32, bits: [bool; 4], file in 0_u32..1 << 30, clock: u64, before: Vec<u8>) {
+            let [cluster_started, witness, starting, stopping] = bits;
+            let flags = NodeFlags::from_bits_truncate(flags);
+            let state = NodeState { flags, cluster_started, witness, file, starting, stopping };
+            let mut datagram = before;
+            state.append_trailer(Instant(clock), &mut datagram);
+            let trailer = Trailer::of(&datagram);
+            prop_assert_eq!(trailer.map(|trailer| trailer.clock), Some(clock));
+            prop_assert_eq!(NodeState::decode(state.word(), trailer), state);
+        }
+
+        #[test]
+        fn a_trailer_is_only_found_where_its_fields_fit(fields: Vec<u8>, length: u8) {
+            let trailer = Trailer::of(&[&fields[..], &[length], &MAGIC].concat());
+            prop_assert_eq!(trailer.is_some(), (9..=fields.len()).contains(&usize::from(length)));
+        }
+    }
+}

@@ -1,0 +1,223 @@
+//! The sans-IO interface of the cluster machine: its jobs, their results, the host's facts and the operator's orders.
+
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::fmt;
+use core::net::{IpAddr, SocketAddr};
+
+use super::config::{Config, Probe};
+use super::control::{Request, RequestId, Response};
+use super::status::{KeyStatus, OtherHolder};
+use crate::host::{self, AddressError, FileError, Placed};
+use crate::time::Duration;
+
+/// Work for the host. Jobs that name no result may be answered with [`Done::Finished`], or not at all.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum Job {
+    /// Read the stored node list: [`Done::Read`].
+    ReadNodeList,
+    /// Replace the stored node list atomically and durably: [`Done::Written`].
+    WriteNodeList(String),
+    /// Attach the packet fence, closed: [`Done::PacketFence`].
+    AttachPacketFence {
+        /// The interfaces that floating addresses may be on.
+        interfaces: Vec<String>,
+    },
+    /// Read and validate the configuration file: [`Done::Config`]. Nothing changes yet.
+    LoadConfig,
+    /// The configuration that was loaded last is active: apply the options that only concern the host.
+    ActivateConfig,
+    /// Add an address to an interface: [`Done::Address`]. The kernel's report comes first.
+    AddAddress(Placed),
+    /// Remove an address from an interface, with every prefix, and destroy its connections: [`Done::Address`].
+    RemoveAddress(Placed),
+    /// Announce an address to its neighbours, once.
+    Announce {
+        /// The interface that it is on.
+        interface: String,
+        /// The address.
+        address: IpAddr,
+    },
+    /// Send a bare TCP ACK, so that the client notices that its connection is gone.
+    Tickle(Connection),
+    /// Make these the only routes and rules that the daemon has installed: [`Done::Routes`].
+    SyncRoutes(Vec<RouteSet>),
+    /// Run a health check once: [`Done::Command`]. After finding a process the host watches it for
+    /// [`Fact::ProcessExited`].
+    Check {
+        /// The check's name.
+        name: String,
+        /// What to test.
+        probe: Probe,
+        /// When to kill it.
+        timeout: Duration,
+    },
+    /// Run a hook with `/bin/sh -c`: [`Done::Command`].
+    Hook {
+        /// The option that configures it, such as `address-up`.
+        name: String,
+        /// The command.
+        command: String,
+        /// Variables to add to its environment.
+        environment: Vec<(String, String)>,
+        /// When to kill it.
+        timeout: Duration,
+    },
+    /// Append to the stored history of moves.
+    RecordMoves(Vec<MoveRecord>),
+    /// Answer an [`Order::Request`].
+    Respond(RequestId, Response),
+}
+
+/// The result of a [`Job`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum Done {
+    /// The content of a file.
+    Read(Result<Vec<u8>, FileError>),
+    /// Whether a file is durable.
+    Written(Result<(), FileError>),
+    /// Whether the packet fence is attached, or why not.
+    PacketFence(Result<(), String>),
+    /// The configuration, or one line for each error.
+    Config(Result<Box<Config>, Vec<String>>),
+    /// Whether an address was added or removed.
+    Address(Result<(), AddressError>),
+    /// One line for each route or rule that could not be installed.
+    Routes(Vec<String>),
+    /// How a check or hook ended, and the last line that it printed, shortened and without control characters.
+    Command(CommandEnd, String),
+    /// A job without a result has ended.
+    Finished,
+}
+
+/// How a check or hook ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum CommandEnd {
+    /// It exited with this status; 0 is success.
+    Exited(u8),
+    /// It was ended by this signal.
+    Signalled(i32),
+    /// It was killed at its timeout.
+    TimedOut,
+    /// It could not be started, for this reason.
+    NotStarted(String),
+    /// The process that a check looks for does not run.
+    NoProcess,
+}
+
+impl CommandEnd {
+    /// Why the command counts as failed, followed by its `output`; none for a success.
+    pub(super) fn failure(&self, output: &str) -> Option<String> {
+        match self {
+            Self::Exited(0) => None,
+            _ if output.is_empty() => Some(alloc::format!("{self}")),
+            Self::Exited(_) | Self::Signalled(_) | Self::TimedOut | Self::NotStarted(_) | Self::NoProcess => {
+                Some(alloc::format!("{self}: {output}"))
+            }
+        }
+    }
+}
+
+impl fmt::Display for CommandEnd {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Exited(status) => write!(f, "exited with status {status}"),
+            Self::Signalled(signal) => write!(f, "ended by signal {signal}"),
+            Self::TimedOut => f.write_str("timed out"),
+            Self::NotStarted(why) => write!(f, "cannot be run: {why}"),
+            Self::NoProcess => f.write_str("no such process runs"),
+        }
+    }
+}
+
+/// What the host observes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum Fact {
+    /// An interface, an address or the clock has changed. The initial state is reported before any job's result.
+    Host(host::Fact),
+    /// The process that the check of this name last found has exited.
+    ProcessExited(String),
+    /// Something has happened that may have removed a route or rule.
+    RoutesChanged,
+    /// All other devices that currently answer for addresses of this node.
+    OtherHolders(Vec<OtherHolder>),
+    /// What is known of the cluster key here and on other nodes.
+    Key(KeyStatus),
+}
+
+/// What the operator asks for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum Order {
+    /// Hand addresses over, then exit (SIGTERM). A second one ends the handover.
+    Stop,
+    /// Reload the configuration file (SIGHUP).
+    Reload,
+    /// Use this configuration from now on, without reading a file.
+    Configure(Box<Config>),
+    /// A request of the control protocol. It is answered by exactly one [`Job::Respond`], unless the daemon exits first.
+    Request(RequestId, Request),
+}
+
+/// A TCP connection to a floating address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct Connection {
+    /// The floating address and the service's port.
+    pub server: SocketAddr,
+    /// The client's end.
+    pub client: SocketAddr,
+}
+
+impl Connection {
+    /// The connection between these two ends.
+    #[must_use]
+    pub const fn new(server: SocketAddr, client: SocketAddr) -> Self {
+        Self { server, client }
+    }
+}
+
+/// The routes and rules of one address that this node holds.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct RouteSet {
+    /// The address.
+    pub address: IpAddr,
+    /// The interface that it is on.
+    pub interface: String,
+    /// Its [`routes`](super::AddressConfig::routes).
+    pub routes: Vec<String>,
+    /// Its [`rules`](super::AddressConfig::rules).
+    pub rules: Vec<String>,
+}
+
+/// One entry in the history of moves.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct MoveRecord {
+    /// When the move began, in microseconds since 1970.
+    pub unix_micros: i64,
+    /// The address.
+    pub address: IpAddr,
+    /// The number of the node that held it.
+    pub from: Option<u32>,
+    /// The number of the node that holds it now; the same as `from` after a repair.
+    pub to: Option<u32>,
+    /// The reason in words.
+    pub why: String,
+    /// The reason as the label `cause` of the metric that counts moves.
+    pub cause: String,
+}

@@ -1,0 +1,292 @@
+//! The cluster machine: one node of a cluster that `standin.toml` configures.
+//!
+//! It holds floating addresses by [majority leases](crate::leases), and makes every decision of the daemon: when checks
+//! run and what their results mean, the order of hooks, which fence is used, what a reload changes, and when routes are
+//! retried. A driver only carries out [`Job`]s and reports [`Fact`]s.
+//!
+//! | files | job |
+//! |---|---|
+//! | `config` `host` `control` `status` `notice` | the public types |
+//! | `boot` | from the first input until the node takes part |
+//! | `node` | the running node: routes each input to a part, then settles what follows from it |
+//! | `node/*` | what concerns several parts: lease messages, offers, commands, reloads, moves, snapshots, shutdown |
+//! | `quorum` `assignment` | parts: this node's leases and node list; the leader's placement |
+//! | `peers` `heartbeat` `streams` `wire` | parts: what other nodes report, and how it travels |
+//! | `local` `routes` `connections` | parts: addresses on this host, and what follows them |
+//! | `checks` `hooks` `drains` | parts: health, hooks and maintenance |
+//!
+//! Each part owns its state, and calls no other.
+
+mod assignment;
+mod boot;
+mod checks;
+mod config;
+mod connections;
+mod context;
+mod control;
+mod drains;
+mod heartbeat;
+mod hooks;
+mod host;
+mod local;
+mod node;
+mod notice;
+mod peers;
+mod quorum;
+mod routes;
+mod status;
+mod streams;
+mod wire;
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+use core::net::{IpAddr, SocketAddr};
+
+use self::boot::Boot;
+pub use self::config::{
+    AddressConfig, CheckConfig, Config, Fence, HookConfig, PORT, Probe, Startup, TimingProfile,
+};
+use self::context::{Context, Jobs};
+pub use self::control::{Maintenance, Request, RequestId, Response};
+pub use self::heartbeat::NodeFlags;
+pub use self::host::{CommandEnd, Connection, Done, Fact, Job, MoveRecord, Order, RouteSet};
+use self::node::Node;
+pub use self::notice::Notice;
+pub use self::status::{
+    AddressStatus, CheckStatus, InterfaceStatus, KeyStatus, NodeName, NodeStatus, OtherHolder, PeerKey,
+    Problem, Status, Warning, rounded_up, summarise,
+};
+use crate::host::Placed;
+use crate::leases::node_list::NodeList;
+use crate::machine::{AddressLease, Datagram, Deadline, Depth, Input, Machine, Outbox, PortId};
+use crate::time::Instant;
+
+/// The port on which the machine accepts other nodes' streams; the only one that it listens on.
+pub const PEER_PORT: PortId = PortId(0);
+
+/// One node of a cluster that `standin.toml` configures.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub struct Cluster {
+    jobs: Jobs,
+    stage: Stage,
+}
+
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+enum Stage {
+    Booting(Box<Boot>),
+    Running(Box<Node>),
+}
+
+impl Cluster {
+    /// A node that has not started yet.
+    #[must_use]
+    pub fn new(startup: Startup) -> Self {
+        Self { jobs: Jobs::default(), stage: Stage::Booting(Box::new(Boot::new(startup))) }
+    }
+
+    /// The active configuration.
+    #[must_use]
+    pub fn config(&self) -> &Config {
+        match &self.stage {
+            Stage::Booting(boot) => &boot.startup().config,
+            Stage::Running(node) => node.config(),
+        }
+    }
+
+    /// This node's own address.
+    #[must_use]
+    pub fn address(&self) -> IpAddr {
+        match &self.stage {
+            Stage::Booting(boot) => boot.startup().address,
+            Stage::Running(node) => node.endpoint().ip(),
+        }
+    }
+
+    /// A snapshot of the cluster; without nodes until this one takes part. Its cost grows with nodes times addresses.
+    #[must_use]
+    pub fn status(&self, now: Instant) -> Status {
+        self.node().map(|node| node.status(now)).unwrap_or_default()
+    }
+
+    /// Grows whenever [`status`](Self::status) may have changed, other than by the passing of time.
+    #[must_use]
+    pub fn status_revision(&self) -> u64 {
+        self.node().map_or(0, Node::status_revision)
+    }
+
+    /// The list of nodes that this node uses.
+    #[must_use]
+    pub fn node_list(&self) -> Option<&NodeList> {
+        self.node().map(|node| node.quorum().membership.list())
+    }
+
+    /// When this node's lease ends; none without one.
+    #[must_use]
+    pub fn lease_end(&self) -> Option<Instant> {
+        self.node()?.quorum().leases.lease_end()
+    }
+
+    /// The fence that this node uses; none until it takes part.
+    #[must_use]
+    pub fn fence(&self) -> Option<Fence> {
+        self.node().map(Node::fence)
+    }
+
+    /// The addresses that the guard and the packet fence must know before any job of this input runs.
+    pub fn guarded_addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.node().into_iter().flat_map(|node| node.local().guarded())
+    }
+
+    /// Grows whenever [`guarded_addresses`](Self::guarded_addresses) changes.
+    #[must_use]
+    pub fn guarded_revision(&self) -> u64 {
+        self.node().map_or(0, |node| node.local().guarded_revision())
+    }
+
+    /// Addresses left from an earlier lease. Another node may serve them by now, so the packet fence must keep them
+    /// blocked although it is open.
+    #[must_use]
+    pub fn blocked_addresses(&self) -> &BTreeSet<IpAddr> {
+        static NONE: BTreeSet<IpAddr> = BTreeSet::new();
+        self.node().map_or(&NONE, Node::blocked)
+    }
+
+    /// The addresses that the leader has assigned to this node, whether the kernel has them yet or not.
+    pub fn assigned_addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.node().into_iter().flat_map(|node| node.quorum().leases.serving())
+    }
+
+    /// The addresses that this node has acquired and not released.
+    pub fn held_addresses(&self) -> impl Iterator<Item = &Placed> {
+        self.node().into_iter().flat_map(|node| node.local().held())
+    }
+
+    /// Grows whenever [`held_addresses`](Self::held_addresses) changes.
+    #[must_use]
+    pub fn held_revision(&self) -> u64 {
+        self.node().map_or(0, |node| node.local().held_revision())
+    }
+
+    /// This node's health checks, in the order of the file.
+    pub fn checks(&self) -> impl Iterator<Item = &CheckStatus> {
+        self.node().into_iter().flat_map(Node::checks)
+    }
+
+    /// Whether the next node may be restarted: this one is healthy, has a lease and grants leases to others. After ten
+    /// seconds it counts as ready anyway, since it may be the first of its cluster.
+    #[must_use]
+    pub fn is_ready(&self) -> bool {
+        self.node().is_some_and(Node::is_ready)
+    }
+
+    fn node(&self) -> Option<&Node> {
+        match &self.stage {
+            Stage::Booting(_) => None,
+            Stage::Running(node) => Some(node),
+        }
+    }
+
+    /// Gives the running node one input, and settles what follows from it.
+    fn turn<R>(
+        &mut self,
+        now: Instant,
+        out: &mut Outbox<Self>,
+        input: impl FnOnce(&mut Node, &mut Context<'_>) -> R,
+    ) -> Option<R> {
+        let Stage::Running(node) = &mut self.stage else { return None };
+        node.turn(&mut Context { now, out, jobs: &mut self.jobs }, input)
+    }
+}
+
+/// For adapters that wrap the machine.
+impl Cluster {
+    /// Sends bytes to the adapter on another node. Returns false if there is no stream to it.
+    pub(crate) fn send_tunnel(
+        &mut self,
+        now: Instant,
+        to: IpAddr,
+        bytes: Vec<u8>,
+        out: &mut Outbox<Self>,
+    ) -> bool {
+        self.turn(now, out, |node, cx| node.send_tunnel(cx, to, bytes)) == Some(true)
+    }
+
+    /// What the adapters of other nodes have sent with the last input.
+    pub(crate) fn take_tunneled(&mut self) -> Vec<(IpAddr, Vec<u8>)> {
+        match &mut self.stage {
+            Stage::Booting(_) => Vec::new(),
+            Stage::Running(node) => node.take_tunneled(),
+        }
+    }
+
+    /// Whether a node speaks the current lease protocol, but the previous release's protocol on its streams.
+    pub(crate) fn runs_previous_release(&self, now: Instant, peer: IpAddr) -> bool {
+        self.node().is_some_and(|node| node.runs_previous_release(now, peer))
+    }
+
+    /// Whether datagrams for a node must go by TCP too, and if so whether this node misses that node's datagrams.
+    pub(crate) fn stream_needed(&self, now: Instant, peer: IpAddr) -> Option<bool> {
+        self.node()?.stream_needed(now, peer)
+    }
+
+    /// Handles a lease datagram that has arrived by TCP.
+    pub(crate) fn receive_by_stream(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        misses_udp: bool,
+        bytes: &[u8],
+        out: &mut Outbox<Self>,
+    ) {
+        self.turn(now, out, |node, cx| node.lease_by_stream(cx, from, misses_udp, bytes));
+    }
+}
+
+impl AsRef<Self> for Cluster {
+    fn as_ref(&self) -> &Self {
+        self
+    }
+}
+
+impl Machine for Cluster {
+    type Job = Job;
+    type Done = Done;
+    type Fact = Fact;
+    type Order = Order;
+    type Notice = Notice;
+
+    fn handle(&mut self, now: Instant, input: Input<'_, Self>, out: &mut Outbox<Self>) {
+        if let Stage::Booting(boot) = &mut self.stage {
+            if let Some(node) = boot.handle(&mut Context { now, out, jobs: &mut self.jobs }, input) {
+                self.stage = Stage::Running(Box::new(node));
+            }
+        } else {
+            self.turn(now, out, |node, cx| node.input(cx, input));
+        }
+    }
+
+    fn datagrams_at(&self) -> Option<SocketAddr> {
+        self.node().map(Node::endpoint)
+    }
+
+    fn datagram(&mut self, now: Instant, datagram: &Datagram, out: &mut Outbox<Self>) {
+        self.turn(now, out, |node, cx| node.lease_by_udp(cx, datagram));
+    }
+
+    fn address_lease(&self) -> Option<AddressLease> {
+        Some(AddressLease { end: self.lease_end()?, fence: self.node()?.timing().fence })
+    }
+
+    fn next_deadline(&self) -> Option<Deadline> {
+        self.node()?.next_deadline()
+    }
+
+    fn check(&self, depth: Depth) {
+        if let (Depth::Whole, Some(node)) = (depth, self.node()) {
+            node.check();
+        }
+    }
+}

@@ -1,0 +1,243 @@
+//! Operators' requests: answered here, or forwarded to the node that they concern.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use super::Node;
+use crate::cluster::connections::PER_ADDRESS_MAX;
+use crate::cluster::context::Context;
+use crate::cluster::control::{Request, RequestId, Response};
+use crate::cluster::host::{Connection, Job};
+use crate::cluster::status::summarise;
+use crate::cluster::streams::Release;
+use crate::cluster::wire::{Command, Message};
+use crate::leases::Member;
+use crate::time::{Duration, Instant};
+
+/// How long a move may take.
+const MOVE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long another node may take to answer.
+const FORWARD_TIMEOUT: Duration = Duration::from_secs(5);
+/// The most requests that may wait at a time.
+const WAITING_MAX: usize = 4096;
+
+/// Who waits for the result of a command.
+#[derive(Clone, Copy, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+enum Requester {
+    Client(RequestId),
+    Peer(IpAddr, u64),
+}
+
+/// The requests that have not been answered yet.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Commands {
+    last_id: u64,
+    /// By the id sent along: the client, the node that was asked, and the deadline.
+    forwarded: BTreeMap<u64, (RequestId, IpAddr, Instant)>,
+    /// Moves to this node, with their deadlines.
+    moves: Vec<(IpAddr, Requester, Instant)>,
+}
+
+impl Node {
+    pub(super) fn request(&mut self, cx: &mut Context<'_>, id: RequestId, request: Request) {
+        let (node, command) = match request {
+            Request::Status => {
+                return respond(cx, id, Response::Status { status: Box::new(self.status(cx.now)) });
+            }
+            Request::Reload => return self.reloads.request(cx, Some(id)),
+            Request::Connections { address } => {
+                return respond(cx, id, Response::Connections { connections: self.connections.of(address) });
+            }
+            Request::AddConnection(connection) => return self.register_connection(cx, id, connection, true),
+            Request::RemoveConnection(connection) => {
+                return self.register_connection(cx, id, connection, false);
+            }
+            Request::Drain { node, state, seconds, force } => {
+                if !force && let Some(last) = summarise(self.status(cx.now).only_on(node)) {
+                    return self.reply(
+                        cx,
+                        Requester::Client(id),
+                        Err(format!("no other node can serve {last} now")),
+                    );
+                }
+                (node, Command::Drain { state, seconds })
+            }
+            Request::Undrain { node, state } => (node, Command::Undrain { state }),
+            Request::Move { address, node } => (node, Command::MoveHere { address: address.to_canonical() }),
+        };
+        if Member(node) == self.quorum.me {
+            self.execute(cx, Requester::Client(id), command);
+        } else if let Err(reason) = self.forward(cx, id, node, command) {
+            self.reply(cx, Requester::Client(id), Err(reason));
+        }
+    }
+
+    fn forward(
+        &mut self,
+        cx: &mut Context<'_>,
+        client: RequestId,
+        node: u32,
+        command: Command,
+    ) -> Result<(), String> {
+        let (to, peer) =
+            self.peers.by_member(Member(node)).ok_or_else(|| format!("there is no node {node}"))?;
+        let id = self.commands.last_id + 1;
+        let problem = match self.streams.release(to) {
+            _ if !peer.up => "is lost",
+            Release::Previous => "runs the previous release: run the command there",
+            _ if self.commands.forwarded.len() >= WAITING_MAX => "has too many requests waiting",
+            _ if !self.streams.send(cx, to, &Message::Command { id, command }) => {
+                "has no TCP connection with this node"
+            }
+            Release::Current | Release::Unknown => {
+                self.commands.last_id = id;
+                self.commands.forwarded.insert(id, (client, to, cx.now + FORWARD_TIMEOUT));
+                return Ok(());
+            }
+        };
+        Err(format!("node {node} ({to}) {problem}"))
+    }
+
+    pub(super) fn command_received(&mut self, cx: &mut Context<'_>, from: IpAddr, id: u64, command: Command) {
+        self.execute(cx, Requester::Peer(from, id), command);
+    }
+
+    pub(super) fn result_received(
+        &mut self,
+        cx: &mut Context<'_>,
+        from: IpAddr,
+        id: u64,
+        error: Option<String>,
+    ) {
+        if let Some(&(client, ..)) = self.commands.forwarded.get(&id).filter(|(_, asked, _)| *asked == from) {
+            self.commands.forwarded.remove(&id);
+            self.reply(cx, Requester::Client(client), error.map_or(Ok(()), Err));
+        }
+    }
+
+    /// Carries out a command that concerns this node.
+    fn execute(&mut self, cx: &mut Context<'_>, requester: Requester, command: Command) {
+        match command {
+            Command::Drain { state, seconds } => {
+                let from = if let Requester::Peer(from, _) = requester { Some(from) } else { None };
+                self.drains.begin(
+                    cx.now,
+                    state,
+                    seconds.map(|seconds| Duration::from_secs(seconds.into())),
+                    from,
+                );
+            }
+            Command::Undrain { state } => self.drains.end(state),
+            Command::MoveHere { address } => return self.move_here(cx, requester, address),
+        }
+        self.own.mark();
+        self.reply(cx, requester, Ok(()));
+    }
+
+    fn move_here(&mut self, cx: &mut Context<'_>, requester: Requester, address: IpAddr) {
+        if let Err(reason) = self.check_can_serve(cx.now, address) {
+            return self.reply(cx, requester, Err(reason));
+        }
+        for member_of_group in self.config.group_of(address) {
+            self.own.pin(member_of_group);
+            self.moves.manual_move(cx.now, member_of_group, self.quorum.me);
+        }
+        self.commands.moves.push((address, requester, cx.now + MOVE_TIMEOUT));
+        if self.local.serves(address) {
+            self.move_arrived(cx, address);
+        }
+    }
+
+    fn check_can_serve(&self, now: Instant, address: IpAddr) -> Result<(), String> {
+        let (node, lists) = (self.endpoint.ip(), self.quorum.leases.lists());
+        let problem = match self.own_problems(now).first() {
+            _ if self.local.configured(address).is_none() => {
+                "does not have this address in its configuration".into()
+            }
+            Some(problem) => format!("cannot serve it: {problem}"),
+            None if lists.refused.contains(&address) => "could not add it lately: see its log".into(),
+            None if !lists.offers.contains(&address) => "has no interface with a link for it".into(),
+            None if self.commands.moves.len() >= WAITING_MAX => "has too many requests waiting".to_string(),
+            None => return Ok(()),
+        };
+        Err(format!("node {node} {problem}"))
+    }
+
+    /// Answers the requests that wait for an address, which is here now.
+    pub(super) fn move_arrived(&mut self, cx: &mut Context<'_>, address: IpAddr) {
+        let waiting: Vec<_> = self.commands.moves.extract_if(.., |(wanted, ..)| *wanted == address).collect();
+        waiting.into_iter().for_each(|(_, requester, _)| self.reply(cx, requester, Ok(())));
+    }
+
+    /// Refuses the requests whose time is over.
+    pub(super) fn poll_commands(&mut self, cx: &mut Context<'_>) {
+        let (now, own) = (cx.now, self.endpoint.ip());
+        let late: Vec<_> = self.commands.moves.extract_if(.., |(.., deadline)| now >= *deadline).collect();
+        for (address, requester, _) in late {
+            self.config.group_of(address).into_iter().for_each(|address| self.own.unpin(address));
+            self.reply(
+                cx,
+                requester,
+                Err(format!("node {own} did not get it within {MOVE_TIMEOUT}: see its log")),
+            );
+        }
+        let late: Vec<_> =
+            self.commands.forwarded.extract_if(.., |_, (.., deadline)| now >= *deadline).collect();
+        for (_, (client, asked, _)) in late {
+            self.reply(
+                cx,
+                Requester::Client(client),
+                Err(format!("node {asked} has not answered within {FORWARD_TIMEOUT}")),
+            );
+        }
+    }
+
+    fn register_connection(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: RequestId,
+        connection: Connection,
+        open: bool,
+    ) {
+        let result = if self.track_connection(connection, open) {
+            self.streams.broadcast(cx, &Message::Connections { open, connections: [connection].into() });
+            Ok(())
+        } else {
+            Err(format!(
+                "expected a connection to a floating address of this node, of one family, {PER_ADDRESS_MAX} at most"
+            ))
+        };
+        self.reply(cx, Requester::Client(id), result);
+    }
+
+    /// Adds or removes a connection. Returns false if it cannot be kept.
+    pub(super) fn track_connection(&mut self, connection: Connection, open: bool) -> bool {
+        if !open {
+            self.connections.remove(&connection);
+        }
+        self.local.configured(connection.server.ip()).is_some() && (!open || self.connections.add(connection))
+    }
+
+    fn reply(&self, cx: &mut Context<'_>, requester: Requester, result: Result<(), String>) {
+        match requester {
+            Requester::Client(id) => respond(
+                cx,
+                id,
+                result.map_or_else(|reason| Response::Refused { reason }, |()| Response::Done),
+            ),
+            Requester::Peer(to, id) => {
+                drop(self.streams.send(cx, to, &Message::CommandResult { id, error: result.err() }))
+            }
+        }
+    }
+}
+
+fn respond(cx: &mut Context<'_>, id: RequestId, response: Response) {
+    cx.run(Job::Respond(id, response));
+}

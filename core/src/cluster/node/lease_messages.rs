@@ -1,0 +1,203 @@
+//! How lease messages travel: as datagrams, and by TCP too where those do not pass.
+
+use alloc::vec::Vec;
+use core::net::{IpAddr, SocketAddr};
+
+use super::Node;
+use crate::cluster::context::Context;
+use crate::cluster::heartbeat::{NodeState, Trailer};
+use crate::cluster::notice::Notice;
+use crate::cluster::peers::Peer;
+use crate::cluster::streams::Release;
+use crate::cluster::wire;
+use crate::leases::Input;
+use crate::leases::message::{Lists, Message, Report, Said, VERSION};
+use crate::machine::Datagram;
+use crate::time::Instant;
+
+/// The list name in a probe for release 0.2.0; no real list has it.
+const PROBE: u64 = 0;
+
+impl Node {
+    /// Sends a lease message to the peers that `to` selects.
+    pub(super) fn send_lease(
+        &self,
+        cx: &mut Context<'_>,
+        message: &Message,
+        to: impl Fn(IpAddr, &Peer) -> bool,
+    ) {
+        // A heartbeat goes without its lists, which may be long, to each peer that knows them.
+        let short = message.without_lists();
+        let mut whole = None;
+        for (address, peer) in self.peers.iter().filter(|(address, peer)| to(*address, peer)) {
+            let datagram = match &short {
+                None => self.encode(cx.now, message),
+                Some((digest, short)) if self.quorum.leases.knows_lists(cx.now, peer.member, *digest) => {
+                    self.encode(cx.now, short)
+                }
+                Some(_) => whole.get_or_insert_with(|| self.encode(cx.now, message)).clone(),
+            };
+            if let Some(misses_udp) = self.stream_needed(cx.now, address) {
+                self.streams.send(
+                    cx,
+                    address,
+                    &wire::Message::Lease { misses_udp, datagram: datagram.clone() },
+                );
+            }
+            cx.out.send_datagram(self.socket_of(address), datagram);
+            if !peer.speaks_current_version(cx.now) && self.quorum.leases.voters().len() == 2 {
+                self.probe(cx, address, message);
+            }
+        }
+    }
+
+    /// Sends a lease message to a host, whether it is a peer or not.
+    pub(super) fn send_lease_to(&self, cx: &mut Context<'_>, to: IpAddr, message: &Message) {
+        if self.peers.get(to).is_some() {
+            self.send_lease(cx, message, |address, _| address == to);
+        } else {
+            cx.out.send_datagram(self.socket_of(to), self.encode(cx.now, message));
+        }
+    }
+
+    fn encode(&self, now: Instant, message: &Message) -> Vec<u8> {
+        let mut bytes = Vec::with_capacity(320);
+        message.encode(self.quorum.me, self.quorum.list_name, &mut bytes);
+        if matches!(message, Message::Heartbeat { .. }) {
+            self.own.state().append_trailer(now, &mut bytes);
+        }
+        bytes
+    }
+
+    /// In a pair, release 0.2.0 serves without leases and sends no heartbeats. But it replies to one of its own version
+    /// that it serves, and releases what the sender holds.
+    fn probe(&self, cx: &mut Context<'_>, to: IpAddr, message: &Message) {
+        if let &Message::Heartbeat { number, asks, term, ref report, shuns } = message {
+            let report = Report { lists: Some(self.quorum.leases.lists()), ..report.clone() };
+            let mut bytes = Vec::new();
+            Message::Heartbeat { number, asks, term, report, shuns }.encode_version_1(
+                self.quorum.me,
+                PROBE,
+                &mut bytes,
+            );
+            cx.out.send_datagram(self.socket_of(to), bytes);
+        }
+    }
+
+    const fn socket_of(&self, node: IpAddr) -> SocketAddr {
+        SocketAddr::new(node, self.endpoint.port())
+    }
+
+    pub(in crate::cluster) fn stream_needed(&self, now: Instant, peer: IpAddr) -> Option<bool> {
+        self.peers
+            .get(peer)?
+            .path
+            .stream_needed(now, self.timing.lease)
+            .filter(|_| self.streams.is_open(peer))
+    }
+
+    pub(in crate::cluster) fn runs_previous_release(&self, now: Instant, peer: IpAddr) -> bool {
+        self.streams.release(peer) == Release::Previous
+            && self.peers.get(peer).is_some_and(|peer| peer.speaks_current_version(now))
+    }
+
+    pub(in crate::cluster) fn lease_by_udp(
+        &mut self,
+        cx: &mut Context<'_>,
+        Datagram { peer, bytes }: &Datagram,
+    ) {
+        let Ok(said) = Message::decode(bytes) else { return };
+        if self.peers.get_mut(peer.ip()).is_some_and(|peer| peer.path.by_udp(cx.now)) {
+            self.own.mark();
+        }
+        self.lease_received(cx, peer.ip(), said, Trailer::of(bytes));
+    }
+
+    pub(in crate::cluster) fn lease_by_stream(
+        &mut self,
+        cx: &mut Context<'_>,
+        from: IpAddr,
+        misses_udp: bool,
+        bytes: &[u8],
+    ) {
+        let (Ok(said), Some(peer)) = (Message::decode(bytes), self.peers.get_mut(from)) else { return };
+        if peer.path.by_stream(cx.now, misses_udp) {
+            cx.notice(Notice::HeartbeatsMissing { node: peer.member.0, at: self.socket_of(from) });
+            self.own.mark();
+        }
+        self.lease_received(cx, from, said, Trailer::of(bytes));
+    }
+
+    fn lease_received(&mut self, cx: &mut Context<'_>, from: IpAddr, said: Said, trailer: Option<Trailer>) {
+        if said.version != VERSION {
+            return self.obsolete_message(cx, from, &said);
+        }
+        let file = if let Message::Heartbeat { report, .. } = &said.message {
+            self.streams.set_release(
+                cx.now,
+                from,
+                if trailer.is_some() { Release::Current } else { Release::Previous },
+            );
+            Some(NodeState::decode(report.word, None).file)
+        } else {
+            None
+        };
+        let is_complete = self.quorum.membership_message(cx.now, from, &said, file);
+        // The message may have made this node use another list.
+        self.apply_lease_effects(cx);
+        let peer = self.peers.get_mut(from).map(|peer| {
+            peer.current_version = Some(cx.now);
+            peer.member
+        });
+        if is_complete {
+            return;
+        }
+        if peer != Some(said.from) || said.voters != self.quorum.list_name {
+            return self.other_list_message(cx, from, &said);
+        }
+        if let Message::Heartbeat { number, report, .. } = &said.message {
+            self.heartbeat_received(cx, from, *number, report, trailer);
+        }
+        self.quorum.input(cx.now, Input::Heard(said.from, said.message));
+    }
+
+    /// Handles a message from a node that uses another list, and may not be a peer.
+    fn other_list_message(&mut self, cx: &mut Context<'_>, from: IpAddr, said: &Said) {
+        let member = self.peers.get_mut(from).map(|peer| {
+            self.revision += u64::from(!peer.has_other_list(cx.now));
+            peer.other_list = Some(cx.now);
+            peer.member
+        });
+        if let Message::Heartbeat { report: Report { lists: Some(lists), .. }, .. } = &said.message
+            && self.belongs_to_another_cluster(lists)
+        {
+            return;
+        }
+        let prevail = self.quorum.list_name > said.voters;
+        if let Some(reply) = self.quorum.foreign_message(cx, (from, member), &said.message, prevail) {
+            self.send_lease_to(cx, from, &reply);
+        }
+    }
+
+    /// Whether a node holds addresses, and none of ours: it only has an outdated line in its file.
+    fn belongs_to_another_cluster(&self, lists: &Lists) -> bool {
+        let is_ours = |address: &IpAddr| self.local.configured(*address).is_some();
+        !lists.holds.is_empty() && self.local.configured_count() > 0 && !lists.holds.iter().any(is_ours)
+    }
+
+    /// Handles a message of release 0.2.0. This node grants such a peer nothing, and stands back while it serves.
+    fn obsolete_message(&mut self, cx: &mut Context<'_>, from: IpAddr, said: &Said) {
+        let is_heartbeat = matches!(said.message, Message::Heartbeat { .. });
+        let is_probe = is_heartbeat && said.voters == PROBE;
+        if is_probe || !self.peers.get_mut(from).is_some_and(|peer| peer.obsolete_message(cx.now)) {
+            return;
+        }
+        if is_heartbeat {
+            // No list of nodes changes while a node runs that could not follow.
+            self.quorum.membership.heard_from(cx.now, from, 0);
+        }
+        if is_heartbeat || matches!(said.message, Message::ServedElsewhere { .. }) {
+            self.quorum.foreign_message(cx, (from, None), &said.message, false);
+        }
+    }
+}

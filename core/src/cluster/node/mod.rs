@@ -1,0 +1,414 @@
+//! A node that takes part in its cluster. Each input goes to the part that it concerns; [`Node::settle`] then carries
+//! the consequences from part to part, in a fixed order.
+
+mod commands;
+mod lease_messages;
+mod moves;
+mod offers;
+mod peer_events;
+mod reload;
+mod shutdown;
+mod snapshot;
+
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+use core::net::{IpAddr, SocketAddr};
+
+use self::commands::Commands;
+use self::moves::Moves;
+use self::offers::OwnReport;
+use self::reload::Reloads;
+use self::shutdown::Shutdown;
+use super::Cluster;
+use super::assignment::Assignment;
+use super::checks::Checks;
+use super::config::{Config, Fence, Startup};
+use super::connections::Connections;
+use super::context::{Context, Purpose};
+use super::control::Maintenance;
+use super::drains::Drains;
+use super::hooks::{Hooks, NodeEvent};
+use super::host::{Done, Fact, Order};
+use super::local::{LocalAddresses, Outcome};
+use super::notice::Notice;
+use super::peers::Peers;
+use super::quorum::{Joining, Quorum};
+use super::routes::Routes;
+use super::status::{CheckStatus, KeyStatus, OtherHolder};
+use super::streams::Streams;
+use crate::host;
+use crate::leases::node_list::NodeList;
+use crate::leases::timing::Timing;
+use crate::leases::{self, Effect};
+use crate::machine::{Deadline, Input};
+use crate::time::{Duration, Instant};
+
+/// What is not urgent is checked at most this often. Heartbeats cause an input at least every 100 ms.
+const HOUSEKEEPING_EVERY: Duration = Duration::from_millis(50);
+/// The earliest next wake: a machine that is due again at once counts as spinning.
+const TICK: Duration = Duration::from_millis(1);
+
+/// What the host has reported beside its interfaces and addresses.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct HostFacts {
+    /// Add this to the monotonic clock for microseconds since 1970.
+    time_of_day: i64,
+    other_holders: Vec<OtherHolder>,
+    key: Option<KeyStatus>,
+}
+
+/// The times that belong to no part.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Clock {
+    last_input: Instant,
+    last_housekeeping: Instant,
+    /// When the next peer counts as lost unless it is heard again.
+    peer_timeout: Instant,
+    /// After this node has stalled, no peer counts as lost before this: its heartbeats may be waiting to be read.
+    grace_ends: Instant,
+}
+
+/// A running node.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Node {
+    endpoint: SocketAddr,
+    config: Config,
+    /// The fence in use, and the option `fence` at the start.
+    fence: (Fence, Option<Fence>),
+    timing: Timing,
+    host: HostFacts,
+    clock: Clock,
+    quorum: Quorum,
+    assignment: Assignment,
+    peers: Peers,
+    streams: Streams,
+    local: LocalAddresses,
+    routes: Routes,
+    connections: Connections,
+    checks: Checks,
+    hooks: Hooks,
+    drains: Drains,
+    own: OwnReport,
+    commands: Commands,
+    reloads: Reloads,
+    moves: Moves,
+    shutdown: Shutdown,
+    blocked: BTreeSet<IpAddr>,
+    tunneled: Vec<(IpAddr, Vec<u8>)>,
+    revision: u64,
+}
+
+impl Node {
+    /// Joins the cluster, knowing these `facts` of the host. None if this node is neither in the stored list nor in the file.
+    pub(super) fn start(
+        cx: &mut Context<'_>,
+        startup: &Startup,
+        fence: Fence,
+        stored: Option<NodeList>,
+        facts: Vec<Fact>,
+    ) -> Option<Self> {
+        let (now, own, config) = (cx.now, startup.address, &startup.config);
+        let (mut host, mut local) = (HostFacts::default(), LocalAddresses::default());
+        facts.into_iter().for_each(|fact| host.note(cx, &mut local, fact));
+        let (timing, endpoint) = (config.lease_timing(own, fence), SocketAddr::new(own, startup.port));
+        let incarnation = host.time_of_day.saturating_add_unsigned(now.0).unsigned_abs();
+        let joining =
+            Joining { own, file: &config.nodes, stored, timing, incarnation, plants: startup.plants };
+        let mut node = Self {
+            endpoint,
+            config: config.clone(),
+            fence: (fence, config.fence),
+            timing,
+            host,
+            clock: Clock {
+                last_input: now,
+                last_housekeeping: now,
+                peer_timeout: Instant::NEVER,
+                grace_ends: now,
+            },
+            quorum: Quorum::new(now, joining)?,
+            assignment: Assignment::default(),
+            peers: Peers::default(),
+            streams: Streams::new(endpoint),
+            local,
+            routes: Routes::default(),
+            connections: Connections::default(),
+            checks: Checks::default(),
+            hooks: Hooks::default(),
+            drains: Drains::default(),
+            own: OwnReport::new(now),
+            commands: Commands::default(),
+            reloads: Reloads::default(),
+            moves: Moves::resume(&startup.last_holders),
+            shutdown: Shutdown::Running,
+            blocked: BTreeSet::new(),
+            tunneled: Vec::new(),
+            revision: 0,
+        };
+        cx.notice(Notice::Listening { node: node.quorum.me.0, address: own });
+        if startup.drained {
+            node.drains.begin(now, Maintenance::Drained, startup.drained_for, None);
+        }
+        node.apply_config(cx);
+        // What an earlier run has left must go before this node reports that it has nothing.
+        let left: Vec<IpAddr> =
+            node.local.guarded().filter(|address| node.local.may_be_here(*address)).collect();
+        node.quorum.leases.take_off_first(&left);
+        node.hooks.node_event(cx, &config.hooks, NodeEvent::Start, "the daemon has started".into());
+        node.follow_node_list(cx);
+        node.settle(cx);
+        Some(node)
+    }
+
+    /// Runs one input and settles its consequences; nothing once the node has exited.
+    pub(super) fn turn<R>(
+        &mut self,
+        cx: &mut Context<'_>,
+        input: impl FnOnce(&mut Self, &mut Context<'_>) -> R,
+    ) -> Option<R> {
+        if self.shutdown.has_exited() {
+            return None;
+        }
+        if cx.now.since(core::mem::replace(&mut self.clock.last_input, cx.now))
+            > self.timing.heartbeat.times(2)
+        {
+            self.clock.grace_ends = cx.now + self.timing.heartbeat.times(2);
+        }
+        self.tunneled.clear();
+        let result = input(self, cx);
+        self.settle(cx);
+        Some(result)
+    }
+
+    pub(super) fn input(&mut self, cx: &mut Context<'_>, input: Input<'_, Cluster>) {
+        match input {
+            Input::Wake | Input::Port(..) => {}
+            Input::Link(link, input) => {
+                let mut events = Vec::new();
+                self.streams.link_input(cx, link, input, &mut events);
+                events.into_iter().for_each(|event| self.stream_event(cx, event));
+            }
+            Input::Job(job, done) => {
+                if let Some(purpose) = cx.jobs.finish(job) {
+                    self.job_finished(cx, purpose, done);
+                }
+            }
+            Input::Fact(Fact::ProcessExited(check)) => self.checks.process_exited(cx, &check),
+            Input::Fact(Fact::RoutesChanged) => self.routes.mark(),
+            Input::Fact(fact @ Fact::Host(_)) => self.host.note(cx, &mut self.local, fact),
+            Input::Fact(fact @ (Fact::OtherHolders(_) | Fact::Key(_))) => {
+                self.host.note(cx, &mut self.local, fact);
+                self.own.mark();
+            }
+            Input::Order(Order::Stop) => self.stop(cx),
+            Input::Order(Order::Reload) => self.reloads.request(cx, None),
+            Input::Order(Order::Configure(config)) => self.reconfigure(cx, *config),
+            Input::Order(Order::Request(id, request)) => self.request(cx, id, request),
+        }
+    }
+
+    fn job_finished(&mut self, cx: &mut Context<'_>, purpose: Purpose, done: Done) {
+        match (purpose, done) {
+            (Purpose::WriteNodeList(name), Done::Written(result)) => self.quorum.stored(cx, name, result),
+            (Purpose::LoadConfig, Done::Config(result)) => self.config_loaded(cx, result),
+            (Purpose::AddAddress(address), Done::Address(result)) => {
+                self.local.job_finished(cx, address, true, result)
+            }
+            (Purpose::RemoveAddress(address), Done::Address(result)) => {
+                self.local.job_finished(cx, address, false, result)
+            }
+            (Purpose::Routes, Done::Routes(problems)) => self.routes.finished(cx, problems),
+            (Purpose::Hook(address), Done::Command(end, output)) => {
+                self.hooks.finished(cx, address, end.failure(&output))
+            }
+            (Purpose::Check(name), Done::Command(end, output)) => {
+                if self.checks.finished(cx, &name, end.failure(&output)) {
+                    self.own.mark();
+                }
+            }
+            (purpose, done) => panic!("the driver has answered a job for {purpose:?} with {done:?}"),
+        }
+    }
+
+    /// Carries out what follows from an input, and what has become due.
+    fn settle(&mut self, cx: &mut Context<'_>) {
+        self.checks.poll(cx);
+        self.local.poll_retries(cx.now);
+        if self.drains.poll(cx.now) {
+            self.own.mark();
+        }
+        let mut events = Vec::new();
+        self.streams.poll(cx, &mut events);
+        events.into_iter().for_each(|event| self.stream_event(cx, event));
+        if cx.now.since(self.clock.last_housekeeping) >= HOUSEKEEPING_EVERY
+            || cx.now >= self.clock.peer_timeout
+        {
+            self.clock.last_housekeeping = cx.now;
+            self.poll_peers(cx);
+            self.poll_commands(cx);
+            self.poll_ready(cx.now);
+            self.record_moves(cx, false);
+        }
+        // The second pass sends what the first has changed: an assignment, an offer, a finished move.
+        for _ in 0..2 {
+            self.report_self(cx);
+            // The lease is checked against the clock before any address is added or announced.
+            self.quorum.poll(cx.now);
+            self.quorum.poll_membership(cx, &self.config.nodes);
+            self.apply_lease_effects(cx);
+            self.assignment.poll(cx.now, &self.config, &mut self.quorum);
+            self.apply_lease_effects(cx);
+            self.lease_changes(cx);
+            self.reconcile(cx);
+            self.poll_shutdown(cx);
+        }
+        self.local.poll_announcements(cx, |address| self.quorum.leases.serves(address));
+        self.routes.poll(cx, || self.local.routes());
+    }
+
+    /// Carries out what the leases and the membership have asked for, and follows a new list of nodes.
+    fn apply_lease_effects(&mut self, cx: &mut Context<'_>) {
+        let mut effects = core::mem::take(&mut self.quorum.effects);
+        for effect in effects.drain(..) {
+            match effect {
+                Effect::Send(to, message) => self.send_lease(cx, &message, |_, peer| peer.member == to),
+                Effect::SendAll(message) => self.send_lease(cx, &message, |_, _| true),
+                Effect::Tell(to, message) => self.send_lease_to(cx, to, &message),
+                Effect::PutOn(address) => self.local.mark(address),
+                Effect::TakeOff(address) => {
+                    self.own.unpin(address);
+                    self.local.mark(address);
+                }
+                Effect::Keep(list) => self.quorum.store(cx, list),
+                // The driver reads the end of the lease after each input.
+                Effect::HoldUntil(_) => {}
+            }
+        }
+        self.quorum.effects = effects;
+        self.follow_node_list(cx);
+    }
+
+    /// Follows the beginning and the end of the lease.
+    fn lease_changes(&mut self, cx: &mut Context<'_>) {
+        let changes = self.quorum.log_changes(cx);
+        self.revision += u64::from(changes.any);
+        if changes.acquired {
+            self.blocked = self.local.guarded().filter(|address| self.is_unwanted(*address)).collect();
+            self.observe_all_holders(cx.now);
+        }
+        self.follow_fitness(cx);
+    }
+
+    fn is_assigned(&self, address: IpAddr) -> bool {
+        self.quorum.leases.serves(address) && !self.shutdown.is_releasing()
+    }
+
+    fn is_unwanted(&self, address: IpAddr) -> bool {
+        self.local.may_be_here(address) && !self.quorum.leases.serves(address)
+    }
+
+    /// Takes the next step for each address whose assignment or kernel state has changed.
+    fn reconcile(&mut self, cx: &mut Context<'_>) {
+        while let Some(address) = self.local.next_marked() {
+            let outcome = self.local.reconcile(cx, address, self.is_assigned(address));
+            if !self.blocked.is_empty() && !self.is_unwanted(address) {
+                self.blocked.remove(&address);
+            }
+            let report = match outcome {
+                Outcome::Pending => continue,
+                Outcome::Absent(_) => leases::Input::TakenOff(address),
+                Outcome::Present | Outcome::Acquired(_) | Outcome::Repaired { .. } => {
+                    leases::Input::IsOn(address)
+                }
+            };
+            self.address_changed(cx, outcome);
+            if self.quorum.leases.wants_to_hear(&report) {
+                self.quorum.input(cx.now, report);
+                self.apply_lease_effects(cx);
+            }
+        }
+    }
+
+    pub(super) fn next_deadline(&self) -> Option<Deadline> {
+        let timers = [
+            (Some(self.quorum.leases.next_deadline()), "leases"),
+            (Some(self.clock.peer_timeout), "peers"),
+            (Some(self.streams.next_deadline()), "streams"),
+            (self.local.next_deadline(), "addresses"),
+            (self.checks.next_deadline(), "checks"),
+            (self.routes.next_deadline(), "routes"),
+            (self.drains.next_deadline(), "drain"),
+            (self.shutdown.next_deadline(), "shutdown"),
+        ];
+        let (at, why) =
+            timers.into_iter().filter_map(|(at, why)| Some((at?, why))).min_by_key(|(at, _)| *at)?;
+        let at = if at > self.clock.last_input { at } else { self.clock.last_input + TICK };
+        (!self.shutdown.has_exited()).then_some(Deadline { at, why })
+    }
+
+    /// # Panics
+    /// If an invariant is broken.
+    pub(super) fn check(&self) {
+        self.local.check();
+        self.quorum.leases.check();
+        self.quorum.membership.check();
+        assert!(self.quorum.effects.is_empty(), "the leases' effects are carried out within their input");
+        assert!(self.peers.get(self.endpoint.ip()).is_none(), "a node is not its own peer");
+    }
+
+    pub(super) const fn config(&self) -> &Config {
+        &self.config
+    }
+
+    pub(super) const fn endpoint(&self) -> SocketAddr {
+        self.endpoint
+    }
+
+    pub(super) const fn fence(&self) -> Fence {
+        self.fence.0
+    }
+
+    pub(super) const fn timing(&self) -> Timing {
+        self.timing
+    }
+
+    pub(super) const fn quorum(&self) -> &Quorum {
+        &self.quorum
+    }
+
+    pub(super) const fn local(&self) -> &LocalAddresses {
+        &self.local
+    }
+
+    pub(super) const fn blocked(&self) -> &BTreeSet<IpAddr> {
+        &self.blocked
+    }
+
+    pub(super) fn checks(&self) -> impl Iterator<Item = &CheckStatus> {
+        self.checks.statuses()
+    }
+
+    pub(super) const fn status_revision(&self) -> u64 {
+        self.revision + self.local.held_revision()
+    }
+
+    pub(super) fn take_tunneled(&mut self) -> Vec<(IpAddr, Vec<u8>)> {
+        core::mem::take(&mut self.tunneled)
+    }
+}
+
+impl HostFacts {
+    fn note(&mut self, cx: &mut Context<'_>, local: &mut LocalAddresses, fact: Fact) {
+        match fact {
+            Fact::Host(host::Fact::TimeOfDay { offset }) => self.time_of_day = offset,
+            Fact::Host(host::Fact::Woke { slept }) => cx.notice(Notice::Woke { slept }),
+            Fact::Host(fact) => local.kernel_changed(cx, &fact),
+            Fact::OtherHolders(all) => self.other_holders = all,
+            Fact::Key(key) => self.key = Some(key),
+            Fact::ProcessExited(_) | Fact::RoutesChanged => {}
+        }
+    }
+}

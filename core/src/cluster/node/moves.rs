@@ -1,0 +1,304 @@
+//! What follows when an address changes its holder: announcements, hooks and routes here, and the history of moves.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use super::Node;
+use crate::addresses::history::{Evidence, History, Move};
+use crate::addresses::reason::{Obstacle, Reason};
+use crate::cluster::context::Context;
+use crate::cluster::host::{Job, MoveRecord};
+use crate::cluster::local::Outcome;
+use crate::cluster::notice::Notice;
+use crate::cluster::peers::is_served;
+use crate::cluster::wire::Message;
+use crate::host::Placed;
+use crate::leases::Member;
+use crate::leases::message::Lists;
+use crate::time::{Duration, Instant};
+
+/// The most addresses that one log line names.
+const NAMED_MAX: usize = 10;
+/// Nodes learn of each other's addresses within this time, so shorter downtimes cannot be told apart.
+const RESOLUTION: Duration = Duration::from_millis(100);
+
+/// The history of moves, and the operators' part in it.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Moves {
+    history: History,
+    /// Where an operator last moved each address, and when this node learnt of it.
+    manual: BTreeMap<IpAddr, (Member, Instant)>,
+}
+
+impl Moves {
+    pub(super) fn resume(holders: &BTreeMap<IpAddr, Option<u32>>) -> Self {
+        let holders = holders.iter().map(|(address, holder)| (*address, holder.map(Member)));
+        Self { history: History::resume(holders.collect()), manual: BTreeMap::new() }
+    }
+
+    pub(super) fn node_eligible(&mut self, now: Instant, node: Member) {
+        self.history.node_eligible(now, node);
+    }
+
+    pub(super) const fn reloaded(&mut self, now: Instant) {
+        self.history.reloaded(now);
+    }
+
+    pub(super) fn manual_move(&mut self, now: Instant, address: IpAddr, to: Member) {
+        self.manual.insert(address, (to, now));
+    }
+
+    /// A node has restored an address, or moved it `from` one of its interfaces `to` another.
+    pub(super) fn repaired(
+        &mut self,
+        now: Instant,
+        (node, address): (Member, IpAddr),
+        (from, to): (String, String),
+        downtime: Duration,
+    ) {
+        let began = Instant(now.0.saturating_sub(downtime.0));
+        self.history.push(Move {
+            began,
+            address,
+            from: Some(node),
+            to: Some(node),
+            downtime,
+            reason: repair(from, to),
+        });
+    }
+}
+
+fn repair(from: String, to: String) -> Reason {
+    if from == to { Reason::Restored { interface: to } } else { Reason::OtherInterface { from, to } }
+}
+
+/// The node at one moment, as the history sees it.
+struct Observer<'a>(&'a Node, Instant);
+
+impl Evidence for Observer<'_> {
+    fn obstacle(&self, node: Member, address: IpAddr) -> Option<Obstacle> {
+        self.0.obstacle(self.1, node, address)
+    }
+
+    /// A manual move counts while its node still asks for the address.
+    fn manual_move(&self, address: IpAddr) -> Option<(Member, Instant)> {
+        let Self(node, _) = self;
+        node.moves.manual.get(&address).copied().filter(|(to, _)| match node.peers.by_member(*to) {
+            Some((_, peer)) => peer.lists.wants.contains(&address),
+            None => node.own.is_pinned(address),
+        })
+    }
+
+    fn failback_delay(&self) -> Duration {
+        self.0.config.return_home_after
+    }
+}
+
+impl Node {
+    /// Follows what reconciling an address on this host has found.
+    pub(super) fn address_changed(&mut self, cx: &mut Context<'_>, outcome: Outcome) {
+        let address = match outcome {
+            Outcome::Pending | Outcome::Present | Outcome::Absent(None) => return,
+            Outcome::Acquired(place) => {
+                // This node has no connection yet: the registered ones were the previous holder's.
+                let connections = self.connections.take(place.address);
+                if !connections.is_empty() {
+                    self.streams.broadcast(
+                        cx,
+                        &Message::Connections { open: false, connections: connections.clone() },
+                    );
+                }
+                self.local.announce(cx, place.address, connections);
+                self.address_hook(cx, &place, true);
+                self.move_arrived(cx, place.address);
+                place.address
+            }
+            Outcome::Absent(Some(place)) => {
+                self.address_hook(cx, &place, false);
+                place.address
+            }
+            Outcome::Repaired { since, from, to } => {
+                self.address_repaired(cx, cx.now.since(since), from, &to);
+                to.address
+            }
+        };
+        if self.local.configured(address).is_none_or(|one| !one.routes.is_empty() || !one.rules.is_empty()) {
+            self.routes.mark();
+        }
+        self.observe_holder(cx.now, address);
+    }
+
+    fn address_hook(&mut self, cx: &mut Context<'_>, place: &Placed, up: bool) {
+        let mut hooks = core::mem::take(&mut self.hooks);
+        let now = cx.now;
+        hooks.address_event(cx, &self.config.hooks, (place, up), || {
+            let reason =
+                self.moves.history.reason_now(now, (self.quorum.me, place.address), up, &Observer(self, now));
+            self.describe(&reason)
+        });
+        self.hooks = hooks;
+    }
+
+    fn address_repaired(&mut self, cx: &mut Context<'_>, downtime: Duration, from: String, place: &Placed) {
+        let (address, to) = (place.address, place.interface.clone());
+        self.local.announce(cx, address, Vec::new());
+        if from == to {
+            // What the hook has set up may have vanished with the address.
+            let reason = self.describe(&repair(from.clone(), to.clone()));
+            self.hooks.address_event(cx, &self.config.hooks, (place, true), || reason);
+        }
+        let message = Message::Repaired { address, from: from.clone(), to: to.clone(), downtime: downtime.0 };
+        self.streams.broadcast(cx, &message);
+        self.moves.repaired(cx.now, (self.quorum.me, address), (from, to), downtime);
+    }
+
+    /// Follows a change of what a peer holds and asks for.
+    pub(super) fn peer_lists_changed(
+        &mut self,
+        cx: &mut Context<'_>,
+        peer: Member,
+        before: &Lists,
+        after: &Lists,
+    ) {
+        for address in after.wants.iter().filter(|address| !before.wants.contains(*address)) {
+            self.moves.manual_move(cx.now, *address, peer);
+        }
+        let differs = |address: &&IpAddr| is_served(before, **address) != is_served(after, **address);
+        let changed: BTreeSet<IpAddr> =
+            before.holds.iter().chain(&after.holds).filter(differs).copied().collect();
+        for address in changed {
+            if self.local.holds(address) {
+                // A pair was partitioned: clients may have cached the other node.
+                self.local.announce(cx, address, Vec::new());
+            } else if self.quorum.leases.lease_end().is_some() {
+                // Without a lease this node cannot know who serves.
+                self.observe_holder(cx.now, address);
+            }
+        }
+    }
+
+    pub(super) fn observe_all_holders(&mut self, now: Instant) {
+        let addresses: Vec<IpAddr> = self.config.addresses.iter().map(|one| one.address).collect();
+        addresses.into_iter().for_each(|address| self.observe_holder(now, address));
+    }
+
+    fn observe_holder(&mut self, now: Instant, address: IpAddr) {
+        let is_local = self.local.holds(address);
+        let peer = || self.peers.iter().find(|(_, peer)| peer.serves(address)).map(|(_, peer)| peer.member);
+        let holder = if is_local { Some(self.quorum.me) } else { peer() };
+        self.with_history(now, |history, evidence| {
+            history.observe(now, (address, holder), is_local, evidence)
+        });
+    }
+
+    fn with_history<R>(&mut self, now: Instant, work: impl FnOnce(&mut History, &dyn Evidence) -> R) -> R {
+        let mut history = core::mem::take(&mut self.moves.history);
+        let result = work(&mut history, &Observer(self, now));
+        self.moves.history = history;
+        result
+    }
+
+    /// Logs and stores the moves that have completed; with `hurry` also those that have only just arrived.
+    pub(super) fn record_moves(&mut self, cx: &mut Context<'_>, hurry: bool) {
+        if !self.moves.history.has_moves() {
+            return;
+        }
+        let now = cx.now;
+        let moves = self.with_history(now, |history, evidence| history.take_complete(now, hurry, evidence));
+        let mut lines: BTreeMap<_, (Vec<IpAddr>, Duration)> = BTreeMap::new();
+        let mut records = Vec::new();
+        for Move { began, address, from, to, downtime, reason } in moves {
+            let why = self.describe(&reason);
+            let (addresses, longest) = lines.entry((from, to, why.clone())).or_default();
+            addresses.push(address);
+            *longest = downtime.max(*longest);
+            let (from, to) = (from.map(|from| from.0), to.map(|to| to.0));
+            records.push(MoveRecord {
+                unix_micros: self.unix_micros(began),
+                address,
+                from,
+                to,
+                why,
+                cause: reason.label().into(),
+            });
+        }
+        for ((from, to, why), (addresses, unserved)) in lines {
+            let text = self.describe_moves(&addresses, (from, to), unserved, &why);
+            cx.notice(Notice::Moved {
+                addresses,
+                from: from.map(|from| from.0),
+                to: to.map(|to| to.0),
+                unserved,
+                why,
+                text,
+            });
+        }
+        if !records.is_empty() {
+            cx.run(Job::RecordMoves(records));
+        }
+    }
+
+    fn describe_moves(
+        &self,
+        addresses: &[IpAddr],
+        (from, to): (Option<Member>, Option<Member>),
+        downtime: Duration,
+        why: &str,
+    ) -> String {
+        let mut all = addresses.iter().take(NAMED_MAX).map(IpAddr::to_string).collect::<Vec<_>>().join(", ");
+        if addresses.len() > NAMED_MAX {
+            all += &format!(" and {} more", addresses.len() - NAMED_MAX);
+        }
+        let tenths = downtime.0.saturating_add(50_000) / 100_000;
+        let time = if downtime < RESOLUTION {
+            "less than 0.1 s".into()
+        } else {
+            format!("{}.{} s", tenths / 10, tenths % 10)
+        };
+        match (from.map(|from| self.name_of(from)), to.map(|to| self.name_of(to))) {
+            (Some(_), Some(_)) if from == to => {
+                format!("{all}: {why}; out for {} ms", downtime.0.div_ceil(1_000))
+            }
+            (Some(from), Some(to)) => format!("{all} from {from} to {to}: {why}; out for {time}"),
+            (None, Some(to)) => format!("{all} to {to}: {why}"),
+            (_, None) => format!("{all}: NOT SERVED any more: {why}"),
+        }
+    }
+
+    /// Why this node has become eligible for addresses, or ineligible.
+    pub(super) fn fitness_reason(&self, now: Instant, fit: bool) -> String {
+        let me = self.quorum.me;
+        let any = self.config.addresses_of(self.endpoint.ip()).first();
+        self.describe(&match any.map(|one| self.obstacle(now, me, one.address)) {
+            _ if fit => Reason::Failback(me),
+            Some(obstacle) => Reason::Ineligible(me, obstacle.unwrap_or(Obstacle::NoQuorum)),
+            None => Reason::Reloaded,
+        })
+    }
+
+    fn describe(&self, reason: &Reason) -> String {
+        reason.describe(&|member| self.name_of(member), &|at| {
+            let millis = self.unix_micros(at).div_euclid(1_000).rem_euclid(86_400_000);
+            format!(
+                "{:02}:{:02}:{:02}.{:03}",
+                millis / 3_600_000,
+                millis / 60_000 % 60,
+                millis / 1_000 % 60,
+                millis % 1_000
+            )
+        })
+    }
+
+    fn name_of(&self, member: Member) -> String {
+        let entry = self.quorum.membership.list().get(member);
+        entry.map_or_else(|| format!("node {}", member.0), |entry| format!("node {}", entry.address))
+    }
+
+    const fn unix_micros(&self, at: Instant) -> i64 {
+        self.host.time_of_day.saturating_add_unsigned(at.0)
+    }
+}

@@ -1,0 +1,247 @@
+//! What this node reports of itself: its state, the addresses that it offers, and its details.
+
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use super::Node;
+use crate::cluster::checks::Health;
+use crate::cluster::context::Context;
+use crate::cluster::heartbeat::{NodeFlags, NodeState};
+use crate::cluster::hooks::NodeEvent;
+use crate::cluster::notice::Notice;
+use crate::cluster::wire::{Details, Message};
+use crate::leases::membership::stands_for;
+use crate::leases::message::Lists;
+use crate::time::{Duration, Instant};
+
+/// Details that do not change the node's state are sent at most this often: a check may print something new each time.
+const DETAILS_EVERY: Duration = Duration::from_millis(250);
+/// A node that cannot serve counts as ready after this: it may be the first of its cluster.
+const READY_ANYWAY: Duration = Duration::from_secs(10);
+
+/// How far this node is eligible for addresses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+enum Eligibility {
+    No,
+    LastResort,
+    Yes,
+}
+
+/// What this node has last reported, and what that was computed from.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct OwnReport {
+    /// The state or the details may have changed.
+    dirty: bool,
+    state: NodeState,
+    details: Details,
+    details_computed: Instant,
+    details_sent: Instant,
+    details_unsent: bool,
+    eligibility: Eligibility,
+    /// The addresses that operators have moved here.
+    pinned: BTreeSet<IpAddr>,
+    offers_dirty: bool,
+    /// The revisions of the local addresses and, during a shutdown, of the peers, when the offers were computed.
+    offered: (u64, u64),
+    /// Whether the last of the hooks `fit` and `unfit` was `fit`.
+    fit: bool,
+    started: Instant,
+    leased_since: Option<Instant>,
+    ready: bool,
+}
+
+impl OwnReport {
+    pub(super) fn new(now: Instant) -> Self {
+        Self {
+            dirty: true,
+            state: NodeState { flags: NodeFlags::UNHEALTHY, starting: true, ..NodeState::default() },
+            details: Details::default(),
+            details_computed: now,
+            details_sent: now,
+            details_unsent: false,
+            eligibility: Eligibility::No,
+            pinned: BTreeSet::new(),
+            offers_dirty: true,
+            offered: (0, 0),
+            fit: false,
+            started: now,
+            leased_since: None,
+            ready: false,
+        }
+    }
+
+    /// Something has changed that this node reports.
+    pub(super) const fn mark(&mut self) {
+        self.dirty = true;
+    }
+
+    /// The same, and the offers change with it.
+    pub(super) const fn mark_offers(&mut self) {
+        (self.dirty, self.offers_dirty) = (true, true);
+    }
+
+    pub(super) const fn state(&self) -> NodeState {
+        self.state
+    }
+
+    /// The details, and when they were computed.
+    pub(super) const fn details(&self) -> (&Details, Instant) {
+        (&self.details, self.details_computed)
+    }
+
+    /// Asks the leader to keep an address here.
+    pub(super) fn pin(&mut self, address: IpAddr) {
+        self.offers_dirty |= self.pinned.insert(address);
+    }
+
+    pub(super) fn unpin(&mut self, address: IpAddr) {
+        self.offers_dirty |= self.pinned.remove(&address);
+    }
+
+    pub(super) fn is_pinned(&self, address: IpAddr) -> bool {
+        self.pinned.contains(&address)
+    }
+}
+
+impl Node {
+    /// Brings up to date what this node reports, if any input of that has changed.
+    pub(super) fn report_self(&mut self, cx: &mut Context<'_>) {
+        let local = self.local.offers_revision();
+        let started = self.assignment.cluster_started();
+        if core::mem::take(&mut self.own.dirty)
+            || self.own.offered.0 != local
+            || self.own.state.cluster_started != started
+        {
+            self.report_state(cx);
+        }
+        // Before a shutdown this node offers what no other does.
+        let inputs = (local, if self.own.state.stopping { self.revision } else { 0 });
+        if core::mem::take(&mut self.own.offers_dirty)
+            | (core::mem::replace(&mut self.own.offered, inputs) != inputs)
+        {
+            self.report_offers(cx.now);
+        }
+        if self.own.details_unsent && cx.now.since(self.own.details_sent) >= DETAILS_EVERY {
+            self.send_details(cx);
+        }
+    }
+
+    fn report_state(&mut self, cx: &mut Context<'_>) {
+        let (health, mut flags) = (self.checks.health(), self.drains.flags());
+        let eligibility = match health {
+            _ if !flags.is_empty() || self.local.has_no_link() => Eligibility::No,
+            Health::Starting | Health::Unhealthy => Eligibility::No,
+            Health::Degraded => Eligibility::LastResort,
+            Health::Healthy => Eligibility::Yes,
+        };
+        flags.set(NodeFlags::UNHEALTHY, health != Health::Healthy || self.local.has_no_link());
+        let state = NodeState {
+            flags,
+            cluster_started: self.assignment.cluster_started(),
+            witness: self.local.configured_count() == 0,
+            file: stands_for(&self.config.nodes),
+            starting: health == Health::Starting,
+            stopping: self.shutdown.has_begun(),
+        };
+        let before = core::mem::replace(&mut self.own.state, state);
+        if before.starting && !state.starting {
+            cx.notice(Notice::RunState { to: "Running" });
+        }
+        if before.flags != flags {
+            cx.notice(Notice::FlagsChanged {
+                node: self.quorum.me.0,
+                at: self.endpoint.ip(),
+                from: before.flags,
+                to: flags,
+            });
+            if flags.is_empty() {
+                self.moves.node_eligible(cx.now, self.quorum.me);
+            }
+        }
+        self.own.offers_dirty |= core::mem::replace(&mut self.own.eligibility, eligibility) != eligibility;
+        self.quorum.leases.set_word(cx.now, state.word());
+        self.revision += 1;
+
+        let details = self.details(cx.now);
+        let previous = core::mem::replace(&mut self.own.details, details);
+        self.own.details_computed = cx.now;
+        self.own.details_unsent |= previous != self.own.details;
+        let verdicts = |details: &Details| details.checks.iter().map(|check| check.up).collect::<Vec<_>>();
+        let only_output = Details { checks: self.own.details.checks.clone(), ..previous.clone() }
+            == self.own.details
+            && verdicts(&previous) == verdicts(&self.own.details);
+        if !only_output {
+            self.send_details(cx);
+        }
+    }
+
+    pub(super) fn details(&self, now: Instant) -> Details {
+        Details {
+            checks: self.checks.statuses().cloned().collect(),
+            interfaces: self.local.interfaces(),
+            addresses: self.local.configured_count() as u32,
+            sections: self.config.sections.clone(),
+            drain_left: self.drains.drain_left(now).map(Duration::as_micros),
+            drained_from: self.drains.drained_from(),
+            udp_blocked: self
+                .peers
+                .iter()
+                .filter(|(_, peer)| peer.path.udp_blocked)
+                .map(|(at, _)| at)
+                .collect(),
+            other_holders: self.host.other_holders.clone(),
+        }
+    }
+
+    fn send_details(&mut self, cx: &mut Context<'_>) {
+        (self.own.details_sent, self.own.details_unsent) = (cx.now, false);
+        self.streams.broadcast(cx, &Message::Details { details: self.details(cx.now) });
+    }
+
+    fn report_offers(&mut self, now: Instant) {
+        let mut lists = match self.own.eligibility {
+            _ if self.shutdown.is_releasing() => Lists::default(),
+            Eligibility::No => Lists::default(),
+            eligibility => self.local.offers(eligibility == Eligibility::LastResort),
+        };
+        if self.own.state.stopping {
+            // What no other node can take is served until the exit.
+            for list in [&mut lists.offers, &mut lists.failed, &mut lists.refused] {
+                list.retain(|address| self.local.holds(*address) && !self.peers.can_take(*address));
+            }
+        }
+        self.own.pinned.retain(|address| lists.offers.contains(address));
+        lists.wants = self.own.pinned.iter().copied().collect();
+        self.quorum.leases.offer(now, &lists);
+        self.revision += u64::from(!self.own.state.stopping);
+    }
+
+    /// Runs the hook `fit` or `unfit` when this node becomes eligible for addresses, or ineligible.
+    pub(super) fn follow_fitness(&mut self, cx: &mut Context<'_>) {
+        let OwnReport { state, eligibility, .. } = self.own;
+        let leased = self.quorum.leases.lease_end().is_some();
+        self.own.leased_since = self.own.leased_since.or(Some(cx.now)).filter(|_| leased);
+        let fit = leased && eligibility != Eligibility::No && !state.witness && !state.stopping;
+        if core::mem::replace(&mut self.own.fit, fit) != fit {
+            let (event, reason) =
+                (if fit { NodeEvent::Fit } else { NodeEvent::Unfit }, self.fitness_reason(cx.now, fit));
+            self.hooks.node_event(cx, &self.config.hooks, event, reason);
+        }
+    }
+
+    /// A node grants no leases for a while after its start. Once that is over, the next node may be restarted.
+    pub(super) fn poll_ready(&mut self, now: Instant) {
+        let silence = self.timing.longest();
+        let grants =
+            self.own.leased_since.is_some_and(|since| now.since(since) > silence + Duration(silence.0 / 20));
+        let healthy = !self.own.state.flags.contains(NodeFlags::UNHEALTHY);
+        self.own.ready |= grants && healthy || now.since(self.own.started) >= READY_ANYWAY;
+    }
+
+    pub(in crate::cluster) const fn is_ready(&self) -> bool {
+        self.own.ready
+    }
+}

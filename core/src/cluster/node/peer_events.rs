@@ -1,0 +1,170 @@
+//! What follows when other nodes join, report, fall silent or leave.
+
+use alloc::vec::Vec;
+use core::net::{IpAddr, SocketAddr};
+
+use super::Node;
+use crate::cluster::context::Context;
+use crate::cluster::heartbeat::Trailer;
+use crate::cluster::notice::Notice;
+use crate::cluster::streams::Event;
+use crate::cluster::wire::Message;
+use crate::leases::message::{Lists, Report};
+use crate::time::{Duration, Instant};
+
+impl Node {
+    /// Follows the list of nodes, if the membership uses another than before.
+    pub(super) fn follow_node_list(&mut self, cx: &mut Context<'_>) {
+        if !self.quorum.membership.take_news() {
+            return;
+        }
+        let (own, membership) = (self.endpoint.ip(), &self.quorum.membership);
+        let list = Some(membership.list()).filter(|_| !membership.is_out());
+        let (added, removed) = self.peers.follow(cx.now, own, list);
+        match list {
+            None => cx.notice(Notice::LeftCluster),
+            // The first list is no change.
+            Some(list) if self.revision > 0 && (added > 0 || !removed.is_empty()) => {
+                cx.notice(Notice::NodesChanged {
+                    count: list.iter().count() as u32,
+                    added,
+                    removed: removed.len() as u32,
+                });
+            }
+            Some(_) => {}
+        }
+        self.quorum.me = membership.list().find(own).expect("a node only uses lists that name it");
+        self.quorum.list_name = membership.list().name();
+        self.update_streams(cx);
+        self.assignment.invalidate();
+        self.revision += 1;
+        for peer in removed {
+            self.peer_lists_changed(cx, peer.member, &peer.lists, &Lists::default());
+        }
+    }
+
+    fn update_streams(&mut self, cx: &mut Context<'_>) {
+        let peers = self.peers.iter().filter(|(_, peer)| !peer.excluded).map(|(address, _)| address);
+        self.streams.set_peers(cx, &peers.collect::<Vec<_>>());
+    }
+
+    /// Takes in a peer's heartbeat that names this node's list.
+    pub(super) fn heartbeat_received(
+        &mut self,
+        cx: &mut Context<'_>,
+        at: IpAddr,
+        number: u64,
+        report: &Report,
+        trailer: Option<Trailer>,
+    ) {
+        let Some(peer) = self.peers.get_mut(at) else { return };
+        let Some(update) = peer.heartbeat(cx.now, number, report, trailer) else { return };
+        let (member, node, state) = (peer.member, peer.member.0, peer.state);
+        let lists = update.lists_before.map(|before| (before, peer.lists.clone()));
+        if update.returned {
+            self.streams.peer_returned(cx.now, at);
+        }
+        if !update.was_up {
+            let (up, all) = self.peers.counts();
+            cx.notice(Notice::NodeUp { node, at, up, all });
+        }
+        let (from, to) = (update.state_before.flags, state.flags);
+        if from != to {
+            cx.notice(Notice::FlagsChanged { node, at, from, to });
+        }
+        if to.is_empty() && (from != to || update.returned) {
+            self.moves.node_eligible(cx.now, member);
+        }
+        if state.cluster_started {
+            self.assignment.set_cluster_started();
+        }
+        if let Some(millionths) = update.clock_apart {
+            cx.notice(Notice::ClockApart { node, at, millionths });
+        }
+        if update.returned || update.lease_changed || update.state_before != state || lists.is_some() {
+            self.revision += 1;
+        }
+        if let Some((before, after)) = lists {
+            self.peer_lists_changed(cx, member, &before, &after);
+        }
+    }
+
+    /// Finds the peers that have fallen silent, and those of an obsolete release.
+    pub(super) fn poll_peers(&mut self, cx: &mut Context<'_>) {
+        let (now, timeout) = (cx.now, self.quorum.leases.patience());
+        let (mut lost, mut exclusions_changed) = (Vec::new(), false);
+        self.clock.peer_timeout = Instant::NEVER;
+        for (at, peer) in self.peers.iter_mut() {
+            match peer.heard.filter(|_| peer.up).map(|heard| (heard + timeout).max(self.clock.grace_ends)) {
+                Some(deadline) if now >= deadline => lost.push((at, peer.member, peer.lose())),
+                Some(deadline) => self.clock.peer_timeout = self.clock.peer_timeout.min(deadline),
+                None => {}
+            }
+            if peer.excluded != peer.is_obsolete(now) {
+                (peer.excluded, exclusions_changed) = (!peer.excluded, true);
+                if peer.excluded {
+                    cx.notice(Notice::ObsoleteVersion { at });
+                }
+            }
+        }
+        if exclusions_changed {
+            self.update_streams(cx);
+            self.revision += 1;
+        }
+        for (at, member, lists) in lost {
+            let (up, all) = self.peers.counts();
+            cx.notice(Notice::NodeDown { node: member.0, at, up, all });
+            self.streams.peer_lost(cx, at);
+            self.revision += 1;
+            self.peer_lists_changed(cx, member, &lists, &Lists::default());
+        }
+    }
+
+    pub(super) fn stream_event(&mut self, cx: &mut Context<'_>, event: Event) {
+        let number = |at| self.peers.get(at).map_or(u32::MAX, |peer| peer.member.0);
+        match event {
+            Event::Ready(peer) => {
+                self.streams.send(cx, peer, &Message::Details { details: self.details(cx.now) });
+                let all = self.local.held().map(|place| self.connections.of(place.address));
+                for connections in all.filter(|connections| !connections.is_empty()) {
+                    self.streams.send(cx, peer, &Message::Connections { open: true, connections });
+                }
+            }
+            Event::Received(from, message) => self.message_received(cx, from, message),
+            Event::Undecodable(at, error) => cx.notice(Notice::FrameRefused { node: number(at), at, error }),
+            Event::Unreachable(at, since, why) => {
+                let (node, at) = (number(at), SocketAddr::new(at, self.endpoint.port()));
+                cx.notice(Notice::NodeUnreachable { node, at, since, why });
+            }
+        }
+    }
+
+    fn message_received(&mut self, cx: &mut Context<'_>, from: IpAddr, message: Message) {
+        match message {
+            Message::Details { details } => {
+                if let Some(peer) = self.peers.get_mut(from) {
+                    peer.details = Some((details, cx.now));
+                    self.revision += 1;
+                }
+            }
+            Message::Lease { misses_udp, datagram } => self.lease_by_stream(cx, from, misses_udp, &datagram),
+            Message::Command { id, command } => self.command_received(cx, from, id, command),
+            Message::CommandResult { id, error } => self.result_received(cx, from, id, error),
+            Message::Connections { open, connections } => {
+                for connection in connections {
+                    self.track_connection(connection, open);
+                }
+            }
+            Message::Repaired { address, from: before, to, downtime } => {
+                if let Some(peer) = self.peers.get(from) {
+                    self.moves.repaired(cx.now, (peer.member, address), (before, to), Duration(downtime));
+                }
+            }
+            Message::Tunnel { bytes } => self.tunneled.push((from, bytes)),
+        }
+    }
+
+    pub(in crate::cluster) fn send_tunnel(&self, cx: &mut Context<'_>, to: IpAddr, bytes: Vec<u8>) -> bool {
+        self.streams.send(cx, to, &Message::Tunnel { bytes })
+    }
+}

@@ -1,0 +1,98 @@
+//! Reloads: the file is loaded by a job, and a valid one replaces the configuration as a whole.
+
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::Node;
+use crate::cluster::config::Config;
+use crate::cluster::context::{Context, Purpose};
+use crate::cluster::control::{RequestId, Response};
+use crate::cluster::host::Job;
+use crate::cluster::notice::Notice;
+
+/// The reload in flight, and the one that follows it, each with the requests that wait for it.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Reloads {
+    loading: Option<Vec<RequestId>>,
+    next: Option<Vec<RequestId>>,
+}
+
+impl Reloads {
+    /// Has the file loaded. A load in flight does not count: the file may have changed since it began.
+    pub(super) fn request(&mut self, cx: &mut Context<'_>, id: Option<RequestId>) {
+        self.next.get_or_insert_default().extend(id);
+        self.start_next(cx);
+    }
+
+    fn start_next(&mut self, cx: &mut Context<'_>) {
+        if self.loading.is_none() && self.next.is_some() {
+            self.loading = self.next.take();
+            cx.start(Purpose::LoadConfig, Job::LoadConfig);
+        }
+    }
+}
+
+impl Node {
+    pub(super) fn config_loaded(&mut self, cx: &mut Context<'_>, result: Result<Box<Config>, Vec<String>>) {
+        let (mut errors, mut needs_restart) = (Vec::new(), Vec::new());
+        match result {
+            Ok(config) => {
+                cx.run(Job::ActivateConfig);
+                cx.notice(Notice::Reloaded { file: config.file.clone() });
+                needs_restart = config.needs_restart(self.fence.1);
+                needs_restart
+                    .iter()
+                    .for_each(|change| cx.notice(Notice::RestartNeeded { change: change.clone() }));
+                self.reconfigure(cx, *config);
+            }
+            Err(lines) => {
+                errors = lines;
+                cx.notice(Notice::ReloadFailed { errors: errors.clone() });
+            }
+        }
+        for id in self.reloads.loading.take().unwrap_or_default() {
+            cx.run(Job::Respond(
+                id,
+                Response::Reloaded { errors: errors.clone(), needs_restart: needs_restart.clone() },
+            ));
+        }
+        self.reloads.start_next(cx);
+    }
+
+    /// Uses this configuration from now on. Its `nodes` take effect when the cluster commits them.
+    pub(super) fn reconfigure(&mut self, cx: &mut Context<'_>, config: Config) {
+        let before = core::mem::replace(&mut self.config, config);
+        let (added, removed) = self.apply_config(cx);
+        if added + removed > 0 {
+            cx.notice(Notice::AddressesReloaded { added, removed });
+        }
+        if (&before.addresses, before.return_home) != (&self.config.addresses, self.config.return_home) {
+            self.moves.reloaded(cx.now);
+        }
+        let timing = self.config.lease_timing(self.endpoint.ip(), self.fence.0);
+        if core::mem::replace(&mut self.timing, timing) != timing {
+            self.quorum.leases.set_timing(cx.now, timing);
+        }
+        if before.hooks.address_up != self.config.hooks.address_up {
+            for place in self.local.held().filter(|place| self.local.configured(place.address).is_some()) {
+                self.hooks.address_event(cx, &self.config.hooks, (place, true), || {
+                    "the configuration was read again".into()
+                });
+            }
+        }
+    }
+
+    /// Passes each part its share of the configuration. Returns how many addresses were added and removed.
+    pub(super) fn apply_config(&mut self, cx: &mut Context<'_>) -> (u32, u32) {
+        let own = self.endpoint.ip();
+        if !self.shutdown.is_releasing() {
+            self.checks.configure(cx, self.config.checks_of(own));
+        }
+        self.assignment.configure(&self.config);
+        self.routes.mark();
+        self.own.mark();
+        self.local.configure(cx, self.config.addresses_of(own))
+    }
+}

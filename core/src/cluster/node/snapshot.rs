@@ -1,0 +1,250 @@
+//! The state of every node as this one knows it, and the [`Status`] that follows from it.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use super::Node;
+use crate::addresses::reason::Obstacle;
+use crate::cluster::checks::describe_failure;
+use crate::cluster::control::Maintenance;
+use crate::cluster::heartbeat::{NodeFlags, NodeState};
+use crate::cluster::peers::Peer;
+use crate::cluster::status::{AddressStatus, NodeName, NodeStatus, Problem, Status, Warning};
+use crate::cluster::wire::Details;
+use crate::leases::Member;
+use crate::leases::message::Lists;
+use crate::time::Instant;
+
+/// A node that is up: this one or a peer.
+struct View<'a> {
+    name: NodeName,
+    leased: bool,
+    state: NodeState,
+    lists: Arc<Lists>,
+    /// With the time at which they were true. A node of the previous release has none.
+    details: Option<(&'a Details, Instant)>,
+}
+
+impl<'a> View<'a> {
+    fn of_peer(address: IpAddr, peer: &'a Peer) -> Self {
+        let (name, details) = (NodeName { number: peer.member.0, address }, peer.details.as_ref());
+        let details = details.map(|(details, at)| (details, *at));
+        Self { name, leased: peer.leased, state: peer.state, lists: Arc::clone(&peer.lists), details }
+    }
+
+    fn details(&self) -> Option<&'a Details> {
+        self.details.map(|(details, _)| details)
+    }
+
+    /// The interfaces among `names`, or among all, if none of them has a link.
+    fn without_link(&self, names: Option<&[String]>) -> Option<Vec<String>> {
+        let interfaces = self
+            .details()?
+            .interfaces
+            .iter()
+            .filter(|one| names.is_none_or(|names| names.contains(&one.name)));
+        let down: Option<Vec<String>> = interfaces.map(|one| (!one.up).then(|| one.name.clone())).collect();
+        down.filter(|down| !down.is_empty())
+    }
+
+    fn failed_check(&self) -> Option<String> {
+        describe_failure(&self.details()?.checks)
+    }
+
+    fn problems(&self, now: Instant) -> Vec<Problem> {
+        let NodeState { flags, starting, stopping, .. } = self.state;
+        if starting || stopping {
+            return [if stopping { Problem::ShuttingDown } else { Problem::Starting }].into();
+        }
+        let no_link = || self.without_link(None).map(|down| format!("no link on {}", down.join(", ")));
+        let left =
+            self.details.and_then(|(details, at)| Some(details.drain_left?.saturating_sub(now.since(at).0)));
+        let seconds_left = left.map(|left| u32::try_from(left.div_ceil(1_000_000)).unwrap_or(u32::MAX));
+        let problems = [
+            flags
+                .contains(NodeFlags::UNHEALTHY)
+                .then(|| Problem::Unhealthy { reason: no_link().or_else(|| self.failed_check()) }),
+            flags.is_in(Maintenance::Drained).then_some(Problem::Drained { seconds_left }),
+            flags.is_in(Maintenance::Stopped).then_some(Problem::Stopped),
+            flags.is_in(Maintenance::Banned).then_some(Problem::Banned),
+            (!self.leased).then_some(Problem::NoMajority),
+        ];
+        problems.into_iter().flatten().collect()
+    }
+
+    /// `addresses`: how many the cluster has.
+    fn status(&self, now: Instant, addresses: usize) -> NodeStatus {
+        let mut problems = self.problems(now);
+        if self.details().is_some_and(|details| (1..addresses).contains(&(details.addresses as usize))) {
+            problems.push(Problem::FewerAddresses);
+        }
+        NodeStatus {
+            up: true,
+            witness: self.state.witness,
+            healthy: Some(!self.state.flags.contains(NodeFlags::UNHEALTHY)),
+            problems,
+            checks: self.details().map(|details| details.checks.clone()).unwrap_or_default(),
+            interfaces: self.details().map(|details| details.interfaces.clone()).unwrap_or_default(),
+            ..NodeStatus::new(self.name.number, self.name.address)
+        }
+    }
+}
+
+impl Node {
+    fn own_view(&self) -> View<'_> {
+        View {
+            name: NodeName { number: self.quorum.me.0, address: self.endpoint.ip() },
+            leased: self.quorum.leases.lease_end().is_some(),
+            state: self.own.state(),
+            lists: self.quorum.leases.lists(),
+            details: Some(self.own.details()),
+        }
+    }
+
+    pub(super) fn own_problems(&self, now: Instant) -> Vec<Problem> {
+        self.own_view().problems(now)
+    }
+
+    pub(in crate::cluster) fn status(&self, now: Instant) -> Status {
+        let up =
+            self.peers.iter().filter(|(_, peer)| peer.up).map(|(address, peer)| View::of_peer(address, peer));
+        let mut views: Vec<View<'_>> = up.chain([self.own_view()]).collect();
+        views.sort_by_key(|view| view.name.number);
+        let addresses = self.address_statuses(&views);
+        let mut nodes: Vec<NodeStatus> = views.iter().map(|view| view.status(now, addresses.len())).collect();
+        for (address, peer) in self.peers.iter().filter(|(_, peer)| !peer.up) {
+            let problem = match peer.has_other_list(now) {
+                _ if peer.excluded => Problem::ObsoleteVersion,
+                true => Problem::OtherNodeList,
+                false => Problem::Lost,
+            };
+            let (witness, problems) = (self.config.witnesses.contains(&address), [problem].into());
+            nodes.push(NodeStatus { witness, problems, ..NodeStatus::new(peer.member.0, address) });
+        }
+        nodes.sort_by_key(|node| node.number);
+        let leader = self.quorum.leader().map(|leader| leader.0);
+        let mut status = Status {
+            this_node: self.quorum.me.0,
+            leader: leader.filter(|leader| views.iter().any(|view| view.name.number == *leader)),
+            majority: Some(self.quorum.leases.lease_end().is_some()),
+            nodes,
+            addresses,
+            warnings: Vec::new(),
+            config_file: Some(self.config.file.clone()),
+            fence: Some(self.fence.0),
+            configured_fence: self.fence.1,
+            key: self.host.key.clone(),
+        };
+        status.warnings = self.warnings(&status, &views);
+        status
+    }
+
+    fn address_statuses(&self, views: &[View<'_>]) -> Vec<AddressStatus> {
+        let mut all: BTreeMap<IpAddr, AddressStatus> =
+            self.config.addresses.iter().map(|one| (one.address, AddressStatus::new(one.address))).collect();
+        for View { name: NodeName { number, .. }, leased, lists, .. } in views {
+            let mut update = |address: &IpAddr, change: &dyn Fn(&mut AddressStatus)| {
+                change(all.entry(*address).or_insert_with(|| AddressStatus::new(*address)));
+            };
+            let serve = |one: &mut AddressStatus| {
+                (one.node, one.moved_by_hand) = (Some(*number), lists.wants.contains(&one.address));
+            };
+            if *number == self.quorum.me.0 {
+                let served = self.local.held().filter(|place| self.local.serves(place.address));
+                served.for_each(|place| update(&place.address, &serve));
+            } else {
+                let served = lists.holds.iter().filter(|address| !lists.coming.contains(*address));
+                served.for_each(|address| update(address, &serve));
+            }
+            if *leased {
+                lists.offers.iter().for_each(|address| update(address, &|one| one.eligible.push(*number)));
+                lists.failed.iter().for_each(|address| update(address, &|one| one.last_resort.push(*number)));
+            }
+        }
+        all.into_values().collect()
+    }
+
+    fn warnings(&self, status: &Status, views: &[View<'_>]) -> Vec<Warning> {
+        let mut warnings = Vec::new();
+        let own = &self.config.sections;
+        for (node, details) in views.iter().filter_map(|view| Some((view.name, view.details()?))) {
+            let blocked = views.iter().filter(|from| details.udp_blocked.contains(&from.name.address));
+            warnings.extend(blocked.map(|from| Warning::UdpBlocked { from: from.name, to: node }));
+            let others = details.other_holders.iter();
+            warnings.extend(others.map(|other| Warning::OtherHolder {
+                address: other.address,
+                mac: other.mac.clone(),
+                node,
+            }));
+            let names: BTreeSet<&String> = own.keys().chain(details.sections.keys()).collect();
+            let sections: Vec<String> = names
+                .into_iter()
+                .filter(|name| own.get(*name) != details.sections.get(*name))
+                .cloned()
+                .collect();
+            if !sections.is_empty() && !details.sections.is_empty() {
+                warnings.push(Warning::ConfigDiffers { node, sections });
+            }
+        }
+        let nodes = &self.config.nodes;
+        if status.nodes.len() != nodes.len() || !status.nodes.iter().all(|node| nodes.contains(&node.address))
+        {
+            warnings.push(Warning::NodesPending);
+        }
+        let mut groups: BTreeMap<&String, BTreeSet<u32>> = BTreeMap::new();
+        for (group, address) in
+            self.config.addresses.iter().filter_map(|one| Some((one.group.as_ref()?, one.address)))
+        {
+            groups.entry(group).or_default().extend(status.holder(address));
+        }
+        for (group, holders) in groups.into_iter().filter(|(_, holders)| holders.len() > 1) {
+            let nodes = holders.into_iter().filter_map(|number| Some(status.node(number)?.name())).collect();
+            warnings.push(Warning::GroupSplit { group: group.clone(), nodes });
+        }
+        warnings
+    }
+
+    /// What keeps a node from serving an address.
+    pub(super) fn obstacle(&self, now: Instant, member: Member, address: IpAddr) -> Option<Obstacle> {
+        let view = match self.peers.by_member(member) {
+            None if member == self.quorum.me => self.own_view(),
+            None => return Some(Obstacle::Removed),
+            Some((_, peer))
+                if !peer.state.stopping && peer.heard.is_none_or(|at| now.since(at) >= self.timing.lease) =>
+            {
+                return Some(Obstacle::Lost { heard: peer.heard });
+            }
+            Some((at, peer)) => View::of_peer(at, peer),
+        };
+        let NodeState { flags, stopping, .. } = view.state;
+        let config = self.config.addresses_of(view.name.address);
+        let interfaces =
+            self.local.configured(address).or_else(|| config.iter().find(|one| one.address == address));
+        let no_link = view.without_link(interfaces.map(|one| &one.interfaces[..]));
+        Some(match no_link {
+            _ if stopping => Obstacle::ShuttingDown,
+            _ if self.quorum.membership.list().get(member).is_some_and(|entry| !entry.stays) => {
+                Obstacle::Removed
+            }
+            _ if !view.leased => Obstacle::NoQuorum,
+            _ if flags.is_in(Maintenance::Banned) => Obstacle::Banned,
+            _ if flags.is_in(Maintenance::Stopped) => Obstacle::Stopped,
+            _ if flags.is_in(Maintenance::Drained) => {
+                let from = view.details().and_then(|details| details.drained_from);
+                Obstacle::Drained { from: from.and_then(|from| self.quorum.membership.list().find(from)) }
+            }
+            Some(interfaces) => Obstacle::NoLink { interfaces },
+            None if flags.contains(NodeFlags::UNHEALTHY) => {
+                Obstacle::Unhealthy { check: view.failed_check() }
+            }
+            None if view.lists.refused.contains(&address) => Obstacle::KernelRefused,
+            // An address that a reload has removed is no longer offered either.
+            None if view.lists.offers.contains(&address) || interfaces.is_none() => return None,
+            None => Obstacle::Unknown,
+        })
+    }
+}

@@ -1,0 +1,186 @@
+//! The cluster machine's events. Each row of the table is a log line, a trace line and a coverage mark: its name and
+//! level, its variant, in brackets the fields that go into a trace's hash, and its text.
+//!
+//! Names are part of the released interface. New rows go last, because a row's position is hashed too.
+
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+use core::net::{IpAddr, SocketAddr};
+
+use super::config::Fence;
+use super::heartbeat::NodeFlags;
+use crate::bytes::DecodeError;
+use crate::host::FileError;
+use crate::kinds::{notices, words};
+use crate::leases::lists::digest;
+use crate::machine::{Level, Noticed as _, Why};
+use crate::time::Duration;
+
+notices! {
+    /// An event of the cluster machine. `node` is a node's number, and `at` its address.
+    #[derive(Clone, Debug, PartialEq)]
+    #[cfg_attr(feature = "serde", derive(serde::Serialize))]
+    #[expect(missing_docs, reason = "each variant's text shows what its fields are")]
+    #[non_exhaustive]
+    pub enum Notice;
+
+    /// This node has joined the protocol.
+    "listening" Info Listening { node: u32, address: IpAddr } [node, address] => "on {address}";
+    /// This node cannot start, and exits.
+    "start-refused" Warn StartRefused(reason: String) [reason] => "{reason}";
+    /// Which fence this node uses, and why not the packet fence if that was tried.
+    "fence" Info FenceChosen { fence: Fence, packets_failed: Option<String>, required: bool } [fence] =>
+        "{}{}", describe(*fence), packets_failed.as_ref().map(|why| format!("; packets cannot be dropped: {why}")).unwrap_or_default();
+    /// This node's checks have all run once (`Running`), or it is exiting (`Shutdown`).
+    "runstate" Info RunState { to: &'static str } [to] =>
+        "this node {}", if *to == "Running" { "is ready" } else { "stops" };
+    /// Heartbeats of a node have begun to arrive.
+    "node-connected" Info NodeUp { node: u32, at: IpAddr, up: u32, all: u32 } [node] =>
+        "node {at}; {up} of {all} nodes connected";
+    /// Heartbeats of a node have stopped.
+    "node-dead" Warn NodeDown { node: u32, at: IpAddr, up: u32, all: u32 } [node] =>
+        "node {at} has been silent for too long; {up} of {all} nodes connected";
+    /// No TCP connection to a node could be opened for a while. Logged once until there is one.
+    "node-unreachable" Warn NodeUnreachable { node: u32, at: SocketAddr, since: Duration, why: Why } [node, why] =>
+        "no connection to {at} for {}s: {why}", since.as_secs();
+    /// A host that is no node has connected.
+    "stranger-refused" Warn StrangerRefused { from: IpAddr } [from] => "{from} is not a node of this cluster";
+    /// A node's stream cannot be decoded, and is closed.
+    "frame-refused" Warn FrameRefused { node: u32, at: IpAddr, error: DecodeError } [node] => "node {at}: {error}";
+    /// A node's health or maintenance state has changed.
+    "flags-changed" Info FlagsChanged { node: u32, at: IpAddr, from: NodeFlags, to: NodeFlags } [node, from, to] =>
+        "node {at} {}", to.describe();
+    /// Another node leads, or none.
+    "leader" Info LeaderChanged { from: Option<u32>, to: Option<u32>, at: Option<IpAddr> } [from, to] =>
+        "{}", at.map_or_else(|| "there is no leader".into(), |at| format!("node {at} is now the leader"));
+    /// This node has a lease.
+    "lease-taken" Info LeaseAcquired [] => "this node has a lease, and may serve addresses";
+    /// This node's lease has ended.
+    "lease-lost" Warn LeaseLost [] => "no majority of nodes answers: releasing all addresses";
+    /// This node has been elected.
+    "leases-led" Info Elected [] => "this node now assigns the addresses";
+    /// A majority confirms that the lease of a node has ended.
+    "lease-ended" Warn LeaseEnded { node: u32, at: IpAddr } [node] =>
+        "the lease of node {at} has ended: its addresses fail over";
+    /// A node's heartbeats arrive by TCP only. Logged once until one arrives by UDP.
+    "heartbeats-missing" Warn HeartbeatsMissing { node: u32, at: SocketAddr } [node] =>
+        "heartbeats of node {} arrive by TCP only, which can delay them: open UDP port {} between all nodes", at.ip(), at.port();
+    /// A node's clock runs faster than ours by so many millionths, which is more than leases allow for.
+    "clock-apart" Warn ClockApart { node: u32, at: IpAddr, millionths: i32 } [node, millionths.cast_unsigned()] =>
+        "the clock of node {at} runs {}.{} % {}: leases allow for 1 %, so split brain is possible",
+        millionths.unsigned_abs() / 10_000,
+        millionths.unsigned_abs() / 1_000 % 10,
+        if *millionths < 0 { "slower than this node's, or has stalled" } else { "faster than this node's" };
+    /// A node runs a release that this one cannot work with.
+    "obsolete-version" Warn ObsoleteVersion { at: IpAddr } [at] =>
+        "node {at} runs release 0.2.0, which this release cannot work with: only one side serves addresses. \
+         Upgrade all remaining nodes now";
+    /// This node waits, because nodes with another node list serve the addresses.
+    "served-elsewhere" Warn ServedElsewhere { at: IpAddr } [at] =>
+        "{at} uses another node list, and serves the addresses: this node waits until both agree";
+    /// The cluster has committed another list of nodes.
+    "nodes-reloaded" Info NodesChanged { count: u32, added: u32, removed: u32 } [count, added, removed] =>
+        "{count} nodes: {added} added, {removed} removed";
+    /// The nodes of this node's file cannot be committed, because another node's file differs.
+    "nodes-wait" Warn NodesWait { at: IpAddr } [at] =>
+        "the change of `nodes` waits for {at}, whose file names other nodes (expected the same `nodes` in all \
+         files, and a reload on each node)";
+    /// The node list cannot be stored.
+    "nodes-not-kept" Warn NodesNotStored { error: FileError } [error] =>
+        "the node list cannot be written: {error}; after a restart this node must ask the others for it";
+    /// The cluster has removed this node.
+    "left-cluster" Warn LeftCluster [] => "the other nodes continue without this one: their files do not name it";
+    /// An interface for floating addresses is down, has no carrier or does not exist.
+    "link-down" Warn LinkDown { interface: String } [interface] => "{interface} is down or has no carrier";
+    /// Such an interface is up again.
+    "link-up" Info LinkUp { interface: String } [interface] => "{interface}";
+    /// This node is adding an address.
+    "taking" Info Acquiring { address: IpAddr, interface: String } [address, interface] => "{address} on {interface}";
+    /// This node holds an address.
+    "taken" Info Acquired { address: IpAddr, interface: String } [address, interface] => "{address} on {interface}";
+    /// The kernel has refused an address.
+    "take-failed" Warn AcquireFailed { address: IpAddr } [address] => "{address} could not be added to an interface";
+    /// This node starts to announce an address.
+    "announcing" Debug Announcing { address: IpAddr } [address] => "{address}";
+    /// An address is moving between interfaces of this host.
+    "updating" Info Relocating { address: IpAddr, from: String, to: String } [address, from, to] => "{address} {from} to {to}";
+    /// It has moved.
+    "updated" Info Relocated { address: IpAddr, to: String } [address, to] => "{address} on {to}";
+    /// An address that this node holds has vanished from the kernel.
+    "address-wrong" Warn AddressMissing { address: IpAddr } [address] => "{address} is missing";
+    /// This node is removing an address.
+    "releasing" Info Releasing { address: IpAddr } [address] => "{address}";
+    /// This node no longer holds an address.
+    "released" Info Released { address: IpAddr } [address] => "{address}";
+    /// Addresses have moved from one node to another for one reason. `unserved` is their longest downtime.
+    "moved" Info Moved { addresses: Vec<IpAddr>, from: Option<u32>, to: Option<u32>, unserved: Duration, why: String, text: String }
+        [addresses, from, to] => "{text}";
+    /// A route or rule cannot be installed.
+    "route-failed" Warn RouteFailed { problem: String } [problem] => "{problem}; retrying every second";
+    /// A health check is up.
+    "check-up" Info CheckUp { check: String } [check] => "check {check} is up";
+    /// A health check is down.
+    "check-down" Warn CheckDown { check: String, failure: String } [check] => "check {check} is down: {failure}";
+    /// A hook has failed, or was dropped because too many were waiting.
+    "hook-failed" Warn HookFailed { hook: String, address: Option<IpAddr>, failure: String } [hook] =>
+        "the command {hook} failed{}: {failure}", address.map(|address| format!(" for {address}")).unwrap_or_default();
+    /// A new configuration is active.
+    "reloaded" Info Reloaded { file: String } [] => "{file}";
+    /// It has other addresses than the previous one.
+    "addresses-reloaded" Info AddressesReloaded { added: u32, removed: u32 } [added, removed] =>
+        "{added} added, {removed} removed";
+    /// A part of it takes effect only after a restart.
+    "restart-needed" Warn RestartNeeded { change: String } [change] => "{change}";
+    /// The configuration file has errors.
+    "reload-failed" Warn ReloadFailed { errors: Vec<String> } [] =>
+        "keeping the previous configuration: {}", errors.first().map_or("", String::as_str);
+    /// This node was told to stop.
+    "stopping" Info Stopping [] => "ordered";
+    /// It hands so many addresses over first.
+    "leaving" Info HandingOver { held: u32 } [held] => "handing {held} addresses over before exiting";
+    /// The handover has timed out.
+    "left-late" Warn HandoverTimedOut { held: u32 } [held] => "no other node took {held} addresses in time";
+    /// The host was suspended.
+    "woke" Info Woke { slept: Duration } [slept] => "after {slept}";
+}
+
+words! {
+    number: u32 => [(*number).into()];
+    number: Option<u32> => [number.map_or(u64::MAX, u64::from)];
+    span: Duration => [span.0];
+    flags: NodeFlags => [flags.bits().into()];
+    address: IpAddr => [address_hash(*address)];
+    all: Vec<IpAddr> => [all.iter().fold(0, |sum: u64, one| sum.rotate_left(7) ^ address_hash(*one))];
+    text: str => [digest(text.as_bytes())];
+    variant: Why | FileError | Fence => [*variant as u64];
+}
+
+impl Notice {
+    /// The level for the log, where it depends on the fields.
+    #[must_use]
+    pub fn severity(&self) -> Level {
+        let is_worse = matches!(
+            self,
+            Self::Moved { to: None, .. } | Self::FenceChosen { packets_failed: Some(_), required: true, .. }
+        );
+        let is_error = matches!(self, Self::StartRefused(_) | Self::ReloadFailed { .. });
+        match (is_error, is_worse) {
+            (true, _) => Level::Error,
+            (_, true) => Level::Warn,
+            _ => self.level(),
+        }
+    }
+}
+
+const fn describe(fence: Fence) -> &'static str {
+    match fence {
+        Fence::Packets => "the kernel drops packets of addresses without a lease (packets)",
+        Fence::Guard => "the guard process takes addresses off (guard)",
+        Fence::Kernel => "addresses have a lifetime in the kernel (kernel)",
+    }
+}
+
+fn address_hash(address: IpAddr) -> u64 {
+    digest(address.to_string().as_bytes())
+}

@@ -1,0 +1,236 @@
+//! What this node knows of the others from their heartbeats and details: who is up, in which state, holding what.
+
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use super::heartbeat::{NodeState, Trailer};
+use super::wire::Details;
+use crate::leases::Member;
+use crate::leases::clock_rate::ClockRate;
+use crate::leases::message::{Lists, Report};
+use crate::leases::node_list::NodeList;
+use crate::sorted::SortedMap;
+use crate::time::{Duration, Instant};
+
+/// For how long a sign of another node list, an obsolete release or missing datagrams counts.
+const RECENT: Duration = Duration::from_secs(1);
+/// Heartbeats that arrive only by TCP for this long are logged.
+const UDP_BLOCKED_AFTER: Duration = Duration::from_secs(3);
+
+/// Another node of the list.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Peer {
+    pub(super) member: Member,
+    /// Its heartbeats arrive, and name this node's list.
+    pub(super) up: bool,
+    /// When the last of those arrived.
+    pub(super) heard: Option<Instant>,
+    /// The incarnation and number of the newest.
+    newest: (u64, u64),
+    pub(super) leased: bool,
+    pub(super) state: NodeState,
+    /// What it holds and offers; empty while it is down.
+    #[cfg_attr(feature = "serde", serde(with = "crate::leases::serde_as::lists"))]
+    pub(super) lists: Arc<Lists>,
+    digest: u64,
+    /// Its last details, and when they arrived.
+    pub(super) details: Option<(Details, Instant)>,
+    /// When a heartbeat that names another list last arrived.
+    pub(super) other_list: Option<Instant>,
+    /// When a message of the current protocol version last arrived.
+    pub(super) current_version: Option<Instant>,
+    /// When the first and the last of a run of messages of the obsolete version arrived.
+    obsolete: Option<(Instant, Instant)>,
+    /// It has been logged as obsolete, and has no streams.
+    pub(super) excluded: bool,
+    pub(super) path: Path,
+    clock: ClockRate,
+}
+
+/// How a heartbeat has changed a peer.
+#[derive(Debug)]
+pub(super) struct Update {
+    /// It was down, or is in a new incarnation.
+    pub(super) returned: bool,
+    pub(super) was_up: bool,
+    pub(super) state_before: NodeState,
+    /// Its previous lists, if they are others now.
+    pub(super) lists_before: Option<Arc<Lists>>,
+    pub(super) lease_changed: bool,
+    /// By how many millionths its clock runs fast, the first time that this is too much.
+    pub(super) clock_apart: Option<i32>,
+}
+
+impl Peer {
+    /// Takes in a heartbeat; none if a newer one is known.
+    pub(super) fn heartbeat(
+        &mut self,
+        now: Instant,
+        number: u64,
+        report: &Report,
+        trailer: Option<Trailer>,
+    ) -> Option<Update> {
+        // After a silence any incarnation counts: its clock may have been set back before it restarted.
+        if self.up && (report.life, number) <= self.newest {
+            return None;
+        }
+        let returned = !self.up || report.life != self.newest.0;
+        // Heartbeats are numbered from the start of the process, whose clock the trailer has.
+        if number < self.newest.1 || !self.up {
+            self.clock = ClockRate::default();
+        }
+        let lists = report.lists.as_ref().filter(|_| report.digest != self.digest);
+        let lists_before = lists.map(|lists| {
+            self.digest = report.digest;
+            core::mem::replace(&mut self.lists, Arc::clone(lists))
+        });
+        (self.heard, self.newest) = (Some(now), (report.life, number));
+        Some(Update {
+            returned,
+            was_up: core::mem::replace(&mut self.up, true),
+            state_before: core::mem::replace(&mut self.state, NodeState::decode(report.word, trailer)),
+            lists_before,
+            lease_changed: core::mem::replace(&mut self.leased, report.leased) != report.leased,
+            clock_apart: trailer.and_then(|trailer| self.clock.heard(now, trailer.clock)),
+        })
+    }
+
+    /// Marks the peer as down, and returns what it held.
+    pub(super) fn lose(&mut self) -> Arc<Lists> {
+        (self.up, self.leased, self.digest) = (false, false, 0);
+        self.path.stream_only_since = None;
+        core::mem::take(&mut self.lists)
+    }
+
+    /// Whether the peer's kernel has an address, by its last heartbeat.
+    pub(super) fn serves(&self, address: IpAddr) -> bool {
+        is_served(&self.lists, address)
+    }
+
+    pub(super) fn has_other_list(&self, now: Instant) -> bool {
+        is_recent(now, self.other_list)
+    }
+
+    pub(super) fn speaks_current_version(&self, now: Instant) -> bool {
+        is_recent(now, self.current_version)
+    }
+
+    /// A message of the obsolete version has arrived. Returns whether the peer speaks no other: the previous release sends
+    /// both until it has heard from us.
+    pub(super) fn obsolete_message(&mut self, now: Instant) -> bool {
+        if self.speaks_current_version(now) {
+            return false;
+        }
+        let run = self.obsolete.filter(|(_, last)| is_recent(now, Some(*last)));
+        self.obsolete = Some((run.map_or(now, |(first, _)| first), now));
+        true
+    }
+
+    /// Whether only the obsolete version has arrived for a while, until recently.
+    pub(super) fn is_obsolete(&self, now: Instant) -> bool {
+        !self.up
+            && self
+                .obsolete
+                .is_some_and(|(first, last)| last.since(first) >= RECENT && is_recent(now, Some(last)))
+    }
+}
+
+/// Whether a node's kernel has an address, by its lists.
+pub(super) fn is_served(lists: &Lists, address: IpAddr) -> bool {
+    lists.holds.contains(&address) && !lists.coming.contains(&address)
+}
+
+fn is_recent(now: Instant, at: Option<Instant>) -> bool {
+    at.is_some_and(|at| now.since(at) < RECENT)
+}
+
+/// Whether datagrams pass between this node and a peer.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Path {
+    last_udp: Instant,
+    /// When the peer last said that it receives no datagrams from us.
+    missed: Option<Instant>,
+    /// Since when lease messages arrive by TCP only.
+    stream_only_since: Option<Instant>,
+    /// That has lasted, and has been logged.
+    pub(super) udp_blocked: bool,
+}
+
+impl Path {
+    /// A datagram has arrived. Returns whether UDP had counted as blocked.
+    pub(super) fn by_udp(&mut self, now: Instant) -> bool {
+        (self.last_udp, self.stream_only_since) = (now, None);
+        core::mem::take(&mut self.udp_blocked)
+    }
+
+    /// A lease message has arrived by TCP. Returns whether UDP counts as blocked from now on.
+    pub(super) fn by_stream(&mut self, now: Instant, misses_udp: bool) -> bool {
+        self.missed = misses_udp.then_some(now);
+        let blocked = now.since(*self.stream_only_since.get_or_insert(now)) >= UDP_BLOCKED_AFTER;
+        blocked && !core::mem::replace(&mut self.udp_blocked, true)
+    }
+
+    /// Whether lease messages must go by TCP too, and if so whether this node is the one that misses datagrams. That
+    /// begins before a `lease` ends for want of them.
+    pub(super) fn stream_needed(&self, now: Instant, lease: Duration) -> Option<bool> {
+        let misses = now.since(self.last_udp).times(2) >= lease;
+        (misses || is_recent(now, self.missed)).then_some(misses)
+    }
+}
+
+/// The other nodes of the list that this node uses.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Peers(SortedMap<IpAddr, Peer>);
+
+impl Peers {
+    /// Follows a list; none if this node has been removed. Returns how many peers were added, and those that were removed.
+    pub(super) fn follow(&mut self, now: Instant, own: IpAddr, list: Option<&NodeList>) -> (u32, Vec<Peer>) {
+        let mut before = core::mem::take(&mut self.0);
+        let mut added = 0;
+        for (member, entry) in
+            list.iter().flat_map(|list| list.iter()).filter(|(_, entry)| entry.address != own)
+        {
+            let peer = before.remove(&entry.address).unwrap_or_else(|| {
+                added += 1;
+                Peer { path: Path { last_udp: now, ..Path::default() }, ..Peer::default() }
+            });
+            self.0.insert(entry.address, Peer { member, ..peer });
+        }
+        (added, before.into_iter().map(|(_, peer)| peer).collect())
+    }
+
+    pub(super) fn get(&self, address: IpAddr) -> Option<&Peer> {
+        self.0.get(&address)
+    }
+
+    pub(super) fn get_mut(&mut self, address: IpAddr) -> Option<&mut Peer> {
+        self.0.get_mut(&address)
+    }
+
+    pub(super) fn by_member(&self, member: Member) -> Option<(IpAddr, &Peer)> {
+        self.iter().find(|(_, peer)| peer.member == member)
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = (IpAddr, &Peer)> {
+        self.0.iter().map(|(address, peer)| (*address, peer))
+    }
+
+    pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = (IpAddr, &mut Peer)> {
+        self.0.iter_mut().map(|(address, peer)| (*address, peer))
+    }
+
+    /// How many nodes are up, and how many there are, both with this one.
+    pub(super) fn counts(&self) -> (u32, u32) {
+        (self.0.values().filter(|peer| peer.up).count() as u32 + 1, self.0.len() as u32 + 1)
+    }
+
+    /// Whether a peer with a lease offers an address, if only as a degraded node.
+    pub(super) fn can_take(&self, address: IpAddr) -> bool {
+        let offers = |lists: &Lists| lists.offers.contains(&address) || lists.failed.contains(&address);
+        self.0.values().any(|peer| peer.leased && !peer.state.stopping && offers(&peer.lists))
+    }
+}

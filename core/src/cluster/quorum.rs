@@ -1,0 +1,209 @@
+//! This node's part in the lease protocol: the leases themselves, the agreed list of nodes, and its storage.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use super::context::{Context, Purpose};
+use super::host::Job;
+use super::notice::Notice;
+use crate::host::FileError;
+use crate::leases::membership::Membership;
+use crate::leases::message::{Message, Said};
+use crate::leases::node_list::NodeList;
+use crate::leases::timing::Timing;
+use crate::leases::{self, Effect, Input, Leases, Member, Plants, node_list_file};
+use crate::time::Instant;
+
+/// What a node needs to join the protocol.
+pub(super) struct Joining<'a> {
+    pub(super) own: IpAddr,
+    pub(super) file: &'a [IpAddr],
+    pub(super) stored: Option<NodeList>,
+    pub(super) timing: Timing,
+    /// Higher than at any earlier start.
+    pub(super) incarnation: u64,
+    pub(super) plants: Plants,
+}
+
+/// The leases and the membership, with the effects that they have asked for.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Quorum {
+    pub(super) leases: Leases,
+    pub(super) membership: Membership,
+    /// This node's number, and the name of its list, as its messages carry them.
+    pub(super) me: Member,
+    pub(super) list_name: u64,
+    /// Always empty between inputs.
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(super) effects: Vec<Effect>,
+    /// Whether a list is being written. Two writes at once could end in either order.
+    writing: bool,
+    next_write: Option<Box<NodeList>>,
+    logged: Logged,
+}
+
+/// The state of the leases as it was last logged.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Logged {
+    lease_end: Option<Instant>,
+    leader: Option<Member>,
+    leads: bool,
+    /// The nodes whose lease has ended, as the leader knows.
+    ended: BTreeSet<Member>,
+}
+
+/// How the leases have changed since they were last logged.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Changes {
+    /// A new lease has begun.
+    pub(super) acquired: bool,
+    /// The lease has begun or ended, or the leader is another.
+    pub(super) any: bool,
+}
+
+impl Quorum {
+    /// Joins with the stored list if that names this node, else with the file's nodes. None if neither names it.
+    pub(super) fn new(now: Instant, joining: Joining<'_>) -> Option<Self> {
+        let Joining { own, file, stored, timing, incarnation, plants } = joining;
+        let membership = Membership::new(own, file, stored);
+        let list = membership.list();
+        let (me, voters) = (list.find(own)?, list.voters().collect());
+        let mut leases =
+            Leases::new(leases::Config { me, voters, timing, life: incarnation, pairs: true, plants }, now);
+        leases.begin_after(list.made.term);
+        let (list_name, effects, logged) = (list.name(), Vec::new(), Logged::default());
+        Some(Self { leases, membership, me, list_name, effects, writing: false, next_write: None, logged })
+    }
+
+    pub(super) fn input(&mut self, now: Instant, input: Input) {
+        self.leases.handle(now, input, &mut self.effects);
+    }
+
+    /// Runs the leases' timers, the end of the lease first.
+    pub(super) fn poll(&mut self, now: Instant) {
+        if now >= self.leases.next_deadline() {
+            self.input(now, Input::Wake);
+        }
+    }
+
+    /// Works towards the `nodes` of the file.
+    pub(super) fn poll_membership(&mut self, cx: &mut Context<'_>, file: &[IpAddr]) {
+        if self.membership.is_due(cx.now) {
+            self.membership.read_file(cx.now, file);
+            self.membership.tend(cx.now, &mut self.leases, &mut self.effects);
+            if let Some(at) = self.membership.take_obstacle(cx.now) {
+                cx.notice(Notice::NodesWait { at });
+            }
+        }
+    }
+
+    /// Passes the membership what concerns it of a message. Returns whether that was all of it.
+    pub(super) fn membership_message(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        said: &Said,
+        file: Option<u32>,
+    ) -> bool {
+        if matches!(said.message, Message::Nodes { .. } | Message::Kept { .. }) {
+            self.membership.handle(now, from, said.message.clone(), &mut self.leases, &mut self.effects);
+            return true;
+        }
+        if let Some(file) = file {
+            self.membership.heard_from(now, from, file);
+        }
+        if said.voters != self.list_name {
+            let (leases, effects) = (&mut self.leases, &mut self.effects);
+            self.membership.met_other_list(now, (from, said.voters), file.is_some(), leases, effects);
+        }
+        false
+    }
+
+    /// Handles a message from a node that uses another list, and returns the reply. If both serve an address, the node
+    /// whose list does not `prevail` releases it.
+    pub(super) fn foreign_message(
+        &mut self,
+        cx: &mut Context<'_>,
+        (at, member): (IpAddr, Option<Member>),
+        message: &Message,
+        prevail: bool,
+    ) -> Option<Message> {
+        let waited = self.leases.waits_for_other_list(cx.now);
+        let reply = self.leases.heard_by_other_list(cx.now, (member, message), prevail, &mut self.effects);
+        if !waited && self.leases.waits_for_other_list(cx.now) {
+            cx.notice(Notice::ServedElsewhere { at });
+        }
+        reply
+    }
+
+    /// Stores a list, after the one that is being written.
+    pub(super) fn store(&mut self, cx: &mut Context<'_>, list: Box<NodeList>) {
+        if core::mem::replace(&mut self.writing, true) {
+            self.next_write = Some(list);
+        } else {
+            cx.start(Purpose::WriteNodeList(list.name()), Job::WriteNodeList(node_list_file::write(&list)));
+        }
+    }
+
+    /// The write of the list with this name has ended.
+    pub(super) fn stored(&mut self, cx: &mut Context<'_>, name: u64, result: Result<(), FileError>) {
+        if let Err(error) = result {
+            cx.notice(Notice::NodesNotStored { error });
+        }
+        self.writing = false;
+        if let Some(next) = self.next_write.take() {
+            self.store(cx, next);
+        }
+        self.membership.kept(cx.now, name, &mut self.leases, &mut self.effects);
+    }
+
+    /// Logs what has changed about the lease and the leader.
+    pub(super) fn log_changes(&mut self, cx: &mut Context<'_>) -> Changes {
+        let (leases, list, logged) = (&self.leases, self.membership.list(), &mut self.logged);
+        let address_of = |member| list.get(member).map(|entry| entry.address);
+        let (before, end) =
+            (core::mem::replace(&mut logged.lease_end, leases.lease_end()), leases.lease_end());
+        // One node of a pair gets its next lease in the same input in which the last one ends.
+        let lost = before.is_some_and(|before| end.is_none() || end != Some(before) && before <= cx.now);
+        let acquired = end.is_some() && (before.is_none() || lost);
+        if lost {
+            cx.notice(Notice::LeaseLost);
+        }
+        if acquired {
+            cx.notice(Notice::LeaseAcquired);
+        }
+        if !core::mem::replace(&mut logged.leads, leases.leads()) && logged.leads {
+            cx.notice(Notice::Elected);
+        }
+        let from = core::mem::replace(&mut logged.leader, leader(leases));
+        if from != logged.leader {
+            let [from_number, to] = [from, logged.leader].map(|member| member.map(|member| member.0));
+            cx.notice(Notice::LeaderChanged {
+                from: from_number,
+                to,
+                at: logged.leader.and_then(address_of),
+            });
+        }
+        logged.ended.retain(|member| leases.is_gone(*member));
+        // A node that has never been heard has lost nothing.
+        for member in leases.others().filter(|other| leases.is_gone(*other) && leases.knows(*other)) {
+            if let (true, Some(at)) = (logged.ended.insert(member), address_of(member)) {
+                cx.notice(Notice::LeaseEnded { node: member.0, at });
+            }
+        }
+        Changes { acquired, any: lost || acquired || from != logged.leader }
+    }
+
+    /// The leader, as far as this node can know: without a lease it cannot.
+    pub(super) const fn leader(&self) -> Option<Member> {
+        self.logged.leader
+    }
+}
+
+fn leader(leases: &Leases) -> Option<Member> {
+    leases.leader().filter(|_| leases.lease_end().is_some())
+}

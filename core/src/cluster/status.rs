@@ -1,0 +1,391 @@
+//! The state of a cluster as one node sees it. `standin status`, `watch`, the metrics and systemd's status line are all
+//! views of this one value.
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+use core::fmt;
+use core::net::IpAddr;
+
+use super::config::Fence;
+use crate::kinds::with_texts;
+
+/// A snapshot of the cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
+#[non_exhaustive]
+pub struct Status {
+    /// The number of the node that took the snapshot.
+    pub this_node: u32,
+    /// The number of the leader.
+    pub leader: Option<u32>,
+    /// Whether this node has a lease from a majority; none under CTDB's rules, which need no majority.
+    pub majority: Option<bool>,
+    /// All nodes, by number.
+    pub nodes: Vec<NodeStatus>,
+    /// All floating addresses that any reachable node knows, in ascending order.
+    pub addresses: Vec<AddressStatus>,
+    /// Problems that belong to no single node or address.
+    pub warnings: Vec<Warning>,
+    /// The path of this node's configuration file.
+    pub config_file: Option<String>,
+    /// The fence that this node uses.
+    pub fence: Option<Fence>,
+    /// The option `fence` as it was when this node started.
+    pub configured_fence: Option<Fence>,
+    /// What this node knows of the cluster key.
+    pub key: Option<KeyStatus>,
+}
+
+/// One node. Of a node that is down only `number`, `address`, `witness` and `problems` are known.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct NodeStatus {
+    /// Its number, which stays the same while other nodes come and go.
+    pub number: u32,
+    /// Its own address.
+    pub address: IpAddr,
+    /// Whether its heartbeats arrive.
+    pub up: bool,
+    /// Whether it only votes.
+    pub witness: bool,
+    /// Whether its checks pass and one of its interfaces has a link.
+    pub healthy: Option<bool>,
+    /// What keeps it from serving addresses.
+    pub problems: Vec<Problem>,
+    /// Its health checks.
+    pub checks: Vec<CheckStatus>,
+    /// The interfaces that its floating addresses may be on.
+    pub interfaces: Vec<InterfaceStatus>,
+}
+
+impl NodeStatus {
+    /// A node that is down, for no stated reason.
+    #[must_use]
+    pub const fn new(number: u32, address: IpAddr) -> Self {
+        Self {
+            number,
+            address,
+            up: false,
+            witness: false,
+            healthy: None,
+            problems: Vec::new(),
+            checks: Vec::new(),
+            interfaces: Vec::new(),
+        }
+    }
+
+    /// Whether it is up and answers.
+    #[must_use]
+    pub fn answers(&self) -> bool {
+        self.up && !self.problems.contains(&Problem::NoAnswer)
+    }
+
+    /// Whether it is drained, and if so in how many seconds that ends by itself.
+    #[must_use]
+    pub fn drained(&self) -> Option<Option<u32>> {
+        self.problems.iter().find_map(|problem| {
+            let Problem::Drained { seconds_left } = problem else { return None };
+            Some(*seconds_left)
+        })
+    }
+
+    /// Its number and address.
+    #[must_use]
+    pub const fn name(&self) -> NodeName {
+        NodeName { number: self.number, address: self.address }
+    }
+}
+
+/// A node's number and address. Prints as `2 (10.0.0.3)`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct NodeName {
+    /// Its number.
+    pub number: u32,
+    /// Its own address.
+    pub address: IpAddr,
+}
+
+impl fmt::Display for NodeName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} ({})", self.number, self.address)
+    }
+}
+
+/// One floating address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct AddressStatus {
+    /// The address.
+    pub address: IpAddr,
+    /// The node whose kernel has it; none if it is not served.
+    pub node: Option<u32>,
+    /// An operator has moved it there: it stays until that node is lost or cannot serve it.
+    pub moved_by_hand: bool,
+    /// The nodes that could serve it now.
+    pub eligible: Vec<u32>,
+    /// The nodes that would serve it if no other could.
+    pub last_resort: Vec<u32>,
+}
+
+impl AddressStatus {
+    /// An address that no node serves, or could.
+    #[must_use]
+    pub const fn new(address: IpAddr) -> Self {
+        Self { address, node: None, moved_by_hand: false, eligible: Vec::new(), last_resort: Vec::new() }
+    }
+}
+
+/// The state of one health check.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
+#[non_exhaustive]
+pub struct CheckStatus {
+    /// Its name.
+    pub name: String,
+    /// Whether it is up; unknown until its first run has ended.
+    pub up: Option<bool>,
+    /// While it is down the node still serves what no other can.
+    pub serves_last: bool,
+    /// Consecutive failures, counted up to `down-after`.
+    pub failures: u32,
+    /// Consecutive successes, counted up to `up-after`.
+    pub successes: u32,
+    /// Why the last run failed, and the last line that it printed; empty after a success.
+    pub failure: String,
+}
+
+/// An interface that floating addresses may be on.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
+#[non_exhaustive]
+pub struct InterfaceStatus {
+    /// Its name.
+    pub name: String,
+    /// Whether it exists, is up and has a carrier.
+    pub up: bool,
+}
+
+/// Another device that answers for an address of this node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct OtherHolder {
+    /// The floating address.
+    pub address: IpAddr,
+    /// The device's hardware address.
+    pub mac: String,
+}
+
+impl OtherHolder {
+    /// The device `mac` answers for `address`.
+    #[must_use]
+    pub const fn new(address: IpAddr, mac: String) -> Self {
+        Self { address, mac }
+    }
+}
+
+/// What a node knows of the cluster key.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
+#[non_exhaustive]
+pub struct KeyStatus {
+    /// The path of this node's key file, if it has a key.
+    pub file: Option<String>,
+    /// Whether nodes without a key are accepted too.
+    pub accept_without_key: bool,
+    /// The key of each other node that has been heard.
+    pub peers: BTreeMap<IpAddr, PeerKey>,
+}
+
+/// Which key another node uses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
+#[non_exhaustive]
+pub enum PeerKey {
+    /// The one that this node uses.
+    This,
+    /// One that this node only accepts.
+    Older,
+    /// One that this node does not know.
+    Other,
+    /// None.
+    None,
+}
+
+with_texts! {
+    /// What keeps a node from serving addresses, or some of them.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+    #[cfg_attr(feature = "serde", serde(tag = "kind", rename_all = "kebab-case"))]
+    #[non_exhaustive]
+    pub enum Problem {
+        /// No heartbeat arrives from it.
+        Lost => "lost: it does not answer";
+        /// It is connected, but does not answer requests (CTDB's protocol only).
+        NoAnswer => "does not answer: it hangs, or is being lost";
+        /// Its heartbeats name another list of nodes.
+        OtherNodeList => "its file has other `nodes` than the one here, or in another order";
+        /// It runs release 0.2.0, which this release cannot work with.
+        ObsoleteVersion => "runs release 0.2.0: upgrade it (see the manual on upgrades)";
+        /// Its checks have not all run yet.
+        Starting => "still starting";
+        /// It is handing its addresses over before it exits.
+        ShuttingDown => "shutting down";
+        /// A check is down, or no interface has a link.
+        Unhealthy {
+            /// Which, and what the check printed, if that is known.
+            reason: Option<String>,
+        } => "unhealthy{}", reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+        /// An operator has drained it.
+        Drained {
+            /// When that ends by itself.
+            seconds_left: Option<u32>,
+        } => "drained{}", seconds_left.map(|left| format!(" for {} more", rounded_up(left))).unwrap_or_default();
+        /// It was stopped with `ctdb stop`.
+        Stopped => "stopped by hand (ctdb continue ends that)";
+        /// It was banned.
+        Banned => "banned for a while, see its log";
+        /// It has no lease.
+        NoMajority => "sees no majority";
+        /// Its configuration has fewer addresses than the cluster.
+        FewerAddresses => "its file lacks addresses that another node's has";
+    }
+
+    /// A problem that belongs to no single node or address. Its text includes the remedy.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+    #[cfg_attr(feature = "serde", serde(tag = "kind", rename_all = "kebab-case"))]
+    #[non_exhaustive]
+    pub enum Warning {
+        /// Heartbeats arrive by TCP only.
+        UdpBlocked {
+            /// Their sender.
+            from: NodeName,
+            /// Their receiver.
+            to: NodeName,
+        } => "heartbeats of node {from} do not arrive at node {to}: open UDP port 4379 between them";
+        /// Another device answers for a floating address.
+        OtherHolder {
+            /// The address.
+            address: IpAddr,
+            /// The device's hardware address.
+            mac: String,
+            /// The node that serves the address.
+            node: NodeName,
+        } => "another device, {mac}, answers for {address}, which node {node} serves: find it, and remove the address there";
+        /// The cluster has not committed the `nodes` of this node's file.
+        NodesPending => "the `nodes` of standin.toml are not in force: run `standin reload` on every host that has the file";
+        /// The addresses of a group are on several nodes.
+        GroupSplit {
+            /// The group.
+            group: String,
+            /// The nodes.
+            nodes: Vec<NodeName>,
+        } => "the addresses of group {group} are on several nodes, {}: one of these cannot serve all of them, see its log",
+            nodes.iter().map(NodeName::to_string).collect::<Vec<_>>().join(" and ");
+        /// Another node's configuration differs from this node's.
+        ConfigDiffers {
+            /// That node.
+            node: NodeName,
+            /// The sections that differ.
+            sections: Vec<String>,
+        } => "node {node} goes by another standin.toml than this host ({}): make the files the same, then `standin reload` on both",
+            sections.join(", ");
+    }
+}
+
+impl Status {
+    /// The node with this number.
+    #[must_use]
+    pub fn node(&self, number: u32) -> Option<&NodeStatus> {
+        self.nodes.iter().find(|node| node.number == number)
+    }
+
+    /// The state of an address.
+    #[must_use]
+    pub fn address(&self, address: IpAddr) -> Option<&AddressStatus> {
+        self.addresses.binary_search_by_key(&address, |one| one.address).ok().map(|at| &self.addresses[at])
+    }
+
+    /// The number of the node that serves an address.
+    #[must_use]
+    pub fn holder(&self, address: IpAddr) -> Option<u32> {
+        self.address(address)?.node
+    }
+
+    /// The addresses that a node serves.
+    pub fn served_by(&self, node: u32) -> impl Iterator<Item = IpAddr> {
+        self.addresses.iter().filter(move |one| one.node == Some(node)).map(|one| one.address)
+    }
+
+    /// The addresses that no node serves.
+    pub fn unserved(&self) -> impl Iterator<Item = IpAddr> {
+        self.addresses.iter().filter(|one| one.node.is_none()).map(|one| one.address)
+    }
+
+    /// The addresses that a node serves and no other node could.
+    pub fn only_on(&self, node: u32) -> impl Iterator<Item = IpAddr> {
+        let has_other = move |one: &AddressStatus| {
+            one.eligible.iter().chain(&one.last_resort).any(|other| *other != node)
+        };
+        self.addresses
+            .iter()
+            .filter(move |one| one.node == Some(node) && !has_other(one))
+            .map(|one| one.address)
+    }
+
+    /// Whether all addresses are served, and there is no problem or warning.
+    #[must_use]
+    pub fn is_healthy(&self) -> bool {
+        self.majority != Some(false)
+            && self.unserved().next().is_none()
+            && self.warnings.is_empty()
+            && self.nodes.iter().all(|node| node.problems.is_empty())
+    }
+
+    /// What would be down if one more node were lost, a sentence each.
+    #[must_use]
+    pub fn risks(&self) -> Vec<String> {
+        let mut risks = Vec::new();
+        let (up, all) = (self.nodes.iter().filter(|node| node.answers()).count(), self.nodes.len());
+        if self.majority == Some(true) && all > 2 && up == all / 2 + 1 {
+            risks.push(format!("{up} of {all} nodes are up: if one more is lost, no address is served"));
+        }
+        // With one serving node by design, having no second is no news.
+        if self.nodes.iter().filter(|node| !node.witness).count() >= 2 {
+            for node in &self.nodes {
+                let addresses = summarise(self.only_on(node.number));
+                risks.extend(
+                    addresses.map(|all| format!("no other node than {} can serve {all} now", node.name())),
+                );
+            }
+        }
+        risks
+    }
+}
+
+/// `192.0.2.10 and 2 more`; none without an address.
+#[must_use]
+pub fn summarise(mut addresses: impl Iterator<Item = IpAddr>) -> Option<String> {
+    let first = addresses.next()?;
+    Some(match addresses.count() {
+        0 => first.to_string(),
+        more => format!("{first} and {more} more"),
+    })
+}
+
+/// So many seconds as `45 s`, `9 min` or `3 h`, rounded up.
+#[must_use]
+pub fn rounded_up(seconds: u32) -> String {
+    match seconds {
+        0..=90 => format!("{seconds} s"),
+        91..=5400 => format!("{} min", seconds.div_ceil(60)),
+        _ => format!("{} h", seconds.div_ceil(3600)),
+    }
+}
