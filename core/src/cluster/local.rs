@@ -233,7 +233,13 @@ impl LocalAddresses {
     fn arrived(&mut self, cx: &mut Context<'_>, to: Placed) -> Outcome {
         let (address, interface) = (to.address, to.interface.clone());
         let outcome = match self.held.get_mut(&address) {
-            Some(held) if held.repair.is_none() && held.place == to => return Outcome::Present,
+            Some(held) if held.repair.is_none() && held.place == to => {
+                // It may have been assigned again before its release was complete.
+                if held.announcement.is_none() {
+                    self.announce(cx, address, Vec::new());
+                }
+                return Outcome::Present;
+            }
             Some(held) => {
                 let since = held.repair.take().unwrap_or(cx.now);
                 let from = core::mem::replace(&mut held.place, to.clone()).interface;
@@ -295,19 +301,22 @@ impl LocalAddresses {
         }
     }
 
-    /// Announces a held address from the first round on, and resets `connections` with the early rounds.
-    pub(super) fn announce(&mut self, cx: &mut Context<'_>, address: IpAddr, connections: Vec<Connection>) {
+    /// Schedules the announcements of a held address from the first round on. The early rounds reset `connections`.
+    pub(super) fn announce(&mut self, cx: &Context<'_>, address: IpAddr, connections: Vec<Connection>) {
         self.stop_announcing(address);
         let Some(held) = self.held.get_mut(&address).filter(|held| held.repair.is_none()) else { return };
         if announce::has_neighbours(&held.place.interface) {
             held.stale_connections.extend(connections);
-            cx.notice(Notice::Announcing { address });
-            self.announce_round(cx, address, 0);
+            held.announcement = Some((0, cx.now));
+            self.announcements.insert((cx.now, address));
         }
     }
 
     fn announce_round(&mut self, cx: &mut Context<'_>, address: IpAddr, round: usize) {
         let held = self.held.get_mut(&address).expect("only held addresses are announced");
+        if round == 0 {
+            cx.notice(Notice::Announcing { address });
+        }
         cx.run(Job::Announce { interface: held.place.interface.clone(), address });
         if !announce::is_early(round) {
             held.stale_connections = Vec::new();
@@ -344,6 +353,9 @@ impl LocalAddresses {
     }
 
     pub(super) fn next_deadline(&self) -> Option<Instant> {
+        if self.reconciler.has_work() {
+            return Some(Instant::START);
+        }
         self.announcements.first().map(|(at, _)| *at).into_iter().chain(self.reconciler.next_deadline()).min()
     }
 

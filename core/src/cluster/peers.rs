@@ -34,7 +34,12 @@ pub(super) struct Peer {
     /// What it holds and offers; empty while it is down.
     #[cfg_attr(feature = "serde", serde(with = "crate::leases::serde_as::lists"))]
     pub(super) lists: Arc<Lists>,
+    /// The last lists that it has sent, and their digest. It leaves them out of its heartbeats once they are known.
+    #[cfg_attr(feature = "serde", serde(with = "crate::leases::serde_as::lists"))]
+    sent_lists: Arc<Lists>,
     digest: u64,
+    /// `lists` was emptied when the peer went down.
+    stale_lists: bool,
     /// Its last details, and when they arrived.
     pub(super) details: Option<(Details, Instant)>,
     /// When a heartbeat that names another list last arrived.
@@ -81,11 +86,16 @@ impl Peer {
         if number < self.newest.1 || !self.up {
             self.clock = ClockRate::default();
         }
-        let lists = report.lists.as_ref().filter(|_| report.digest != self.digest);
-        let lists_before = lists.map(|lists| {
-            self.digest = report.digest;
-            core::mem::replace(&mut self.lists, Arc::clone(lists))
-        });
+        let new = report.lists.as_ref().filter(|_| report.digest != self.digest);
+        if let Some(lists) = new {
+            (self.sent_lists, self.digest) = (Arc::clone(lists), report.digest);
+        }
+        let is_news = new.is_some() || self.stale_lists && report.digest == self.digest;
+        self.stale_lists &= !is_news;
+        let lists_before = is_news.then(|| core::mem::replace(&mut self.lists, Arc::clone(&self.sent_lists)));
+        if trailer.is_none() {
+            self.details = None;
+        }
         (self.heard, self.newest) = (Some(now), (report.life, number));
         Some(Update {
             returned,
@@ -99,7 +109,7 @@ impl Peer {
 
     /// Marks the peer as down, and returns what it held.
     pub(super) fn lose(&mut self) -> Arc<Lists> {
-        (self.up, self.leased, self.digest) = (false, false, 0);
+        (self.up, self.leased, self.stale_lists) = (false, false, true);
         self.path.stream_only_since = None;
         core::mem::take(&mut self.lists)
     }

@@ -148,12 +148,7 @@ impl Streams {
 
     /// A peer has been heard after a silence or a restart: there is no point in waiting to dial it.
     pub(super) fn peer_returned(&mut self, now: Instant, peer: IpAddr) {
-        if let Some(Stream {
-            outgoing: Outgoing::Idle { until } | Outgoing::Dialling { until, .. },
-            pause,
-            ..
-        }) = self.peers.get_mut(&peer)
-        {
+        if let Some(Stream { outgoing: Outgoing::Idle { until }, pause, .. }) = self.peers.get_mut(&peer) {
             (*until, *pause) = ((*until).min(now + REDIAL_MIN), REDIAL_MIN);
             self.due = self.due.min(*until);
         }

@@ -232,7 +232,7 @@ impl Node {
                 result.map_or_else(|reason| Response::Refused { reason }, |()| Response::Done),
             ),
             Requester::Peer(to, id) => {
-                drop(self.streams.send(cx, to, &Message::CommandResult { id, error: result.err() }))
+                self.streams.send(cx, to, &Message::CommandResult { id, error: result.err() });
             }
         }
     }

@@ -155,10 +155,18 @@ impl Node {
         if peer != Some(said.from) || said.voters != self.quorum.list_name {
             return self.other_list_message(cx, from, &said);
         }
-        if let Message::Heartbeat { number, report, .. } = &said.message {
-            self.heartbeat_received(cx, from, *number, report, trailer);
-        }
+        let heartbeat = if let Message::Heartbeat { number, report, .. } = &said.message {
+            Some((*number, report.clone()))
+        } else {
+            None
+        };
         self.quorum.input(cx.now, Input::Heard(said.from, said.message));
+        if let Some((number, mut report)) = heartbeat {
+            // The leases may have the sender's lists from another message.
+            let known = self.quorum.leases.report_of(said.from).filter(|known| known.digest == report.digest);
+            report.lists = report.lists.or_else(|| known?.lists.clone());
+            self.heartbeat_received(cx, from, number, &report, trailer);
+        }
     }
 
     /// Handles a message from a node that uses another list, and may not be a peer.

@@ -335,6 +335,7 @@ impl Node {
     pub(super) fn next_deadline(&self) -> Option<Deadline> {
         let timers = [
             (Some(self.quorum.leases.next_deadline()), "leases"),
+            (self.own.is_dirty().then_some(Instant::START), "offers"),
             (Some(self.clock.peer_timeout), "peers"),
             (Some(self.streams.next_deadline()), "streams"),
             (self.local.next_deadline(), "addresses"),

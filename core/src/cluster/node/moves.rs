@@ -172,8 +172,10 @@ impl Node {
             before.holds.iter().chain(&after.holds).filter(differs).copied().collect();
         for address in changed {
             if self.local.holds(address) {
-                // A pair was partitioned: clients may have cached the other node.
-                self.local.announce(cx, address, Vec::new());
+                if !is_served(after, address) {
+                    // A pair was partitioned, and has healed: clients may have cached the other node.
+                    self.local.announce(cx, address, Vec::new());
+                }
             } else if self.quorum.leases.lease_end().is_some() {
                 // Without a lease this node cannot know who serves.
                 self.observe_holder(cx.now, address);
@@ -208,7 +210,13 @@ impl Node {
             return;
         }
         let now = cx.now;
-        let moves = self.with_history(now, |history, evidence| history.take_complete(now, hurry, evidence));
+        let mut moves =
+            self.with_history(now, |history, evidence| history.take_complete(now, hurry, evidence));
+        if moves.iter().any(|one| one.to.is_none()) {
+            // An address that a reload has removed is not down.
+            let configured: BTreeSet<IpAddr> = self.config.addresses.iter().map(|one| one.address).collect();
+            moves.retain(|one| one.to.is_some() || configured.contains(&one.address));
+        }
         let mut lines: BTreeMap<_, (Vec<IpAddr>, Duration)> = BTreeMap::new();
         let mut records = Vec::new();
         for Move { began, address, from, to, downtime, reason } in moves {

@@ -83,6 +83,11 @@ impl OwnReport {
         (self.dirty, self.offers_dirty) = (true, true);
     }
 
+    /// Whether there is something to report.
+    pub(super) const fn is_dirty(&self) -> bool {
+        self.dirty || self.offers_dirty
+    }
+
     pub(super) const fn state(&self) -> NodeState {
         self.state
     }
