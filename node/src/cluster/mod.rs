@@ -6,6 +6,7 @@
 
 mod base;
 pub mod checks;
+pub(crate) mod control;
 pub mod host;
 mod ip_words;
 pub mod last_reload;
