@@ -7,6 +7,7 @@
 //! | files | job |
 //! |---|---|
 //! | `config` `host` `control` `status` `notice` | the public types |
+//! | `plan` | a dry run of the placement, from a status |
 //! | `boot` | from the first input until the node takes part |
 //! | `node` | the running node: routes each input to a part, then settles what follows from it |
 //! | `node/*` | what concerns several parts: lease messages, offers, commands, reloads, moves, snapshots, shutdown |
@@ -32,6 +33,7 @@ mod local;
 mod node;
 mod notice;
 mod peers;
+mod plan;
 mod quorum;
 mod routes;
 mod status;
@@ -53,6 +55,7 @@ pub use self::heartbeat::NodeFlags;
 pub use self::host::{CommandEnd, Connection, Done, Fact, Job, MoveRecord, Order, RouteSet};
 use self::node::Node;
 pub use self::notice::Notice;
+pub use self::plan::plan;
 pub use self::status::{
     AddressStatus, CheckStatus, InterfaceStatus, KeyStatus, NodeName, NodeStatus, OtherHolder, PeerKey,
     Problem, Status, Warning, rounded_up, summarise,

@@ -16,10 +16,10 @@ use crate::os::realtime::may_change_addresses;
 use nix::unistd::geteuid;
 use serde::Serialize;
 use serde_json::json;
+use standin_core::cluster::Status;
 use standin_core::ctdb::config::PORT;
 
 use super::client::Client;
-use super::cluster::Cluster;
 use super::failure::{CONFIG, Outcome, WELL};
 use super::{key, table};
 
@@ -89,11 +89,11 @@ pub(crate) fn check(file: Option<&Path>, no_host: bool, socket: Option<&Path>, a
 }
 
 /// What the daemon here sees, if one runs.
-fn running(socket: Option<&Path>) -> Option<Cluster> {
-    Cluster::read(&mut Client::open(socket).ok()?).ok()
+fn running(socket: Option<&Path>) -> Option<Status> {
+    Client::open(socket).ok()?.status().ok()
 }
 
-fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Cluster>) -> Findings {
+fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Status>) -> Findings {
     let mut findings = Findings::of(file);
     // Another user cannot read the key, and need not.
     if geteuid().is_root() {
@@ -132,7 +132,7 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Cluster>) -> F
         }
     }
     match running {
-        Some(cluster) => lost(file, cluster, &mut findings),
+        Some(status) => lost(file, status, &mut findings),
         None => {
             try_ports(own, &mut findings);
             if let Some(at) = file.metrics
@@ -237,8 +237,8 @@ fn try_node(node: IpAddr, findings: &mut Findings) {
 }
 
 /// Nodes that the running daemon has no connection with.
-fn lost(file: &ClusterFile, cluster: &Cluster, findings: &mut Findings) {
-    for node in cluster.nodes.iter().filter(|node| !node.up && file.nodes.contains(&node.address)) {
+fn lost(file: &ClusterFile, status: &Status, findings: &mut Findings) {
+    for node in status.nodes.iter().filter(|node| !node.up && file.nodes.contains(&node.address)) {
         findings.warnings.push(format!("the daemon here has no connection with node {}", node.name()));
     }
 }

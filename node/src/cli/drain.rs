@@ -1,119 +1,98 @@
-//! `standin drain` and `standin undrain`: a node gives its addresses to others, and may have some again.
+//! `standin drain` and `standin undrain`: a node hands its addresses over, and becomes eligible again.
 
 use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use standin_core::bytes::Wire as _;
-use standin_core::ctdb::types::{Opcode, Pnn, SrvId};
-use standin_core::ctdb::wire::{MessageData, RequestData, Seconds, SrvIdMessage};
+use standin_core::cluster::{Maintenance, NodeStatus, Request, Status, rounded_up, summarise};
 
+use super::client::Client;
+use super::failure::{Failure, Outcome, WELL, well_if};
+use super::{nodes, table};
 use crate::cluster::RUN;
 use crate::ctdb::settings::DRAINED;
 
-use super::client::Client;
-use super::cluster::{Cluster, first_and_more, span};
-use super::failure::{Failure, Outcome, WELL, well_if};
-use super::{table, wait};
+/// How long a drained node may take to release its addresses, and other nodes to acquire them.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(60);
+const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long to wait for an undrained node to get addresses. It may never get any.
+const FAILBACK_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// By then addresses have moved, or there is no other node for them.
-const PATIENCE: Duration = Duration::from_secs(60);
-
-/// Takes all addresses from a node, for so many seconds or until it is undrained. An address that others could not serve is a
-/// reason not to, unless it is to be done by `force`.
+/// Drains a node for so many seconds, or until it is undrained. Without `force` it refuses if that would leave an
+/// address unserved.
 pub(crate) fn drain(
     client: &mut Client,
     named: &str,
     (seconds, force): (Option<u32>, bool),
     as_json: bool,
 ) -> Outcome {
-    let before = Cluster::read(client)?;
-    let node = before.node(named)?;
+    let before = client.status()?;
+    let node = reachable(&before, named)?;
     let (number, name) = (node.number, node.name());
-    if !node.up {
-        return Err(Failure::refused(format!("node {name} is lost: it serves nothing, and cannot be told")));
-    }
-    if let Some(last) = first_and_more(&before.only_on(number)).filter(|_| !force) {
+    if let Some(last) = summarise(before.only_on(number)).filter(|_| !force) {
         return Err(Failure::refused(format!(
             "node {name} is not drained: no other node can serve {last} now (`--force` drains it all the same)"
         )));
     }
-    let question = match seconds {
-        Some(seconds) => {
-            RequestData::Raw { opcode: Opcode::DISABLE_NODE_FOR, data: Seconds(seconds).to_bytes() }
-        }
-        None => RequestData::DisableNode,
-    };
-    let reply = client.ask(Pnn(number), &question)?;
-    if seconds.is_some() && reply.status != 0 {
-        let why = "its daemon cannot do that for a time (ctdbd, or an older standind)";
-        return Err(Failure::refused(format!("node {name} is not drained: {why}; leave out --for")));
-    }
-    reply.done(&format!("draining node {name}"))?;
-    reallocate(client, &before)?;
+    let request = Request::Drain { node: number, state: Maintenance::Drained, seconds, force };
+    client.request(&request, format_args!("draining node {name}"))?;
     let moved: Vec<_> = before.served_by(number).collect();
-    let begin = Instant::now();
-    let patience = seconds.map_or(PATIENCE, |seconds| PATIENCE.min(Duration::from_secs(seconds.into())));
-    let now = wait::until(client, patience, |now| {
-        let drained = now.by_number(number).is_some_and(|node| node.drained);
-        // Its addresses may be on no node for a moment.
-        let left = moved.iter().any(|moved| now.unserved().contains(moved));
-        drained && now.served_by(number).next().is_none() && (!left || begin.elapsed() > PATIENCE / 6)
+    let start = Instant::now();
+    let timeout =
+        seconds.map_or(RELEASE_TIMEOUT, |seconds| RELEASE_TIMEOUT.min(Duration::from_secs(seconds.into())));
+    let now = client.wait_until(timeout, |now| {
+        let drained = now.node(number).is_some_and(|node| node.drained().is_some());
+        let acquired = moved.iter().all(|address| now.holder(*address).is_some());
+        drained && now.served_by(number).next().is_none() && (acquired || start.elapsed() > ACQUIRE_TIMEOUT)
     })?;
-    let (kept, unserved): (Vec<_>, Vec<_>) = (now.served_by(number).collect(), now.unserved());
-    let status = well_if(kept.is_empty() && unserved.is_empty());
+    let (kept, unserved): (Vec<_>, Vec<_>) = (now.served_by(number).collect(), now.unserved().collect());
+    let exit_status = well_if(kept.is_empty() && unserved.is_empty());
     if as_json {
         table::print_json(json!({
             "node": number, "drained": true, "seconds": seconds, "moved": moved, "kept": kept,
             "unserved": unserved, "risks": now.risks(),
         }));
-        return Ok(status);
+        return Ok(exit_status);
     }
     let until = match seconds {
-        Some(seconds) => format!("for {}", span(seconds)),
+        Some(seconds) => format!("for {}", rounded_up(seconds)),
         None => format!("until `standin undrain {number}`"),
     };
     table::say(format_args!("Node {name} is drained {until}."));
     for address in &moved {
         match now.holder(*address) {
-            Some(to) => table::say(format_args!("{address} is served by node {}", now.name_of(to))),
+            Some(to) => table::say(format_args!("{address} is served by node {}", nodes::name(&now, to))),
             None => table::say(format_args!("{address} is NOT SERVED: no other node can")),
         }
     }
-    now.say_risks();
-    Ok(status)
+    nodes::print_risks(&now);
+    Ok(exit_status)
 }
 
-/// Has the next start of the daemon here begin drained, if it is.
-pub(crate) fn keep(client: &mut Client) -> Outcome {
-    let cluster = Cluster::read(client)?;
-    if let Some(here) = cluster.by_number(cluster.here).filter(|here| here.drained) {
-        let left = here.drained_seconds_left.map_or_else(String::new, |left| left.to_string());
-        fs::write(Path::new(RUN).join(DRAINED), left).map_err(Failure::refused)?;
+/// If this node is drained, makes its daemon start drained the next time.
+pub(crate) fn keep(status: &Status) -> Outcome {
+    if let Some(seconds_left) = status.node(status.this_node).and_then(NodeStatus::drained) {
+        let text = seconds_left.map_or_else(String::new, |left| left.to_string());
+        fs::write(Path::new(RUN).join(DRAINED), text).map_err(Failure::refused)?;
     }
     Ok(WELL)
 }
 
-/// Lets a node have addresses again.
+/// Ends a drain.
 pub(crate) fn undrain(client: &mut Client, named: &str, as_json: bool) -> Outcome {
-    let before = Cluster::read(client)?;
-    let node = before.node(named)?;
+    let before = client.status()?;
+    let node = reachable(&before, named)?;
     let (number, name) = (node.number, node.name());
-    if !node.up {
-        return Err(Failure::refused(format!("node {name} is lost, and cannot be told")));
-    }
-    client.ask(Pnn(number), &RequestData::EnableNode)?.done(&format!("undraining node {name}"))?;
-    reallocate(client, &before)?;
-    // The node gets addresses if that is fairer, and if it is well: there may be none to wait for.
-    let settled = |now: &Cluster| {
-        let node = now.by_number(number);
+    let request = Request::Undrain { node: number, state: Maintenance::Drained };
+    client.request(&request, format_args!("undraining node {name}"))?;
+    let now = client.wait_until(FAILBACK_TIMEOUT, |now| {
         let serves = now.served_by(number).next().is_some();
-        node.is_some_and(|node| !node.drained && (serves || !node.is_well()))
-    };
-    let now = wait::until(client, Duration::from_secs(5), settled)?;
+        now.node(number).is_some_and(|node| node.drained().is_none() && (serves || !nodes::is_eligible(node)))
+    })?;
     let serves: Vec<_> = now.served_by(number).collect();
-    let problems = now.by_number(number).map(|node| node.problems.clone()).unwrap_or_default();
+    let ineligible = now.node(number).filter(|node| !nodes::is_eligible(node));
+    let problems = ineligible.map(|node| nodes::problems(&now, node)).unwrap_or_default();
     if as_json {
         table::print_json(json!({
             "node": number, "drained": false, "serves": serves, "problems": problems, "risks": now.risks(),
@@ -121,15 +100,17 @@ pub(crate) fn undrain(client: &mut Client, named: &str, as_json: bool) -> Outcom
     } else {
         table::say(format_args!("Node {name} may have addresses again; it serves {}.", serves.len()));
         if !problems.is_empty() {
-            table::say(format_args!("It is not well: {}", problems.join("; ")));
+            table::say(format_args!("It is still ineligible: {}.", problems.join("; ")));
         }
-        now.say_risks();
+        nodes::print_risks(&now);
     }
     Ok(well_if(problems.is_empty()))
 }
 
-/// Has the leader look at once where addresses belong.
-fn reallocate(client: &mut Client, cluster: &Cluster) -> Outcome<()> {
-    let no_answer = SrvIdMessage { pnn: Pnn(cluster.here), srvid: SrvId(0) };
-    client.tell(Pnn::BROADCAST_CONNECTED, &MessageData::TakeoverRun(no_answer))
+fn reachable<'a>(status: &'a Status, named: &str) -> Outcome<&'a NodeStatus> {
+    let node = nodes::find(status, named)?;
+    let lost = || {
+        Failure::refused(format!("node {} is lost: it serves nothing, and cannot be reached", node.name()))
+    };
+    node.up.then_some(node).ok_or_else(lost)
 }

@@ -1,17 +1,16 @@
 //! `standin key`, and what `status` says of keys.
 
-use std::path::Path;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
 
-use crate::cluster::RUN;
+use serde_json::{Value, json};
+use standin_core::cluster::{KeyStatus, NodeStatus, PeerKey, Status};
+
+use super::failure::{Failure, Outcome, WELL};
+use super::table;
 use crate::config::words::joined;
 use crate::runtime::cluster_key::key_file::{self, Existing};
 use crate::runtime::cluster_key::peers::{Has, Peers};
-use serde_json::{Value, json};
-
-use super::client::Client;
-use super::cluster::{Cluster, Node};
-use super::failure::{Failure, Outcome, WELL};
-use super::table;
 
 /// What a cluster without a key is told.
 pub(crate) const NONE: &str =
@@ -39,47 +38,46 @@ pub(crate) fn make(file: Option<&Path>, existing: Existing, as_json: bool) -> Ou
     Ok(WELL)
 }
 
-/// Which nodes have the cluster's key, as the daemon here knows; none where there can be no key.
-pub(crate) fn known(client: &Client) -> Option<Peers> {
-    client.is_by_cluster_file().then(|| Peers::read(Path::new(RUN)).ok()).flatten()
-}
-
-/// A node that is not heard for want of the key has that problem.
-pub(crate) fn explain_lost(cluster: &mut Cluster, keys: &Peers) {
-    for node in cluster.nodes.iter_mut().filter(|node| !node.up) {
-        if let Some(problem) = keys.peers.get(&node.address).and_then(|has| keys.problem(*has)) {
-            node.problems = vec![format!("lost: it {problem}")];
-        }
+/// Why a node's key keeps it out of the cluster, in the words of the daemon's log.
+pub(crate) fn mismatch(key: &KeyStatus, node: IpAddr) -> Option<String> {
+    let mut peers = Peers::default();
+    (peers.key_file, peers.or_none) = (key.file.as_ref().map(PathBuf::from), key.accept_without_key);
+    match key.peers.get(&node) {
+        Some(PeerKey::Other) => peers.problem(Has::Other),
+        Some(PeerKey::None) => peers.problem(Has::None),
+        _ => None,
     }
 }
 
-/// Nodes that are heard although they lack the key that this one uses.
-fn lacking<'a>(cluster: &'a Cluster, keys: &Peers) -> Vec<&'a Node> {
-    let lacks = |node: &&Node| match keys.peers.get(&node.address) {
-        Some(Has::Older) => true,
-        Some(Has::None) => keys.key_file.is_some() && keys.or_none,
-        Some(Has::This | Has::Other) | None => false,
-    };
-    cluster.nodes.iter().filter(lacks).collect()
+/// The nodes that are accepted although they lack the key that this one uses.
+fn lacking<'a>(status: &'a Status, key: &'a KeyStatus) -> impl Iterator<Item = &'a NodeStatus> {
+    status.nodes.iter().filter(|node| match key.peers.get(&node.address) {
+        Some(PeerKey::Older) => true,
+        Some(PeerKey::None) => key.file.is_some() && key.accept_without_key,
+        _ => false,
+    })
 }
 
-pub(crate) fn to_json(cluster: &Cluster, keys: Option<&Peers>) -> Value {
-    let Some(keys) = keys else { return Value::Null };
-    let lacking: Vec<_> = lacking(cluster, keys).iter().map(|node| node.number).collect();
-    json!({ "file": keys.key_file, "accept_without_key": keys.or_none, "nodes_lacking_it": lacking })
+/// The field `key` of `standin status --json`.
+pub(crate) fn to_json(status: &Status) -> Value {
+    let Some(key) = &status.key else { return Value::Null };
+    let lacking: Vec<_> = lacking(status, key).map(|node| node.number).collect();
+    json!({ "file": key.file, "accept_without_key": key.accept_without_key, "nodes_lacking_it": lacking })
 }
 
-/// What is worth a line.
-pub(crate) fn in_words(cluster: &Cluster, keys: &Peers) -> Option<String> {
-    let Some(file) = &keys.key_file else { return Some(format!("Key: {NONE}.")) };
-    let lacking = lacking(cluster, keys);
-    if lacking.is_empty() {
-        let all = cluster.nodes.iter().filter(|node| node.number != cluster.here);
-        let all_have = all.into_iter().all(|node| keys.peers.get(&node.address) == Some(&Has::This));
-        return (keys.or_none && all_have).then(|| {
-            "Key: all nodes have it. Take `accept-without-key` out of standin.toml, and run `standin reload` on each.".into()
-        });
+/// What the operator should do next about the key, if anything.
+pub(crate) fn advice(status: &Status) -> Option<String> {
+    let key = status.key.as_ref()?;
+    let Some(file) = &key.file else { return Some(format!("Key: {NONE}.")) };
+    let names = joined(lacking(status, key).map(NodeStatus::name), ", ");
+    if !names.is_empty() {
+        return Some(format!(
+            "Key: still lacking on node {names}. Copy {file} there, and run `standin reload` there."
+        ));
     }
-    let (file, names) = (file.display(), joined(lacking.iter().map(|node| node.name()), ", "));
-    Some(format!("Key: still lacking on node {names}. Copy {file} there, and run `standin reload` there."))
+    let mut others = status.nodes.iter().filter(|node| node.number != status.this_node);
+    let all_have_it = others.all(|node| key.peers.get(&node.address) == Some(&PeerKey::This));
+    (key.accept_without_key && all_have_it).then(|| {
+        "Key: all nodes have it. Take `accept-without-key` out of standin.toml, and run `standin reload` on each.".into()
+    })
 }

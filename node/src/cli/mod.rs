@@ -2,7 +2,6 @@
 
 mod check;
 mod client;
-mod cluster;
 mod drain;
 mod failure;
 pub mod import;
@@ -10,6 +9,7 @@ mod import_command;
 mod key;
 pub mod manual;
 mod move_address;
+mod nodes;
 pub mod other_programs;
 mod plan;
 pub mod rehearsal;
@@ -19,7 +19,5 @@ pub mod standin;
 pub mod standind;
 mod status;
 mod table;
-mod troubles;
-mod wait;
 mod watch;
 mod why;

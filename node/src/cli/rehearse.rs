@@ -11,6 +11,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use standin_core::cluster::Status;
+
 use crate::cli::rehearsal::Rehearsal;
 use crate::cluster;
 use crate::cluster::last_reload::IN_FORCE;
@@ -18,8 +20,8 @@ use crate::config::words::joined;
 use crate::ctdb::paths::Paths;
 
 use super::client::Client;
-use super::cluster::Cluster;
 use super::failure::{Failure, OUT, Outcome};
+use super::nodes;
 
 /// What to rehearse.
 #[derive(Debug, clap::Args)]
@@ -61,13 +63,14 @@ const AT: u64 = 60;
 /// Writes the scenario and has the simulator play it.
 pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) -> Outcome {
     let mut daemon = args.live.then(|| Client::open(socket)).transpose()?;
-    let now = daemon.as_mut().map(Cluster::read).transpose()?;
+    let now = daemon.as_mut().map(Client::status).transpose()?;
     let quorum = args.quorum || now.as_ref().is_some_and(|now| now.majority.is_some());
+    let has_file = now.as_ref().is_some_and(|now| now.config_file.is_some());
     let of_file = |path: &Path| cluster::read(path).map(|file| Rehearsal::of(&file));
     let cluster = match (&args.base, &args.file, &daemon) {
         (Some(folder), ..) => Rehearsal::of_folder(folder, quorum),
         (_, Some(file), _) => of_file(file),
-        (.., Some(daemon)) if daemon.is_by_cluster_file() => of_file(&daemon.socket.with_file_name(IN_FORCE)),
+        (.., Some(daemon)) if has_file => of_file(&daemon.socket.with_file_name(IN_FORCE)),
         (.., Some(_)) => Rehearsal::of_folder(&Paths::find(None).base, quorum),
         (.., None) => of_file(Path::new(cluster::PATH)),
     };
@@ -97,8 +100,8 @@ pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) ->
 }
 
 /// What is out of order now is so before anything else breaks.
-fn as_it_is(rehearsal: &mut Rehearsal, now: &Cluster) {
-    for node in now.nodes.iter().filter(|node| !node.is_well()) {
+fn as_it_is(rehearsal: &mut Rehearsal, now: &Status) {
+    for node in now.nodes.iter().filter(|node| !nodes::is_eligible(node)) {
         let Some(host) = rehearsal.nodes.iter().position(|(_, address)| *address == node.address) else {
             continue;
         };
@@ -107,7 +110,7 @@ fn as_it_is(rehearsal: &mut Rehearsal, now: &Cluster) {
         for step in steps {
             let _ = writeln!(rehearsal.head, "at 10s {}", step.replace('#', &host.to_string()));
         }
-        rehearsal.assumed.push(format!("node {} stays as it is ({})", node.name(), node.state()));
+        rehearsal.assumed.push(format!("node {} stays as it is ({})", node.name(), nodes::state(now, node)));
     }
 }
 

@@ -1,72 +1,51 @@
-//! `standin reload`: the daemon on this host reads its file again, and says what came of it.
+//! `standin reload`: the daemon on this host reads its file again, and reports the result.
 
-use std::fs;
 use std::path::Path;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use crate::cluster::host::Host;
-use crate::cluster::last_reload::LastReload;
-use crate::cluster::{self, RUN};
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
 use serde_json::json;
+use standin_core::cluster::{Request, Response, Status};
 
 use super::client::Client;
-use super::cluster::Cluster;
 use super::failure::{CONFIG, Failure, Outcome, well_if};
-use super::{table, wait};
+use super::{nodes, table};
+use crate::cluster::{self, host::Host};
 
-/// How long the daemon may take to read it.
-const PATIENCE: Duration = Duration::from_secs(10);
-/// How long it may take until the file's nodes are in force, before that is told.
-const AGREED: Duration = Duration::from_secs(2);
+/// How long to wait for the cluster to commit the file's nodes.
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) fn reload(client: &mut Client, as_json: bool) -> Outcome {
-    let unheard = || {
-        Failure::no_daemon(
-            "no daemon that goes by standin.toml runs here, or one of an earlier version: restart that",
-        )
+    let Some(path) = client.status()?.config_file else {
+        return Err(Failure::no_daemon(
+            "the daemon on this host does not use a standin.toml, or is too old to reload it",
+        ));
     };
-    // Another daemon may have left its files.
-    let before = LastReload::read().ok().filter(|_| client.is_by_cluster_file()).ok_or_else(unheard)?;
-    let path = &before.file;
-    let file = cluster::read(path).map_err(Failure::config)?;
-    let pid = fs::read_to_string(Path::new(RUN).join("standind.pid")).unwrap_or_default();
-    let pid = pid.trim().parse().map_err(|_| unheard())?;
-    kill(Pid::from_raw(pid), Signal::SIGHUP).map_err(|errno| Failure::no_daemon(errno.desc()))?;
-    let begin = Instant::now();
-    let LastReload { wrong, needs_restart, .. } = loop {
-        match LastReload::read() {
-            Ok(now) if now.count != before.count => break now,
-            _ if begin.elapsed() >= PATIENCE => {
-                return Err(Failure::refused("the daemon does not say whether it has read the file"));
-            }
-            _ => sleep(Duration::from_millis(20)),
-        }
+    let file = cluster::read(Path::new(&path)).map_err(Failure::config)?;
+    if client.is_read_only() {
+        return Err(Failure::no_daemon("reloading: only root may do that"));
+    }
+    let Response::Reloaded { errors, needs_restart } = client.request(&Request::Reload, "reloading")? else {
+        return Err(Failure::refused("the daemon does not report the result of the reload"));
     };
     let leaves = Host::read().is_ok_and(|host| file.role_of(&host).node.is_none());
-    let agreed = wrong.is_empty() && !leaves && {
-        let same = |cluster: &Cluster| cluster.has_nodes(&file.nodes);
-        same(&wait::until(client, AGREED, same)?)
-    };
+    let is_committed = |status: &Status| nodes::are_exactly(status, &file.nodes);
+    let committed =
+        errors.is_empty() && !leaves && is_committed(&client.wait_until(COMMIT_TIMEOUT, is_committed)?);
     if as_json {
         table::print_json(
-            json!({ "wrong": wrong, "needs_restart": needs_restart, "nodes_in_force": agreed }),
+            json!({ "wrong": errors, "needs_restart": needs_restart, "nodes_in_force": committed }),
         );
-    } else if wrong.is_empty() {
-        table::say(format_args!("The daemon goes by {}.", path.display()));
-        needs_restart.iter().for_each(|what| table::say(format_args!("But {what}.")));
+    } else if errors.is_empty() {
+        table::say(format_args!("The daemon goes by {path}."));
+        needs_restart.iter().for_each(|change| table::say(format_args!("But {change}.")));
         if leaves {
-            table::say(
-                "This host is none of its nodes: others get its addresses, and it serves nothing more.",
-            );
-        } else if !agreed {
-            table::say("Its nodes count as soon as all nodes that run have read the same.");
+            table::say("This host is not among its nodes: it hands its addresses over, and serves no more.");
+        } else if !committed {
+            table::say("Its `nodes` take effect once all running nodes have reloaded the same list.");
         }
     } else {
-        wrong.iter().for_each(table::say);
-        table::say("The daemon goes on as before.");
+        errors.iter().for_each(table::say);
+        table::say("The reload failed; the daemon keeps its previous configuration.");
     }
-    Ok(if wrong.is_empty() { well_if(needs_restart.is_empty()) } else { CONFIG })
+    Ok(if errors.is_empty() { well_if(needs_restart.is_empty()) } else { CONFIG })
 }

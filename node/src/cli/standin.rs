@@ -1,7 +1,6 @@
 //! `standin`: what is going on in the cluster, and a few things to do about it.
 //!
-//! The command asks the daemon on this host through its socket, as the `ctdb` tool does, and through it the other
-//! nodes.
+//! This file parses the command line. Each command has a file of its own, and reaches the daemon through `client`.
 
 use std::io::{self, Write as _};
 use std::net::IpAddr;
@@ -28,7 +27,7 @@ use super::{check, drain, import_command, key, move_address, plan, rehearse, rel
     disable_help_subcommand = true,
     after_help = "Exit status:
   0   done; all is well
-  1   something is out: see what is printed; or what was asked for could not be done
+  1   the cluster is degraded: see what is printed; or what was asked for could not be done
   64  this command line is not understood
   69  no daemon answers on this host, or only root may ask it
   78  the configuration file is wrong, or this host is not as it needs it"
@@ -37,8 +36,8 @@ struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
 
-    /// The daemon's socket [default: $CTDB_SOCKET, else /run/standin/ctdbd.socket, else
-    /// /var/run/ctdb/ctdbd.socket]
+    /// The daemon's socket [default: $CTDB_SOCKET, else /run/standin/control.socket, else
+    /// /run/standin/ctdbd.socket, else /var/run/ctdb/ctdbd.socket]
     #[arg(long, value_name = "PATH", global = true)]
     socket: Option<PathBuf>,
 
@@ -53,9 +52,9 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Show all nodes and addresses, what is out, and what would be if one more node were lost
+    /// Show all nodes and addresses, what is wrong, and what would be down if one more node were lost
     Status {
-        /// Print one line, and exit as monitoring systems know it: 0 well, 1 something out or at risk,
+        /// Print one line, and exit as monitoring systems know it: 0 healthy, 1 degraded or at risk,
         /// 2 an address is not served, 3 cannot say
         #[arg(long, conflicts_with = "json")]
         nagios: bool,
@@ -120,7 +119,7 @@ enum Command {
         /// happens to this terminal or host; a node that starts anew is not drained
         #[arg(long = "for", value_name = "TIME", value_parser = seconds)]
         seconds: Option<u32>,
-        /// Drain it even if no other node can serve one of its addresses, which is out then
+        /// Drain it even if no other node can serve one of its addresses, which is then down
         #[arg(long)]
         force: bool,
     },
@@ -173,15 +172,16 @@ pub fn main() -> ExitCode {
 fn run(arguments: &Arguments) -> Outcome {
     let json = arguments.json;
     let client = || Client::open(arguments.socket.as_deref());
+    let snapshot = || client()?.status();
     if let Some(folder) = &arguments.write_manual {
         manual::write(Arguments::command(), folder).map_err(Failure::refused)?;
     }
     let Some(command) = &arguments.command else { return Ok(WELL) };
     match command {
-        Command::Status { nagios: true } => Ok(status::nagios(client())),
-        Command::Status { nagios: false } => status::status(&mut client()?, json),
-        Command::Addresses => status::addresses(&mut client()?, json),
-        Command::Watch => watch::watch(client()?, json),
+        Command::Status { nagios: true } => Ok(status::nagios(snapshot())),
+        Command::Status { nagios: false } => Ok(status::status(&snapshot()?, json)),
+        Command::Addresses => Ok(status::addresses(&snapshot()?, json)),
+        Command::Watch => watch::watch(arguments.socket.as_deref(), json),
         Command::Why { address } => why::why(*address, arguments.socket.as_deref(), json),
         Command::Check { file, no_host } => {
             check::check(file.as_deref(), *no_host, arguments.socket.as_deref(), json)
@@ -197,13 +197,13 @@ fn run(arguments: &Arguments) -> Outcome {
             };
             key::make(file.as_deref(), existing, json)
         }
-        Command::Plan { file } => plan::plan(&mut client()?, file, json),
+        Command::Plan { file } => plan::plan(&snapshot()?, file, json),
         Command::Rehearse(args) => rehearse::rehearse(args, arguments.socket.as_deref(), json),
         Command::Reload => reload::reload(&mut client()?, json),
         Command::Drain { node, seconds, force } => {
             drain::drain(&mut client()?, node, (*seconds, *force), json)
         }
-        Command::KeepDrain => drain::keep(&mut client()?),
+        Command::KeepDrain => drain::keep(&snapshot()?),
         Command::Undrain { node } => drain::undrain(&mut client()?, node, json),
         Command::Move { address, node } => move_address::move_address(&mut client()?, *address, node, json),
     }

@@ -1,125 +1,127 @@
-//! `standin status` and `standin addresses`.
+//! `standin status` and `standin addresses`: views of one [`Status`] for people, programs and monitoring systems.
 
-use crate::config::words::joined;
-use serde_json::json;
+use serde_json::{Value, json};
+use standin_core::cluster::{AddressStatus, NodeStatus, Status, Warning};
 
-use super::client::Client;
-use super::cluster::{Address, Cluster, Node};
 use super::failure::{Outcome, well_if};
-use super::{key, table, troubles};
+use super::{key, nodes, table};
+use crate::config::words::joined;
 
-/// What operators ask first: which nodes are there, which serves what, and what is out.
-pub(crate) fn status(client: &mut Client, as_json: bool) -> Outcome {
-    let (cluster, troubles) = read(client)?;
-    let keys = key::known(client);
-    let (well, risks) = (is_well(&cluster) && troubles.is_empty(), cluster.risks());
+/// Prints all nodes and addresses, and what is wrong.
+pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
     if as_json {
         table::print_json(json!({
-            "well": well,
-            "this_node": cluster.here,
-            "majority": cluster.majority,
-            "nodes": cluster.nodes,
-            "addresses": cluster.addresses,
-            "unserved": cluster.unserved(),
-            "troubles": troubles,
-            "risks": risks,
-            "key": key::to_json(&cluster, keys.as_ref()),
+            "well": status.is_healthy(),
+            "this_node": status.this_node,
+            "majority": status.majority,
+            "nodes": Value::from_iter(status.nodes.iter().map(|node| node_json(status, node))),
+            "addresses": Value::from_iter(status.addresses.iter().map(address_json)),
+            "unserved": Vec::from_iter(status.unserved()),
+            "troubles": Value::from_iter(status.warnings.iter().map(Warning::to_string)),
+            "risks": status.risks(),
+            "key": key::to_json(status),
         }));
     } else {
-        print_nodes(&cluster);
+        print_nodes(status);
         table::say("");
-        print_addresses(&cluster);
+        print_addresses(status);
         table::say("");
-        table::say(majority_in_words(&cluster));
-        troubles.iter().for_each(|trouble| table::say(format_args!("Out: {trouble}.")));
-        cluster.say_risks();
-        keys.and_then(|keys| key::in_words(&cluster, &keys)).iter().for_each(table::say);
-        table::say(match (well, risks.is_empty()) {
-            (true, true) => "All is well.",
-            (true, false) => "All addresses are served, but see above what is at risk.",
-            (false, _) => "Something is out, see above.",
-        });
+        table::say(majority(status));
+        status.warnings.iter().for_each(|warning| table::say(format_args!("Out: {warning}.")));
+        nodes::print_risks(status);
+        key::advice(status).iter().for_each(table::say);
+        table::say(summary(status));
     }
-    Ok(well_if(well))
+    well_if(status.is_healthy())
 }
 
-/// One line and the exit status that monitoring systems know from Nagios' plugins.
-pub(crate) fn nagios(client: Outcome<Client>) -> u8 {
-    let (status, word, what) = match client.and_then(|mut client| read(&mut client)) {
+/// Prints only the addresses.
+pub(crate) fn addresses(status: &Status, as_json: bool) -> u8 {
+    if as_json {
+        table::print_json(
+            json!({ "addresses": Value::from_iter(status.addresses.iter().map(address_json)) }),
+        );
+    } else {
+        print_addresses(status);
+    }
+    well_if(status.unserved().next().is_none())
+}
+
+/// Prints one line, and returns the exit status of a Nagios plugin.
+pub(crate) fn nagios(status: Outcome<Status>) -> u8 {
+    let (code, word, text) = match status {
         Err(failure) => (3, "UNKNOWN", failure.what),
-        Ok((cluster, troubles)) => {
-            let unserved = cluster.unserved();
-            let ill = cluster.nodes.iter().filter(|node| !node.is_well());
-            let ill = ill.map(|node| format!("node {}: {}", node.name(), node.state()));
-            let mut all: Vec<String> = ill.chain(troubles).chain(cluster.risks()).collect();
+        Ok(status) => {
+            let unserved = joined(status.unserved(), ", ");
+            let degraded = status.nodes.iter().filter(|node| !node.problems.is_empty());
+            let degraded =
+                degraded.map(|node| format!("node {}: {}", node.name(), nodes::state(&status, node)));
+            let warnings = status.warnings.iter().map(Warning::to_string);
+            let mut all: Vec<String> = degraded.chain(warnings).chain(status.risks()).collect();
             if !unserved.is_empty() {
-                all.insert(0, format!("not served: {}", joined(unserved, ", ")));
+                all.insert(0, format!("not served: {unserved}"));
                 (2, "CRITICAL", all.join("; "))
-            } else if all.is_empty() && is_well(&cluster) {
-                (0, "OK", format!("{} addresses are served", cluster.addresses.len()))
+            } else if all.is_empty() && status.is_healthy() {
+                (0, "OK", format!("{} addresses are served", status.addresses.len()))
             } else {
                 (1, "WARNING", all.join("; "))
             }
         }
     };
-    table::say(format_args!("{word}: {}", what.replace('\n', " ")));
-    status
+    table::say(format_args!("{word}: {}", text.replace('\n', " ")));
+    code
 }
 
-/// The cluster, and its troubles.
-fn read(client: &mut Client) -> Outcome<(Cluster, Vec<String>)> {
-    let mut cluster = Cluster::read(client)?;
-    // By CTDB's files each node may have addresses of its own.
-    if client.is_by_cluster_file() {
-        cluster.compare_files();
+fn node_json(status: &Status, node: &NodeStatus) -> Value {
+    json!({
+        "number": node.number,
+        "address": node.address,
+        "up": node.up,
+        "healthy": node.healthy,
+        "drained": node.drained().is_some(),
+        "drained_seconds_left": node.drained().flatten(),
+        "leads": status.leader == Some(node.number),
+        "problems": nodes::problems(status, node),
+    })
+}
+
+fn address_json(address: &AddressStatus) -> Value {
+    let mut object = json!({ "address": address.address, "node": address.node });
+    if address.moved_by_hand {
+        object["moved_by_hand"] = true.into();
     }
-    if let Some(keys) = key::known(client) {
-        key::explain_lost(&mut cluster, &keys);
-    }
-    let troubles = troubles::find(client, &cluster)?;
-    Ok((cluster, troubles))
+    object
 }
 
-fn is_well(cluster: &Cluster) -> bool {
-    cluster.majority != Some(false)
-        && cluster.unserved().is_empty()
-        && cluster.nodes.iter().all(Node::is_well)
-}
-
-/// Only the addresses.
-pub(crate) fn addresses(client: &mut Client, as_json: bool) -> Outcome {
-    let cluster = Cluster::read(client)?;
-    if as_json {
-        table::print_json(json!({ "addresses": cluster.addresses }));
-    } else {
-        print_addresses(&cluster);
-    }
-    Ok(well_if(cluster.unserved().is_empty()))
-}
-
-fn print_nodes(cluster: &Cluster) {
-    let row = |node: &Node| {
-        let served = cluster.served_by(node.number).count().to_string();
-        let notes = [node.leads.then_some("leads"), (node.number == cluster.here).then_some("this host")];
-        let notes = joined(notes.into_iter().flatten(), ", ");
-        [node.number.to_string(), node.address.to_string(), served, node.state(), notes]
+fn print_nodes(status: &Status) {
+    let row = |node: &NodeStatus| {
+        let served = status.served_by(node.number).count().to_string();
+        let notes =
+            [(status.leader == Some(node.number), "leads"), (node.number == status.this_node, "this host")];
+        let notes = joined(notes.into_iter().filter_map(|(applies, note)| applies.then_some(note)), ", ");
+        [node.number.to_string(), node.address.to_string(), served, nodes::state(status, node), notes]
     };
-    table::print(["NODE", "ADDRESS", "SERVES", "STATE", ""], cluster.nodes.iter().map(row));
+    table::print(["NODE", "ADDRESS", "SERVES", "STATE", ""], status.nodes.iter().map(row));
 }
 
-fn print_addresses(cluster: &Cluster) {
-    if cluster.addresses.is_empty() {
+fn print_addresses(status: &Status) {
+    if status.addresses.is_empty() {
         return table::say("No addresses are configured.");
     }
-    let by = |node: Option<u32>| node.map_or_else(|| "NOT SERVED".to_owned(), |node| cluster.name_of(node));
-    let note = |by_hand: bool| if by_hand { "moved there by hand" } else { "" };
-    let row = |held: &Address| [held.address.to_string(), by(held.node), note(held.moved_by_hand).to_owned()];
-    table::print(["ADDRESS", "SERVED BY NODE", ""], cluster.addresses.iter().map(row));
+    let row = |one: &AddressStatus| {
+        let holder = one.node.map_or_else(|| "NOT SERVED".to_owned(), |node| nodes::name(status, node));
+        [
+            one.address.to_string(),
+            holder,
+            if one.moved_by_hand { "moved there by hand" } else { "" }.to_owned(),
+        ]
+    };
+    table::print(["ADDRESS", "SERVED BY NODE", ""], status.addresses.iter().map(row));
 }
 
-fn majority_in_words(cluster: &Cluster) -> String {
-    let (up, all) = (cluster.answering().count(), cluster.nodes.len());
-    let rule = match cluster.majority {
+fn majority(status: &Status) -> String {
+    let (up, all) = (status.nodes.iter().filter(|node| node.answers()).count(), status.nodes.len());
+    let rule = match status.majority {
         Some(true) if (up, all) == (2, 2) => {
             "neither is a majority, so while they cannot reach each other both serve all addresses"
         }
@@ -131,4 +133,27 @@ fn majority_in_words(cluster: &Cluster) -> String {
         None => "addresses are served without asking for a majority (CTDB's rules)",
     };
     format!("{up} of {all} nodes are up: {rule}.")
+}
+
+/// The last line.
+fn summary(status: &Status) -> String {
+    if status.is_healthy() {
+        let is_safe = status.risks().is_empty();
+        return if is_safe {
+            "All is well."
+        } else {
+            "All addresses are served, but see above what is at risk."
+        }
+        .into();
+    }
+    let nodes = match status.nodes.iter().filter(|node| !node.problems.is_empty()).count() {
+        0 => "see above".to_owned(),
+        1 => format!("1 of {} nodes has a problem", status.nodes.len()),
+        count => format!("{count} of {} nodes have problems", status.nodes.len()),
+    };
+    let addresses = match status.unserved().count() {
+        0 => "All addresses are served".to_owned(),
+        count => format!("Addresses not served: {count} of {}", status.addresses.len()),
+    };
+    format!("Cluster degraded: {nodes}. {addresses}.")
 }

@@ -1,54 +1,60 @@
 //! `standin watch`: changes as they come, a line each.
 
+use std::mem::discriminant;
+use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;
 
-use crate::os::log::timestamp;
 use serde_json::{Value, json};
+use standin_core::cluster::{NodeStatus, Problem, Status};
 
 use super::client::Client;
-use super::cluster::{Cluster, Node};
 use super::failure::Outcome;
-use super::table;
+use super::{nodes, table};
+use crate::os::log::timestamp;
 
-/// How often the cluster is looked at.
-const PERIOD: Duration = Duration::from_millis(500);
+/// How often a daemon that has gone away is tried again.
+const RECONNECT_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A change, for programs and for people.
 struct Change(Value, String);
 
-/// Until it is interrupted. A daemon that goes away is waited for.
-pub(crate) fn watch(mut client: Client, as_json: bool) -> Outcome {
-    let mut before = Cluster::read(&mut client)?;
-    let socket = client.socket.clone();
-    let mut connection = Some(client);
+/// Runs until it is interrupted. A daemon that goes away is waited for.
+pub(crate) fn watch(socket: Option<&Path>, as_json: bool) -> Outcome {
+    let mut client = Client::open(socket)?;
+    let mut before = client.next_status()?;
     let (nodes, addresses) = (before.nodes.len(), before.addresses.len());
     let begin = format!("watching {addresses} addresses on {nodes} nodes");
-    tell(as_json, Change(json!({ "kind": "begin", "nodes": nodes, "addresses": addresses }), begin));
-    let tell_of_daemon =
-        |up: bool, line: &str| tell(as_json, Change(json!({ "kind": "daemon", "up": up }), line.into()));
+    print(as_json, Change(json!({ "kind": "begin", "nodes": nodes, "addresses": addresses }), begin));
+    let daemon =
+        |up: bool, line: &str| print(as_json, Change(json!({ "kind": "daemon", "up": up }), line.into()));
     loop {
-        sleep(PERIOD);
-        let was_there = connection.is_some();
-        let read = connection.take().map_or_else(|| Client::open(Some(&socket)), Ok);
-        let read = read.and_then(|mut client| Cluster::read(&mut client).map(|now| (client, now)));
-        let known = read.ok().filter(|(_, now)| was_there || !now.is_starting());
-        let Some((client, now)) = known else {
-            if was_there {
-                tell_of_daemon(false, "the daemon here does not answer");
-            }
-            continue;
-        };
-        if !was_there {
-            tell_of_daemon(true, "the daemon here answers again");
-        }
-        connection = Some(client);
-        changes(&before, &now).into_iter().for_each(|change| tell(as_json, change));
+        let now = client.next_status().unwrap_or_else(|_| {
+            daemon(false, "the daemon here does not answer");
+            let now;
+            (client, now) = reconnect(socket);
+            daemon(true, "the daemon here answers again");
+            now
+        });
+        changes(&before, &now).into_iter().for_each(|change| print(as_json, change));
         before = now;
     }
 }
 
-fn tell(as_json: bool, Change(mut object, line): Change) {
+/// Waits for a daemon that has finished starting, and so knows the cluster. After an upgrade it may have other sockets.
+fn reconnect(socket: Option<&Path>) -> (Client, Status) {
+    loop {
+        sleep(RECONNECT_INTERVAL);
+        if let Ok(mut client) = Client::open(socket)
+            && let Ok(status) = client.next_status()
+            && status.node(status.this_node).is_none_or(|node| !node.problems.contains(&Problem::Starting))
+        {
+            return (client, status);
+        }
+    }
+}
+
+fn print(as_json: bool, Change(mut object, line): Change) {
     let time = timestamp();
     if as_json {
         object["time"] = json!(time);
@@ -58,8 +64,8 @@ fn tell(as_json: bool, Change(mut object, line): Change) {
     }
 }
 
-/// What is another way now.
-fn changes(before: &Cluster, now: &Cluster) -> Vec<Change> {
+/// The differences between two snapshots.
+fn changes(before: &Status, now: &Status) -> Vec<Change> {
     let mut changes = Vec::new();
     if before.majority != now.majority {
         let line = match now.majority {
@@ -70,14 +76,17 @@ fn changes(before: &Cluster, now: &Cluster) -> Vec<Change> {
         changes.push(Change(json!({ "kind": "majority", "majority": now.majority }), line.into()));
     }
     for node in &now.nodes {
-        let was = before.by_number(node.number);
-        // What is left of a drain is no news.
-        let kinds = |node: &Node| (node.up, node.healthy, node.drained, node.problems.len());
+        let was = before.node(node.number);
+        // The countdown of a drain, or a check's new output, is not a change.
+        let kinds = |node: &NodeStatus| {
+            (node.up, node.healthy, Vec::from_iter(node.problems.iter().map(discriminant)))
+        };
         if was.map(kinds) != Some(kinds(node)) {
-            let object = json!({ "kind": "node", "node": node.number, "problems": node.problems });
-            changes.push(Change(object, format!("node {}: {}", node.name(), node.state())));
+            let object =
+                json!({ "kind": "node", "node": node.number, "problems": nodes::problems(now, node) });
+            changes.push(Change(object, format!("node {}: {}", node.name(), nodes::state(now, node))));
         }
-        if node.leads && !was.is_some_and(|was| was.leads) {
+        if now.leader == Some(node.number) && before.leader != now.leader {
             let object = json!({ "kind": "leader", "node": node.number });
             changes.push(Change(object, format!("node {} leads", node.name())));
         }
@@ -88,20 +97,23 @@ fn changes(before: &Cluster, now: &Cluster) -> Vec<Change> {
             continue;
         }
         let object = json!({ "kind": "address", "address": held.address, "from": was, "to": held.node });
-        let from = was.map_or_else(String::new, |was| format!(", before by node {}", now.name_of(was)));
+        let from =
+            was.map_or_else(String::new, |was| format!(", before by node {}", nodes::name(before, was)));
         let line = match held.node {
-            Some(node) => format!("{} is served by node {}{from}", held.address, now.name_of(node)),
+            Some(node) => format!("{} is served by node {}{from}", held.address, nodes::name(now, node)),
             None => format!("{} is not served{from}", held.address),
         };
         changes.push(Change(object, line));
     }
-    for gone in before.nodes.iter().filter(|node| now.by_number(node.number).is_none()) {
+    for gone in before.nodes.iter().filter(|node| now.node(node.number).is_none()) {
         let object = json!({ "kind": "removed", "node": gone.number });
         changes.push(Change(object, format!("node {} is no longer in the cluster", gone.name())));
     }
     // Addresses are known from the nodes that answer: with a silent node, its addresses are only out of sight.
-    let fell_silent =
-        before.answering().any(|was| now.by_number(was.number).is_some_and(|node| !node.answers));
+    let fell_silent = before
+        .nodes
+        .iter()
+        .any(|was| was.answers() && now.node(was.number).is_some_and(|node| !node.answers()));
     for gone in before.addresses.iter().filter(|held| !fell_silent && now.address(held.address).is_none()) {
         let object = json!({ "kind": "removed", "address": gone.address });
         changes.push(Change(object, format!("{} is no longer a public address", gone.address)));
@@ -111,17 +123,48 @@ fn changes(before: &Cluster, now: &Cluster) -> Vec<Change> {
 
 #[cfg(test)]
 mod tests {
+    use standin_core::cluster::AddressStatus;
+
     use super::*;
 
+    /// Nodes from 0 on that are up or not, and no addresses.
+    fn cluster(up: &[bool]) -> Status {
+        let mut status = Status::default();
+        for (number, up) in (0..).zip(up) {
+            let mut node = NodeStatus::new(number, [10, 0, 0, 1].into());
+            node.up = *up;
+            status.nodes.push(node);
+        }
+        status
+    }
+
+    fn objects(before: &Status, now: &Status) -> Vec<Value> {
+        changes(before, now).into_iter().map(|change| change.0).collect()
+    }
+
     #[test]
-    fn an_address_is_told_as_removed_unless_a_node_fell_silent() {
-        let before = Cluster::of(&[true, true], &[[192, 0, 2, 10].into()]);
-        let told = |answers: &[bool]| -> Vec<Value> {
-            changes(&before, &Cluster::of(answers, &[])).into_iter().map(|change| change.0).collect()
-        };
+    fn an_address_is_reported_as_removed_unless_a_node_fell_silent() {
+        let mut before = cluster(&[true, true]);
+        before.addresses.push(AddressStatus::new([192, 0, 2, 10].into()));
         let address = || json!({ "kind": "removed", "address": "192.0.2.10" });
-        assert_eq!(told(&[true, true]), [address()]);
-        assert!(told(&[true, false]).is_empty());
-        assert_eq!(told(&[true]), [json!({ "kind": "removed", "node": 1 }), address()]);
+        assert_eq!(objects(&before, &cluster(&[true, true])), [address()]);
+        assert_eq!(
+            objects(&before, &cluster(&[true, false])),
+            [json!({ "kind": "node", "node": 1, "problems": [] })]
+        );
+        assert_eq!(objects(&before, &cluster(&[true])), [json!({ "kind": "removed", "node": 1 }), address()]);
+    }
+
+    #[test]
+    fn another_problem_is_a_change_but_a_countdown_is_not() {
+        let with = |problem| {
+            let mut status = cluster(&[true]);
+            status.nodes[0].problems.push(problem);
+            status
+        };
+        let drained = |seconds| with(Problem::Drained { seconds_left: Some(seconds) });
+        assert!(objects(&drained(9), &drained(8)).is_empty());
+        let changed = json!({ "kind": "node", "node": 0, "problems": ["sees no majority"] });
+        assert_eq!(objects(&drained(1), &with(Problem::NoMajority)), [changed]);
     }
 }

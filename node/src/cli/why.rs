@@ -6,12 +6,11 @@ use std::time::Duration;
 
 use crate::ctdb::moves::{self, Move};
 use serde_json::json;
-use standin_core::ctdb::types::Pnn;
+use standin_core::cluster::Status;
 
 use super::client::{Client, sockets};
-use super::cluster::Cluster;
 use super::failure::{Failure, Outcome, well_if};
-use super::table;
+use super::{nodes, table};
 
 /// Moves that are shown.
 const SHOWN: usize = 100;
@@ -20,9 +19,9 @@ const SHOWN: usize = 100;
 pub(crate) fn why(address: IpAddr, socket: Option<&Path>, as_json: bool) -> Outcome {
     let address = address.to_canonical();
     let mut client = Client::open(socket);
-    let cluster = client.as_mut().ok().and_then(|client| Cluster::read(client).ok());
+    let cluster = client.as_mut().ok().and_then(|client| client.status().ok());
     let theirs = match (&mut client, &cluster) {
-        (Ok(client), Some(cluster)) => told_by_others(client, cluster, address),
+        (Ok(client), Some(cluster)) => client.moves_known_elsewhere(cluster, address),
         _ => Vec::new(),
     };
     let sockets = client.map_or_else(|_| sockets(socket), |client| vec![client.socket]);
@@ -53,21 +52,11 @@ pub(crate) fn why(address: IpAddr, socket: Option<&Path>, as_json: bool) -> Outc
     Ok(well_if(now.is_none() || node.is_some()))
 }
 
-/// What the other nodes have written down of their own part: a node knows best why it gave an address up, and it alone
-/// knows of a repair.
-fn told_by_others(client: &mut Client, cluster: &Cluster, address: IpAddr) -> Vec<Move> {
-    let mut told = Vec::new();
-    for node in cluster.answering().filter(|node| node.number != cluster.here) {
-        let moves = client.moves_of(address, Pnn(node.number)).unwrap_or_default();
-        told.extend(moves.into_iter().filter(|one| one.from == Some(node.number)));
-    }
-    told
-}
-
 /// Clocks of hosts differ, and a node hears of a move later than the one that the address leaves.
 const SAME_MOVE: Duration = Duration::from_secs(3);
 
-/// Puts in what another node knows of its own part.
+/// Merges a move that another node has recorded: it knows best why it released an address, and it alone knows of a
+/// repair.
 fn complete(all: &mut Vec<Move>, one: Move) {
     let time = |one: &Move| humantime::parse_rfc3339(&one.time).ok();
     let Some(at) = time(&one) else { return };
@@ -86,16 +75,16 @@ fn complete(all: &mut Vec<Move>, one: Move) {
     }
 }
 
-fn print(address: IpAddr, cluster: Option<&Cluster>, node: Option<u32>, moves: &[Move]) {
+fn print(address: IpAddr, cluster: Option<&Status>, node: Option<u32>, moves: &[Move]) {
     let name = |node: Option<u32>| match (node, cluster) {
-        (Some(node), Some(cluster)) => cluster.name_of(node),
+        (Some(node), Some(cluster)) => nodes::name(cluster, node),
         (Some(node), None) => node.to_string(),
         (None, _) => "none".to_owned(),
     };
     match (cluster, node) {
         (None, _) => table::say("No daemon answers here, or only root may ask it: this is what it knew."),
         (_, Some(_)) => table::say(format_args!("{address} is served by node {}.", name(node))),
-        (Some(cluster), None) if cluster.unserved().contains(&address) => {
+        (Some(cluster), None) if cluster.address(address).is_some() => {
             table::say(format_args!("{address} is NOT SERVED."));
         }
         (Some(_), None) => {}

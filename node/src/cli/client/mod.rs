@@ -1,0 +1,171 @@
+//! How `standin` reaches the daemon on this host. Every command works on a [`Status`] and on [`Request`]s, whichever
+//! protocol the daemon speaks: the control protocol ([`json`]), or CTDB's ([`ctdb`]).
+
+mod ctdb;
+mod json;
+
+use std::io::{self, ErrorKind};
+use std::net::IpAddr;
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+use std::{env, fmt};
+
+use standin_core::cluster::{Request, Response, Status};
+
+use super::failure::{Failure, Outcome};
+use crate::cluster::RUN;
+use crate::cluster::control::{READ_ONLY_SOCKET, SOCKET};
+use crate::ctdb::moves::Move;
+use crate::ctdb::paths::installed_socket;
+
+/// The names of the sockets for CTDB's protocol: for root, and read-only.
+const CTDB_SOCKET: &str = "ctdbd.socket";
+const CTDB_READ_ONLY_SOCKET: &str = "status.socket";
+/// How long the daemon may take to answer.
+const TIMEOUT: Duration = Duration::from_secs(15);
+/// How often the status is polled while a command waits for its effect.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// A protocol in which a daemon can be asked.
+trait Backend {
+    /// Carries out a request.
+    fn request(&mut self, request: &Request) -> Outcome<Response>;
+
+    /// Waits for the next status, which may equal the last. Nothing else can be asked afterwards.
+    fn next_status(&mut self) -> Outcome<Response>;
+
+    /// The moves of an address away from a node that only that node knows the reason of.
+    fn moves_known_to(&mut self, _node: u32, _address: IpAddr) -> Vec<Move> {
+        Vec::new()
+    }
+}
+
+/// A connection to the daemon.
+pub(crate) struct Client {
+    backend: Box<dyn Backend>,
+    /// Where the daemon listens.
+    pub(crate) socket: PathBuf,
+}
+
+impl Client {
+    /// Connects to the first of the [`sockets`] that answers. A user who may not use it gets its read-only twin.
+    pub(crate) fn open(given: Option<&Path>) -> Outcome<Self> {
+        let mut tried = String::new();
+        for socket in sockets(given) {
+            let error = match Self::connect(&socket) {
+                Ok(client) => return Ok(client),
+                Err(error) => error,
+            };
+            if error.kind() == ErrorKind::PermissionDenied {
+                match Self::connect(&read_only_twin(&socket)) {
+                    Ok(client) => return Ok(client),
+                    // A daemon that was killed has left both behind.
+                    Err(twin) if twin.kind() == ErrorKind::ConnectionRefused => {}
+                    Err(_) => {
+                        let who =
+                            "only root may ask the daemon, and the members of `status-group` in standin.toml";
+                        return Err(unreachable(&socket, format_args!("{error}: {who}")));
+                    }
+                }
+            }
+            tried += &format!("\n  {}: {error}", socket.display());
+        }
+        Err(Failure::no_daemon(format!("no daemon answers on this host; is standind running?{tried}")))
+    }
+
+    fn connect(socket: &Path) -> io::Result<Self> {
+        let (stream, socket) = (UnixStream::connect(socket)?, socket.to_owned());
+        stream.set_write_timeout(Some(TIMEOUT))?;
+        let backend: Box<dyn Backend> = match speaks_json(&socket) {
+            true => Box::new(json::Json::new(stream, socket.clone())),
+            false => Box::new(ctdb::Ctdb::new(stream, socket.clone())),
+        };
+        Ok(Self { backend, socket })
+    }
+
+    /// Whether the daemon refuses every request that would change something.
+    pub(crate) fn is_read_only(&self) -> bool {
+        read_only_twin(&self.socket) == self.socket
+    }
+
+    /// Carries out a request. A refusal is a failure whose message begins with `context`.
+    pub(crate) fn request(&mut self, request: &Request, context: impl fmt::Display) -> Outcome<Response> {
+        let response = self.backend.request(request)?;
+        let Response::Refused { reason } = &response else { return Ok(response) };
+        Err(Failure::refused(format!("{context}: {reason}")))
+    }
+
+    /// The cluster as it is now.
+    pub(crate) fn status(&mut self) -> Outcome<Status> {
+        let response = self.backend.request(&Request::Status)?;
+        self.expect_status(response)
+    }
+
+    /// Waits for the next status, which may equal the last. Nothing else can be asked afterwards.
+    pub(crate) fn next_status(&mut self) -> Outcome<Status> {
+        let response = self.backend.next_status()?;
+        self.expect_status(response)
+    }
+
+    /// The first status that meets the condition, or the last one before the timeout.
+    pub(crate) fn wait_until(
+        &mut self,
+        timeout: Duration,
+        condition: impl Fn(&Status) -> bool,
+    ) -> Outcome<Status> {
+        let start = Instant::now();
+        loop {
+            let status = self.status()?;
+            if condition(&status) || start.elapsed() >= timeout {
+                return Ok(status);
+            }
+            sleep(POLL_INTERVAL);
+        }
+    }
+
+    /// The moves of an address that other nodes know more about than this one.
+    pub(crate) fn moves_known_elsewhere(&mut self, status: &Status, address: IpAddr) -> Vec<Move> {
+        let others = status.nodes.iter().filter(|node| node.answers() && node.number != status.this_node);
+        others.flat_map(|node| self.backend.moves_known_to(node.number, address)).collect()
+    }
+
+    fn expect_status(&self, response: Response) -> Outcome<Status> {
+        if let Response::Refused { reason } = &response {
+            return Err(unreachable(&self.socket, reason));
+        }
+        let Response::Status { status } = response else {
+            return Err(unreachable(&self.socket, "the daemon's response is not a status"));
+        };
+        Ok(*status)
+    }
+}
+
+/// The sockets to try, in order. Where a socket for CTDB's protocol is named, a control socket beside it comes first.
+pub(crate) fn sockets(given: Option<&Path>) -> Vec<PathBuf> {
+    let from_environment = env::var_os("CTDB_SOCKET").filter(|path| !path.is_empty());
+    let Some(named) = given.map(PathBuf::from).or(from_environment.map(PathBuf::from)) else {
+        return vec![Path::new(RUN).join(SOCKET), Path::new(RUN).join(CTDB_SOCKET), installed_socket()];
+    };
+    let pairs = [(CTDB_SOCKET, SOCKET), (CTDB_READ_ONLY_SOCKET, READ_ONLY_SOCKET)];
+    let beside =
+        pairs.iter().find(|(ctdb, _)| named.ends_with(ctdb)).map(|(_, json)| named.with_file_name(json));
+    beside.filter(|socket| socket.exists()).into_iter().chain([named]).collect()
+}
+
+fn speaks_json(socket: &Path) -> bool {
+    socket.ends_with(SOCKET) || socket.ends_with(READ_ONLY_SOCKET)
+}
+
+fn read_only_twin(socket: &Path) -> PathBuf {
+    socket.with_file_name(if speaks_json(socket) { READ_ONLY_SOCKET } else { CTDB_READ_ONLY_SOCKET })
+}
+
+fn unreachable(socket: &Path, why: impl fmt::Display) -> Failure {
+    Failure::no_daemon(format!("{}: {why}", socket.display()))
+}
+
+fn is_timeout(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut)
+}
