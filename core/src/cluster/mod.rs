@@ -60,6 +60,7 @@ pub use self::status::{
     AddressStatus, CheckStatus, InterfaceStatus, KeyStatus, NodeName, NodeStatus, OtherHolder, PeerKey,
     Problem, Status, Warning, rounded_up, summarise,
 };
+pub use crate::compat::ctdb_tools::WithCtdbTools;
 use crate::host::Placed;
 use crate::leases::node_list::NodeList;
 use crate::machine::{AddressLease, Datagram, Deadline, Depth, Input, Machine, Outbox, PortId};
@@ -223,11 +224,6 @@ impl Cluster {
             Stage::Booting(_) => Vec::new(),
             Stage::Running(node) => node.take_tunneled(),
         }
-    }
-
-    /// Whether a node speaks the current lease protocol, but the previous release's protocol on its streams.
-    pub(crate) fn runs_previous_release(&self, now: Instant, peer: IpAddr) -> bool {
-        self.node().is_some_and(|node| node.runs_previous_release(now, peer))
     }
 
     /// Whether datagrams for a node must go by TCP too, and if so whether this node misses that node's datagrams.

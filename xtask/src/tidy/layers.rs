@@ -66,7 +66,7 @@ const TABLE: &[Row] = &[
     Row { module: "leases", may: &[&["plants", "rng", "time", "bytes", "sorted", "text"]] },
     // What both machines that hold addresses by leases do with them.
     Row { module: "addresses", may: &[BELOW, &["leases"]] },
-    Row { module: "cluster", may: &[BELOW, &["leases", "addresses"]] },
+    Row { module: "cluster", may: &[BELOW, &["leases", "addresses", "compat"]] },
     // The rooms of the machine, where the parts meet: they see the whole folder.
     Row { module: "ctdb", may: &[BELOW] },
     Row { module: "ctdb::machine", may: &[BELOW, &["ctdb", "leases", "addresses"]] },
@@ -96,7 +96,7 @@ const TABLE: &[Row] = &[
     Row { module: "ctdb::database_stub", may: &[BELOW, SHARED, &["ctdb::control_answers"]] },
     Row { module: "ctdb::simulated_databases", may: &[BELOW, SHARED, &["ctdb::control_answers"]] },
     Row { module: "ctdb::*", may: &[BELOW, SHARED] },
-    Row { module: "compat", may: &[BELOW, &["address_options", "ctdb", "gossip", "leases"]] },
+    Row { module: "compat", may: &[BELOW, &["address_options", "cluster", "ctdb", "gossip", "leases"]] },
     Row { module: "gossip", may: &[BELOW] },
     Row { module: "gossip::machine", may: &[BELOW, &["gossip"]] },
     Row { module: "gossip::commands", may: &[BELOW, &["gossip"]] },

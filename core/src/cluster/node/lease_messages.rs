@@ -96,11 +96,6 @@ impl Node {
             .filter(|_| self.streams.is_open(peer))
     }
 
-    pub(in crate::cluster) fn runs_previous_release(&self, now: Instant, peer: IpAddr) -> bool {
-        self.streams.release(peer) == Release::Previous
-            && self.peers.get(peer).is_some_and(|peer| peer.speaks_current_version(now))
-    }
-
     pub(in crate::cluster) fn lease_by_udp(
         &mut self,
         cx: &mut Context<'_>,
