@@ -2,7 +2,8 @@
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use standin_core::machine::{Input, Machine, Outbox};
+use standin_core::ctdb::Ctdb;
+use standin_core::machine::{Depth, Input, Machine, Outbox};
 use standin_core::time::Instant;
 use standin_sim::ctdb::CtdbKit;
 use standin_sim::gossip::GossipKit;
@@ -57,4 +58,37 @@ fn a_deserialized_gossip_machine_goes_on_like_the_original() {
     let settings = vec![("sparing-from".to_owned(), "1".to_owned())];
     let setup = Setup { seed: 7, nodes: 6, settings, plant: None };
     goes_on(GossipKit::new(&setup).expect("that can be set").build(&setup), 20, 27, "Pfail");
+}
+
+/// Every node is written and read back every 10 ms through the first election, a leader's power loss and the failover,
+/// so that candidates, assignments in flight and expiry queries are among the states.
+#[test]
+fn a_deserialized_machine_with_leases_goes_on_like_the_original() {
+    for setting in ["quorum", "leases-only"] {
+        let settings = vec![(setting.to_owned(), "1".to_owned())];
+        let setup = Setup { seed: 7, nodes: 3, settings, plant: None };
+        let mut world = CtdbKit::new(&setup).expect("that can be set").build(&setup);
+        world.members().for_each(|host| world.start(host));
+        let mut leases_lost = 0;
+        for millis in (0..2_000).chain(20_000..21_500).step_by(10) {
+            while world.advance(Moment(millis * 1_000)) {
+                world.news.clear();
+            }
+            if millis == 20_000 {
+                world.inject(&Fault::PowerOff(Target::One(HostId(0))));
+            }
+            for host in world.members() {
+                let Some(machine) = world.host(host).machine() else { continue };
+                let written = serde_json::to_string(machine).expect("every part is plain data");
+                let mut read: Ctdb = serde_json::from_str(&written).expect("what was written");
+                read.check(Depth::Whole);
+                assert_eq!(serde_json::to_string(&read).expect("as before"), written);
+                assert_eq!(read.lease_end(), machine.lease_end());
+                let expected = future(&mut machine.clone());
+                assert!(future(&mut read) == expected, "{setting}: {host:?} diverges after {millis} ms");
+                leases_lost += usize::from(expected.contains("LeaseLost"));
+            }
+        }
+        assert!(leases_lost > 0, "{setting}: no node held a lease");
+    }
 }

@@ -126,6 +126,7 @@ fn a_node_takes_whatever_others_say() {
                     let _ = node.heard_by_other_list(now, (Some(from), &said), rng.below(2) == 0, &mut out);
                 } else {
                     node.handle(now, Input::Heard(from, said), &mut out);
+                    node.check();
                 }
             }
             replies.extend(out.iter().filter_map(|said| reply(said, &mut rng)));

@@ -356,6 +356,7 @@ impl World {
             self.say(|| format!("n{node} gets {input:?}"));
         }
         part.handle(now, input, &mut effects);
+        part.check();
         if let Agrees { part: Some(members), file, .. } = &mut self.nodes[node].agrees {
             members.read_file(now, file);
             members.tend(now, &mut part, &mut effects);
