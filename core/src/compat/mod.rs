@@ -2,6 +2,8 @@
 
 #![expect(missing_docs, reason = "each note names the type that has the documentation")]
 
+pub(crate) mod leases;
+
 pub(crate) mod gossip_notice {
     use crate::gossip::notice::{FailoverMode, ForgetCause, NoElectionCause, PacketProblem, PreviousRole};
 

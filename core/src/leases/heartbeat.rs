@@ -1,199 +1,240 @@
-//! Heartbeats: each asks for a lease, and says what its sender has.
+//! Heartbeats: each requests grants from the other voters and carries its sender's report.
 
 use alloc::vec::Vec;
-use core::net::IpAddr;
 
-use super::granted::Heard;
-use super::hosted::State;
+use super::grants::Verdict;
 use super::leader::Leader;
 use super::lists::Digested;
 use super::members::Members;
-use super::message::{Lists, Message, Report, Term};
-use super::timing::OTHER_RULES_WAIT;
+use super::message::{Message, Report, Term};
+use super::relative::{Count, Renumber, Shift};
+use super::timing::EXTERNAL_GRANT;
 use super::{Effect, Leases, Member, Plant};
 use crate::time::{Duration, Instant};
 
-/// How long a node waits for the heartbeat that its own follows.
-const BEAT_WAIT: Duration = Duration::from_millis(5);
-/// The heartbeats of more nodes than this would not fit into a socket's buffer at once.
-const TOGETHER_MAX: usize = 16;
+/// How long a node delays its heartbeat for the one that it aligns with.
+const ALIGN_WAIT: Duration = Duration::from_millis(5);
+/// Simultaneous heartbeats of more nodes than this would overflow a socket buffer.
+const ALIGNED_MAX: usize = 16;
+
+/// The schedule of this node's heartbeats.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Heartbeats {
+    /// When the next one is due.
+    due: Instant,
+    /// The number of the last one, and when it was sent.
+    number: u64,
+    sent_at: Instant,
+    /// The caller's flags, which they carry.
+    flags: u64,
+}
 
 impl Leases {
-    /// What this node says of itself.
+    /// Whether another node surely has this node's lists with this digest. A silent node may have restarted.
+    #[must_use]
+    pub fn knows_lists(&self, now: Instant, other: Member, digest: u64) -> bool {
+        self.silence(now, other).is_some_and(|silence| silence < self.timing.lease)
+            && self.peers.has_acknowledged(other, digest)
+    }
+
+    /// This node's current report.
     pub(super) fn report(&mut self, now: Instant) -> Report {
-        if core::mem::replace(&mut self.listed, self.changes) != self.changes {
-            let comes =
-                |address: &&IpAddr| self.hosted.get(**address).is_none_or(|state| state == State::Comes);
-            let coming = self.may.iter().filter(comes).copied().collect();
-            let all = self.hosted.iter().map(|(address, _)| address);
-            let leaving = all.filter(|address| !self.may.contains(address)).collect();
-            self.set_lists(Lists {
-                holds: self.may.clone(),
-                coming,
-                leaving,
-                ..Lists::clone(&self.lists.lists)
-            });
-        }
-        let Digested { digest, lists } = self.lists.clone();
+        let Digested { digest, lists } = self.holdings.publish();
         Report {
-            life: self.life,
-            order: self.order,
-            leased: self.lease_began,
-            hears: self.contacts.heard(now, self.timing.lease),
-            reaches: self.others().filter(|other| self.granted.waits_for(now, *other)).collect(),
-            word: self.word,
+            life: self.incarnation,
+            order: self.holdings.assignment(),
+            leased: self.lease.is_held(),
+            hears: self.peers.heard_within(now, self.timing.lease),
+            reaches: self.others().filter(|other| self.grants.is_active(now, *other)).collect(),
+            word: self.heartbeats.flags,
             digest,
             lists: Some(lists),
         }
     }
 
-    pub(super) fn set_lists(&mut self, lists: Lists) {
-        self.lists = Digested::new(lists);
-    }
-
-    pub(super) fn beat(&mut self, now: Instant, out: &mut Vec<Effect>) {
-        self.beat = (self.beat.0 + 1, now);
-        let (number, asks) =
-            (self.beat.0, if self.by_other_rules { OTHER_RULES_WAIT } else { self.timing.asked() });
-        self.own.sent(number, now);
+    pub(super) fn send_heartbeat(&mut self, now: Instant, out: &mut Vec<Effect>) {
+        let number = self.heartbeats.number + 1;
+        (self.heartbeats.number, self.heartbeats.sent_at) = (number, now);
+        // Postponed to the regular interval once a quorum has granted.
+        self.heartbeats.due = now + self.timing.retry;
+        self.lease.sent(number, now);
+        let asks = if self.external.is_active() { EXTERNAL_GRANT } else { self.timing.requested() };
         let mut report = self.report(now);
-        self.heartbeat_at = now + self.timing.retry;
         if self.others().all(|other| self.knows_lists(now, other, report.digest)) {
             report.lists = None;
         }
-        let shuns = self.leader.as_ref().map(Leader::shuns).unwrap_or_default();
-        out.push(Effect::SendAll(Message::Heartbeat { number, asks, term: self.term, report, shuns }));
-        self.renewed(now, out);
-        if let Some(leader) = &mut self.leader {
-            leader.tell_gone(now, out);
+        let shuns = self.election.as_leader().map(Leader::excluded).unwrap_or_default();
+        out.push(Effect::SendAll(Message::Heartbeat { number, asks, term: self.term(), report, shuns }));
+        self.renew_lease(now, out);
+        if let Some(leader) = self.election.as_leader_mut() {
+            leader.announce_revoked(now, out);
         }
         self.lead(now, out);
     }
 
-    /// Whether another node surely has this node's lists of that digest. A silent node may have started anew.
-    #[must_use]
-    pub fn knows_lists(&self, now: Instant, other: Member, digest: u64) -> bool {
-        self.contacts.silence(now, other).is_some_and(|silence| silence < self.timing.lease)
-            && self.contacts.has_lists(other, digest)
-    }
-
-    /// A majority may have answered a newer heartbeat.
-    pub(super) fn renewed(&mut self, now: Instant, out: &mut Vec<Effect>) {
-        let others = self.others_needed(now);
-        let Some(at) = self.own.renewed_at(others) else { return };
-        if at >= self.beat.1 {
-            let follows = self.others().any(|other| self.follows_beat_of(other) && self.hears(now, other));
-            let waits = if follows { BEAT_WAIT } else { Duration::ZERO };
-            self.heartbeat_at = self.beat.1 + self.timing.heartbeat + waits;
+    /// Begins or extends the lease as far as the grants received allow.
+    pub(super) fn renew_lease(&mut self, now: Instant, out: &mut Vec<Effect>) {
+        let Some(renewed_at) = self.lease.renewed_at(self.grants_needed(now)) else { return };
+        if renewed_at >= self.heartbeats.sent_at {
+            let aligns = self.others().any(|other| self.aligns_with(other) && self.is_live(now, other));
+            let wait = if aligns { ALIGN_WAIT } else { Duration::ZERO };
+            self.heartbeats.due = self.heartbeats.sent_at + self.timing.heartbeat + wait;
         }
-        let end = at + self.timing.lease;
+        let end = renewed_at + self.timing.lease;
         if now < end {
-            if !core::mem::replace(&mut self.lease_began, true) {
-                self.lease_term = self.term;
-                // The leader orders nothing before it hears of the lease.
-                (self.leaseless_beat, self.heartbeat_at) = (self.beat.0, now);
-                // The guard hears of this lease, and may have done nothing yet.
-                self.fenced.0 = Instant::NEVER;
+            if !self.lease.is_held() {
+                self.lease.begin(self.heartbeats.number);
+                self.external.lease_began(self.term());
+                self.holdings.cancel_fence();
+                // The leader assigns nothing until it learns of the lease.
+                self.heartbeats.due = now;
             }
-            self.in_force.get_or_insert(now);
-            let longer = if self.plants.has(Plant::GuardWaits) { self.timing.fence } else { Duration::ZERO };
-            out.push(Effect::HoldUntil(end + longer));
-            self.put_on(now, out);
+            self.voters.renewed(now);
+            let excess = if self.plants.has(Plant::GuardWaits) { self.timing.fence } else { Duration::ZERO };
+            out.push(Effect::HoldUntil(end + excess));
+            self.acquire_assigned(now, out);
         }
     }
 
-    fn answer(&self, to: Member, (number, report): (u64, &Report), out: &mut Vec<Effect>) {
-        let (life, term, knows) = (report.life, self.term, self.contacts.known_of(to));
-        out.push(Effect::Send(to, Message::Answer { number, life, term, knows }));
-    }
-
-    /// Of two nodes the other leads and does not hear this one: it serves all, and can be told nothing.
-    fn make_way(&mut self, now: Instant, from: Member, term: Term, report: &Report, out: &mut Vec<Effect>) {
-        let leads = self.majority() == 1 && term == self.term && term.leader == from;
-        if leads && self.lease_began && report.lists().holds.iter().any(|address| self.may.contains(address))
-        {
-            self.begin_life(out);
-            self.heartbeat_at = now;
-        }
-    }
-
-    /// Whether this node speaks when the other has: nodes that speak at the same time wake the others less often.
-    fn follows_beat_of(&self, other: Member) -> bool {
-        other < self.me && self.voters.len() <= TOGETHER_MAX
-    }
-
-    /// Another node asks for a lease.
-    pub(super) fn heartbeat_heard(
+    /// Another node requests a grant of length `requested`.
+    pub(super) fn on_heartbeat(
         &mut self,
         now: Instant,
         from: Member,
-        (number, asks, term): (u64, Duration, Term),
-        (report, shuns): (Report, Members),
+        (number, requested, term): (u64, Duration, Term),
+        (report, excluded): (Report, Members),
         out: &mut Vec<Effect>,
     ) {
-        self.hear_term(term);
-        let Some(report) = self.contacts.complete(from, report) else {
-            // With this answer it says what it has.
-            return self.answer(from, (0, &Report::default()), out);
+        self.observe_term(term);
+        let Some(report) = self.peers.resolve_lists(from, report) else {
+            // The digest in the reply makes the sender include its lists next time.
+            return self.reply(from, 0, 0, out);
         };
-        if self.majority() == 1 && term == self.term && term.leader == from {
-            self.granted.forgive(from);
+        let from_leader = term == self.term() && term.leader == from;
+        let from_leading_partner = from_leader && self.voters.one_suffices();
+        if from_leading_partner {
+            self.grants.reinstate(from);
+        }
+        if from_leader && !self.leads() {
+            self.peers.exclude(now, excluded);
+        }
+        if requested < EXTERNAL_GRANT && !report.lists().holds.is_empty() {
+            self.quarantine.stop_deferring();
         }
         let hears_me = self.me.0 >= Members::MAX || report.hears.contains(self.me);
-        if term == self.term && term.leader == from && !self.leads() {
-            self.contacts.shun(now, shuns);
+        if !hears_me
+            && from_leading_partner
+            && self.lease.is_held()
+            && self.holdings.overlaps(&report.lists().holds)
+        {
+            // An asymmetric partition of a pair: the leader serves everything and cannot be told otherwise.
+            self.start_incarnation(out);
+            self.heartbeats.due = now;
         }
-        if asks < OTHER_RULES_WAIT && !report.lists().holds.is_empty() {
-            self.end_waiting();
+        if self.is_quarantined(now) {
+            return self.warn_of_foreign_list(now, from, out);
         }
-        if !hears_me {
-            self.make_way(now, from, term, &report, out);
-        }
-        if self.is_new(now) {
-            return self.tell_of_other_list(now, from, out);
-        }
-        let asks = match asks {
+        let length = match requested {
             _ if self.plants.has(Plant::NoMargin) => self.timing.lease,
-            asks if asks >= OTHER_RULES_WAIT => OTHER_RULES_WAIT,
-            // A promise that cannot be kept after a restart is none.
-            asks if asks > self.timing.longest() => return,
-            asks => asks,
+            requested if requested >= EXTERNAL_GRANT => EXTERNAL_GRANT,
+            // The start-up silence would not cover such a grant.
+            requested if requested > self.timing.longest() => return,
+            requested => requested,
         };
-        // A promise to a node that does not hear it is none.
-        let is_heard = hears_me || self.plants.has(Plant::OneWayCounts);
-        let is_shunned = self.contacts.is_shunned(now, from)
-            || self.leader.as_ref().is_some_and(|leader| leader.shuns().contains(from));
-        let heard = self.granted.heard(now, from, (report.life, number), asks, is_heard && !is_shunned);
-        match heard {
-            Heard::Over => out.push(Effect::Send(from, Message::Over { life: report.life })),
-            Heard::Ignored => self.answer(from, (0, &report), out),
-            Heard::Older(life) => self.answer(from, (0, &Report { life, ..report }), out),
-            Heard::Renewed | Heard::Late => {
-                self.answer(from, (number, &report), out);
-                if heard == Heard::Late {
-                    return;
-                }
-                let leads = |leader: &&mut Leader| leader.is_of(term);
-                let news =
-                    self.leader.as_mut().filter(leads).is_some_and(|leader| leader.reported(from, &report));
-                let known = self.reports.get(&from);
-                let same = |known: &Report| {
-                    (known.leased, known.word) == (report.leased, report.word)
-                        && (known.digest == report.digest || known.lists().are_placed_as(report.lists()))
-                };
-                if !known.is_some_and(same) {
-                    self.offers_changed += 1;
-                }
-                if known != Some(&report) {
-                    self.reports.insert(from, report);
-                }
-                if news {
-                    self.lead(now, out);
-                }
-                if self.follows_beat_of(from) && now.since(self.beat.1).0 >= self.timing.heartbeat.0 / 2 {
-                    self.heartbeat_at = now;
+        // A node that cannot receive the grant gains no lease from it, and would only delay its own expiry.
+        let two_way = hears_me || self.plants.has(Plant::OneWayCounts);
+        let is_excluded = self.peers.is_excluded(now, from)
+            || self.election.as_leader().is_some_and(|leader| leader.excluded().contains(from));
+        match self.grants.request(now, from, (report.life, number), length, two_way && !is_excluded) {
+            Verdict::Revoked => out.push(Effect::Send(from, Message::Over { life: report.life })),
+            Verdict::Denied => self.reply(from, 0, report.life, out),
+            Verdict::Superseded(incarnation) => self.reply(from, 0, incarnation, out),
+            Verdict::Reordered => self.reply(from, number, report.life, out),
+            Verdict::Granted => {
+                self.reply(from, number, report.life, out);
+                self.record_report(now, from, term, report, out);
+                let elapsed = now.since(self.heartbeats.sent_at);
+                if self.aligns_with(from) && elapsed.0 >= self.timing.heartbeat.0 / 2 {
+                    self.heartbeats.due = now;
                 }
             }
         }
+    }
+
+    /// Replies to the heartbeat with this number. Number 0 grants nothing, but still carries the term and the digest.
+    pub(super) fn reply(&self, to: Member, number: u64, incarnation: u64, out: &mut Vec<Effect>) {
+        let (term, knows) = (self.term(), self.peers.digest_of(to));
+        out.push(Effect::Send(to, Message::Answer { number, life: incarnation, term, knows }));
+    }
+
+    /// Stores the report of a granted heartbeat. A leader acts on it if it was sent in the leader's term.
+    fn record_report(
+        &mut self,
+        now: Instant,
+        from: Member,
+        term: Term,
+        report: Report,
+        out: &mut Vec<Effect>,
+    ) {
+        let leader = self.election.as_leader_mut().filter(|leader| leader.leads_term(term));
+        let is_news = leader.is_some_and(|leader| leader.record_report(from, &report));
+        let known = self.report_of(from);
+        let same_placement = known.is_some_and(|known| {
+            (known.leased, known.word) == (report.leased, report.word)
+                && (known.digest == report.digest || known.lists().same_placement_inputs(report.lists()))
+        });
+        if known != Some(&report) {
+            self.peers.set_report(from, report);
+        }
+        self.offers_changed += u64::from(!same_placement);
+        if is_news {
+            self.lead(now, out);
+        }
+    }
+
+    /// Whether this node sends its heartbeat right after the other's. Aligned heartbeats cause fewer wake-ups.
+    fn aligns_with(&self, other: Member) -> bool {
+        other < self.me && self.voters().len() <= ALIGNED_MAX
+    }
+}
+
+impl Heartbeats {
+    pub(super) const fn new(now: Instant) -> Self {
+        Self { due: now, number: 0, sent_at: now, flags: 0 }
+    }
+
+    pub(super) const fn due(&self) -> Instant {
+        self.due
+    }
+
+    pub(super) const fn number(&self) -> u64 {
+        self.number
+    }
+
+    pub(super) const fn sent_at(&self) -> Instant {
+        self.sent_at
+    }
+
+    /// Reschedules the next heartbeat.
+    pub(super) const fn send_at(&mut self, at: Instant) {
+        self.due = at;
+    }
+
+    /// Returns whether the flags changed.
+    pub(super) const fn set_flags(&mut self, flags: u64) -> bool {
+        core::mem::replace(&mut self.flags, flags) != flags
+    }
+}
+
+/// For the model checker: see [`relative`](super::relative).
+impl Heartbeats {
+    pub(super) fn shift(&mut self, shift: &Shift) {
+        shift.moment(&mut self.due);
+        shift.moment(&mut self.sent_at);
+    }
+
+    pub(super) fn renumber(&mut self, heartbeats: Count, new: &mut Renumber<'_>) {
+        self.number = new(heartbeats, self.number);
     }
 }

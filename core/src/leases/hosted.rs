@@ -1,21 +1,21 @@
-//! The addresses that this host has, or may have.
+//! The addresses that the host has or may have, each with its state.
 
 use alloc::collections::BTreeMap;
 use core::net::IpAddr;
 
-/// How an address stands.
+/// The state of an address on the host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) enum State {
-    /// The address is to be put on.
-    Comes,
-    /// The address is on.
-    On,
-    /// The address is to go.
-    Leaves,
+    /// The host was asked to add it.
+    Acquiring,
+    /// The host has it.
+    Held,
+    /// The host has to remove it, and has not reported that yet.
+    Releasing,
 }
 
-/// Each address, and how many there are of each state: thousands may change one after the other.
+/// The counts per state are cached, because thousands of addresses may change one at a time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Hosted {
@@ -28,8 +28,8 @@ impl Hosted {
         self.all.get(&address).copied()
     }
 
-    /// Whether an address is in any of these states.
-    pub(super) const fn has(&self, state: State) -> bool {
+    /// Whether any address is in this state.
+    pub(super) const fn any(&self, state: State) -> bool {
         self.counts[state as usize] > 0
     }
 

@@ -1,106 +1,108 @@
-//! The leader's work: it gives an address only when it knows of every other node that it has not got it.
+//! The leader's state. It assigns an address only once it knows that no other node has it.
 //!
-//! The leader waits for no node for ever. If a node reaches others and not the leader, a node that reaches more takes over; where
-//! there is none, and where a node takes no orders, all others shun that node until its lease is over.
+//! No node can block it for ever. If a node reaches others but not the leader, leadership moves to a better connected
+//! node. If there is none, or if a node does not accept its assignment, that node is excluded until its lease has
+//! expired.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use super::contacts::Contacts;
-use super::granted::Granted;
+use super::grants::Grants;
 use super::members::Members;
 use super::message::{Addresses, Message, Report, Term};
 use super::own_lease::OwnLease;
+use super::peers::Peers;
 use super::relative::{Count, Renumber, Shift};
-use super::timing::{LONGEST, PROMISE, PROMISE_MAX, Timing};
+use super::timing::{CONFIRMATION_VALIDITY, CONFIRMATION_VALIDITY_MAX, LONGEST, Timing};
 use super::{Effect, Member, Plant, Plants};
 use crate::time::{Duration, Instant};
 
-/// After this a question that may have been lost is sent again.
-const ASK_AGAIN: Duration = Duration::from_millis(30);
-/// After this an order that may have been lost is sent again.
-const ORDER_AGAIN: Duration = Duration::from_millis(50);
-/// After this the next question begins. In between a heartbeat of a node that is back is heard.
-const NEXT_QUESTION: Duration = Duration::from_millis(250);
-const _: () = assert!(NEXT_QUESTION.0 > PROMISE.0 * 105 / 100 + Timing::NORMAL.heartbeat.0 * 12 / 10);
-/// How long the leader waits for a node that it does not hear and others do, before it looks for one that does.
-const UNHEARD_MAX: Duration = Duration::from_millis(300);
-/// How long others wait for a node that does not report, or takes no order.
-const WAIT_MAX: Duration = Duration::from_secs(1);
-/// A node that was shunned may keep others waiting again after this; it doubles each time.
-const SHUN: Duration = Duration::from_secs(1);
-const SHUN_DOUBLED_MAX: u32 = 6;
+/// The retransmission interval of an expiry query.
+const QUERY_RESEND: Duration = Duration::from_millis(30);
+/// The retransmission interval of an assignment.
+const ASSIGNMENT_RESEND: Duration = Duration::from_millis(50);
+/// The interval between two expiry queries. It leaves a gap in which a node that is back can get grants.
+const QUERY_INTERVAL: Duration = Duration::from_millis(250);
+const _: () =
+    assert!(QUERY_INTERVAL.0 > CONFIRMATION_VALIDITY.0 * 105 / 100 + Timing::NORMAL.heartbeat.0 * 12 / 10);
+/// How long a node may be reachable only by others before the leader looks for a successor.
+const UNREACHABLE_MAX: Duration = Duration::from_millis(300);
+/// How long a node may fail to report or to accept its assignment before it is excluded.
+const BLOCKED_MAX: Duration = Duration::from_secs(1);
+/// The minimum length of a node's first exclusion. It doubles each time.
+const EXCLUSION: Duration = Duration::from_secs(1);
+const EXCLUSION_DOUBLINGS_MAX: u32 = 6;
 
 /// What the leader knows of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-struct Entry {
-    /// Its life; none if its lease has surely ended.
-    life: Option<u64>,
-    /// Whether it has a lease: else it takes no order.
+struct NodeRecord {
+    /// Its incarnation; `None` if its lease is known to have expired.
+    incarnation: Option<u64>,
+    /// Whether it holds a lease, without which it accepts no assignment.
     leased: bool,
-    /// Every address that it has by an order, or may still put on.
-    may: Addresses,
-    /// Others that are not off yet.
-    leaving: Addresses,
-    /// The last order that it has taken.
-    order: u64,
-    /// What it last said of its addresses.
+    /// Its reported assignment plus all assignments in flight.
+    may_hold: Addresses,
+    /// Unassigned addresses that it has not released yet.
+    releasing: Addresses,
+    /// The number of the last assignment that it accepted.
+    accepted: u64,
+    /// The digest of its last reported lists.
     digest: u64,
 }
 
-/// Whether the lease of a node has ended, asked of all others.
+/// A running query whether all grants to a node have expired.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-struct Question {
+struct ExpiryQuery {
     number: u64,
-    asked: Instant,
+    started_at: Instant,
     sent: Instant,
-    /// For how long answers count: twice as long each time that too few came.
-    lasts: Duration,
-    /// The nodes that have said so, the leader included.
-    by: BTreeSet<Member>,
+    /// How long confirmations are valid. It doubles with each query that gets too few.
+    validity: Duration,
+    /// The nodes that have confirmed, including the leader.
+    confirmed_by: BTreeSet<Member>,
 }
 
-/// A node that keeps others waiting.
+/// Tracks a node that blocks progress.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Blocked {
     since: Option<Instant>,
-    /// Until when all shun it at least; longer if its lease has not ended by then.
-    shunned_until: Option<Instant>,
-    times: u32,
+    /// The earliest end of its exclusion, which also lasts until its lease has expired.
+    excluded_until: Option<Instant>,
+    exclusions: u32,
 }
 
-/// What the leader sees of one moment.
+/// The rest of the node's state, as one round of the leader needs it.
 pub(super) struct View<'a> {
     pub(super) now: Instant,
     pub(super) me: Member,
     pub(super) voters: &'a [Member],
-    /// If one node is enough: for how long another has to be silent.
-    pub(super) silence: Option<Duration>,
+    /// If a single node is a quorum: the silence after which another counts as expired. A missing grant is not enough,
+    /// since a node that still sends may still be serving.
+    pub(super) timeout: Option<Duration>,
     /// The nodes that the leader itself reaches.
     pub(super) reaches: Members,
-    pub(super) reports: &'a BTreeMap<Member, Report>,
-    pub(super) contacts: &'a Contacts,
-    pub(super) own: &'a OwnLease,
-    pub(super) granted: &'a mut Granted,
-    pub(super) numbers: &'a mut u64,
+    pub(super) peers: &'a Peers,
+    pub(super) lease: &'a OwnLease,
+    pub(super) grants: &'a mut Grants,
+    pub(super) sequence: &'a mut u64,
     pub(super) plants: Plants,
 }
 
 impl View<'_> {
     fn reaches(&self, member: Member) -> bool {
-        member == self.me || self.granted.waits_for(self.now, member)
+        member == self.me || self.grants.is_active(self.now, member)
     }
 
-    /// A node with a lease that reaches more than the leader does, `missed` included.
-    fn better_leader(&self, missed: Member) -> Option<Member> {
+    /// A lease holder that reaches the `unreachable` node, and more nodes than the leader does.
+    fn better_leader(&self, unreachable: Member) -> Option<Member> {
         let able = |(member, report): &(&Member, &Report)| {
-            self.reaches(**member) && report.leased && report.reaches.contains(missed)
+            self.reaches(**member) && report.leased && report.reaches.contains(unreachable)
         };
-        let best = self.reports.iter().filter(able).max_by_key(|(_, report)| report.reaches.len())?;
+        let best = self.peers.reports().iter().filter(able).max_by_key(|(_, report)| report.reaches.len())?;
         (best.1.reaches.len() > self.reaches.len()).then_some(*best.0)
     }
 }
@@ -110,117 +112,138 @@ impl View<'_> {
 pub(super) struct Leader {
     term: Term,
     since: Option<Instant>,
-    table: BTreeMap<Member, Entry>,
-    /// Orders given, by node and life: an older one may still be under way.
+    nodes: BTreeMap<Member, NodeRecord>,
+    /// Assignments not yet acknowledged, by node and incarnation. Any of them may still be in flight.
     #[cfg_attr(feature = "serde", serde(with = "super::serde_as::pairs"))]
-    orders: BTreeMap<(Member, u64), Vec<(u64, Addresses)>>,
-    questions: BTreeMap<Member, Question>,
+    assignments: BTreeMap<(Member, u64), Vec<(u64, Addresses)>>,
+    queries: BTreeMap<Member, ExpiryQuery>,
     blocked: BTreeMap<Member, Blocked>,
-    /// Which node is to have each address; none until it is known, and until then all stays as it is.
+    /// The target placement. Nothing is assigned until the caller has set one.
     goal: Option<BTreeMap<IpAddr, Member>>,
-    /// Orders may have to be others than the last.
-    plans_anew: bool,
-    /// When each node was last sent an order.
+    /// Whether the assignments have to be computed again.
+    replan: bool,
+    /// When each node was last sent an assignment.
     sent: BTreeMap<Member, Instant>,
-    /// Lives whose lease has ended, as a majority said at that time.
-    gone: Vec<(Member, u64, Instant)>,
-    /// The nodes that are not heard.
-    pub(super) silent: Vec<Member>,
-    /// When the leader has to look again: a node may be silent then, or a question lost.
-    pub(super) due: Instant,
-    /// A node that has just lost its vote may still have addresses: nothing is given meanwhile.
-    waits: bool,
+    /// Recently revoked incarnations, each with the time of its revocation.
+    revoked: Vec<(Member, u64, Instant)>,
+    /// The voters without an unexpired grant from the leader.
+    unreachable: Vec<Member>,
+    /// When the next round is due, for an expiring grant or a retransmission.
+    due: Instant,
+    /// No address moves, because a removed voter may still hold some.
+    frozen: bool,
 }
 
 impl Leader {
     pub(super) fn new(term: Term) -> Self {
-        Self { term, plans_anew: true, ..Self::default() }
+        Self { term, replan: true, ..Self::default() }
     }
 
-    /// Whether it leads this term, of which version 1 says the life alone.
-    pub(super) fn is_of(&self, term: Term) -> bool {
+    pub(super) const fn due(&self) -> Instant {
+        self.due
+    }
+
+    pub(super) fn unreachable(&self) -> &[Member] {
+        &self.unreachable
+    }
+
+    /// Whether this is the leader's term. Version 1 carries only a term's incarnation.
+    pub(super) fn leads_term(&self, term: Term) -> bool {
         self.term == term || (term.number == 0 && term.life == self.term.life)
     }
 
-    pub(super) fn assign(&mut self, goal: BTreeMap<IpAddr, Member>) {
-        self.plans_anew |= self.goal.replace(goal) != self.goal;
+    pub(super) fn set_goal(&mut self, goal: BTreeMap<IpAddr, Member>) {
+        self.replan |= self.goal.replace(goal) != self.goal;
     }
 
-    pub(super) const fn set_waits(&mut self, waits: bool) {
-        self.plans_anew |= self.waits != waits;
-        self.waits = waits;
+    pub(super) const fn set_frozen(&mut self, frozen: bool) {
+        self.replan |= self.frozen != frozen;
+        self.frozen = frozen;
     }
 
-    /// The list of voters has changed: what others said by the former one does not count.
-    pub(super) fn forget_questions(&mut self) {
-        self.questions.clear();
-        self.plans_anew = true;
+    /// Discards the running expiry queries.
+    pub(super) fn discard_queries(&mut self) {
+        self.queries.clear();
+        self.replan = true;
     }
 
-    /// The nodes that all others are to grant nothing.
-    pub(super) fn shuns(&self) -> Members {
-        let shunned = self.blocked.iter().filter(|(_, blocked)| blocked.shunned_until.is_some());
-        shunned.map(|(member, _)| *member).collect()
+    /// The nodes that nobody may grant to.
+    pub(super) fn excluded(&self) -> Members {
+        let excluded = self.blocked.iter().filter(|(_, blocked)| blocked.excluded_until.is_some());
+        excluded.map(|(member, _)| *member).collect()
     }
 
-    /// A node says what it has. What was ordered counts as held until a later order was taken. True if that is news.
-    pub(super) fn reported(&mut self, from: Member, report: &Report) -> bool {
-        let known = self.table.get(&from).filter(|entry| entry.life.is_some());
-        if known.is_some_and(|entry| {
-            entry.life > Some(report.life) || (entry.life == Some(report.life) && report.order < entry.order)
+    /// Records a node's report, and returns whether it changed anything. An assignment counts as held until a later one
+    /// is acknowledged.
+    pub(super) fn record_report(&mut self, from: Member, report: &Report) -> bool {
+        let known = self.nodes.get(&from).filter(|node| node.incarnation.is_some());
+        if known.is_some_and(|node| {
+            node.incarnation > Some(report.life)
+                || (node.incarnation == Some(report.life) && report.order < node.accepted)
         }) {
             return false;
         }
-        let same = known.is_some_and(|entry| {
-            (entry.life, entry.order, entry.leased, entry.digest)
+        let same = known.is_some_and(|node| {
+            (node.incarnation, node.accepted, node.leased, node.digest)
                 == (Some(report.life), report.order, report.leased, report.digest)
         });
         if same {
             return false;
         }
-        self.orders.retain(|(member, life), _| *member != from || *life >= report.life);
+        self.assignments.retain(|(member, incarnation), _| *member != from || *incarnation >= report.life);
         let lists = report.lists();
-        let mut may = lists.holds.clone();
-        if let Some(orders) = self.orders.get_mut(&(from, report.life)) {
-            orders.retain(|(number, _)| *number > report.order);
-            may.extend(orders.iter().flat_map(|(_, addresses)| addresses).copied());
+        let mut may_hold = lists.holds.clone();
+        if let Some(assignments) = self.assignments.get_mut(&(from, report.life)) {
+            assignments.retain(|(number, _)| *number > report.order);
+            may_hold.extend(assignments.iter().flat_map(|(_, addresses)| addresses).copied());
         }
-        let Report { life, leased, order, digest, .. } = *report;
-        let entry = Entry { life: Some(life), leased, may, leaving: lists.leaving.clone(), order, digest };
-        self.table.insert(from, entry);
-        self.plans_anew = true;
+        let Report { life: incarnation, leased, order: accepted, digest, .. } = *report;
+        let node = NodeRecord {
+            incarnation: Some(incarnation),
+            leased,
+            may_hold,
+            releasing: lists.leaving.clone(),
+            accepted,
+            digest,
+        };
+        self.nodes.insert(from, node);
+        self.replan = true;
         true
     }
 
-    /// Tells all whose lease has ended: a voter whose clock went wrong may have said so of a node that lives, and
-    /// would go on answering it.
-    pub(super) fn tell_gone(&mut self, now: Instant, out: &mut Vec<Effect>) {
-        self.gone.retain(|(.., at)| now.since(*at) < LONGEST);
+    /// Repeats recent revocations. A voter with a faulty clock may have confirmed the expiry of a running node, and
+    /// would otherwise go on granting to it.
+    pub(super) fn announce_revoked(&mut self, now: Instant, out: &mut Vec<Effect>) {
+        self.revoked.retain(|(.., at)| now.since(*at) < LONGEST);
         let term = self.term;
-        out.extend(self.gone.iter().map(|&(of, life, _)| Effect::SendAll(Message::Gone { of, life, term })));
+        out.extend(
+            self.revoked
+                .iter()
+                .map(|&(of, incarnation, _)| Effect::SendAll(Message::Gone { of, life: incarnation, term })),
+        );
     }
 
-    /// Whether the lease of a node has surely ended.
-    pub(super) fn is_gone(&self, member: Member) -> bool {
-        self.table.get(&member).is_some_and(|entry| entry.life.is_none())
+    /// Whether a node's lease is known to have expired.
+    pub(super) fn is_expired(&self, member: Member) -> bool {
+        self.nodes.get(&member).is_some_and(|node| node.incarnation.is_none())
     }
 
-    /// Whether a node has no address any more, and is to have none.
-    pub(super) fn has_nothing(&self, member: Member) -> bool {
-        let empty = |entry: &Entry| entry.may.is_empty() && entry.leaving.is_empty();
-        self.table.get(&member).is_some_and(empty)
+    /// Whether a node neither holds nor is assigned any address.
+    pub(super) fn is_drained(&self, member: Member) -> bool {
+        let empty = |node: &NodeRecord| node.may_hold.is_empty() && node.releasing.is_empty();
+        self.nodes.get(&member).is_some_and(empty)
     }
 
-    /// Every node that has reported, with what it has or may have.
+    /// Each node that has reported, with the addresses that it may hold.
     pub(super) fn holders(&self) -> impl Iterator<Item = (Member, &Addresses)> {
-        self.table
+        self.nodes
             .iter()
-            .filter(|(_, entry)| entry.life.is_some())
-            .map(|(member, entry)| (*member, &entry.may))
+            .filter(|(_, node)| node.incarnation.is_some())
+            .map(|(member, node)| (*member, &node.may_hold))
     }
 
-    /// A node says that the lease of another has ended. True once a majority does.
-    pub(super) fn ended(
+    /// Records that `by` confirms the expiry of `of`. Returns whether a majority has.
+    pub(super) fn record_confirmation(
         &mut self,
         now: Instant,
         by: Member,
@@ -228,131 +251,131 @@ impl Leader {
         (number, by_version_1): (u64, bool),
         majority: usize,
     ) -> bool {
-        let Some(question) = self.questions.get_mut(&of) else { return false };
-        // Version 1 does not hear how long its answer is to count.
-        let lasts = if by_version_1 { PROMISE } else { question.lasts };
-        if question.number != number || now.since(question.asked) >= lasts {
+        let Some(query) = self.queries.get_mut(&of) else { return false };
+        // Version 1 does not receive the validity, and uses the initial one.
+        let validity = if by_version_1 { CONFIRMATION_VALIDITY } else { query.validity };
+        if query.number != number || now.since(query.started_at) >= validity {
             return false;
         }
-        question.by.insert(by);
-        question.by.len() >= majority
+        query.confirmed_by.insert(by);
+        query.confirmed_by.len() >= majority
     }
 
-    /// The lease of a node has surely ended: it has nothing any more, and that life gets no other.
-    pub(super) fn found_gone(
-        &mut self,
-        now: Instant,
-        of: Member,
-        granted: &mut Granted,
-        out: &mut Vec<Effect>,
-    ) {
-        self.questions.remove(&of);
-        self.table.insert(of, Entry::default());
-        self.plans_anew = true;
-        let life = granted.life(of);
-        granted.refuse(of, life);
-        self.gone.push((of, life, now));
-        self.tell_gone(now, out);
+    /// A node's lease has expired: its addresses are free, and its incarnation gets no further grants.
+    pub(super) fn revoke(&mut self, now: Instant, of: Member, grants: &mut Grants, out: &mut Vec<Effect>) {
+        self.queries.remove(&of);
+        self.nodes.insert(of, NodeRecord::default());
+        self.replan = true;
+        let incarnation = grants.incarnation(of);
+        grants.revoke(of, incarnation);
+        self.revoked.push((of, incarnation, now));
+        self.announce_revoked(now, out);
     }
 
-    /// Asks after silent nodes, and gives orders. Returns the node to lead instead, if this node misses one that others
-    /// reach.
-    pub(super) fn work(&mut self, view: &mut View<'_>, out: &mut Vec<Effect>) -> Option<Member> {
+    /// One round: sends expiry queries and assignments. Returns a successor if leadership should move.
+    pub(super) fn poll(&mut self, view: &mut View<'_>, out: &mut Vec<Effect>) -> Option<Member> {
         let View { now, me, voters, .. } = *view;
         let since = *self.since.get_or_insert(now);
-        if !self.waits {
-            self.table.retain(|member, _| voters.contains(member));
+        if !self.frozen {
+            self.nodes.retain(|member, _| voters.contains(member));
             self.blocked.retain(|member, _| voters.contains(member));
         }
-        self.silent.clear();
+        self.unreachable.clear();
         self.due = Instant::NEVER;
         for &voter in voters.iter().filter(|voter| **voter != me) {
             if view.reaches(voter) {
-                self.questions.remove(&voter);
-                self.due = self.due.min(view.granted.until(voter).unwrap_or(self.due));
+                self.queries.remove(&voter);
+                self.due = self.due.min(view.grants.expiry(voter).unwrap_or(self.due));
             } else {
-                self.silent.push(voter);
-                if self.is_gone(voter) {
-                    self.questions.remove(&voter);
+                self.unreachable.push(voter);
+                if self.is_expired(voter) {
+                    self.queries.remove(&voter);
                 } else {
-                    self.ask(view, voter, out);
-                    self.due = self.due.min(now + ASK_AGAIN);
+                    self.query_expiry(view, voter, out);
+                    self.due = self.due.min(now + QUERY_RESEND);
                 }
             }
-            // A node that has just been elected may not have heard all.
-            if self.keeps_waiting(view, voter) && now.since(since) >= UNHEARD_MAX {
+            // A new leader may not have heard from every node yet.
+            if self.track_blocking(view, voter) && now.since(since) >= UNREACHABLE_MAX {
                 let successor = view.better_leader(voter);
                 if successor.is_some() {
                     return successor;
                 }
             }
         }
-        self.give_orders(view, out);
+        self.send_assignments(view, out);
         None
     }
 
-    /// Notes for how long others wait for a node, and has it shunned if that is too long. True if it was not heard for
-    /// long enough to look for a better leader.
-    fn keeps_waiting(&mut self, view: &View<'_>, voter: Member) -> bool {
-        let (now, is_heard, is_gone) = (view.now, view.reaches(voter), self.is_gone(voter));
-        let behind = |entry: &Entry| {
-            let orders = entry.life.and_then(|life| self.orders.get(&(voter, life)));
-            entry.leased
-                && orders.is_some_and(|orders| orders.iter().any(|(number, _)| *number > entry.order))
+    /// Tracks how long a node has blocked progress, and excludes it if that is too long. Returns whether it has been
+    /// unreachable for long enough to look for a better leader.
+    fn track_blocking(&mut self, view: &View<'_>, voter: Member) -> bool {
+        let (now, is_reachable, is_expired) = (view.now, view.reaches(voter), self.is_expired(voter));
+        let behind = |node: &NodeRecord| {
+            let assignments =
+                node.incarnation.and_then(|incarnation| self.assignments.get(&(voter, incarnation)));
+            node.leased
+                && assignments
+                    .is_some_and(|assignments| assignments.iter().any(|(number, _)| *number > node.accepted))
         };
-        let waits = !is_gone && (!is_heard || self.table.get(&voter).is_none_or(behind));
+        let blocks = !is_expired && (!is_reachable || self.nodes.get(&voter).is_none_or(behind));
         let blocked = self.blocked.entry(voter).or_default();
-        if let Some(until) = blocked.shunned_until {
-            // A node that hears all much too late speaks, too.
-            let answers = view.own.answered_at(voter).is_some_and(|sent| now.since(sent) < WAIT_MAX);
-            if now >= until && is_gone && answers {
-                (blocked.shunned_until, blocked.since) = (None, None);
+        if let Some(until) = blocked.excluded_until {
+            // Sending is not enough: the node may receive everything far too late.
+            let answers = view.lease.granted_at(voter).is_some_and(|sent| now.since(sent) < BLOCKED_MAX);
+            if now >= until && is_expired && answers {
+                (blocked.excluded_until, blocked.since) = (None, None);
             }
             return false;
         }
-        if is_gone && !is_heard && view.better_leader(voter).is_some() {
-            // The voter is back where this node does not reach it, and may be the only one that can serve an address.
-            return now.since(*blocked.since.get_or_insert(now)) >= WAIT_MAX;
+        if is_expired && !is_reachable && view.better_leader(voter).is_some() {
+            // The voter is back but out of this node's reach, and may be the only one that can serve some address.
+            return now.since(*blocked.since.get_or_insert(now)) >= BLOCKED_MAX;
         }
-        if !waits {
+        if !blocks {
             blocked.since = None;
             return false;
         }
         let waited = now.since(*blocked.since.get_or_insert(now));
-        if waited >= WAIT_MAX && !view.plants.has(Plant::WaitsForEver) {
-            blocked.shunned_until = Some(now + SHUN.times(1 << blocked.times.min(SHUN_DOUBLED_MAX)));
-            blocked.times += 1;
+        if waited >= BLOCKED_MAX && !view.plants.has(Plant::WaitsForEver) {
+            blocked.excluded_until =
+                Some(now + EXCLUSION.times(1 << blocked.exclusions.min(EXCLUSION_DOUBLINGS_MAX)));
+            blocked.exclusions += 1;
         }
-        !is_heard && waited >= UNHEARD_MAX
+        !is_reachable && waited >= UNREACHABLE_MAX
     }
 
-    /// Says what each node is to have now: what no other has or may have. Until all have reported nothing can be given,
-    /// so each keeps what it has.
-    fn give_orders(&mut self, view: &mut View<'_>, out: &mut Vec<Effect>) {
+    /// Computes the assignments if necessary, and sends those that are not acknowledged. Until all voters have reported
+    /// or expired, each node keeps only what it alone holds.
+    fn send_assignments(&mut self, view: &mut View<'_>, out: &mut Vec<Effect>) {
         if self.goal.is_none() {
             return;
         }
-        if core::mem::take(&mut self.plans_anew) {
-            let reported = view.plants.has(Plant::GivesUnheard)
-                || (!self.waits && view.voters.iter().all(|voter| self.table.contains_key(voter)));
-            let mut wanted = self.wanted(reported);
+        if core::mem::take(&mut self.replan) {
+            let all_reported = view.plants.has(Plant::GivesUnheard)
+                || (!self.frozen && view.voters.iter().all(|voter| self.nodes.contains_key(voter)));
+            let mut wanted = self.plan(all_reported);
+            self.check_plan(&wanted);
             for &member in view.voters {
-                self.order(view, member, wanted.remove(&member).unwrap_or_default());
+                self.record_assignment(view, member, wanted.remove(&member).unwrap_or_default());
             }
         }
         for &member in view.voters {
             if view.reaches(member) {
-                out.extend(self.send_order(view, member));
+                out.extend(self.send_assignment(view, member));
             }
         }
     }
 
-    fn wanted(&self, reported: bool) -> BTreeMap<Member, Addresses> {
-        // Of each address: which node has it by an order, which has it at all, and how many do.
+    fn plan(&self, all_reported: bool) -> BTreeMap<Member, Addresses> {
+        // For each address: the first node that it is assigned to, the last node that has it at all, and how many do.
         let mut holders: BTreeMap<IpAddr, (Option<Member>, Member, u32)> = BTreeMap::new();
-        for (member, entry) in &self.table {
-            for (address, keeps) in
-                entry.may.iter().map(|one| (one, true)).chain(entry.leaving.iter().map(|one| (one, false)))
+        for (member, node) in &self.nodes {
+            for (address, keeps) in node
+                .may_hold
+                .iter()
+                .map(|one| (one, true))
+                .chain(node.releasing.iter().map(|one| (one, false)))
             {
                 let known = holders.entry(*address).or_insert((None, *member, 0));
                 if known.2 == 0 || known.1 != *member {
@@ -364,18 +387,18 @@ impl Leader {
             }
         }
         let has = |member: Member, address| {
-            self.table.get(&member).is_some_and(|entry| entry.may.contains(address))
+            self.nodes.get(&member).is_some_and(|node| node.may_hold.contains(address))
         };
         let mut wanted: BTreeMap<Member, Vec<IpAddr>> = BTreeMap::new();
-        if reported {
+        if all_reported {
             for (address, goal) in self.goal.iter().flatten() {
                 let to = match holders.get(address) {
                     None => Some(*goal),
-                    // The goal keeps what it has; another node that may have it, too, is told to let it go.
+                    // The target keeps it, and any other holder is told to release it.
                     Some(_) if has(*goal, address) => Some(*goal),
-                    // The address is let go first, and given then.
+                    // Its holder has to release it first.
                     Some((_, holder, 1)) => (holder == goal).then_some(*goal),
-                    // The goal could not have it yet, because a third node is not rid of it.
+                    // It stays where it is until the extra holders have released it.
                     Some((keeps, ..)) => *keeps,
                 };
                 if let Some(to) = to {
@@ -392,89 +415,116 @@ impl Leader {
         wanted.into_iter().map(|(member, all)| (member, all.into_iter().collect())).collect()
     }
 
-    /// Notes the order for a node that has reported, if it is another than the last.
-    fn order(&mut self, view: &mut View<'_>, member: Member, wanted: Addresses) {
-        let takes = |entry: &&mut Entry| entry.leased || view.plants.has(Plant::EarlyOrderKept);
-        let Some(entry) = self.table.get_mut(&member).filter(takes) else { return };
-        let Some(life) = entry.life else { return };
-        let orders = self.orders.entry((member, life)).or_default();
-        // A node may have something else on than the last order that it took: other rules held meanwhile.
-        let known = orders.last().map_or(&entry.may, |(_, last)| last);
-        // The first order of a term tells all that they live by orders.
-        if *known != wanted || orders.is_empty() && entry.order == 0 {
-            *view.numbers += 1;
-            entry.may.extend(wanted.iter().copied());
-            orders.push((*view.numbers, wanted));
+    /// Records a new assignment for a node that has reported, if it differs from the last.
+    fn record_assignment(&mut self, view: &mut View<'_>, member: Member, wanted: Addresses) {
+        let accepts = |node: &&mut NodeRecord| node.leased || view.plants.has(Plant::EarlyOrderKept);
+        let Some(node) = self.nodes.get_mut(&member).filter(accepts) else { return };
+        let Some(incarnation) = node.incarnation else { return };
+        let assignments = self.assignments.entry((member, incarnation)).or_default();
+        // The reported addresses may differ from the last accepted assignment after external placement.
+        let known = assignments.last().map_or(&node.may_hold, |(_, last)| last);
+        // The first assignment of a term is sent even if nothing changes: it shows that assignments are in use.
+        if *known != wanted || assignments.is_empty() && node.accepted == 0 {
+            *view.sequence += 1;
+            node.may_hold.extend(wanted.iter().copied());
+            assignments.push((*view.sequence, wanted));
             self.sent.remove(&member);
         }
     }
 
-    /// The last order, if it was not taken yet and may have been lost.
-    fn send_order(&mut self, view: &View<'_>, member: Member) -> Option<Effect> {
-        let entry = self.table.get(&member)?;
-        let life = entry.life?;
-        let (number, addresses) = self.orders.get(&(member, life))?.last()?;
-        if *number <= entry.order {
+    /// The latest assignment, if it is unacknowledged and due to be sent.
+    fn send_assignment(&mut self, view: &View<'_>, member: Member) -> Option<Effect> {
+        let node = self.nodes.get(&member)?;
+        let incarnation = node.incarnation?;
+        let (number, addresses) = self.assignments.get(&(member, incarnation))?.last()?;
+        if *number <= node.accepted {
             return None;
         }
-        self.due = self.due.min(view.now + ORDER_AGAIN);
-        if self.sent.get(&member).is_some_and(|sent| view.now.since(*sent) < ORDER_AGAIN) {
+        self.due = self.due.min(view.now + ASSIGNMENT_RESEND);
+        if self.sent.get(&member).is_some_and(|sent| view.now.since(*sent) < ASSIGNMENT_RESEND) {
             return None;
         }
-        let answers = if member == view.me { u64::MAX } else { view.granted.number(member) };
+        let answers = if member == view.me { u64::MAX } else { view.grants.number(member) };
         let (term, number, addresses) = (self.term, *number, addresses.clone());
         self.sent.insert(member, view.now);
-        Some(Effect::Send(member, Message::Order { term, life, answers, number, addresses }))
+        Some(Effect::Send(member, Message::Order { term, life: incarnation, answers, number, addresses }))
     }
 
-    fn ask(&mut self, view: &mut View<'_>, of: Member, out: &mut Vec<Effect>) {
+    fn query_expiry(&mut self, view: &mut View<'_>, of: Member, out: &mut Vec<Effect>) {
         let now = view.now;
-        if let Some(silence) = view.silence {
-            if view.contacts.silence(now, of).is_none_or(|silent| silent >= silence) {
-                self.found_gone(now, of, view.granted, out);
+        if let Some(timeout) = view.timeout {
+            if view.peers.silence(now, of).is_none_or(|silence| silence >= timeout) {
+                self.revoke(now, of, view.grants, out);
             }
             return;
         }
-        let before = self.questions.get(&of).map(|question| (question.asked, question.lasts));
-        let due = |(asked, lasts): (Instant, Duration)| {
-            now.since(asked) >= NEXT_QUESTION + Duration((lasts.0 - PROMISE.0) * 105 / 100)
+        let before = self.queries.get(&of).map(|query| (query.started_at, query.validity));
+        let due = |(started_at, validity): (Instant, Duration)| {
+            now.since(started_at)
+                >= QUERY_INTERVAL + Duration((validity.0 - CONFIRMATION_VALIDITY.0) * 105 / 100)
         };
         if before.is_none_or(due) {
-            let lasts = before.map_or(PROMISE, |(_, lasts)| lasts.times(2).min(PROMISE_MAX));
-            *view.numbers += 1;
-            let by = BTreeSet::from([view.me]);
+            let validity = before.map_or(CONFIRMATION_VALIDITY, |(_, validity)| {
+                validity.times(2).min(CONFIRMATION_VALIDITY_MAX)
+            });
+            *view.sequence += 1;
+            let confirmed_by = BTreeSet::from([view.me]);
             let sent = Instant::START;
-            self.questions.insert(of, Question { number: *view.numbers, asked: now, sent, lasts, by });
+            self.queries.insert(
+                of,
+                ExpiryQuery { number: *view.sequence, started_at: now, sent, validity, confirmed_by },
+            );
             if !view.plants.has(Plant::VoucherAnswers) {
-                view.granted.vouch(now, of, lasts);
+                view.grants.suspend(now, of, validity);
             }
         }
-        let Some(question) = self.questions.get_mut(&of) else { return };
-        if now.since(question.sent) >= ASK_AGAIN && now.since(question.asked) < question.lasts {
-            question.sent = now;
-            let (number, term, lasts) = (question.number, self.term, question.lasts);
+        let Some(query) = self.queries.get_mut(&of) else { return };
+        if now.since(query.sent) >= QUERY_RESEND && now.since(query.started_at) < query.validity {
+            query.sent = now;
+            let (number, term, validity) = (query.number, self.term, query.validity);
             let others = view.voters.iter().filter(|voter| **voter != view.me && **voter != of);
             out.extend(
-                others.map(|voter| Effect::Send(*voter, Message::HasEnded { of, number, term, lasts })),
+                others.map(|voter| {
+                    Effect::Send(*voter, Message::HasEnded { of, number, term, lasts: validity })
+                }),
             );
         }
     }
 }
 
 impl Leader {
+    /// Asserts the safety rule: a node is newly assigned an address only if no other node may have it.
+    fn check_plan(&self, plan: &BTreeMap<Member, Addresses>) {
+        for (member, addresses) in plan {
+            let own = self.nodes.get(member);
+            for address in addresses.iter().filter(|one| own.is_none_or(|own| !own.may_hold.contains(*one))) {
+                let has =
+                    |node: &NodeRecord| node.may_hold.contains(address) || node.releasing.contains(address);
+                let other = self.nodes.iter().find(|(other, node)| *other != member && has(node));
+                assert!(
+                    other.is_none(),
+                    "{address} would be assigned to {member:?} while another node has it"
+                );
+            }
+        }
+    }
+
     /// Checks the invariants, given the node's term and the last sequence number it has used.
     pub(super) fn check(&self, term: Term, last: u64) {
         assert_eq!(self.term, term, "a leader steps down when it learns of a later term");
-        for ((member, life), orders) in &self.orders {
-            let numbers = orders.iter().map(|(number, _)| *number);
+        for ((member, incarnation), assignments) in &self.assignments {
+            let numbers = assignments.iter().map(|(number, _)| *number);
             assert!(numbers.chain([last + 1]).is_sorted_by(|a, b| a < b), "assignment numbers increase");
-            if let Some(entry) = self.table.get(member).filter(|entry| entry.life == Some(*life)) {
-                let mut sent = orders.iter().flat_map(|(_, addresses)| addresses);
-                assert!(sent.all(|one| entry.may.contains(one)), "an assignment in flight counts as held");
+            if let Some(node) = self.nodes.get(member).filter(|node| node.incarnation == Some(*incarnation)) {
+                let mut sent = assignments.iter().flat_map(|(_, addresses)| addresses);
+                assert!(
+                    sent.all(|one| node.may_hold.contains(one)),
+                    "an assignment in flight counts as held"
+                );
             }
         }
-        for (of, question) in &self.questions {
-            assert!(*of != term.leader && question.number <= last, "expiry queries are about other nodes");
+        for (of, query) in &self.queries {
+            assert!(*of != term.leader && query.number <= last, "expiry queries are about other nodes");
         }
     }
 }
@@ -482,88 +532,42 @@ impl Leader {
 /// For the model checker: see [`relative`](super::relative).
 impl Leader {
     pub(super) fn shift(&mut self, shift: &Shift) {
-        for question in self.questions.values_mut() {
-            shift.moment(&mut question.asked);
-            shift.moment(&mut question.sent);
+        for query in self.queries.values_mut() {
+            shift.moment(&mut query.started_at);
+            shift.moment(&mut query.sent);
         }
         for blocked in self.blocked.values_mut() {
             blocked.since.iter_mut().for_each(|at| shift.moment(at));
-            blocked.shunned_until.iter_mut().for_each(|at| shift.deadline(at));
+            blocked.excluded_until.iter_mut().for_each(|at| shift.deadline(at));
         }
         self.since.iter_mut().for_each(|at| shift.moment(at));
-        self.sent.retain(|_, at| shift.is_within(ORDER_AGAIN, *at));
+        self.sent.retain(|_, at| shift.is_within(ASSIGNMENT_RESEND, *at));
         self.sent.values_mut().for_each(|at| shift.moment(at));
-        self.gone.retain(|(.., at)| shift.is_within(LONGEST, *at));
-        self.gone.iter_mut().for_each(|(.., at)| shift.moment(at));
+        self.revoked.retain(|(.., at)| shift.is_within(LONGEST, *at));
+        self.revoked.iter_mut().for_each(|(.., at)| shift.moment(at));
         shift.moment(&mut self.due);
     }
 
     pub(super) fn renumber(&mut self, me: Member, new: &mut Renumber<'_>) {
         self.term.renumber(new);
-        for (member, entry) in &mut self.table {
-            entry.life = entry.life.map(|life| new(Count::Life(*member), life));
-            entry.order = new(Count::Order(me), entry.order);
+        for (member, node) in &mut self.nodes {
+            node.incarnation = node.incarnation.map(|incarnation| new(Count::Life(*member), incarnation));
+            node.accepted = new(Count::Order(me), node.accepted);
         }
-        for ((member, life), mut orders) in core::mem::take(&mut self.orders) {
-            for (number, _) in &mut orders {
+        for ((member, incarnation), mut assignments) in core::mem::take(&mut self.assignments) {
+            for (number, _) in &mut assignments {
                 *number = new(Count::Order(me), *number);
             }
-            self.orders.insert((member, new(Count::Life(member), life)), orders);
+            self.assignments.insert((member, new(Count::Life(member), incarnation)), assignments);
         }
-        for question in self.questions.values_mut() {
-            question.number = new(Count::Order(me), question.number);
+        for query in self.queries.values_mut() {
+            query.number = new(Count::Order(me), query.number);
         }
-        for (member, life, _) in &mut self.gone {
-            *life = new(Count::Life(*member), *life);
+        for (member, incarnation, _) in &mut self.revoked {
+            *incarnation = new(Count::Life(*member), *incarnation);
         }
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use alloc::sync::Arc;
-
-    use super::super::message::Lists;
-    use super::*;
-
-    #[test]
-    fn a_node_that_has_less_than_its_last_order_said_is_ordered_again() {
-        let (me, other) = (Member(0), Member(1));
-        let address = IpAddr::from([10, 0, 0, 1]);
-        let mut leader = Leader::new(Term { number: 1, leader: me, life: 1 });
-        let (mut granted, contacts, mut numbers) = (Granted::default(), Contacts::default(), 0);
-        granted.heard(Instant::START, other, (1, 1), Duration::from_secs(1), true);
-        let mut orders = |order: u64, holds: &[IpAddr]| {
-            let lists = Lists { holds: holds.iter().copied().collect(), ..Lists::default() };
-            let own = Report { life: 1, order: 9, leased: true, ..Report::default() };
-            let digest = lists.digest();
-            leader.reported(me, &own);
-            leader.reported(other, &Report { order, digest, lists: Some(Arc::new(lists)), ..own });
-            leader.assign(BTreeMap::from([(address, other)]));
-            let mut out = Vec::new();
-            let mut view = View {
-                now: Instant::START,
-                me,
-                voters: &[me, other],
-                silence: None,
-                reaches: Members::default(),
-                reports: &BTreeMap::new(),
-                contacts: &contacts,
-                own: &OwnLease::default(),
-                granted: &mut granted,
-                numbers: &mut numbers,
-                plants: Plants::default(),
-            };
-            leader.work(&mut view, &mut out);
-            let number = |effect| {
-                let Effect::Send(_, Message::Order { number, .. }) = effect else { return None };
-                Some(number)
-            };
-            out.into_iter().filter_map(number).collect::<Vec<_>>()
-        };
-        assert_eq!(orders(0, &[]), [1]);
-        assert_eq!(orders(1, &[address]), []);
-        // The node went by other rules meanwhile, and has nothing.
-        assert_eq!(orders(1, &[]), [2]);
-    }
-}
+mod tests;

@@ -1,74 +1,73 @@
-//! What a node has and could have. It travels when it changes; in between its digest stands for it.
+//! The address lists that a node reports. They are sent when they change; otherwise a heartbeat carries their digest.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use crate::bytes::{DecodeError, Reader, Writer};
+pub use crate::compat::leases::lists::*;
 use crate::sorted::SortedSet;
 
-/// Addresses of a node.
+/// A set of addresses.
 pub type Addresses = SortedSet<IpAddr>;
 
-/// The most public addresses that a cluster may serve by leases.
+/// The most addresses that a cluster can serve by leases.
 pub const SERVED_MAX: usize = 5_000;
 
-/// The most addresses that one list may name.
+/// The most addresses in one list.
 const ADDRESSES_MAX: usize = 20_000;
-/// So many bytes of lists fit into a datagram with all else that it says.
-const TRAVEL_MAX: usize = 64_000;
+/// The most bytes of lists that fit into a datagram beside its other fields.
+const ENCODED_MAX: usize = 64_000;
 
-/// What is expected instead of these public addresses, if they are too many for nodes to tell each other of.
+/// If these addresses do not fit into a heartbeat, the limit that they exceed, worded to follow "expected".
 #[must_use]
-pub fn expected_instead_of(addresses: &Addresses) -> Option<&'static str> {
+pub fn exceeded_limit(addresses: &Addresses) -> Option<&'static str> {
     if addresses.len() > SERVED_MAX {
         Some("at most 5000")
-    } else if !Lists::can_tell(addresses) {
+    } else if !Lists::fit_datagram(addresses) {
         Some("neighbours: of IPv6 addresses that differ in more than the last byte at most 1700")
     } else {
         None
     }
 }
 
-/// The public addresses of a node.
+/// A node's address lists.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Lists {
-    /// Those that it has by the last order, or may still put on.
+    /// Its assignment: the addresses that it holds or may still acquire.
     pub holds: Addresses,
-    /// Those of them that its host has not got on yet.
+    /// The assigned addresses that the host has not added yet.
     pub coming: Addresses,
-    /// Others that are not off yet.
+    /// Unassigned addresses that the host has not removed yet.
     pub leaving: Addresses,
-    /// Those that it could serve now.
+    /// The addresses that it can serve now.
     pub offers: Addresses,
-    /// Those that its host refused: it is to have them only if no other node can.
+    /// Addresses that the host failed to add. It is given them only if no other node can serve them.
     pub refused: Addresses,
-    /// Those that its host can have, with something amiss: a script or a check failed. They are its to serve if no node
-    /// offers them.
+    /// Addresses that it can serve although a hook or health check failed. It is given them if no node offers them.
     pub failed: Addresses,
-    /// Those that an operator has moved to it.
+    /// Addresses that an operator has moved to it.
     pub wants: Addresses,
 }
 
 impl Lists {
-    /// Whether a node can say all that it may have to say of these addresses: it may hold and offer each. Neighbours take
-    /// less room.
+    /// Whether a heartbeat has room to hold and offer all of these addresses. Adjacent addresses take less room.
     #[must_use]
-    fn can_tell(addresses: &Addresses) -> bool {
+    fn fit_datagram(addresses: &Addresses) -> bool {
         let holds = addresses.clone();
         let all = Self { coming: holds.clone(), offers: holds.clone(), holds, ..Self::default() };
-        addresses.len() <= ADDRESSES_MAX && all.to_bytes().len() <= TRAVEL_MAX
+        addresses.len() <= ADDRESSES_MAX && all.to_bytes().len() <= ENCODED_MAX
     }
 
-    /// Whether a leader would place addresses as with these: how far changes have come does not matter.
-    pub(super) fn are_placed_as(&self, other: &Self) -> bool {
+    /// Whether both lead to the same placement. The progress of acquiring and releasing does not matter.
+    pub(super) fn same_placement_inputs(&self, other: &Self) -> bool {
         let Self { holds, coming: _, leaving: _, offers, refused, failed, wants } = self;
         (holds, offers, refused, failed, wants)
             == (&other.holds, &other.offers, &other.refused, &other.failed, &other.wants)
     }
 
-    /// A number that stands for exactly this.
+    /// The digest of the encoded lists.
     #[must_use]
     pub fn digest(&self) -> u64 {
         digest(&self.to_bytes())
@@ -83,7 +82,7 @@ impl Lists {
     pub(super) fn encode(&self, out: &mut Writer<'_>) {
         let Self { holds, coming, leaving, offers, refused, failed, wants } = self;
         put_addresses(out, holds);
-        // A bit for each that it holds.
+        // One bit for each address of `holds`.
         let mut bits = alloc::vec![0_u8; holds.len().div_ceil(8)];
         let coming = holds.iter().enumerate().filter(|(_, address)| coming.contains(*address));
         coming.for_each(|(at, _)| bits[at / 8] |= 1 << (at % 8));
@@ -91,7 +90,7 @@ impl Lists {
         [leaving, offers, refused, failed, wants].into_iter().for_each(|list| put_addresses(out, list));
     }
 
-    /// Reads what [`encode`](Self::encode) has written, with its digest.
+    /// Decodes what [`encode`](Self::encode) wrote, and returns it with its digest.
     pub(super) fn decode(bytes: &[u8]) -> Result<(u64, Arc<Self>), DecodeError> {
         let mut from = Reader::new(bytes);
         let holds = take_addresses(&mut from)?;
@@ -120,18 +119,17 @@ impl Digested {
     }
 }
 
-/// A number that stands for these bytes: FNV-1a.
+/// The 64-bit FNV-1a hash of these bytes.
 #[must_use]
 pub fn digest(bytes: &[u8]) -> u64 {
     let add = |sum: u64, byte: &u8| (sum ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, add)
 }
 
-/// With more of a block than this a bit for each address takes less room than a byte.
+/// Above this many addresses in a block, a bitmap is shorter than one byte each.
 const LISTED_MAX: usize = 32;
 
-/// Neighbours travel together: each block of 256 addresses is what they share, how many there are, and the last byte
-/// of each, or a bit for each where there are many.
+/// Encodes addresses in blocks of 256: the shared prefix, the count, then either the last byte of each or a bitmap.
 pub(super) fn put_addresses(out: &mut Writer<'_>, addresses: &Addresses) {
     let at = out.position();
     out.u32_le(0);
@@ -184,7 +182,7 @@ pub(super) fn take_addresses(from: &mut Reader<'_>) -> Result<Addresses, DecodeE
     Ok(all.into_iter().collect())
 }
 
-/// All of an address but its last byte.
+/// An address without its last byte.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Block {
     V4([u8; 3]),
@@ -224,13 +222,13 @@ mod tests {
     #[test]
     fn thousands_of_addresses_fit_into_a_datagram() {
         let four = |number: u32, apart: u32| IpAddr::from(Ipv4Addr::from_bits(0x0a00_0000 + number * apart));
-        assert!(Lists::can_tell(&(0..20_000).map(|number| four(number, 1)).collect()));
-        assert!(!Lists::can_tell(&(0..20_001).map(|number| four(number, 1)).collect()));
-        assert!(Lists::can_tell(&(0..5_000).map(|number| four(number, 256)).collect()));
+        assert!(Lists::fit_datagram(&(0..20_000).map(|number| four(number, 1)).collect()));
+        assert!(!Lists::fit_datagram(&(0..20_001).map(|number| four(number, 1)).collect()));
+        assert!(Lists::fit_datagram(&(0..5_000).map(|number| four(number, 256)).collect()));
         let six = |number: u128| IpAddr::from(Ipv6Addr::from_bits(0xfd << 120 | number << 64));
-        assert!(Lists::can_tell(&(0..1_700).map(six).collect()));
-        assert!(!Lists::can_tell(&(0..1_800).map(six).collect()));
-        let expected = |count, apart| expected_instead_of(&(0..count).map(|at| four(at, apart)).collect());
+        assert!(Lists::fit_datagram(&(0..1_700).map(six).collect()));
+        assert!(!Lists::fit_datagram(&(0..1_800).map(six).collect()));
+        let expected = |count, apart| exceeded_limit(&(0..count).map(|at| four(at, apart)).collect());
         assert_eq!((expected(5_000, 256), expected(5_001, 1)), (None, Some("at most 5000")));
     }
 }

@@ -1,38 +1,38 @@
-//! Some of the nodes, as one bit each.
+//! A set of nodes as a bitmap.
 
 use super::Member;
 
-/// Some of the nodes: those with a number below [`Members::MAX`] can be in it.
+/// A set of nodes. It can hold only numbers below [`Members::MAX`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Members(pub(super) [u64; 4]);
 
 impl Members {
-    /// How many numbers it can tell apart.
+    /// The number of bits.
     pub const MAX: u32 = 256;
-    /// All of them.
+    /// The full set.
     pub const ALL: Self = Self([u64::MAX; 4]);
 
-    /// Whether a node is in it.
+    /// Whether the set contains a node.
     #[must_use]
     pub const fn contains(self, member: Member) -> bool {
         member.0 < Self::MAX && self.0[member.0 as usize / 64] >> (member.0 % 64) & 1 == 1
     }
 
-    /// Puts a node in.
+    /// Adds a node. A number that does not fit is ignored.
     pub const fn insert(&mut self, member: Member) {
         if member.0 < Self::MAX {
             self.0[member.0 as usize / 64] |= 1 << (member.0 % 64);
         }
     }
 
-    /// How many are in it.
+    /// The number of nodes in the set.
     #[must_use]
     pub fn len(self) -> u32 {
         self.0.iter().map(|word| word.count_ones()).sum()
     }
 
-    /// Whether none is.
+    /// Whether the set is empty.
     #[must_use]
     pub fn is_empty(self) -> bool {
         self.len() == 0

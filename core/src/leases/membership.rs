@@ -1,9 +1,10 @@
-//! How a cluster changes its nodes while it serves.
+//! Adding and removing nodes while the cluster serves.
 //!
-//! Every node says which nodes its file names. Once all that run say the same, the leader goes there by lists that each
-//! differ from the last in one vote at most, so that any two majorities that may ever count share a node. Each list is on
-//! the disks of a majority before it is in force, and a node that starts goes by the one on its disk, whatever its file
-//! says. The first list that a leader makes changes no vote: it makes sure that no other leader's list can still win.
+//! Every heartbeat carries a digest of the nodes that its sender's configuration names. Once all running nodes agree,
+//! the leader moves there through lists that each change at most one vote, so that the majorities of consecutive lists
+//! intersect. A list is committed once a majority of its voters have stored it. A node that starts uses its stored
+//! list, whatever its configuration says. A leader's first list changes no vote: it supersedes any uncommitted list of
+//! an earlier leader.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -12,82 +13,87 @@ use core::net::IpAddr;
 
 use super::lists::digest;
 use super::message::Message;
-use super::node_list::{Made, NodeList};
+use super::node_list::{ListVersion, NodeList};
 use super::{Effect, Leases, Member};
+pub use crate::compat::leases::membership::*;
 use crate::time::{Duration, Instant};
 
-/// A node that was not heard for so long counts as away.
-const AWAY: Duration = Duration::from_secs(1);
-/// After this a list that may have been lost is sent again.
-const AGAIN: Duration = Duration::from_millis(50);
-/// So long files may differ until that is told: they are edited one after the other.
-const PATIENCE: Duration = Duration::from_secs(3);
-/// So long the leader waits for nodes whose disks are slow, once a majority has a list.
-const SLOW_DISKS: Duration = Duration::from_secs(1);
+/// A node without a heartbeat for this long counts as down.
+const PEER_TIMEOUT: Duration = Duration::from_secs(1);
+/// The interval of polls, and so of retransmissions of a proposed list.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// How long configurations may differ before that has consequences: they are edited one host at a time.
+const MISMATCH_GRACE: Duration = Duration::from_secs(3);
+/// How long the leader waits for the remaining live voters once a majority has stored a list.
+const SLOW_DISK_WAIT: Duration = Duration::from_secs(1);
 
-/// One node's part.
+/// One node's state in membership changes.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Membership {
     /// This node's address.
     me: IpAddr,
-    /// By which it goes.
+    /// The committed list.
     list: NodeList,
-    /// A later one.
-    next: Option<Next>,
-    /// What its file says, and a number that stands for it; none if its nodes have no say.
-    file: (Vec<IpAddr>, u32),
-    /// When each node was last heard, and what its file says.
-    heard: BTreeMap<IpAddr, (Instant, u32)>,
-    /// Nodes that have lost their vote since this node started: they may not know.
-    former: BTreeSet<IpAddr>,
-    /// Others go by a later list, which does not name this node.
-    is_out: bool,
-    /// When the file was read, and whether it was told that another node's differs.
-    read_at: Instant,
-    told: bool,
-    /// Since when another file prevails.
-    outvoted: Option<Instant>,
-    /// When this node last looked what is to be done.
-    looked: Instant,
-    /// The list is another one than before.
-    news: bool,
+    /// A later list that is not active here yet.
+    pending: Option<Pending>,
+    /// The nodes that this node's configuration names.
+    configured: Vec<IpAddr>,
+    /// Their [`nodes_digest`].
+    configured_digest: u32,
+    /// For each node, the time and the configuration digest of its last heartbeat.
+    peers: BTreeMap<IpAddr, (Instant, u32)>,
+    /// Nodes removed since this node started, which may not know it.
+    removed_nodes: BTreeSet<IpAddr>,
+    /// Whether a later committed list omits this node.
+    is_removed: bool,
+    /// When the configured nodes last changed.
+    configured_at: Instant,
+    mismatch_reported: bool,
+    /// Since when the other nodes have agreed on a different configuration.
+    outvoted_since: Option<Instant>,
+    /// When [`Membership::poll`] last ran.
+    polled_at: Instant,
+    /// Whether the list has changed since the caller last asked.
+    changed: bool,
 }
 
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-struct Next {
+struct Pending {
     list: NodeList,
-    /// The list is on this node's disk.
-    kept: bool,
-    /// Others go by it already.
-    in_use: bool,
-    /// The node that wants to know that it is kept; none if this node made it.
-    by: Option<IpAddr>,
-    /// On whose disks it is.
-    kept_by: BTreeSet<Member>,
+    /// Whether this node has stored it.
+    stored: bool,
+    /// Whether it is known to be committed.
+    committed: bool,
+    /// The node that awaits the acknowledgement; `None` if this node proposed it.
+    proposer: Option<IpAddr>,
+    /// The other nodes that have acknowledged it.
+    stored_by: BTreeSet<Member>,
     since: Instant,
     sent: Instant,
 }
 
 impl Membership {
-    /// Of the node with this address, whose file names these. What it has `kept` counts, if it names this node.
+    /// The state of the node with address `me`. A `stored` list takes precedence over the `configured` nodes if it
+    /// names this node.
     #[must_use]
-    pub fn new(me: IpAddr, file: &[IpAddr], kept: Option<NodeList>) -> Self {
-        let kept = kept.filter(|list| list.find(me).is_some());
+    pub fn new(me: IpAddr, configured: &[IpAddr], stored: Option<NodeList>) -> Self {
+        let stored = stored.filter(|list| list.find(me).is_some());
         Self {
             me,
-            list: kept.unwrap_or_else(|| NodeList::of_file(file)),
-            next: None,
-            file: (file.to_vec(), stands_for(file)),
-            heard: BTreeMap::new(),
-            former: BTreeSet::new(),
-            is_out: false,
-            read_at: Instant::START,
-            told: false,
-            outvoted: None,
-            looked: Instant::START,
-            news: true,
+            list: stored.unwrap_or_else(|| NodeList::from_config(configured)),
+            pending: None,
+            configured: configured.to_vec(),
+            configured_digest: nodes_digest(configured),
+            peers: BTreeMap::new(),
+            removed_nodes: BTreeSet::new(),
+            is_removed: false,
+            configured_at: Instant::START,
+            mismatch_reported: false,
+            outvoted_since: None,
+            polled_at: Instant::START,
+            changed: true,
         }
     }
 
@@ -96,108 +102,125 @@ impl Membership {
     /// # Panics
     /// If one does not hold, which is a bug in this module.
     pub fn check(&self) {
-        assert_eq!(self.file.1, stands_for(&self.file.0), "the digest is that of the configured nodes");
-        assert!(self.is_new() || self.list.find(self.me).is_some(), "the committed list names this node");
+        assert_eq!(
+            self.configured_digest,
+            nodes_digest(&self.configured),
+            "the digest is that of the configured nodes"
+        );
         assert!(
-            self.former.iter().all(|node| self.list.find(*node).is_none()),
+            self.is_unconfirmed() || self.list.find(self.me).is_some(),
+            "the committed list names this node"
+        );
+        assert!(
+            self.removed_nodes.iter().all(|node| self.list.find(*node).is_none()),
             "removed nodes are not listed"
         );
-        if let Some(next) = &self.next {
-            assert!(next.list.find(self.me).is_some(), "the pending list names this node");
-            assert!(!(next.kept && next.in_use), "a list that is stored and committed is no longer pending");
+        if let Some(pending) = &self.pending {
+            assert!(pending.list.find(self.me).is_some(), "the pending list names this node");
+            assert!(
+                !(pending.stored && pending.committed),
+                "a list that is stored and committed is no longer pending"
+            );
         }
     }
 
-    /// The list by which this node goes.
+    /// The committed list that this node uses.
     #[must_use]
     pub const fn list(&self) -> &NodeList {
         &self.list
     }
 
-    /// Whether this node belongs to the cluster, and is to stay in it.
+    /// Whether this node is a member and is not leaving.
     #[must_use]
     pub fn stays(&self) -> bool {
         let own = self.list.find(self.me).and_then(|me| self.list.get(me));
-        !self.is_out && own.is_some_and(|entry| entry.stays)
+        !self.is_removed && own.is_some_and(|entry| entry.stays)
     }
 
-    /// Whether this node goes by another list since this was last asked.
-    pub const fn take_news(&mut self) -> bool {
-        core::mem::replace(&mut self.news, false)
+    /// Whether the list has changed since the last call.
+    pub const fn take_changed(&mut self) -> bool {
+        core::mem::replace(&mut self.changed, false)
     }
 
-    /// Whether it is time to [`tend`](Self::tend).
+    /// Whether it is time to [`poll`](Self::poll).
     #[must_use]
     pub fn is_due(&self, now: Instant) -> bool {
-        now.since(self.looked) >= AGAIN
+        now.since(self.polled_at) >= POLL_INTERVAL
     }
 
-    /// Whether others have a later list that does not name this node.
+    /// Whether a later committed list omits this node.
     #[must_use]
-    pub const fn is_out(&self) -> bool {
-        self.is_out
+    pub const fn is_removed(&self) -> bool {
+        self.is_removed
     }
 
-    /// What the file says, which may have been read again.
-    pub fn read_file(&mut self, now: Instant, nodes: &[IpAddr]) {
-        if self.file.0 != nodes {
-            self.file = (nodes.to_vec(), stands_for(nodes));
-            (self.read_at, self.told) = (now, false);
+    /// Sets the nodes that the configuration names, for example after a reload.
+    pub fn set_configured(&mut self, now: Instant, nodes: &[IpAddr]) {
+        if self.configured != nodes {
+            (self.configured, self.configured_digest) = (nodes.to_vec(), nodes_digest(nodes));
+            (self.configured_at, self.mismatch_reported) = (now, false);
         }
     }
 
-    /// A node that runs with another file, and so keeps this one's nodes from being in force: once for each file, when
-    /// that has lasted.
-    pub fn take_obstacle(&mut self, now: Instant) -> Option<IpAddr> {
-        if self.told || now.since(self.read_at) < PATIENCE || self.list.keeps(&self.file.0) {
+    /// A running node whose different configuration has been blocking the change to this node's. It is returned once
+    /// per configuration, after a grace period.
+    pub fn take_mismatch(&mut self, now: Instant) -> Option<IpAddr> {
+        if self.mismatch_reported
+            || now.since(self.configured_at) < MISMATCH_GRACE
+            || self.list.matches(&self.configured)
+        {
             return None;
         }
-        let others = || self.heard.iter().filter(|(_, (at, _))| now.since(*at) < AWAY);
-        let (at, _) =
-            others().find(|(address, (_, says))| *says != self.file.1 && self.file.0.contains(address))?;
-        self.told = true;
+        let others = || self.peers.iter().filter(|(_, (at, _))| now.since(*at) < PEER_TIMEOUT);
+        let (at, _) = others().find(|(address, (_, digest))| {
+            *digest != self.configured_digest && self.configured.contains(address)
+        })?;
+        self.mismatch_reported = true;
         Some(*at)
     }
 
-    /// A node has sent a heartbeat by whatever list, and says this of its file.
-    pub fn heard_from(&mut self, now: Instant, from: IpAddr, says: u32) {
-        // A new node says everything by the older version, too, which has no word for it.
-        let says = if says == 0 { self.file_of(now, from).unwrap_or(0) } else { says };
-        self.heard.insert(from, (now, says));
+    /// Records a heartbeat, under whichever list, with the [`nodes_digest`] of its sender's configuration.
+    pub fn record_heartbeat(&mut self, now: Instant, from: IpAddr, digest: u32) {
+        // A node that has just started also sends version 1, which carries no digest.
+        let digest = if digest == 0 { self.digest_of(now, from).unwrap_or(0) } else { digest };
+        self.peers.insert(from, (now, digest));
     }
 
-    /// What a node's file says; none if the node is away.
-    fn file_of(&self, now: Instant, node: IpAddr) -> Option<u32> {
-        self.heard.get(&node).filter(|(at, _)| now.since(*at) < AWAY).map(|(_, says)| *says)
+    /// A node's configuration digest; `None` if the node is down.
+    fn digest_of(&self, now: Instant, node: IpAddr) -> Option<u32> {
+        self.peers.get(&node).filter(|(at, _)| now.since(*at) < PEER_TIMEOUT).map(|(_, digest)| *digest)
     }
 
-    /// A node goes by another list, of that name. If it `asks` for a lease it is told of this node's.
-    pub fn met_other_list(
+    /// Handles a message whose header carries the [name](NodeList::name) of another list. That commits a pending list
+    /// of that name; otherwise a heartbeat is answered with this node's list.
+    pub fn handle_foreign_list(
         &mut self,
         now: Instant,
         (from, name): (IpAddr, u64),
-        asks: bool,
+        is_heartbeat: bool,
         leases: &mut Leases,
         out: &mut Vec<Effect>,
     ) {
-        if let Some(next) = self.next.as_mut().filter(|next| next.list.name() == name) {
-            next.in_use = true;
-            self.take_next(now, leases, out);
-        } else if asks && (self.list.find(from).is_some() || self.former.contains(&from) || self.is_new()) {
-            out.push(self.tells(from));
+        if let Some(pending) = self.pending.as_mut().filter(|pending| pending.list.name() == name) {
+            pending.committed = true;
+            self.activate_pending(now, leases, out);
+        } else if is_heartbeat
+            && (self.list.find(from).is_some() || self.removed_nodes.contains(&from) || self.is_unconfirmed())
+        {
+            out.push(self.send_committed(from));
         }
     }
 
-    /// Whether it knows nothing but its file. Others may know more.
-    fn is_new(&self) -> bool {
-        self.list.made == Made::default()
+    /// Whether the list comes from the configuration alone. Other nodes may know a committed one.
+    fn is_unconfirmed(&self) -> bool {
+        self.list.made == ListVersion::default()
     }
 
-    fn tells(&self, to: IpAddr) -> Effect {
+    fn send_committed(&self, to: IpAddr) -> Effect {
         Effect::Tell(to, Message::Nodes { list: Box::new(self.list.clone()), in_use: true })
     }
 
-    /// A node says which list it has, or that it has kept one.
+    /// Handles [`Message::Nodes`] and [`Message::Kept`], and ignores all other messages.
     pub fn handle(
         &mut self,
         now: Instant,
@@ -207,237 +230,258 @@ impl Membership {
         out: &mut Vec<Effect>,
     ) {
         if let Message::Kept { made } = message {
-            let by = self.list.find(from).or_else(|| self.next.as_ref()?.list.find(from));
-            let next = self.next.as_mut().filter(|next| next.list.made == made);
-            if let (Some(by), Some(next)) = (by, next) {
-                next.kept_by.insert(by);
+            let member = self.list.find(from).or_else(|| self.pending.as_ref()?.list.find(from));
+            let pending = self.pending.as_mut().filter(|pending| pending.list.made == made);
+            if let (Some(member), Some(pending)) = (member, pending) {
+                pending.stored_by.insert(member);
             }
-        } else if let Message::Nodes { list, in_use } = message {
-            self.told(now, from, (*list, in_use), leases, out);
+        } else if let Message::Nodes { list, in_use: committed } = message {
+            self.on_list(now, from, (*list, committed), leases, out);
         }
     }
 
-    fn told(
+    fn on_list(
         &mut self,
         now: Instant,
         from: IpAddr,
-        (list, in_use): (NodeList, bool),
+        (list, committed): (NodeList, bool),
         leases: &mut Leases,
         out: &mut Vec<Effect>,
     ) {
-        let knows = self.list.find(from).is_some();
-        if knows && list.made < self.list.made {
-            out.push(self.tells(from));
+        let is_member = self.list.find(from).is_some();
+        if is_member && list.made < self.list.made {
+            out.push(self.send_committed(from));
         }
-        // A node of a cluster is no other's because a node of that other says so.
-        let may_tell = knows || self.is_new() || self.file.0.contains(&from);
-        if !may_tell || !self.is_behind(&list, leases) {
+        // A member of one cluster is not taken over by a stranger's list.
+        let is_trusted = is_member || self.is_unconfirmed() || self.configured.contains(&from);
+        if !is_trusted || !self.is_behind(&list, leases) {
             return;
         }
-        leases.hear_term(list.made.term);
+        leases.observe_term(list.made.term);
         if list.find(self.me).is_none() {
-            // A node that has never belonged to it waits to be taken in.
-            if in_use && knows && !self.is_new() && !self.is_out {
-                (self.next, self.is_out, self.news) = (None, true, true);
-                // This node's number may be another node's by now.
+            // A node that was never a member waits to be added.
+            if committed && is_member && !self.is_unconfirmed() && !self.is_removed {
+                (self.pending, self.is_removed, self.changed) = (None, true, true);
+                // This node's number may belong to another node by now.
                 let me = leases.me;
                 let voters = list.voters().filter(|voter| *voter != me).collect();
-                leases.vote_by(now, (me, voters), false, out);
+                leases.adopt_voters(now, (me, voters), false, out);
             }
             return;
         }
-        match &mut self.next {
-            Some(next) if next.list.made > list.made => {}
-            Some(next) if next.list == list => {
-                next.in_use |= in_use;
-                next.by = Some(from);
-                if next.kept {
+        match &mut self.pending {
+            Some(pending) if pending.list.made > list.made => {}
+            Some(pending) if pending.list == list => {
+                pending.committed |= committed;
+                pending.proposer = Some(from);
+                if pending.stored {
                     out.push(Effect::Tell(from, Message::Kept { made: list.made }));
-                    self.take_next(now, leases, out);
+                    self.activate_pending(now, leases, out);
                 }
             }
-            _ => self.keep(now, (list, in_use), Some(from), out),
+            _ => self.store(now, (list, committed), Some(from), out),
         }
     }
 
-    /// Whether this node is to go by that list. Of files that name the same nodes in another order one has to win.
+    /// Whether that list supersedes this node's. Between initial lists that order the same nodes differently, the lower
+    /// name wins.
     fn is_behind(&self, list: &NodeList, leases: &Leases) -> bool {
-        let is_file =
-            list.made == Made::default() && leases.lease_end().is_none() && list.keeps(&self.file.0);
-        list.made > self.list.made || list.made == self.list.made && is_file && list.name() < self.list.name()
+        let is_initial = list.made == ListVersion::default()
+            && leases.lease_end().is_none()
+            && list.matches(&self.configured);
+        list.made > self.list.made
+            || list.made == self.list.made && is_initial && list.name() < self.list.name()
     }
 
-    fn keep(
+    fn store(
         &mut self,
         now: Instant,
-        (list, in_use): (NodeList, bool),
-        by: Option<IpAddr>,
+        (list, committed): (NodeList, bool),
+        proposer: Option<IpAddr>,
         out: &mut Vec<Effect>,
     ) {
         out.push(Effect::Keep(Box::new(list.clone())));
-        let (kept_by, sent) = (BTreeSet::new(), Instant::START);
-        self.next = Some(Next { list, kept: false, in_use, by, kept_by, since: now, sent });
+        let (stored_by, sent) = (BTreeSet::new(), Instant::START);
+        self.pending =
+            Some(Pending { list, stored: false, committed, proposer, stored_by, since: now, sent });
     }
 
-    /// The list of that name is on this node's disk.
-    pub fn kept(&mut self, now: Instant, name: u64, leases: &mut Leases, out: &mut Vec<Effect>) {
-        let Some(next) = self.next.as_mut().filter(|next| next.list.name() == name) else { return };
-        next.kept = true;
-        let made = next.list.made;
-        if let Some(by) = next.by {
-            out.push(Effect::Tell(by, Message::Kept { made }));
+    /// Reports that an [`Effect::Keep`] has completed: the list with this name is stored.
+    pub fn stored(&mut self, now: Instant, name: u64, leases: &mut Leases, out: &mut Vec<Effect>) {
+        let Some(pending) = self.pending.as_mut().filter(|pending| pending.list.name() == name) else {
+            return;
+        };
+        pending.stored = true;
+        let made = pending.list.made;
+        if let Some(proposer) = pending.proposer {
+            out.push(Effect::Tell(proposer, Message::Kept { made }));
         }
-        self.take_next(now, leases, out);
-        self.tend(now, leases, out);
+        self.activate_pending(now, leases, out);
+        self.poll(now, leases, out);
     }
 
-    /// Goes by the next list, if it is kept and others do.
-    fn take_next(&mut self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) {
-        let Some(Next { list, .. }) = self.next.take_if(|next| next.kept && next.in_use) else { return };
-        let me = list.find(self.me).expect("only lists that name this node are kept");
-        let anew = self.is_out || !list.numbers_as(&self.list);
-        self.former.extend(self.list.iter().map(|(_, entry)| entry.address));
-        self.former.retain(|address| list.find(*address).is_none());
+    /// Switches to the pending list once it is both stored and committed.
+    fn activate_pending(&mut self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) {
+        let Some(Pending { list, .. }) = self.pending.take_if(|pending| pending.stored && pending.committed)
+        else {
+            return;
+        };
+        let me = list.find(self.me).expect("only lists that name this node are stored");
+        let renumbered = self.is_removed || !list.has_same_numbers(&self.list);
+        self.removed_nodes.extend(self.list.iter().map(|(_, entry)| entry.address));
+        self.removed_nodes.retain(|address| list.find(*address).is_none());
         for (member, entry) in self.list.iter() {
             if list.get(member).is_none_or(|other| other.address != entry.address) {
-                leases.forget(member);
+                leases.peers.forget(member);
             }
         }
-        leases.vote_by(now, (me, list.voters().collect()), anew, out);
-        leases.begin_after(list.made.term);
-        (self.list, self.is_out, self.news) = (list, false, true);
+        leases.adopt_voters(now, (me, list.voters().collect()), renumbered, out);
+        leases.skip_to_term(list.made.term);
+        (self.list, self.is_removed, self.changed) = (list, false, true);
     }
 
-    /// The leader's part: brings the cluster towards what the files say.
-    pub fn tend(&mut self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) {
+    /// On the leader, moves the list towards the configured nodes. Does nothing on other nodes.
+    pub fn poll(&mut self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) {
         if !self.is_due(now) {
             return;
         }
-        self.looked = now;
+        self.polled_at = now;
         if !leases.leads() || leases.lease_end().is_none() {
             return;
         }
-        if let Some(file) = self.outvoted_by(now) {
-            // A node that has read the file leads on: this node may not even be in it.
-            let has_read = |member: &Member| {
-                self.list.get(*member).is_some_and(|entry| self.file_of(now, entry.address) == Some(file))
+        if let Some(config) = self.outvoted_by(now) {
+            // A node with the new configuration takes over: this node may not even be in it.
+            let has_config = |member: &Member| {
+                self.list.get(*member).is_some_and(|entry| self.digest_of(now, entry.address) == Some(config))
             };
-            return leases.make_way_for(now, has_read, out);
+            return leases.transfer_leadership_among(now, has_config, out);
         }
-        let is_own = |next: &Next| next.by.is_none() && next.list.made.term == leases.term();
-        if !self.next.as_ref().is_some_and(is_own) {
-            if leases.is_settled(now)
-                && self.all_can_say(now)
-                && let Some(list) = self.following(now, leases, out)
+        let is_own =
+            |pending: &Pending| pending.proposer.is_none() && pending.list.made.term == leases.term();
+        if !self.pending.as_ref().is_some_and(is_own) {
+            if leases.voters_are_settled(now)
+                && self.all_support_lists(now)
+                && let Some(list) = self.next_proposal(now, leases, out)
             {
-                self.keep(now, (list, false), None, out);
+                let changed = list.voters().collect::<BTreeSet<_>>();
+                let changed = changed.symmetric_difference(&self.list.voters().collect()).count();
+                assert!(changed <= 1, "a proposal changes at most one vote");
+                self.store(now, (list, false), None, out);
             }
             return;
         }
-        let Some(next) = &mut self.next else { return };
-        let others = next.list.iter().filter(|(member, entry)| {
-            entry.address != self.me && !next.kept_by.contains(member) && now.since(next.sent) >= AGAIN
+        let Some(pending) = &mut self.pending else { return };
+        let others = pending.list.iter().filter(|(member, entry)| {
+            entry.address != self.me
+                && !pending.stored_by.contains(member)
+                && now.since(pending.sent) >= POLL_INTERVAL
         });
-        let message = || Message::Nodes { list: Box::new(next.list.clone()), in_use: false };
-        let told = out.len();
+        let message = || Message::Nodes { list: Box::new(pending.list.clone()), in_use: false };
+        let before = out.len();
         out.extend(others.map(|(_, entry)| Effect::Tell(entry.address, message())));
-        if out.len() > told {
-            next.sent = now;
+        if out.len() > before {
+            pending.sent = now;
         }
         let has = |voter: &Member| {
-            next.kept_by.contains(voter)
-                || next.list.get(*voter).is_some_and(|entry| entry.address == self.me)
+            pending.stored_by.contains(voter)
+                || pending.list.get(*voter).is_some_and(|entry| entry.address == self.me)
         };
-        let (count, having) = (next.list.voters().count(), next.list.voters().filter(has).count());
-        // Of two nodes one goes on without the other here, too: it could not replace a dead one else.
-        let needed = if leases.pairs && count == 2 { 1 } else { count / 2 + 1 };
-        let waits = || next.list.voters().any(|voter| !has(&voter) && leases.hears(now, voter));
-        if next.kept && having >= needed && (now.since(next.since) >= SLOW_DISKS || !waits()) {
-            next.in_use = true;
-            self.take_next(now, leases, out);
+        let (count, stored_count) =
+            (pending.list.voters().count(), pending.list.voters().filter(has).count());
+        // The two-node rule applies here too, or a survivor could not replace its dead partner.
+        let needed = leases.voters.quorum_of(count);
+        let is_waiting = || pending.list.voters().any(|voter| !has(&voter) && leases.is_live(now, voter));
+        if pending.stored
+            && stored_count >= needed
+            && (now.since(pending.since) >= SLOW_DISK_WAIT || !is_waiting())
+        {
+            pending.committed = true;
+            self.activate_pending(now, leases, out);
         }
     }
 
-    /// Another file that all other nodes have had for a while. If this node's file asks for no change, a majority is
-    /// enough: hosts that leave need not read the new one.
+    /// A different configuration that all other running nodes have had for the grace period. A majority is enough if
+    /// this node's own configuration asks for no change, since leaving hosts need not be reconfigured.
     fn outvoted_by(&mut self, now: Instant) -> Option<u32> {
         let others = self.list.iter().filter(|(_, entry)| entry.address != self.me);
-        let files: Vec<u32> = others.filter_map(|(_, entry)| self.file_of(now, entry.address)).collect();
+        let configs: Vec<u32> = others.filter_map(|(_, entry)| self.digest_of(now, entry.address)).collect();
         let nodes = self.list.iter().count();
-        let is_at_rest = nodes == self.file.0.len() && self.list.keeps(&self.file.0);
-        let prevails = |file: &u32| {
-            let count = files.iter().filter(|other| *other == file).count();
-            count == files.len() || is_at_rest && count > nodes / 2
+        let is_at_rest = nodes == self.configured.len() && self.list.matches(&self.configured);
+        let prevails = |config: &u32| {
+            let count = configs.iter().filter(|other| *other == config).count();
+            count == configs.len() || is_at_rest && count > nodes / 2
         };
-        let differing = files.iter().copied().filter(|file| *file != 0 && *file != self.file.1);
-        let file = differing.filter(|_| nodes >= 3).find(prevails);
-        self.outvoted = file.and(self.outvoted.or(Some(now)));
-        file.filter(|_| self.outvoted.is_some_and(|since| now.since(since) >= PATIENCE))
+        let differing =
+            configs.iter().copied().filter(|config| *config != 0 && *config != self.configured_digest);
+        let config = differing.filter(|_| nodes >= 3).find(prevails);
+        self.outvoted_since = config.and(self.outvoted_since.or(Some(now)));
+        config.filter(|_| self.outvoted_since.is_some_and(|since| now.since(since) >= MISMATCH_GRACE))
     }
 
-    /// Whether every node that is heard knows of lists: 0.2.0 does not.
-    fn all_can_say(&self, now: Instant) -> bool {
-        self.heard.keys().all(|node| self.file_of(now, *node) != Some(0))
+    /// Whether every running node supports node lists. Release 0.2.0 does not.
+    fn all_support_lists(&self, now: Instant) -> bool {
+        self.peers.keys().all(|node| self.digest_of(now, *node) != Some(0))
     }
 
-    /// The list to follow the one in force; none if that is as it is to be.
-    fn following(&self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) -> Option<NodeList> {
+    /// The next list to propose; `None` if the committed one needs no change.
+    fn next_proposal(&self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) -> Option<NodeList> {
         let mut list = self.list.clone();
-        let (file, says) = &self.file;
+        let (configured, digest) = (&self.configured, &self.configured_digest);
         let agrees = |address: &IpAddr| {
-            *address == self.me || self.file_of(now, *address).is_none_or(|other| other == *says)
+            *address == self.me || self.digest_of(now, *address).is_none_or(|other| other == *digest)
         };
-        if !list.keeps(file) && file.iter().all(agrees) {
-            list.keep(file);
+        if !list.matches(configured) && configured.iter().all(agrees) {
+            list.set_configured(configured);
         }
         let term = leases.term();
         let is_own = self.list.made.term == term;
-        list.made = Made { term, number: if is_own { self.list.made.number.saturating_add(1) } else { 0 } };
-        if list.iter().ne(self.list.iter()) || self.list.made == Made::default() {
+        list.made =
+            ListVersion { term, number: if is_own { self.list.made.number.saturating_add(1) } else { 0 } };
+        if list.iter().ne(self.list.iter()) || self.list.made == ListVersion::default() {
             return Some(list);
         }
         let step = self.step(now, leases, out)?;
         if is_own {
             match step {
-                Step::GiveVote(member) => list.give_vote(member),
+                Step::Promote(member) => list.promote(member),
                 Step::Remove(member) => list.remove(member),
             }
         }
         Some(list)
     }
 
-    /// The next vote to change: the dead go first, the leader last.
+    /// The next change of a vote: dead nodes are removed first, and the leader last.
     fn step(&self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) -> Option<Step> {
         let leaving = || self.list.iter().filter(|(_, entry)| !entry.stays && entry.address != self.me);
-        let is_away = |address: &IpAddr| self.file_of(now, *address).is_none();
+        let is_away = |address: &IpAddr| self.digest_of(now, *address).is_none();
         let dead = leaving()
-            .find(|(member, entry)| !entry.votes || is_away(&entry.address) && leases.is_gone(*member));
-        let comes =
+            .find(|(member, entry)| !entry.votes || is_away(&entry.address) && leases.is_expired(*member));
+        let joining =
             || self.list.iter().find(|(_, entry)| entry.stays && !entry.votes && !is_away(&entry.address));
-        let empty = || leaving().find(|(member, _)| leases.has_nothing(*member));
-        let next = dead.map(|(member, _)| Step::Remove(member));
-        let next = next.or_else(|| comes().map(|(member, _)| Step::GiveVote(member)));
-        let next = next.or_else(|| empty().map(|(member, _)| Step::Remove(member)));
-        if next.is_none() && !self.stays() && leaving().next().is_none() {
-            // Another leader removes this node.
+        let drained = || leaving().find(|(member, _)| leases.is_drained(*member));
+        let step = dead.map(|(member, _)| Step::Remove(member));
+        let step = step.or_else(|| joining().map(|(member, _)| Step::Promote(member)));
+        let step = step.or_else(|| drained().map(|(member, _)| Step::Remove(member)));
+        if step.is_none() && !self.stays() && leaving().next().is_none() {
+            // The next leader removes this node.
             let staying =
                 |member: &Member| self.list.get(*member).is_some_and(|entry| entry.stays && entry.votes);
-            leases.make_way_for(now, staying, out);
+            leases.transfer_leadership_among(now, staying, out);
         }
-        next
+        step
     }
 }
 
-/// A change of one vote.
+/// A single-server change.
 enum Step {
-    GiveVote(Member),
-    /// Of a node that has nothing any more.
+    Promote(Member),
+    /// Removes a node that holds no address any more.
     Remove(Member),
 }
 
-/// A number for these nodes in any order; never 0. It travels in 30 bits.
+/// A 30-bit digest of a set of nodes, independent of their order. Never 0.
 #[must_use]
-pub fn stands_for(nodes: &[IpAddr]) -> u32 {
+pub fn nodes_digest(nodes: &[IpAddr]) -> u32 {
     let sorted: BTreeSet<&IpAddr> = nodes.iter().collect();
     let octets = |address: &&IpAddr| match address {
         IpAddr::V4(four) => four.to_ipv6_mapped().octets(),

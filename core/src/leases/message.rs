@@ -1,7 +1,7 @@
-//! What nodes say to each other: small datagrams, any of which may be lost, late or doubled.
+//! The messages between nodes: datagrams, any of which may be lost, delayed or duplicated.
 //!
-//! This is version 2. Version 1 (`version_1`) is what nodes up to 0.2.0 speak. A datagram may be longer than what is
-//! read here: a later node says more.
+//! This is version 2. Releases up to 0.2.0 speak version 1 (`version_1`). Trailing bytes are ignored, so that later
+//! releases can append fields.
 
 pub(super) mod version_1;
 
@@ -14,48 +14,49 @@ use super::Member;
 pub use super::lists::{Addresses, Lists};
 use super::lists::{put_addresses, take_addresses};
 use super::members::Members;
-use super::node_list::{Made, NodeList};
+use super::node_list::{ListVersion, NodeList};
 use crate::bytes::layout::{By, Form as _, layouts, variants};
 use crate::bytes::{DecodeError, Reader, Writer};
+pub use crate::compat::leases::message::*;
 use crate::time::Duration;
 
-/// A term of leadership. The later one has the higher number; of equals the order of leaders counts.
+/// A term of leadership. Terms are ordered by number, then by leader, then by incarnation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Term {
-    /// Counted up with each election.
+    /// Increases with each election.
     pub number: u64,
-    /// The node that stands, or leads.
+    /// The candidate or leader.
     pub leader: Member,
-    /// In which life.
+    /// Its incarnation.
     pub life: u64,
 }
 
-/// What a node says of itself.
+/// A node's report of its own state, carried by heartbeats and votes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Report {
-    /// Its life.
+    /// Its incarnation.
     pub life: u64,
-    /// The last order that it has taken.
+    /// The number of the last assignment that it accepted.
     pub order: u64,
-    /// Whether it has a lease.
+    /// Whether it holds a lease.
     pub leased: bool,
-    /// The nodes that it hears.
+    /// The nodes from which it has recently received a message.
     pub hears: Members,
-    /// Those of them that say they hear it.
+    /// The nodes to which it has an unexpired grant, which implies a link that works both ways.
     pub reaches: Members,
-    /// What the machine that drives it says of its node; passed on unread.
+    /// The caller's flags, opaque to the protocol.
     pub word: u64,
     /// [`Lists::digest`] of `lists`.
     pub digest: u64,
-    /// Its addresses; none if the receiver knows them by their digest.
+    /// Its address lists; `None` if the receiver knows them by their digest.
     #[cfg_attr(feature = "serde", serde(with = "super::serde_as::optional_lists"))]
     pub lists: Option<Arc<Lists>>,
 }
 
 impl Report {
-    /// What it could serve of `these` is for others, if one of them can.
+    /// Demotes the offered addresses that match `these`: the node gets them only if no other can serve them.
     pub fn offer_as_last_resort(&mut self, these: impl Fn(&Lists, &IpAddr) -> bool) {
         if let Some(lists) = &mut self.lists {
             let lists = Arc::make_mut(lists);
@@ -66,7 +67,7 @@ impl Report {
         }
     }
 
-    /// Its addresses.
+    /// Its address lists; empty if they were omitted.
     #[must_use]
     pub fn lists(&self) -> &Lists {
         static NONE: Lists = Lists {
@@ -82,122 +83,123 @@ impl Report {
     }
 }
 
-/// A datagram's content.
+/// A protocol message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Message {
-    /// Asks for a lease.
+    /// Requests a grant.
     Heartbeat {
-        /// Counted up.
+        /// Increases with each heartbeat.
         number: u64,
-        /// For how long, fence included.
+        /// The requested length: lease plus fence.
         asks: Duration,
-        /// The newest term known.
+        /// The sender's latest term.
         term: Term,
-        /// What the sender has.
+        /// The sender's report.
         report: Report,
-        /// If the sender leads that term: the nodes that all others are to grant nothing.
+        /// If the sender leads that term, the nodes that it excludes: nobody may grant to them.
         shuns: Members,
     },
-    /// Grants it.
+    /// A grant, or a denial.
     Answer {
-        /// The heartbeat's; 0 grants nothing.
+        /// The number of the granted heartbeat; 0 is a denial.
         number: u64,
-        /// Of the node that asked.
+        /// The requester's incarnation.
         life: u64,
-        /// The newest term known.
+        /// The sender's latest term.
         term: Term,
-        /// The digest of that node's addresses, as far as they are known here.
+        /// The digest of the requester's lists as known to the sender.
         knows: u64,
     },
-    /// Says that this life of the receiver is over: a majority has said that its lease ended.
+    /// Tells the receiver that its incarnation was revoked.
     Over {
-        /// Which life.
+        /// The revoked incarnation.
         life: u64,
     },
-    /// Asks whether the lease of a node has ended as the receiver counts.
+    /// An expiry query: has the receiver's grant to a node expired?
     HasEnded {
-        /// Whose lease.
+        /// The node in question.
         of: Member,
-        /// Counted up; the answer repeats it.
+        /// The query's number, repeated in the confirmation.
         number: u64,
-        /// The term whose leader asks.
+        /// The leader's term.
         term: Term,
-        /// For how long the answer counts: longer where answers came too late.
+        /// How long the confirmation must stay valid. It grows when confirmations arrive too late.
         lasts: Duration,
     },
-    /// That lease has ended, and the node's heartbeats are not granted while the answer counts.
+    /// An expiry confirmation: the grant has expired, and no other is given while this is valid.
     Ended {
-        /// Whose lease.
+        /// The node in question.
         of: Member,
-        /// The question's.
+        /// The query's number.
         number: u64,
-        /// The question's; by version 1 only the life in it.
+        /// The query's term. Version 1 carries only its incarnation.
         term: Term,
     },
-    /// Asks for a vote.
+    /// Requests a vote or a pre-vote.
     Candidate {
-        /// For which term.
+        /// The term that the sender campaigns for.
         term: Term,
-        /// Whether the vote is meant; first a node asks whether it would get it.
+        /// True for a vote, false for a pre-vote.
         real: bool,
-        /// How many others it reaches.
+        /// How many other nodes the candidate reaches.
         reaches: u32,
     },
-    /// Gives it.
+    /// A vote or a pre-vote.
     Vote {
-        /// For which term.
+        /// The term of the request.
         term: Term,
-        /// As asked.
+        /// True for a vote, false for a pre-vote.
         real: bool,
-        /// What the voter has.
+        /// The voter's report.
         report: Report,
     },
-    /// Says that the leader of this term stops: others may stand at once.
+    /// The leader steps down, so an election can start immediately.
     Resigned {
-        /// Which term.
+        /// The term that ends.
         term: Term,
-        /// The node that is to stand first.
+        /// The node that should campaign first.
         successor: Option<Member>,
     },
-    /// Says that a majority found the lease of this life ended: a node that hears from it again tells it so.
+    /// Announces a revocation: a majority has confirmed that this incarnation's lease expired.
     Gone {
-        /// Whose lease.
+        /// The revoked node.
         of: Member,
-        /// Which life.
+        /// Its incarnation.
         life: u64,
-        /// The term whose leader says it.
+        /// The leader's term.
         term: Term,
     },
-    /// Says that addresses are served by another list of voters than the receiver's: a node without a lease waits.
+    /// Nodes with a foreign voter list are serving, so a node without a lease must defer.
     ServedElsewhere {
-        /// The sender has a lease by that list itself; else it has heard from one that has.
+        /// Whether the sender holds a lease under that list itself, rather than passing the warning on.
         by_sender: bool,
     },
-    /// Says which addresses the receiver is to have, and no others.
+    /// An assignment: the complete set of addresses that the receiver may hold.
     Order {
-        /// The term whose leader says it.
+        /// The leader's term.
         term: Term,
-        /// Of the receiver.
+        /// The receiver's incarnation.
         life: u64,
-        /// The receiver's last heartbeat that the leader has heard. One from before its lease voids the order.
+        /// The receiver's last heartbeat that the leader has granted. If that predates the receiver's lease, the
+        /// assignment is void.
         answers: u64,
-        /// Counted up.
+        /// Increases with each assignment.
         number: u64,
-        /// All of them.
+        /// The assigned addresses.
         addresses: Addresses,
     },
-    /// Says the cluster's nodes. What this and [`Message::Kept`] say counts whatever list the datagram names.
+    /// Carries a node list. This and [`Message::Kept`] are accepted whichever list the envelope names.
     Nodes {
         /// The list.
         list: Box<NodeList>,
-        /// The sender goes by it; else it wants to know which nodes have kept it.
+        /// True if the list is committed; false if it is proposed and the sender wants an acknowledgement.
         in_use: bool,
     },
-    /// Says that a list is on the sender's disk.
+    /// Acknowledges that a proposed list is stored durably.
     Kept {
-        /// Which list.
-        made: Made,
+        /// The list's version.
+        made: ListVersion,
     },
 }
 
@@ -206,21 +208,21 @@ const MAGIC: u32 = 0x534c_4541;
 /// The version of this format.
 pub const VERSION: u32 = 2;
 
-/// A datagram that was read.
+/// A decoded datagram: a message with its header.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Said {
-    /// By which version.
+pub struct Envelope {
+    /// The version of the wire format.
     pub version: u32,
-    /// The node that sent it.
+    /// The sender.
     pub from: Member,
-    /// Names the list of voters that it goes by.
+    /// Identifies the sender's voter list.
     pub voters: u64,
-    /// What it says.
+    /// The message.
     pub message: Message,
 }
 
 impl Message {
-    /// Appends the datagram. `voters` names the list of voters that the sender goes by.
+    /// Appends the datagram to `out`. `voters` identifies the sender's voter list.
     pub fn encode(&self, from: Member, voters: u64, out: &mut Vec<u8>) {
         let mut out = Writer::new(out);
         out.all_u32_le([MAGIC, VERSION, from.0]);
@@ -228,7 +230,7 @@ impl Message {
         Version2.put(&mut out, self);
     }
 
-    /// Of a heartbeat that has lists: their digest, and the same heartbeat for a node that knows them.
+    /// For a heartbeat with lists: their digest, and the same heartbeat without them.
     #[must_use]
     pub fn without_lists(&self) -> Option<(u64, Self)> {
         let &Self::Heartbeat { number, asks, term, ref report, shuns } = self else { return None };
@@ -239,11 +241,11 @@ impl Message {
         ))
     }
 
-    /// Reads a datagram of either version.
+    /// Decodes a datagram of either version.
     ///
     /// # Errors
-    /// If it is none of this protocol, or ends too early.
-    pub fn decode(datagram: &[u8]) -> Result<Said, DecodeError> {
+    /// If it is not of this protocol, or is truncated.
+    pub fn decode(datagram: &[u8]) -> Result<Envelope, DecodeError> {
         let mut from = Reader::new(datagram);
         let (magic, version) = (from.u32_le()?, from.u32_le()?);
         if magic != MAGIC || !matches!(version, version_1::VERSION | VERSION) {
@@ -257,7 +259,7 @@ impl Message {
             from.finish()?;
             message
         };
-        Ok(Said { version, from: sender, voters, message })
+        Ok(Envelope { version, from: sender, voters, message })
     }
 }
 
@@ -268,24 +270,24 @@ variants! {
     3 => Over { life };
     4 => HasEnded { of, number, term, lasts: MICROS };
     5 => Ended { of, number, term };
-    6 => Candidate { real: YES_OR_NO, reaches, term };
-    7 => Vote { real: YES_OR_NO, term, report: REPORT };
+    6 => Candidate { real: FLAG, reaches, term };
+    7 => Vote { real: FLAG, term, report: REPORT };
     8 => Resigned { successor: MEMBER_OR_NONE, term };
     9 => Order { term, life, answers, number, addresses: By(put_addresses, take_addresses) };
     10 => Gone { of, life, term };
-    11 => ServedElsewhere { by_sender: YES_OR_NO };
-    12 => Nodes { in_use: YES_OR_NO, list };
+    11 => ServedElsewhere { by_sender: FLAG };
+    12 => Nodes { in_use: FLAG, list };
     13 => Kept { made };
 }
 
 layouts! {
     Member { 0 }
     Term { number, leader, life }
-    Made { number, term }
+    ListVersion { number, term }
 }
 
 const MICROS: By<Duration> = By(|out, span| out.u64_le(span.0), |from| from.u64_le().map(Duration));
-const YES_OR_NO: By<bool> = By(|out, yes| out.u32_le(u32::from(*yes)), |from| Ok(from.u32_le()? != 0));
+const FLAG: By<bool> = By(|out, yes| out.u32_le(u32::from(*yes)), |from| Ok(from.u32_le()? != 0));
 const MEMBER_OR_NONE: By<Option<Member>> = By(
     |out, member| out.u32_le(member.map_or(u32::MAX, |member| member.0)),
     |from| Ok(Some(from.u32_le()?).filter(|member| *member != u32::MAX).map(Member)),
@@ -305,7 +307,7 @@ fn put_report(out: &mut Writer<'_>, report: &Report) {
     MEMBERS.put(out, reaches);
     out.u64_le(*word);
     out.u64_le(*digest);
-    // Their length comes first; none at all is shorter than any.
+    // The length comes first. Zero means omitted: even empty lists encode to more.
     let at = out.position();
     out.u32_le(0);
     if let Some(lists) = lists {

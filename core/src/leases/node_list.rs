@@ -1,6 +1,6 @@
-//! The nodes of a cluster, and which of them vote: the list that they agree on, and keep on disk.
+//! The list of a cluster's nodes and voters, which the nodes agree on and store on disk.
 //!
-//! A node keeps its number while others come and go.
+//! A node keeps its number while others join and leave.
 
 use alloc::collections::BTreeMap;
 use core::net::IpAddr;
@@ -9,61 +9,62 @@ use super::Member;
 use super::lists::digest;
 use super::message::Term;
 use crate::bytes::{DecodeError, Reader, Wire, Writer};
+pub use crate::compat::leases::node_list::*;
 
-/// The most nodes that a list can have.
+/// The most nodes in a list.
 pub const NODES_MAX: usize = 256;
 
-/// Where a list stands among all that a cluster has had: a later one is greater. The default stands for a file's nodes,
-/// which no leader has confirmed yet.
+/// The version of a list; a later list has a greater one. The default marks a list taken from the configuration, which
+/// no leader has committed yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub struct Made {
-    /// The term of the leader that made it.
+pub struct ListVersion {
+    /// The term of the leader that proposed it.
     pub term: Term,
-    /// How many it had made before.
+    /// How many lists that leader had proposed before.
     pub number: u32,
 }
 
-/// A node of the list.
+/// A node in the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Entry {
     /// Its private address.
     pub address: IpAddr,
-    /// The node counts for majorities. A node that comes has no vote yet.
+    /// Whether it is a voter. A joining node starts as a non-voter.
     pub votes: bool,
-    /// The file names the node. A node that does not stay serves nothing, and then loses its vote.
+    /// Whether the configuration names it. A leaving node is drained first and then removed.
     pub stays: bool,
 }
 
-/// The list.
+/// A cluster's nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct NodeList {
-    /// Its place among the cluster's lists.
-    pub made: Made,
+    /// The list's version.
+    pub made: ListVersion,
     nodes: BTreeMap<Member, Entry>,
 }
 
 impl NodeList {
-    /// What a file says, before any node has agreed on it: each has the number of its place.
+    /// The initial list of a configuration: all nodes vote, numbered by position.
     #[must_use]
-    pub fn of_file(nodes: &[IpAddr]) -> Self {
+    pub fn from_config(nodes: &[IpAddr]) -> Self {
         let entry = |address: &IpAddr| Entry { address: *address, votes: true, stays: true };
-        Self { made: Made::default(), nodes: (0..).map(Member).zip(nodes.iter().map(entry)).collect() }
+        Self { made: ListVersion::default(), nodes: (0..).map(Member).zip(nodes.iter().map(entry)).collect() }
     }
 
-    /// The nodes by number.
+    /// The nodes in the order of their numbers.
     pub fn iter(&self) -> impl Iterator<Item = (Member, &Entry)> {
         self.nodes.iter().map(|(member, entry)| (*member, entry))
     }
 
-    /// Those that have a vote.
+    /// The voters.
     pub fn voters(&self) -> impl Iterator<Item = Member> {
         self.iter().filter(|(_, entry)| entry.votes).map(|(member, _)| member)
     }
 
-    /// The node of this number.
+    /// The node with this number.
     #[must_use]
     pub fn get(&self, member: Member) -> Option<&Entry> {
         self.nodes.get(&member)
@@ -75,15 +76,15 @@ impl NodeList {
         self.iter().find(|(_, entry)| entry.address == address).map(|(member, _)| member)
     }
 
-    /// Whether the nodes that stay are these.
+    /// Whether the nodes that are not leaving are exactly these.
     #[must_use]
-    pub fn keeps(&self, nodes: &[IpAddr]) -> bool {
+    pub fn matches(&self, nodes: &[IpAddr]) -> bool {
         let staying = || self.nodes.values().filter(|entry| entry.stays);
         staying().count() == nodes.len() && staying().all(|entry| nodes.contains(&entry.address))
     }
 
-    /// These are to stay, and no others. A new node gets a number, and no vote yet.
-    pub(super) fn keep(&mut self, nodes: &[IpAddr]) {
+    /// Marks all other nodes as leaving, and adds new ones as non-voters with the lowest free numbers.
+    pub(super) fn set_configured(&mut self, nodes: &[IpAddr]) {
         for entry in self.nodes.values_mut() {
             entry.stays = nodes.contains(&entry.address);
         }
@@ -96,7 +97,7 @@ impl NodeList {
         }
     }
 
-    pub(super) fn give_vote(&mut self, member: Member) {
+    pub(super) fn promote(&mut self, member: Member) {
         if let Some(entry) = self.nodes.get_mut(&member) {
             entry.votes = true;
         }
@@ -106,18 +107,18 @@ impl NodeList {
         self.nodes.remove(&member);
     }
 
-    /// Whether each node that is in both has the same number in both.
-    pub(super) fn numbers_as(&self, other: &Self) -> bool {
+    /// Whether every node that is in both lists has the same number in both.
+    pub(super) fn has_same_numbers(&self, other: &Self) -> bool {
         self.iter().all(|(member, entry)| other.find(entry.address).is_none_or(|number| number == member))
     }
 
-    /// A number that stands for exactly this list.
+    /// The digest that identifies this list in datagram headers.
     #[must_use]
     pub fn name(&self) -> u64 {
         digest(&self.to_bytes())
     }
 
-    /// Adds a node. None if the number cannot be, or it or the address is there already.
+    /// Adds a node. `None` if its number or address is invalid or already in the list.
     pub fn add(&mut self, member: Member, entry: Entry) -> Option<()> {
         let address = entry.address;
         let is_host =
@@ -142,7 +143,7 @@ impl Wire for NodeList {
     }
 
     fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let made = Made { term: Term::decode(from)?, number: from.u32_le()? };
+        let made = ListVersion { term: Term::decode(from)?, number: from.u32_le()? };
         let count = from.u32_le()?;
         if count as usize > NODES_MAX {
             return Err(DecodeError::BadValue { field: "nodes", value: count.into() });
@@ -182,13 +183,13 @@ mod tests {
     }
 
     #[test]
-    fn who_stays_keeps_its_number_and_who_comes_gets_a_free_one() {
+    fn remaining_nodes_keep_their_numbers_and_new_ones_get_free_numbers() {
         let all: Vec<IpAddr> = (1..=5).map(address).collect();
-        let mut list = NodeList::of_file(&all);
-        assert!(list.keeps(&all) && list.voters().count() == 5);
-        list.keep(&[address(4), address(9), address(1)]);
+        let mut list = NodeList::from_config(&all);
+        assert!(list.matches(&all) && list.voters().count() == 5);
+        list.set_configured(&[address(4), address(9), address(1)]);
         list.remove(Member(1));
-        list.keep(&[address(4), address(8), address(1)]);
+        list.set_configured(&[address(4), address(8), address(1)]);
         let numbers: Vec<_> =
             list.iter().map(|(member, entry)| (member.0, entry.address, entry.stays)).collect();
         let wanted = [(0, 1, true), (1, 8, true), (2, 3, false), (3, 4, true), (4, 5, false), (5, 9, false)];
@@ -197,14 +198,14 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_written_is_read(nodes in proptest::collection::btree_map(0_u32..300, any::<(u8, bool, bool)>(), 0..9)) {
-            let mut list = NodeList { made: Made { term: Term::default(), number: 7 }, nodes: BTreeMap::new() };
+        fn a_list_round_trips(nodes in proptest::collection::btree_map(0_u32..300, any::<(u8, bool, bool)>(), 0..9)) {
+            let mut list = NodeList { made: ListVersion { term: Term::default(), number: 7 }, nodes: BTreeMap::new() };
             for (member, (last, votes, stays)) in nodes {
                 list.add(Member(member), Entry { address: address(last), votes, stays });
             }
             let bytes = list.to_bytes();
-            let is_whole = list.voters().next().is_some();
-            let wanted = is_whole.then_some(list);
+            let is_valid = list.voters().next().is_some();
+            let wanted = is_valid.then_some(list);
             prop_assert_eq!(NodeList::from_bytes(&bytes).ok(), wanted);
         }
     }

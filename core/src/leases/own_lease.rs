@@ -1,4 +1,4 @@
-//! This node's own lease: until when a majority has promised to wait for it.
+//! This node's own lease, computed from the grants that it has received.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -8,24 +8,46 @@ use super::relative::{Count, Renumber, Shift};
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 
-/// Heartbeats that may be answered; older ones would renew nothing.
+/// How many sent heartbeats are remembered. A grant for an older one would renew nothing.
 const SENT_MAX: usize = 64;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct OwnLease {
-    /// When each heartbeat was sent, the newest last.
+    /// The number and send time of recent heartbeats, the latest last.
     sent: VecDeque<(u64, Instant)>,
-    /// Of each other voter: when the newest heartbeat that it has answered was sent.
-    answered: SortedMap<Member, Instant>,
-    /// The same moments, the earliest first.
-    moments: Vec<Instant>,
-    /// The end of the lease that a former list of voters has granted.
-    former: Option<Instant>,
+    /// For each other voter, the send time of the latest heartbeat that it has granted.
+    grants: SortedMap<Member, Instant>,
+    /// The same times in ascending order.
+    sorted: Vec<Instant>,
+    /// The end of a lease that was granted under other voters or another timing.
+    carried_over: Option<Instant>,
+    /// Whether a lease has begun in this incarnation and its expiry has not been handled yet.
+    held: bool,
+    /// The last heartbeat that was sent before the lease began.
+    began_at_heartbeat: u64,
 }
 
 impl OwnLease {
-    /// Notes a heartbeat that leaves now.
+    pub(super) const fn is_held(&self) -> bool {
+        self.held
+    }
+
+    /// The lease begins. `heartbeat` is the last one sent without it.
+    pub(super) const fn begin(&mut self, heartbeat: u64) {
+        (self.held, self.began_at_heartbeat) = (true, heartbeat);
+    }
+
+    pub(super) const fn lose(&mut self) {
+        self.held = false;
+    }
+
+    /// Whether this heartbeat was sent before the lease began.
+    pub(super) const fn began_after(&self, heartbeat: u64) -> bool {
+        heartbeat <= self.began_at_heartbeat
+    }
+
+    /// Records a heartbeat that is sent now.
     pub(super) fn sent(&mut self, number: u64, now: Instant) {
         if self.sent.len() == SENT_MAX {
             self.sent.pop_front();
@@ -33,56 +55,50 @@ impl OwnLease {
         self.sent.push_back((number, now));
     }
 
-    /// Takes an answer in: it counts from when the heartbeat was sent, not from now.
-    pub(super) fn answered(&mut self, from: Member, number: u64) {
+    /// Records a grant. It counts from when the heartbeat was sent, not from when the grant arrived.
+    pub(super) fn granted(&mut self, from: Member, number: u64) {
         let Some(&(_, at)) = self.sent.iter().rfind(|(sent, _)| *sent == number) else { return };
-        self.count(from, at);
+        self.count_grant(from, at);
     }
 
-    /// A voter has promised to wait from `at` on.
-    pub(super) fn count(&mut self, from: Member, at: Instant) {
-        let former = self.answered.get(&from).copied();
-        if former.is_some_and(|former| at <= former) {
+    /// Counts a voter's grant from `at`, unless it has given a later one.
+    pub(super) fn count_grant(&mut self, from: Member, at: Instant) {
+        let previous = self.grants.get(&from).copied();
+        if previous.is_some_and(|previous| at <= previous) {
             return;
         }
-        if let Some(Ok(place)) = former.map(|former| self.moments.binary_search(&former)) {
-            self.moments.remove(place);
+        if let Some(Ok(place)) = previous.map(|previous| self.sorted.binary_search(&previous)) {
+            self.sorted.remove(place);
         }
-        self.answered.insert(from, at);
-        self.moments.insert(self.moments.partition_point(|moment| *moment <= at), at);
+        self.grants.insert(from, at);
+        self.sorted.insert(self.sorted.partition_point(|time| *time <= at), at);
     }
 
-    /// When the newest heartbeat was sent that `others` other voters have answered, or a later one.
+    /// The latest send time from which `others` other voters have granted.
     pub(super) fn renewed_at(&self, others: usize) -> Option<Instant> {
         if others == 0 {
-            // One node is enough: it counts from its own heartbeat.
+            // This node alone is a quorum, so its own heartbeat renews the lease.
             return self.sent.back().map(|(_, at)| *at);
         }
-        Some(self.moments[self.moments.len().checked_sub(others)?])
+        Some(self.sorted[self.sorted.len().checked_sub(others)?])
     }
 
-    /// When the last heartbeat was sent that a node has answered.
-    pub(super) fn answered_at(&self, member: Member) -> Option<Instant> {
-        self.answered.get(&member).copied()
+    /// The send time of the latest heartbeat that a node has granted.
+    pub(super) fn granted_at(&self, member: Member) -> Option<Instant> {
+        self.grants.get(&member).copied()
     }
 
-    /// When it ends, if there ever was one.
+    /// When the lease ends or ended; `None` if there was none.
     pub(super) fn end(&self, others: usize, length: Duration) -> Option<Instant> {
-        self.renewed_at(others).map(|at| at + length).max(self.former)
+        self.renewed_at(others).map(|at| at + length).max(self.carried_over)
     }
 
-    /// Others vote from now on: no answer counts any more, but the lease that they gave does until it ends.
-    pub(super) fn change_voters(&mut self, end: Option<Instant>) {
-        self.clear();
-        self.former = end;
-    }
-
-    /// Forgets every answer: they were given to a former life.
-    pub(super) fn clear(&mut self) {
-        self.answered.clear();
-        self.moments.clear();
+    /// Discards all grants. The lease that they gave still lasts until `end`.
+    pub(super) fn carry_over(&mut self, end: Option<Instant>) {
+        self.grants.clear();
+        self.sorted.clear();
         self.sent.clear();
-        self.former = None;
+        self.carried_over = end;
     }
 
     /// Checks the invariants, given the number of the last heartbeat.
@@ -90,27 +106,32 @@ impl OwnLease {
         let numbers = self.sent.iter().map(|(number, _)| *number);
         assert!(self.sent.len() <= SENT_MAX, "the heartbeat history is bounded");
         assert!(numbers.chain([last + 1]).is_sorted_by(|a, b| a < b), "heartbeat numbers increase");
-        let mut granted: Vec<Instant> = self.answered.values().copied().collect();
+        let mut granted: Vec<Instant> = self.grants.values().copied().collect();
         granted.sort_unstable();
-        assert_eq!(granted, self.moments, "each voter's grant counts once");
+        assert_eq!(granted, self.sorted, "each voter's grant counts once");
     }
 }
 
 /// For the model checker: see [`relative`](super::relative).
 impl OwnLease {
     pub(super) fn shift(&mut self, shift: &Shift) {
-        // An answer to an older heartbeat would renew nothing.
+        // A grant for an older heartbeat would renew nothing.
         self.sent.retain(|(_, at)| shift.is_within(shift.lease, *at));
         self.sent.iter_mut().for_each(|(_, at)| shift.moment(at));
-        for at in self.answered.values_mut().chain(&mut self.moments) {
+        for at in self.grants.values_mut().chain(&mut self.sorted) {
             shift.moment_within(shift.lease, at);
         }
-        self.former.iter_mut().for_each(|at| shift.moment(at));
+        self.carried_over.iter_mut().for_each(|at| shift.moment(at));
+        if !self.held {
+            // Only a lease holder accepts assignments, and the next lease sets this again.
+            self.began_at_heartbeat = 0;
+        }
     }
 
-    pub(super) fn renumber(&mut self, beats: Count, new: &mut Renumber<'_>) {
+    pub(super) fn renumber(&mut self, heartbeats: Count, new: &mut Renumber<'_>) {
+        self.began_at_heartbeat = new(heartbeats, self.began_at_heartbeat);
         for (number, _) in &mut self.sent {
-            *number = new(beats, *number);
+            *number = new(heartbeats, *number);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Bugs planted on purpose: the tests have to find each.
+//! Deliberate bugs, each of which the tests must find.
 
 use crate::plants::plants;
 
@@ -6,32 +6,32 @@ use crate::plants::plants;
 pub type Plants = crate::plants::Plants<Plant>;
 
 plants! {
-    /// The own lease counts from the answer.
+    /// A lease counts from when the grant arrived.
     CountsFromAnswer "lease-counts-from-answer",
-    /// A node that answers counts neither drift nor fence.
+    /// A grant covers neither clock drift nor the fence.
     NoMargin "lease-without-margin",
-    /// A majority of the living is enough.
+    /// A majority of the live voters is a quorum.
     LivingMajority "majority-of-the-living",
-    /// A node that has just started answers heartbeats and says that leases have ended.
+    /// A node skips its start-up silence.
     NewcomerSpeaks "newcomer-speaks",
-    /// An answer renews a lease that had ended.
+    /// A late grant revives an expired lease.
     LeaseRevives "lease-revives",
-    /// A node that has said that a lease ended goes on answering that node.
+    /// A node keeps granting to a node whose expiry it has confirmed.
     VoucherAnswers "voucher-answers",
-    /// A new leader gives addresses before all have reported.
+    /// A new leader assigns addresses before all voters have reported.
     GivesUnheard "gives-unheard",
-    /// An order that comes before the first lease is kept for later.
+    /// An assignment that arrives before the lease is kept for later.
     EarlyOrderKept "early-order-kept",
-    /// A late order is obeyed.
+    /// A stale assignment is accepted.
     LateOrderObeyed "late-order-obeyed",
-    /// The guard lets addresses stay for the time that it has to take them off, too.
+    /// The fence's deadline includes the time that fencing itself takes.
     GuardWaits "guard-waits",
-    /// Two voters come or go at once.
+    /// Two voters are added or removed in one step.
     TwoVotersAtOnce "two-voters-at-once",
-    /// A node counts for another that it hears, whether it is heard or not.
+    /// A node grants to a peer that does not receive its messages.
     OneWayCounts "one-way-counts",
-    /// At a start the file says which nodes vote, not the list that was in force.
+    /// A starting node takes its voters from the configuration instead of the stored list.
     FileCounts "file-counts-at-a-start",
-    /// The leader waits for a node that it cannot deal with for as long as that has a lease.
+    /// The leader never excludes a node that blocks it.
     WaitsForEver "waits-for-ever",
 }

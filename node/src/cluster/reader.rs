@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use standin_core::leases::lists::expected_instead_of;
+use standin_core::leases::lists::exceeded_limit;
 use standin_core::text::{Piece, Problem, Problems, nearest};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
@@ -54,7 +54,7 @@ fn too_many(file: &ClusterFile) -> Vec<Problem> {
     let problem =
         |line, what: String, expected: &str| Piece { text: "", line, column: 1 }.problem(what, expected);
     let (addresses, checks) = (file.addresses.len(), file.checks.len());
-    let expected = expected_instead_of(&file.addresses.iter().map(|one| one.public.address).collect());
+    let expected = exceeded_limit(&file.addresses.iter().map(|one| one.public.address).collect());
     let addresses = expected.map(|expected| {
         let line = file.addresses.last().map_or(1, |last| last.line);
         problem(line, format!("{addresses} addresses are too many"), expected)

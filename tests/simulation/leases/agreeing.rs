@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use standin_core::ctdb::files::node_list::write;
-use standin_core::leases::membership::{Membership, stands_for};
+use standin_core::leases::membership::{Membership, nodes_digest};
 use standin_core::leases::message::Message;
 use standin_core::leases::node_list::NodeList;
 use standin_core::leases::{Effect, Input, Leases, Member};
@@ -43,17 +43,17 @@ impl World {
     /// As the machine hears what other nodes say.
     pub(super) fn hear_agreeing(&mut self, node: usize, from: usize, message: Message, name: u64) {
         let is_all = matches!(message, Message::Nodes { .. } | Message::Kept { .. });
-        let says = stands_for(&self.nodes[from].agrees.file);
+        let says = nodes_digest(&self.nodes[from].agrees.file);
         self.agree(node, |now, members, part, out| {
             let asks = matches!(message, Message::Heartbeat { .. });
             if is_all {
                 return members.handle(now, host(from), message.clone(), part, out);
             }
             if asks {
-                members.heard_from(now, host(from), says);
+                members.record_heartbeat(now, host(from), says);
             }
             if members.list().name() != name {
-                members.met_other_list(now, (host(from), name), asks, part, out);
+                members.handle_foreign_list(now, (host(from), name), asks, part, out);
             }
         });
         let Some(members) = &self.nodes[node].agrees.part else { return };
@@ -65,7 +65,7 @@ impl World {
                 let first = members.list().name() > name;
                 let (now, mut effects) = (Instant(self.clock(node)), Vec::new());
                 let Some(part) = &mut self.nodes[node].part else { return };
-                if let Some(answer) = part.heard_by_other_list(now, (member, &message), first, &mut effects) {
+                if let Some(answer) = part.handle_foreign(now, (member, &message), first, &mut effects) {
                     self.send(node, from, answer);
                 }
                 self.carry_out(node, effects);

@@ -33,7 +33,7 @@ fn one_by_one(world: &mut World, seed: u64, leader: usize, others: [usize; 3]) {
     for (node, rate) in [(LOST, -10_000), (leader, 10_000), (others[0], 10_000), (others[1], 10_000)] {
         world.set_clock_rate(node, rate);
     }
-    let (waits, late) = (TIMING.asked().0 + seed % 40 * MS, (60 + seed / 40 % 50) * MS);
+    let (waits, late) = (TIMING.requested().0 + seed % 40 * MS, (60 + seed / 40 % 50) * MS);
     cut(world, (leader, LOST), true, (0, 1_000 * MS));
     cut(world, (others[0], LOST), true, (0, waits));
     cut(world, (others[1], LOST), true, (late, 1_000 * MS));
@@ -56,7 +56,7 @@ fn ordered_too_early(world: &mut World, seed: u64, leader: usize, others: [usize
     for other in others {
         cut(world, (other, LOST), false, (0, lost_at));
     }
-    let asks = lost_at + TIMING.asked().0;
+    let asks = lost_at + TIMING.requested().0;
     for other in [leader, others[2]] {
         cut(world, (other, LOST), true, (lost_at, 1_000 * MS));
     }

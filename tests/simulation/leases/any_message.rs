@@ -123,7 +123,7 @@ fn a_node_takes_whatever_others_say() {
                 let honest = replies.pop().filter(|_| rng.below(8) > 0);
                 let (from, said) = (Member(rng.below(4) as u32), honest.unwrap_or_else(|| message(&mut rng)));
                 if rng.below(4) == 0 {
-                    let _ = node.heard_by_other_list(now, (Some(from), &said), rng.below(2) == 0, &mut out);
+                    let _ = node.handle_foreign(now, (Some(from), &said), rng.below(2) == 0, &mut out);
                 } else {
                     node.handle(now, Input::Heard(from, said), &mut out);
                     node.check();

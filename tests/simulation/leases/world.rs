@@ -245,7 +245,7 @@ impl World {
                 }
                 let first = (part.voters() > &*voters) != self.shorter_first;
                 let (mut effects, said) = (Vec::new(), (Some(from), &*message));
-                if let Some(answer) = part.heard_by_other_list(now, said, first, &mut effects) {
+                if let Some(answer) = part.handle_foreign(now, said, first, &mut effects) {
                     self.send(node, from.0 as usize, answer);
                 }
                 self.carry_out(node, effects);
@@ -258,7 +258,7 @@ impl World {
             Event::Kept(node, run, name) if self.nodes[node].run == run => {
                 let agrees = &mut self.nodes[node].agrees;
                 agrees.kept = agrees.next.take_if(|next| next.name() == name).or(agrees.kept.take());
-                self.agree(node, |now, members, part, out| members.kept(now, name, part, out));
+                self.agree(node, |now, members, part, out| members.stored(now, name, part, out));
             }
             Event::TakenOff(node, run, address) if self.nodes[node].run == run => {
                 self.host(node, address, false);
@@ -308,7 +308,7 @@ impl World {
         self.nodes[node].wake_at = u64::MAX;
         let mut part = Leases::new(config, now);
         if let Some(members) = &self.nodes[node].agrees.part {
-            part.begin_after(members.list().made.term);
+            part.skip_to_term(members.list().made.term);
         }
         self.nodes[node].part = Some(part);
         self.give(node, Input::Wake);
@@ -358,10 +358,10 @@ impl World {
         part.handle(now, input, &mut effects);
         part.check();
         if let Agrees { part: Some(members), file, .. } = &mut self.nodes[node].agrees {
-            members.read_file(now, file);
-            members.tend(now, &mut part, &mut effects);
+            members.set_configured(now, file);
+            members.poll(now, &mut part, &mut effects);
         } else {
-            part.follow(now, &self.nodes[node].named);
+            part.step_voters(now, &self.nodes[node].named);
         }
         if part.leads() {
             let goal = self.choose(node, &part, now);
@@ -423,7 +423,7 @@ impl World {
 
     /// What a daemon that leads wants: addresses stay where they are, or go to those that have the fewest.
     fn choose(&mut self, me: usize, part: &Leases, now: Instant) -> BTreeMap<IpAddr, Member> {
-        let hears = |at: &usize| self.member_of(me, *at).is_some_and(|member| part.hears(now, member));
+        let hears = |at: &usize| self.member_of(me, *at).is_some_and(|member| part.is_live(now, member));
         let stays = |at: &usize| {
             let list = self.nodes[me].agrees.part.as_ref().map(Membership::list);
             let entry = |list: &NodeList| list.get(list.find(host(*at))?).copied();
@@ -447,7 +447,7 @@ impl World {
 
     fn send_all(&mut self, from: usize, message: &Message) {
         let others: Vec<usize> = match &self.nodes[from].agrees.part {
-            Some(members) if members.is_out() => Vec::new(),
+            Some(members) if members.is_removed() => Vec::new(),
             Some(_) => (0..self.nodes.len()).filter(|at| self.member_of(from, *at).is_some()).collect(),
             None => {
                 let others = self.nodes[from].part.iter().flat_map(Leases::others);

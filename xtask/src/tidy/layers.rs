@@ -63,7 +63,7 @@ const TABLE: &[Row] = &[
     Row { module: "sorted", may: &[] },
     Row { module: "text", may: &[&["time"]] },
     // What the machine that lives by leases drives.
-    Row { module: "leases", may: &[&["plants", "rng", "time", "bytes", "sorted"]] },
+    Row { module: "leases", may: &[&["plants", "rng", "time", "bytes", "sorted", "compat"]] },
     // The rooms of the machine, where the parts meet: they see the whole folder.
     Row { module: "ctdb", may: &[BELOW] },
     Row { module: "ctdb::machine", may: &[BELOW, &["ctdb", "leases"]] },

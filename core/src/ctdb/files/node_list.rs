@@ -6,13 +6,13 @@ use alloc::string::String;
 use super::nodes::Nodes;
 use crate::leases::Member;
 use crate::leases::message::Term;
-use crate::leases::node_list::{Entry, Made, NodeList};
+use crate::leases::node_list::{Entry, ListVersion, NodeList};
 use crate::text::{Piece, Problem, lines};
 
 /// The file of a list.
 #[must_use]
 pub fn write(list: &NodeList) -> String {
-    let Made { term: Term { number, leader, life }, number: lists } = list.made;
+    let ListVersion { term: Term { number, leader, life }, number: lists } = list.made;
     let mut text = format!("made {number} {} {life} {lists}\n", leader.0);
     for (member, Entry { address, votes, stays }) in list.iter() {
         let votes = if *votes { " votes" } else { "" };
@@ -41,7 +41,7 @@ pub fn parse(text: &str) -> Result<NodeList, Problem> {
         let mut words = first.text.strip_prefix("made ")?.split(' ');
         let mut next = || number(words.next());
         let term = Term { number: next()?, leader: Member(next()?.try_into().ok()?), life: next()? };
-        Some(Made { term, number: next()?.try_into().ok()? })
+        Some(ListVersion { term, number: next()?.try_into().ok()? })
     };
     let made = made().ok_or_else(|| first.problem("this does not say who made the list", "made 3 0 17 1"))?;
     let mut list = NodeList::default();
@@ -97,7 +97,7 @@ mod tests {
         #[test]
         fn what_is_written_is_read(last in proptest::collection::btree_set(any::<u8>(), 1..9), life in any::<u64>()) {
             let nodes: alloc::vec::Vec<_> = last.iter().map(|last| [10, 0, 0, *last].into()).collect();
-            let mut list = NodeList::of_file(&nodes);
+            let mut list = NodeList::from_config(&nodes);
             list.made.term.life = life;
             prop_assert_eq!(parse(&write(&list)).ok(), Some(list));
         }

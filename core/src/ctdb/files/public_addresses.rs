@@ -13,7 +13,7 @@
 //! Stricter than what is known of ctdbd: an interface twice in a line, a name Linux would not
 //! give to an interface, an address that is no host's, an IPv4 address written as IPv6.
 
-use crate::leases::lists::expected_instead_of;
+use crate::leases::lists::exceeded_limit;
 use crate::sorted::SortedMap;
 use alloc::format;
 use alloc::string::{String, ToString as _};
@@ -96,7 +96,7 @@ impl PublicAddresses {
     pub fn parse_for_leases(file: &[u8]) -> Result<Self, Problems> {
         let all = Self::parse(file)?;
         let count = all.0.len();
-        let Some(expected) = expected_instead_of(&all.0.iter().map(|public| public.address).collect()) else {
+        let Some(expected) = exceeded_limit(&all.0.iter().map(|public| public.address).collect()) else {
             return Ok(all);
         };
         let text = text_of(file)?;

@@ -72,7 +72,7 @@ proptest! {
     fn messages_read_back_as_written(message in message(), voters: u64, more: Vec<u8>) {
         let mut datagram = Vec::new();
         message.encode(Member(3), voters, &mut datagram);
-        let said = Said { version: VERSION, from: Member(3), voters, message };
+        let said = Envelope { version: VERSION, from: Member(3), voters, message };
         prop_assert_eq!(Message::decode(&datagram), Ok(said.clone()));
         // A later version may say more.
         let whole = datagram.len();

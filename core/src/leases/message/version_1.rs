@@ -1,28 +1,28 @@
-//! Version 1 of the messages, which nodes up to 0.2.0 speak: it does not say whom a node hears, nor which heartbeat an
-//! order answers, and each heartbeat lists all addresses.
+//! Version 1 of the wire format, spoken by releases up to 0.2.0. It carries neither a node's links nor the heartbeat
+//! that an assignment refers to, and every heartbeat lists all addresses.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use super::super::members::Members;
-use super::super::timing::PROMISE;
-use super::{Addresses, Lists, MAGIC, MICROS, Member, Message, Report, Term, YES_OR_NO};
+use super::{Addresses, FLAG, Lists, MAGIC, MICROS, Member, Message, Report, Term};
 use crate::bytes::layout::{By, Form as _, variants};
 use crate::bytes::{DecodeError, Reader, Writer};
+use crate::leases::members::Members;
+use crate::leases::timing::CONFIRMATION_VALIDITY;
 
-pub(in super::super) const VERSION: u32 = 1;
-/// The most addresses a datagram may name: more do not fit into one.
-pub(in super::super) const ADDRESSES_MAX: u32 = 3_000;
+pub(in crate::leases) const VERSION: u32 = 1;
+/// The most addresses that fit into a datagram.
+pub(in crate::leases) const ADDRESSES_MAX: u32 = 3_000;
 
 impl Message {
-    /// Whether nodes of version 1 know of it.
+    /// Whether version 1 can encode this message.
     #[must_use]
     pub const fn has_version_1(&self) -> bool {
         !matches!(self, Self::Nodes { .. } | Self::Kept { .. })
     }
 
-    /// Appends the datagram as version 1 has it.
+    /// Appends the datagram in version 1 to `out`.
     pub fn encode_version_1(&self, from: Member, voters: u64, out: &mut Vec<u8>) {
         let mut out = Writer::new(out);
         out.all_u32_le([MAGIC, VERSION, from.0]);
@@ -31,23 +31,23 @@ impl Message {
     }
 }
 
-// What version 1 does not say is taken for what does no harm: its sender hears all, and has a lease.
+// Missing fields get harmless defaults: the sender receives from all nodes and holds a lease.
 variants! {
     pub(super) struct Version1 for Message by "kind", never Nodes, Kept;
     1 => Heartbeat { number, asks: MICROS, term, report: REPORT } lacks { shuns: Members::default() };
     2 => Answer { number, life, term } lacks { knows: 0 };
     3 => Over { life };
-    4 => HasEnded { of, number, term } lacks { lasts: PROMISE };
-    5 => Ended { of, number, term: ONLY_ITS_LIFE };
-    6 => Candidate { real: YES_OR_NO, term } lacks { reaches: u32::MAX };
-    7 => Vote { real: YES_OR_NO, term, report: REPORT };
+    4 => HasEnded { of, number, term } lacks { lasts: CONFIRMATION_VALIDITY };
+    5 => Ended { of, number, term: INCARNATION_ONLY };
+    6 => Candidate { real: FLAG, term } lacks { reaches: u32::MAX };
+    7 => Vote { real: FLAG, term, report: REPORT };
     8 => Resigned { term } lacks { successor: None };
     9 => Order { term, life, number, addresses: By(put_addresses, take_addresses) } lacks { answers: u64::MAX };
     10 => Gone { of, life, term };
-    11 => ServedElsewhere { by_sender: YES_OR_NO };
+    11 => ServedElsewhere { by_sender: FLAG };
 }
 
-const ONLY_ITS_LIFE: By<Term> =
+const INCARNATION_ONLY: By<Term> =
     By(|out, term| out.u64_le(term.life), |from| Ok(Term { life: from.u64_le()?, ..Term::default() }));
 const REPORT: By<Report> = By(put_report, take_report);
 
@@ -75,7 +75,7 @@ fn take_report(from: &mut Reader<'_>) -> Result<Report, DecodeError> {
     })
 }
 
-/// Each as 16 bytes, IPv4 mapped into IPv6.
+/// Encodes each address as 16 bytes, IPv4 mapped into IPv6.
 fn put_addresses(out: &mut Writer<'_>, addresses: &Addresses) {
     out.count_le(addresses.len());
     for address in addresses {

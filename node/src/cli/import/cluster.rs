@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use standin_core::leases::lists::expected_instead_of;
+use standin_core::leases::lists::exceeded_limit;
 use standin_core::time::Duration;
 
 use super::commands::commands;
@@ -37,7 +37,7 @@ pub(super) fn cluster(hosts: &[Host], named: &[IpAddr], notes: &mut Notes) -> Re
         notes.add(Kind::Missing, Place::default(), what);
     }
     let shared = shared(hosts, &owners, &nodes, notes);
-    if let Some(expected) = expected_instead_of(&shared.iter().map(|one| one.first.address).collect()) {
+    if let Some(expected) = exceeded_limit(&shared.iter().map(|one| one.first.address).collect()) {
         return Err(format!("{} addresses are too many for a cluster (expected {expected})", shared.len()));
     }
     let mut sections: Vec<Section> = Vec::new();

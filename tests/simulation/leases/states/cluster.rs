@@ -274,7 +274,7 @@ fn addresses(setting: &Setting) -> impl Iterator<Item = IpAddr> {
 
 /// What a daemon that leads wants: addresses stay where they are, or go to those that have the fewest.
 fn choose(setting: &Setting, part: &Leases, wish: Option<usize>, now: Instant) -> BTreeMap<IpAddr, Member> {
-    let hears = |member: &Member| part.hears(now, *member);
+    let hears = |member: &Member| part.is_live(now, *member);
     let mut wish = wish.map(|node| Member(node as u32));
     let mut goal = BTreeMap::new();
     for address in addresses(setting) {

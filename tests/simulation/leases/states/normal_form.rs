@@ -17,7 +17,7 @@ impl Cluster {
     pub(crate) fn normal(mut self) -> Self {
         for node in &mut self.nodes {
             let now = std::mem::replace(&mut node.clock, Leases::PRESENT);
-            node.part = node.part.as_ref().map(|part| part.seen_from(now));
+            node.part = node.part.as_ref().map(|part| part.normalized(now));
             node.guard = node.guard.map(|end| Leases::PRESENT + end.since(now));
         }
         let mut known: Vec<(Count, u64, u64)> = Vec::new();

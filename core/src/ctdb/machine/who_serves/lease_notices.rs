@@ -18,7 +18,7 @@ pub(super) struct Seen {
 impl Seen {
     pub(super) fn of(leases: &Leases) -> Self {
         // A node that comes later than the first has lost nothing.
-        let gone = leases.others().filter(|other| leases.is_gone(*other) && leases.knows(*other));
+        let gone = leases.others().filter(|other| leases.is_expired(*other) && leases.has_seen(*other));
         let gone = if leases.leads() { gone.collect() } else { Vec::new() };
         Self { lease: leases.lease_end().is_some(), leads: leases.leads(), gone }
     }

@@ -14,7 +14,7 @@ use super::super::Daemon;
 use super::super::between_daemons::Access;
 use super::majority::Quorum;
 use super::placement::member;
-use crate::leases::message::{Message, Report, Said, VERSION};
+use crate::leases::message::{Envelope, Message, Report, VERSION};
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 
@@ -48,7 +48,7 @@ impl LeasePaths {
     }
 
     /// Whether to take what a node says. A node says all by both versions until it knows that others know version 2.
-    pub(in super::super) fn takes(&mut self, from: Pnn, said: &Said) -> bool {
+    pub(in super::super) fn takes(&mut self, from: Pnn, said: &Envelope) -> bool {
         let Message::Heartbeat { report, .. } = &said.message else {
             return said.version == VERSION || !self.knows_version_2(from);
         };

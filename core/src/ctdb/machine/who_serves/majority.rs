@@ -24,9 +24,9 @@ use super::placement::member;
 use super::which_rules::Rules;
 use crate::host::Job;
 use crate::leases::membership::Membership;
-use crate::leases::message::{Addresses, Lists, Message, Said, Term, VERSION};
+use crate::leases::message::{Addresses, Envelope, Lists, Message, Term, VERSION};
 use crate::leases::node_list::NodeList;
-use crate::leases::timing::{LONGEST, OTHER_RULES_WAIT, Timing};
+use crate::leases::timing::{EXTERNAL_GRANT, LONGEST, Timing};
 use crate::leases::{Config, Effect, Input, Leases, Member};
 use crate::time::{Duration, Instant};
 
@@ -82,11 +82,11 @@ impl Quorum {
         let life = daemon.state.time_of_day.saturating_add_unsigned(now.0).unsigned_abs();
         let (pairs, plants) = (daemon.config.leases_only(), daemon.config.lease_plants);
         let mut leases = Leases::new(Config { me: member(me), voters, timing, life, pairs, plants }, now);
-        leases.begin_after(membership.as_ref().map_or_else(Term::default, |it| it.list().made.term));
+        leases.skip_to_term(membership.as_ref().map_or_else(Term::default, |it| it.list().made.term));
         // What a former run left here goes before this node says that it has nothing.
         let held = |address: &IpAddr| daemon.kernel.holds(*address);
         let left: Vec<IpAddr> = daemon.addresses.iter().map(Entry::address).filter(held).collect();
-        leases.take_off_first(&left);
+        leases.release_leftovers(&left);
         left.into_iter().for_each(|address| daemon.on_this_host.look_at(address));
         let mut quorum = Self {
             leases,
@@ -118,7 +118,7 @@ impl Quorum {
         if changes > 1 && self.leases.lease_end().is_some() && !core::mem::replace(&mut self.in_steps, true) {
             out.notice(Notice::VotersInSteps { changes });
         }
-        if self.leases.follow(now, wanted) {
+        if self.leases.step_voters(now, wanted) {
             self.name(state);
             self.in_steps &= !self.leases.voters().iter().eq(wanted);
         }
@@ -146,7 +146,7 @@ impl Quorum {
 
     /// After so long without a heartbeat others no longer wait for a node.
     pub(in super::super) fn patience(&self) -> Duration {
-        self.leases.patience()
+        self.leases.peer_timeout()
     }
 }
 
@@ -205,7 +205,7 @@ impl Ctdb {
         out: Out<'_>,
         from: Option<Pnn>,
         peer: SocketAddr,
-        said: Said,
+        said: Envelope,
     ) {
         if let (Some(from), Some(_)) = (from, &self.quorum) {
             self.daemon.heartbeat_heard(from);
@@ -245,7 +245,7 @@ impl Ctdb {
         let moves = daemon.leaving.is_some() || daemon.on_this_host.has_news();
         // Heartbeats that follow those of others put off the timer each time. In CTDB's place its recovery daemon looks.
         let late = |quorum: &Quorum| pairs && now.since(quorum.tended) >= TENDED_EVERY;
-        let is_due = self.quorum.as_ref().is_some_and(|quorum| quorum.leases.is_leaving() || late(quorum));
+        let is_due = self.quorum.as_ref().is_some_and(|quorum| quorum.leases.is_releasing() || late(quorum));
         if waits && !looks && !moves && !is_due {
             return;
         }
@@ -267,7 +267,7 @@ impl Ctdb {
         via.daemon.end_late_moves(now, via.out);
         via.daemon.end_refusals(now);
         if !via.daemon.placement.started && quorum.leases.lease_end().is_some() {
-            via.daemon.note_start(now, quorum.leases.all_say(now, has_arrived));
+            via.daemon.note_start(now, quorum.leases.all_report(now, has_arrived));
         }
         quorum.input(via, Input::Wake);
         quorum.attend_addresses(via);
@@ -289,7 +289,7 @@ impl Quorum {
         let was = !daemon.rules.are_leases();
         let leased = self.leases.lease_end().is_some_and(|end| now < end);
         let calm = was
-            && self.leases.hears_majority(now)
+            && self.leases.majority_is_live(now)
             && !in_a_run
             && daemon.timers.at(Wake::TakeoverRunsOn).is_none()
             && !daemon.addresses.iter().any(Entry::is_changing);
@@ -297,7 +297,7 @@ impl Quorum {
         if was || by_ctdb {
             let here = |entry: &&Entry| entry.is_held() || daemon.kernel.holds(entry.address());
             let has = daemon.addresses.iter().filter(here).map(Entry::address).collect();
-            self.leases.set_other_rules(now, by_ctdb, has);
+            self.leases.set_external(now, by_ctdb, has);
             if was && !by_ctdb {
                 daemon.rules.set_all_leased(self.leases.serving());
                 // What is here and is not to be has to go.
@@ -308,13 +308,13 @@ impl Quorum {
     }
 
     /// Whether a node goes by the same list of voters, and by its own number in it.
-    fn counts(&self, from: Pnn, said: &Said) -> bool {
+    fn counts(&self, from: Pnn, said: &Envelope) -> bool {
         let voters = if said.version == VERSION { self.voters } else { self.voters_1 };
         (member(from), voters) == (said.from, said.voters)
     }
 
     /// What such a node says.
-    fn heard(&mut self, via: &mut Access<'_>, from: Pnn, said: Said) {
+    fn heard(&mut self, via: &mut Access<'_>, from: Pnn, said: Envelope) {
         let is_old = via.daemon.config.leases_version_1 && said.version == VERSION;
         if is_old || !self.paths.takes(from, &said) {
             return;
@@ -333,7 +333,7 @@ impl Quorum {
         via: &mut Access<'_>,
         from: Option<Pnn>,
         peer: SocketAddr,
-        said: &Said,
+        said: &Envelope,
     ) {
         let (now, addresses, message) = (via.now, &via.daemon.addresses, &said.message);
         if let Message::Heartbeat { report, .. } = message
@@ -347,12 +347,12 @@ impl Quorum {
         if !via.daemon.rules.are_leases() {
             return via.daemon.yield_to_leases(now, via.out, peer.ip(), message);
         }
-        let waited = self.leases.waits_for_other_list(now);
+        let waited = self.leases.defers_to_foreign_list(now);
         let (mut effects, first) = (Vec::new(), self.voters > said.voters);
         let before = Seen::of(&self.leases);
-        let answer = self.leases.heard_by_other_list(now, (from.map(member), message), first, &mut effects);
+        let answer = self.leases.handle_foreign(now, (from.map(member), message), first, &mut effects);
         Seen::of(&self.leases).tell_since(&before, via.out);
-        if !waited && self.leases.waits_for_other_list(now) {
+        if !waited && self.leases.defers_to_foreign_list(now) {
             via.out.notice(Notice::ServedElsewhere { at: peer.ip() });
         }
         match (answer, from) {
@@ -391,14 +391,14 @@ impl Quorum {
             self.leases.expect_addresses(daemon.placement.addresses_in_file());
             self.leases.offer(now, &could);
         }
-        self.leases.set_word(now, daemon.own_word());
+        self.leases.set_flags(now, daemon.own_word());
     }
 
     /// Brings each address that has changed to what the leases want.
     fn attend_addresses(&mut self, via: &mut Access<'_>) {
         while let Some(address) = via.daemon.on_this_host.next() {
             let heard = via.daemon.attend(via.now, via.out, address);
-            if let Some(input) = heard.filter(|input| self.leases.wants_to_hear(input)) {
+            if let Some(input) = heard.filter(|input| self.leases.is_relevant(input)) {
                 self.input(via, input);
             }
         }
@@ -448,7 +448,7 @@ impl Quorum {
     fn distribute(&mut self, via: &mut Access<'_>, effects: &mut Vec<Effect>) {
         let (now, daemon) = (via.now, &mut *via.daemon);
         let state = (self.leases.offers_changed(), daemon.placement.changes(), daemon.settled(now));
-        if !self.leases.all_by_lease(now) || self.distributed.replace(state) == Some(state) {
+        if !self.leases.all_use_leases(now) || self.distributed.replace(state) == Some(state) {
             return;
         }
         let mut reports = self.leases.reports(now);
@@ -479,7 +479,7 @@ impl Daemon {
         let Message::Heartbeat { report, asks, .. } = message else { return };
         let known = |address: &IpAddr| self.addresses.get(*address).is_some();
         let is_ours = |all: &Addresses| all.is_empty() || all.iter().any(known);
-        if *asks >= OTHER_RULES_WAIT || !is_ours(&report.lists().holds) || !is_ours(&report.lists().offers) {
+        if *asks >= EXTERNAL_GRANT || !is_ours(&report.lists().holds) || !is_ours(&report.lists().offers) {
             return;
         }
         self.yield_to_leases(now, out, peer.ip(), message);
@@ -496,7 +496,7 @@ impl Daemon {
     fn yield_to_leases(&mut self, now: Instant, out: Out<'_>, at: IpAddr, message: &Message) {
         let Message::Heartbeat { report, asks, .. } = message else { return };
         let (holds, entry) = (&report.lists().holds, |address: &IpAddr| self.addresses.get(*address));
-        if *asks >= OTHER_RULES_WAIT || !holds.iter().any(|address| entry(address).is_some()) {
+        if *asks >= EXTERNAL_GRANT || !holds.iter().any(|address| entry(address).is_some()) {
             return;
         }
         let held = holds.iter().copied().filter(|address| entry(address).is_some_and(Entry::is_held));

@@ -18,7 +18,7 @@ use super::one_leader::FILE_SHIFT;
 use super::which_rules::LeaseWords;
 use crate::host::{FileError, Job};
 use crate::leases::Effect;
-use crate::leases::message::{Message, Said, VERSION};
+use crate::leases::message::{Envelope, Message, VERSION};
 use crate::leases::node_list::NodeList;
 use crate::machine::Datagram;
 use crate::time::Instant;
@@ -76,7 +76,7 @@ impl Ctdb {
     }
 
     /// Takes in what a node says of which nodes belong to the cluster. True if it says nothing else.
-    fn is_of_membership(&mut self, now: Instant, out: Out<'_>, from: IpAddr, said: &Said) -> bool {
+    fn is_of_membership(&mut self, now: Instant, out: Out<'_>, from: IpAddr, said: &Envelope) -> bool {
         let Some(Quorum { leases, membership: Some(membership), voters, .. }) = &mut self.quorum else {
             return false;
         };
@@ -87,10 +87,10 @@ impl Ctdb {
         } else {
             let asks = matches!(said.message, Message::Heartbeat { .. });
             if let Message::Heartbeat { report, .. } = &said.message {
-                membership.heard_from(now, from, (report.word >> FILE_SHIFT) as u32);
+                membership.record_heartbeat(now, from, (report.word >> FILE_SHIFT) as u32);
             }
             if said.version == VERSION && said.voters != *voters {
-                membership.met_other_list(now, (from, said.voters), asks, leases, &mut effects);
+                membership.handle_foreign_list(now, (from, said.voters), asks, leases, &mut effects);
             }
         }
         self.membership_wants(now, out, effects);
@@ -117,7 +117,7 @@ impl Ctdb {
         }
         let Some(Quorum { leases, membership: Some(membership), .. }) = &mut self.quorum else { return };
         let mut effects = Vec::new();
-        membership.kept(now, name, leases, &mut effects);
+        membership.stored(now, name, leases, &mut effects);
         self.membership_wants(now, out, effects);
     }
 
@@ -128,9 +128,10 @@ impl Ctdb {
             return;
         }
         let mut effects = Vec::new();
-        membership.read_file(now, self.daemon.config.cluster.as_ref().map_or(&[], |cluster| &cluster.nodes));
-        membership.tend(now, leases, &mut effects);
-        if let Some(at) = membership.take_obstacle(now) {
+        membership
+            .set_configured(now, self.daemon.config.cluster.as_ref().map_or(&[], |cluster| &cluster.nodes));
+        membership.poll(now, leases, &mut effects);
+        if let Some(at) = membership.take_mismatch(now) {
             out.notice(Notice::NodesWait { at });
         }
         self.membership_wants(now, out, effects);
@@ -180,13 +181,13 @@ impl Quorum {
     /// The rest of the daemon goes by the list that the leases go by.
     fn follow_list(&mut self, daemon: &mut Daemon, now: Instant, out: Out<'_>) {
         let Some(membership) = &mut self.membership else { return };
-        if !membership.take_news() {
+        if !membership.take_changed() {
             return;
         }
         let list = membership.list();
         let own = daemon.state.address(daemon.state.own());
         let Some((address, me)) = own.and_then(|own| Some((own, Pnn(list.find(own)?.0)))) else { return };
-        let nodes = if membership.is_out() {
+        let nodes = if membership.is_removed() {
             // This node has no others.
             Nodes::of((0..=me.0).map(|number| (number == me.0).then_some(address)))
         } else {
@@ -196,7 +197,7 @@ impl Quorum {
             if daemon.state.me != Some(me) {
                 self.paths = LeasePaths::default();
             }
-            if membership.is_out() {
+            if membership.is_removed() {
                 out.notice(Notice::LeftCluster);
             }
             daemon.take_numbers(now, out, nodes, me);

@@ -8,7 +8,7 @@ use super::super::super::notice::{Cause, FlagsCause};
 use super::super::super::types::{NodeFlags, Pnn, RecoveryMode};
 use super::super::between_daemons::{Access, via};
 use super::super::{Ctdb, Daemon, Out};
-use crate::leases::membership::stands_for;
+use crate::leases::membership::nodes_digest;
 use crate::leases::message::Report;
 use crate::time::{Duration, Instant};
 
@@ -30,7 +30,7 @@ impl Daemon {
     pub(in super::super) fn own_word(&self) -> u64 {
         let only_votes = if self.addresses.iter().next().is_none() { ONLY_VOTES } else { 0 };
         let started = if self.placement.started { STARTED } else { 0 };
-        let file = self.config.cluster.as_ref().map_or(0, |cluster| u64::from(stands_for(&cluster.nodes)));
+        let file = self.config.cluster.as_ref().map_or(0, |cluster| u64::from(nodes_digest(&cluster.nodes)));
         u64::from(self.state.own_flags().bits()) | only_votes | started | file << FILE_SHIFT
     }
 

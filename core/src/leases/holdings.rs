@@ -1,0 +1,287 @@
+//! The addresses of this node: its assignment, how far the host has followed it, and what heartbeats report of both.
+
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use super::hosted::{Hosted, State};
+use super::lists::Digested;
+use super::message::{Addresses, Lists, Term};
+use super::relative::{Count, Renumber, Shift};
+use super::{Effect, Leases, Member, Plant};
+use crate::time::Instant;
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Holdings {
+    /// The addresses of the last assignment accepted.
+    assigned: Addresses,
+    /// That assignment's number; 0 if none was accepted in this term and incarnation.
+    assignment: u64,
+    hosted: Hosted,
+    /// Whether an assigned address may be missing from `hosted`.
+    incomplete: bool,
+    /// The addresses that were being released when the last lease ended.
+    fenced: Addresses,
+    /// When the fence has surely cut those off.
+    fenced_at: Instant,
+    /// Counts changes of `assigned` and `hosted`.
+    changes: u64,
+    /// The lists for heartbeats, and the value of `changes` that they reflect.
+    published: Digested,
+    published_changes: u64,
+}
+
+/// An assignment as received from the leader.
+pub(super) struct Assignment {
+    pub(super) term: Term,
+    /// The incarnation that it is meant for.
+    pub(super) incarnation: u64,
+    /// The receiver's last heartbeat that the leader had seen.
+    pub(super) heartbeat: u64,
+    pub(super) number: u64,
+    pub(super) addresses: Addresses,
+}
+
+impl Leases {
+    /// Accepts an assignment unless it is stale or this node has no lease.
+    pub(super) fn on_assignment(&mut self, now: Instant, assignment: Assignment, out: &mut Vec<Effect>) {
+        let Assignment { term, incarnation, heartbeat, number, addresses } = assignment;
+        let stale = incarnation != self.incarnation
+            || self.lease.began_after(heartbeat)
+            || (term == self.term() && number <= self.holdings.assignment);
+        if term < self.term() || (stale && !self.plants.has(Plant::LateOrderObeyed)) {
+            return;
+        }
+        self.observe_term(term);
+        self.election.leader_is_active();
+        // Without a lease an assignment is neither accepted nor kept for later.
+        if self.external.is_active()
+            || self.defers_to_foreign_list(now)
+            || !self.has_lease(now) && !self.plants.has(Plant::EarlyOrderKept)
+        {
+            return;
+        }
+        self.holdings.accept(number, addresses, out);
+        // The heartbeat is the acknowledgement.
+        self.heartbeats.send_at(now);
+        self.acquire_assigned(now, out);
+    }
+
+    /// Acquires the assigned addresses if this node has a lease. One that is still being released is acquired again
+    /// once that has completed.
+    pub(super) fn acquire_assigned(&mut self, now: Instant, out: &mut Vec<Effect>) {
+        if self.holdings.incomplete && self.lease.is_held() && self.has_lease(now) {
+            self.holdings.acquire(out);
+        }
+    }
+
+    /// Releases every address, unless an external mechanism places them.
+    pub(super) fn release_all(&mut self, out: &mut Vec<Effect>) {
+        if !self.external.is_active() {
+            self.holdings.release(self.holdings.serving().collect(), out);
+        }
+    }
+}
+
+impl Holdings {
+    pub(super) fn new() -> Self {
+        Self {
+            assigned: Addresses::new(),
+            assignment: 0,
+            hosted: Hosted::default(),
+            incomplete: false,
+            fenced: Addresses::new(),
+            fenced_at: Instant::NEVER,
+            changes: 0,
+            published: Digested::new(Lists::default()),
+            published_changes: 0,
+        }
+    }
+
+    pub(super) const fn assignment(&self) -> u64 {
+        self.assignment
+    }
+
+    pub(super) const fn changes(&self) -> u64 {
+        self.changes
+    }
+
+    pub(super) fn state(&self, address: IpAddr) -> Option<State> {
+        self.hosted.get(address)
+    }
+
+    /// Whether any address is in this state.
+    pub(super) const fn any(&self, state: State) -> bool {
+        self.hosted.any(state)
+    }
+
+    /// The addresses that are held or being acquired.
+    pub(super) fn serving(&self) -> impl Iterator<Item = IpAddr> {
+        self.hosted.iter().filter(|(_, state)| *state != State::Releasing).map(|(address, _)| address)
+    }
+
+    /// Whether any of these addresses is assigned to this node.
+    pub(super) fn overlaps(&self, addresses: &Addresses) -> bool {
+        addresses.iter().any(|address| self.assigned.contains(address))
+    }
+
+    /// The lists as last published.
+    pub(super) const fn lists(&self) -> &Arc<Lists> {
+        &self.published.lists
+    }
+
+    /// Brings the lists up to date and returns them.
+    pub(super) fn publish(&mut self) -> Digested {
+        if core::mem::replace(&mut self.published_changes, self.changes) != self.changes {
+            let pending =
+                |address: &IpAddr| self.state(*address).is_none_or(|state| state == State::Acquiring);
+            let coming = self.assigned.iter().copied().filter(pending).collect();
+            let hosted = self.hosted.iter().map(|(address, _)| address);
+            let leaving = hosted.filter(|address| !self.assigned.contains(address)).collect();
+            let holds = self.assigned.clone();
+            self.published = Digested::new(Lists { holds, coming, leaving, ..Lists::clone(self.lists()) });
+        }
+        self.published.clone()
+    }
+
+    /// Publishes which addresses this node can serve. Returns whether that changed.
+    pub(super) fn offer(&mut self, could: &Lists) -> bool {
+        let known = &**self.lists();
+        let changed = (&known.offers, &known.refused, &known.failed, &known.wants)
+            != (&could.offers, &could.refused, &could.failed, &could.wants);
+        if changed {
+            let Lists { holds, coming, leaving, .. } = known.clone();
+            self.published = Digested::new(Lists { holds, coming, leaving, ..could.clone() });
+        }
+        changed
+    }
+
+    /// The host has added an address. Returns whether that was awaited.
+    pub(super) fn acquired(&mut self, address: IpAddr) -> bool {
+        let awaited = self.state(address) == Some(State::Acquiring);
+        if awaited {
+            self.hosted.set(address, State::Held);
+            self.changes += 1;
+        }
+        awaited
+    }
+
+    /// The host has removed an address. Returns whether it has to be acquired again.
+    pub(super) fn released(&mut self, address: IpAddr) -> bool {
+        self.hosted.remove(address);
+        self.fenced.remove(&address);
+        self.changes += 1;
+        let assigned = self.assigned.contains(&address);
+        self.incomplete |= assigned;
+        assigned
+    }
+
+    pub(super) fn add_leftovers(&mut self, left: &[IpAddr]) {
+        for address in left {
+            self.hosted.set(*address, State::Releasing);
+        }
+        self.changes += 1;
+    }
+
+    /// Treats exactly these addresses as assigned and held. `changed` counts a change even if they are the same.
+    pub(super) fn adopt(&mut self, held: Addresses, changed: bool) {
+        self.hosted = held.iter().map(|address| (*address, State::Held)).collect();
+        self.incomplete = true;
+        self.changes += u64::from(self.assigned != held || changed);
+        self.assigned = held;
+    }
+
+    /// Another leader numbers the assignments from now on. The addresses stay.
+    pub(super) const fn reset_assignment_number(&mut self) {
+        self.assignment = 0;
+    }
+
+    /// A new incarnation starts, without addresses unless `keep` is set.
+    pub(super) fn restart(&mut self, keep: bool, out: &mut Vec<Effect>) {
+        if !keep {
+            self.assigned.clear();
+        }
+        self.assignment = 0;
+        self.changes += 1;
+        self.release_unassigned(out);
+    }
+
+    /// The lease has ended: the fence cuts off what is being released by this time, even if the host never reports it.
+    pub(super) fn expect_fence(&mut self, at: Instant) {
+        let releasing = self.hosted.iter().filter(|(_, state)| *state == State::Releasing);
+        (self.fenced, self.fenced_at) = (releasing.map(|(address, _)| address).collect(), at);
+    }
+
+    /// A new lease has reached the fence, possibly before it acted.
+    pub(super) const fn cancel_fence(&mut self) {
+        self.fenced_at = Instant::NEVER;
+    }
+
+    /// Counts fenced addresses as released once the fence has surely acted.
+    pub(super) fn poll_fence(&mut self, now: Instant) {
+        if now >= self.fenced_at {
+            self.fenced_at = Instant::NEVER;
+            for address in core::mem::take(&mut self.fenced) {
+                self.hosted.remove(address);
+            }
+            self.incomplete = true;
+            self.changes += 1;
+        }
+    }
+
+    pub(super) fn check(&self) {
+        self.hosted.check();
+        assert!(self.serving().all(|one| self.assigned.contains(&one)), "only assigned addresses are served");
+        assert!(
+            self.published_changes != self.changes || self.lists().holds == self.assigned,
+            "heartbeats report the current assignment"
+        );
+    }
+
+    fn accept(&mut self, number: u64, addresses: Addresses, out: &mut Vec<Effect>) {
+        self.assignment = number;
+        if self.assigned != addresses {
+            self.assigned = addresses;
+            self.incomplete = true;
+            self.changes += 1;
+        }
+        self.release_unassigned(out);
+    }
+
+    fn acquire(&mut self, out: &mut Vec<Effect>) {
+        self.incomplete = false;
+        for &address in &self.assigned {
+            if self.hosted.get(address).is_none() {
+                self.hosted.set(address, State::Acquiring);
+                self.changes += 1;
+                out.push(Effect::PutOn(address));
+            }
+        }
+    }
+
+    fn release_unassigned(&mut self, out: &mut Vec<Effect>) {
+        self.release(self.serving().filter(|address| !self.assigned.contains(address)).collect(), out);
+    }
+
+    fn release(&mut self, addresses: Vec<IpAddr>, out: &mut Vec<Effect>) {
+        for address in addresses {
+            self.hosted.set(address, State::Releasing);
+            self.changes += 1;
+            out.push(Effect::TakeOff(address));
+        }
+    }
+}
+
+/// For the model checker: see [`relative`](super::relative).
+impl Holdings {
+    pub(super) fn shift(&mut self, shift: &Shift) {
+        shift.moment(&mut self.fenced_at);
+        // It only matters whether the published lists are out of date.
+        (self.changes, self.published_changes) = (u64::from(self.changes != self.published_changes), 0);
+    }
+
+    pub(super) fn renumber(&mut self, leader: Member, new: &mut Renumber<'_>) {
+        self.assignment = new(Count::Order(leader), self.assignment);
+    }
+}
