@@ -63,7 +63,7 @@ const TABLE: &[Row] = &[
     Row { module: "sorted", may: &[] },
     Row { module: "text", may: &[&["time"]] },
     // What the machine that lives by leases drives.
-    Row { module: "leases", may: &[&["plants", "rng", "time", "bytes", "sorted", "text"]] },
+    Row { module: "leases", may: &[&["plants", "rng", "time", "bytes", "sorted", "text", "compat"]] },
     // What both machines that hold addresses by leases do with them.
     Row { module: "addresses", may: &[BELOW, &["leases"]] },
     Row { module: "cluster", may: &[BELOW, &["leases", "addresses"]] },

@@ -11,7 +11,7 @@ use crate::cluster::peers::Peer;
 use crate::cluster::streams::Release;
 use crate::cluster::wire;
 use crate::leases::Input;
-use crate::leases::message::{Lists, Message, Report, Said, VERSION};
+use crate::leases::message::{Envelope, Lists, Message, Report, VERSION};
 use crate::machine::Datagram;
 use crate::time::Instant;
 
@@ -128,7 +128,13 @@ impl Node {
         self.lease_received(cx, from, said, Trailer::of(bytes));
     }
 
-    fn lease_received(&mut self, cx: &mut Context<'_>, from: IpAddr, said: Said, trailer: Option<Trailer>) {
+    fn lease_received(
+        &mut self,
+        cx: &mut Context<'_>,
+        from: IpAddr,
+        said: Envelope,
+        trailer: Option<Trailer>,
+    ) {
         if said.version != VERSION {
             return self.obsolete_message(cx, from, &said);
         }
@@ -162,7 +168,7 @@ impl Node {
     }
 
     /// Handles a message from a node that uses another list, and may not be a peer.
-    fn other_list_message(&mut self, cx: &mut Context<'_>, from: IpAddr, said: &Said) {
+    fn other_list_message(&mut self, cx: &mut Context<'_>, from: IpAddr, said: &Envelope) {
         let member = self.peers.get_mut(from).map(|peer| {
             self.revision += u64::from(!peer.has_other_list(cx.now));
             peer.other_list = Some(cx.now);
@@ -186,7 +192,7 @@ impl Node {
     }
 
     /// Handles a message of release 0.2.0. This node grants such a peer nothing, and stands back while it serves.
-    fn obsolete_message(&mut self, cx: &mut Context<'_>, from: IpAddr, said: &Said) {
+    fn obsolete_message(&mut self, cx: &mut Context<'_>, from: IpAddr, said: &Envelope) {
         let is_heartbeat = matches!(said.message, Message::Heartbeat { .. });
         let is_probe = is_heartbeat && said.voters == PROBE;
         if is_probe || !self.peers.get_mut(from).is_some_and(|peer| peer.obsolete_message(cx.now)) {
@@ -194,7 +200,7 @@ impl Node {
         }
         if is_heartbeat {
             // No list of nodes changes while a node runs that could not follow.
-            self.quorum.membership.heard_from(cx.now, from, 0);
+            self.quorum.membership.record_heartbeat(cx.now, from, 0);
         }
         if is_heartbeat || matches!(said.message, Message::ServedElsewhere { .. }) {
             self.quorum.foreign_message(cx, (from, None), &said.message, false);

@@ -156,7 +156,7 @@ impl Node {
         // What an earlier run has left must go before this node reports that it has nothing.
         let left: Vec<IpAddr> =
             node.local.guarded().filter(|address| node.local.may_be_here(*address)).collect();
-        node.quorum.leases.take_off_first(&left);
+        node.quorum.leases.release_leftovers(&left);
         node.hooks.node_event(cx, &config.hooks, NodeEvent::Start, "the daemon has started".into());
         node.follow_node_list(cx);
         node.settle(cx);
@@ -325,7 +325,7 @@ impl Node {
                 }
             };
             self.address_changed(cx, outcome);
-            if self.quorum.leases.wants_to_hear(&report) {
+            if self.quorum.leases.is_relevant(&report) {
                 self.quorum.input(cx.now, report);
                 self.apply_lease_effects(cx);
             }

@@ -11,7 +11,7 @@ use crate::cluster::heartbeat::{NodeFlags, NodeState};
 use crate::cluster::hooks::NodeEvent;
 use crate::cluster::notice::Notice;
 use crate::cluster::wire::{Details, Message};
-use crate::leases::membership::stands_for;
+use crate::leases::membership::nodes_digest;
 use crate::leases::message::Lists;
 use crate::time::{Duration, Instant};
 
@@ -142,7 +142,7 @@ impl Node {
             flags,
             cluster_started: self.assignment.cluster_started(),
             witness: self.local.configured_count() == 0,
-            file: stands_for(&self.config.nodes),
+            file: nodes_digest(&self.config.nodes),
             starting: health == Health::Starting,
             stopping: self.shutdown.has_begun(),
         };
@@ -162,7 +162,7 @@ impl Node {
             }
         }
         self.own.offers_dirty |= core::mem::replace(&mut self.own.eligibility, eligibility) != eligibility;
-        self.quorum.leases.set_word(cx.now, state.word());
+        self.quorum.leases.set_flags(cx.now, state.word());
         self.revision += 1;
 
         let details = self.details(cx.now);
