@@ -47,14 +47,14 @@ impl Assignment {
     pub(super) fn poll(&mut self, now: Instant, config: &Config, quorum: &mut Quorum) {
         let Quorum { leases, membership, effects, .. } = quorum;
         if !self.failback.has_started() && leases.lease_end().is_some() {
-            self.failback.poll_startup(now, leases.all_say(now, has_arrived));
+            self.failback.poll_startup(now, leases.all_report(now, has_arrived));
         }
         if !leases.leads() {
             self.failback.forget_nodes();
             return self.invalidate();
         }
         let inputs = (leases.offers_changed(), self.failback.stable_nodes(now, config.return_home_after));
-        if !leases.all_by_lease(now) || self.placed.replace(inputs) == Some(inputs) {
+        if !leases.all_use_leases(now) || self.placed.replace(inputs) == Some(inputs) {
             return;
         }
         let (mut reports, list) = (leases.reports(now), membership.list());

@@ -10,7 +10,7 @@ use super::host::Job;
 use super::notice::Notice;
 use crate::host::FileError;
 use crate::leases::membership::Membership;
-use crate::leases::message::{Message, Said};
+use crate::leases::message::{Envelope, Message};
 use crate::leases::node_list::NodeList;
 use crate::leases::timing::Timing;
 use crate::leases::{self, Effect, Input, Leases, Member, Plants, node_list_file};
@@ -74,7 +74,7 @@ impl Quorum {
         let (me, voters) = (list.find(own)?, list.voters().collect());
         let mut leases =
             Leases::new(leases::Config { me, voters, timing, life: incarnation, pairs: true, plants }, now);
-        leases.begin_after(list.made.term);
+        leases.skip_to_term(list.made.term);
         let (list_name, effects, logged) = (list.name(), Vec::new(), Logged::default());
         Some(Self { leases, membership, me, list_name, effects, writing: false, next_write: None, logged })
     }
@@ -93,9 +93,9 @@ impl Quorum {
     /// Works towards the `nodes` of the file.
     pub(super) fn poll_membership(&mut self, cx: &mut Context<'_>, file: &[IpAddr]) {
         if self.membership.is_due(cx.now) {
-            self.membership.read_file(cx.now, file);
-            self.membership.tend(cx.now, &mut self.leases, &mut self.effects);
-            if let Some(at) = self.membership.take_obstacle(cx.now) {
+            self.membership.set_configured(cx.now, file);
+            self.membership.poll(cx.now, &mut self.leases, &mut self.effects);
+            if let Some(at) = self.membership.take_mismatch(cx.now) {
                 cx.notice(Notice::NodesWait { at });
             }
         }
@@ -106,7 +106,7 @@ impl Quorum {
         &mut self,
         now: Instant,
         from: IpAddr,
-        said: &Said,
+        said: &Envelope,
         file: Option<u32>,
     ) -> bool {
         if matches!(said.message, Message::Nodes { .. } | Message::Kept { .. }) {
@@ -114,11 +114,11 @@ impl Quorum {
             return true;
         }
         if let Some(file) = file {
-            self.membership.heard_from(now, from, file);
+            self.membership.record_heartbeat(now, from, file);
         }
         if said.voters != self.list_name {
             let (leases, effects) = (&mut self.leases, &mut self.effects);
-            self.membership.met_other_list(now, (from, said.voters), file.is_some(), leases, effects);
+            self.membership.handle_foreign_list(now, (from, said.voters), file.is_some(), leases, effects);
         }
         false
     }
@@ -132,9 +132,9 @@ impl Quorum {
         message: &Message,
         prevail: bool,
     ) -> Option<Message> {
-        let waited = self.leases.waits_for_other_list(cx.now);
-        let reply = self.leases.heard_by_other_list(cx.now, (member, message), prevail, &mut self.effects);
-        if !waited && self.leases.waits_for_other_list(cx.now) {
+        let waited = self.leases.defers_to_foreign_list(cx.now);
+        let reply = self.leases.handle_foreign(cx.now, (member, message), prevail, &mut self.effects);
+        if !waited && self.leases.defers_to_foreign_list(cx.now) {
             cx.notice(Notice::ServedElsewhere { at });
         }
         reply
@@ -158,7 +158,7 @@ impl Quorum {
         if let Some(next) = self.next_write.take() {
             self.store(cx, next);
         }
-        self.membership.kept(cx.now, name, &mut self.leases, &mut self.effects);
+        self.membership.stored(cx.now, name, &mut self.leases, &mut self.effects);
     }
 
     /// Logs what has changed about the lease and the leader.
@@ -188,9 +188,9 @@ impl Quorum {
                 at: logged.leader.and_then(address_of),
             });
         }
-        logged.ended.retain(|member| leases.is_gone(*member));
+        logged.ended.retain(|member| leases.is_expired(*member));
         // A node that has never been heard has lost nothing.
-        for member in leases.others().filter(|other| leases.is_gone(*other) && leases.knows(*other)) {
+        for member in leases.others().filter(|other| leases.is_expired(*other) && leases.has_seen(*other)) {
             if let (true, Some(at)) = (logged.ended.insert(member), address_of(member)) {
                 cx.notice(Notice::LeaseEnded { node: member.0, at });
             }

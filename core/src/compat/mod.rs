@@ -3,6 +3,7 @@
 #![expect(missing_docs, reason = "each note names the type that has the documentation")]
 
 pub(crate) mod ctdb_tools;
+pub(crate) mod leases;
 
 pub(crate) mod gossip_notice {
     use crate::gossip::notice::{FailoverMode, ForgetCause, NoElectionCause, PacketProblem, PreviousRole};

@@ -15,11 +15,11 @@ use crate::time::{Duration, Instant};
 impl Node {
     /// Follows the list of nodes, if the membership uses another than before.
     pub(super) fn follow_node_list(&mut self, cx: &mut Context<'_>) {
-        if !self.quorum.membership.take_news() {
+        if !self.quorum.membership.take_changed() {
             return;
         }
         let (own, membership) = (self.endpoint.ip(), &self.quorum.membership);
-        let list = Some(membership.list()).filter(|_| !membership.is_out());
+        let list = Some(membership.list()).filter(|_| !membership.is_removed());
         let (added, removed) = self.peers.follow(cx.now, own, list);
         match list {
             None => cx.notice(Notice::LeftCluster),
@@ -91,7 +91,7 @@ impl Node {
 
     /// Finds the peers that have fallen silent, and those of an obsolete release.
     pub(super) fn poll_peers(&mut self, cx: &mut Context<'_>) {
-        let (now, timeout) = (cx.now, self.quorum.leases.patience());
+        let (now, timeout) = (cx.now, self.quorum.leases.peer_timeout());
         let (mut lost, mut exclusions_changed) = (Vec::new(), false);
         self.clock.peer_timeout = Instant::NEVER;
         for (at, peer) in self.peers.iter_mut() {
