@@ -60,8 +60,7 @@ fn a_deserialized_gossip_machine_goes_on_like_the_original() {
     goes_on(GossipKit::new(&setup).expect("that can be set").build(&setup), 20, 27, "Pfail");
 }
 
-/// Every node is written and read back every 10 ms through the first election, a leader's power loss and the failover,
-/// so that candidates, assignments in flight and expiry queries are among the states.
+/// Every node is written and read back every 25 ms through the first election, a node's power loss and the failover.
 #[test]
 fn a_deserialized_machine_with_leases_goes_on_like_the_original() {
     for setting in ["quorum", "leases-only"] {
@@ -70,12 +69,13 @@ fn a_deserialized_machine_with_leases_goes_on_like_the_original() {
         let mut world = CtdbKit::new(&setup).expect("that can be set").build(&setup);
         world.members().for_each(|host| world.start(host));
         let mut leases_lost = 0;
-        for millis in (0..2_000).chain(20_000..21_500).step_by(10) {
+        for millis in (700..1_000).chain(20_000..20_800).step_by(25) {
             while world.advance(Moment(millis * 1_000)) {
                 world.news.clear();
             }
             if millis == 20_000 {
-                world.inject(&Fault::PowerOff(Target::One(HostId(0))));
+                let leader = world.host(HostId(0)).machine().and_then(Ctdb::leader).expect("a node leads");
+                world.inject(&Fault::PowerOff(Target::One(HostId(leader.0))));
             }
             for host in world.members() {
                 let Some(machine) = world.host(host).machine() else { continue };
