@@ -7,7 +7,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use nix::time::ClockId;
-use standin_testbed::{Network, Options, Testbed, test_has, usable};
+use standin_testbed::{Network, Options, Testbed, assert_in_time, test_has, usable};
 
 use self::common::bed::{standind, unique, wait};
 use self::common::process::Process;
@@ -68,7 +68,7 @@ fn other_programs_keep_their_processors_while_a_link_of_a_large_cluster_flaps() 
     });
     println!("{PROGRAMS} programs had {alone:.2} processors alone, and {storm:.2} beside the cluster");
     // Three daemons that never rest are due a quarter of the time, as any program is.
-    assert!(storm > 0.5 * alone, "{storm:.2} processors instead of {alone:.2}");
+    assert_in_time!(storm > 0.5 * alone, "{storm:.2} processors instead of {alone:.2}");
     drop(programs);
     let served = || (0..3).map(|node| bed.addresses_on(node).unwrap().len()).sum::<usize>();
     wait(

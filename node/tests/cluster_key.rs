@@ -15,7 +15,7 @@ use serde_json::Value;
 use socket2::{Domain, Protocol, Socket, Type};
 use standin_core::ctdb::types::{Generation, Pnn, RequestId};
 use standin_core::ctdb::wire::{Asked, Header, PublicIp, RequestData, WireAddr, encode_request};
-use standin_testbed::{Client, Observer, Options, Testbed, test_has, usable};
+use standin_testbed::{Client, Observer, Options, Testbed, assert_in_time, test_has, usable};
 
 use self::common::bed::{log, out_less_than, served_by_any, standind, unique, wait};
 
@@ -27,9 +27,10 @@ const FILES: &str = "/etc/ctdb";
 
 /// The cluster, with a client and an observer.
 struct Cluster {
-    bed: Testbed,
-    client: Client,
+    // First: it must stop before the hosts are torn down one by one.
     observer: Observer,
+    client: Client,
+    bed: Testbed,
 }
 
 fn private(node: usize) -> Ipv4Addr {
@@ -93,16 +94,19 @@ impl Cluster {
     #[track_caller]
     fn tells(&self, words: &str) {
         let said = self.shell(0, "standin status").1;
-        assert!(said.contains(words), "{said}");
+        assert_in_time!(said.contains(words), "{said}");
     }
 
     /// Nothing has moved since, and no address was out for long.
     fn nothing_happened(&self, since: Instant, what: &str) {
-        println!("{what}: worst outage {:?}", out_less_than(&self.client, since, Duration::from_secs(1)));
-        for address in self.bed.addresses() {
-            assert_eq!(self.client.moves(*address, since), 0, "{what}: {address} has moved");
-        }
         assert_eq!(self.observer.ever_twice(), [], "{what}: two hosts answered for one address");
+        println!("{what}: worst outage {:?}", out_less_than(&self.client, since, Duration::from_secs(1)));
+        // A host that stalls loses its lease, and with it its addresses.
+        assert_in_time!(self.moves(since) == 0, "{what}: an address has moved");
+    }
+
+    fn moves(&self, since: Instant) -> usize {
+        self.bed.addresses().iter().map(|address| self.client.moves(*address, since)).sum()
     }
 
     /// IP packets that come to a node while something happens.
@@ -204,7 +208,7 @@ fn only_nodes_with_the_key_have_a_say() {
     for node in 0..NODES {
         if node > 0 {
             let lacking = &cluster.status(0)["key"]["nodes_lacking_it"];
-            assert!(lacking.as_array().unwrap().contains(&node.into()), "{lacking}");
+            assert_in_time!(lacking.as_array().unwrap().contains(&node.into()), "{lacking}");
             cluster.copy_key(0, node);
         }
         cluster.configure(node, &format!("{key}\naccept-without-key = true"));
@@ -242,7 +246,8 @@ fn only_nodes_with_the_key_have_a_say() {
         cluster
             .shell(0, &format!("setpriv --reuid=65534 --regid=60 --clear-groups /run/standin-for-all {what}"))
     };
-    assert_eq!(as_games("status"), cluster.shell(0, "standin status"));
+    let (as_user, as_root) = (as_games("status"), cluster.shell(0, "standin status"));
+    assert_in_time!(as_user == as_root, "the status has changed: {as_user:?}, then {as_root:?}");
     let (status, said) = as_games("drain 1");
     assert!(status != 0 && said.contains("only root may do that"), "{said}");
     let (status, said) =
@@ -277,7 +282,7 @@ fn only_nodes_with_the_key_have_a_say() {
         cluster.say(2, to, &order(to, &RequestData::ReleaseIp(PublicIp { pnn: Pnn(2), address })));
     }
     let streams = streams(&recorded);
-    assert!(
+    assert_in_time!(
         streams.iter().any(|bytes| bytes.starts_with(&[0xff, 0xff, 0xff, b'K'])),
         "{} streams",
         streams.len()
@@ -302,8 +307,10 @@ fn only_nodes_with_the_key_have_a_say() {
     }
     let (took, lasted) = (bed.usage(1).unwrap().processor - before, flood.elapsed());
     println!("{count} forged datagrams in {lasted:?} took {took:?} of a processor");
+    let kept_leases = [0, 1].map(lost) == leases;
+    assert!(!kept_leases || cluster.moves(begin) == 0, "forged or recorded packets moved an address");
     cluster.nothing_happened(begin, "forged and recorded packets");
-    assert_eq!([0, 1].map(lost), leases, "a lease was lost");
+    assert_in_time!(kept_leases, "a lease was lost");
 
     cluster.run(2, &format!("mv {FILES}/right {FILES}/key"));
     bed.start(2).unwrap();

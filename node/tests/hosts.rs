@@ -10,7 +10,10 @@ use std::net::Ipv4Addr;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use standin_testbed::{Client, Network, Observer, Options, Program, Testbed, has_ctdb, test_has, usable};
+use standin_testbed::{
+    Client, Network, Observer, Options, Program, Testbed, assert_in_time, comes_true, has_ctdb, test_has,
+    usable,
+};
 
 use self::common::bed::{others, served_by_any, served_by_each, standind, unique, wait};
 
@@ -34,7 +37,8 @@ impl Hosts {
             return None;
         }
         let bed = Testbed::up(&unique(name), options).unwrap();
-        let (client, observer) = (Client::start(&bed).unwrap(), Observer::start(&bed).unwrap());
+        let (client, observer) =
+            (Client::start(&bed).unwrap(), Observer::allowing_split_brain(&bed).unwrap());
         bed.start_all().unwrap();
         let hosts = Self { bed, client, observer };
         hosts.all_by(&[0, 1, 2], 90);
@@ -46,6 +50,8 @@ impl Hosts {
     fn all_by(&self, nodes: &[usize], seconds: u64) {
         let limit = Duration::from_secs(seconds);
         served_by_each(&self.client, nodes, limit);
+        // Without leases a split brain is possible during a fault, but it has to end.
+        wait_for_safety("nothing is hosted twice", || self.observer.twice().is_empty());
         self.bed.wait_healthy(nodes.len(), limit).unwrap();
         for &node in nodes {
             // The client may have heard of a move that is just over.
@@ -77,6 +83,11 @@ fn wait_for(what: &str, is: impl Fn() -> bool) {
     wait(Duration::from_secs(90), is, || format!("in vain: {what}"));
 }
 
+/// The same for the end of a split brain, which is never retried.
+fn wait_for_safety(what: &str, is: impl Fn() -> bool) {
+    assert!(comes_true(Duration::from_secs(90), is), "in vain: {what}");
+}
+
 #[test]
 fn addresses_stay_served_through_faults_of_network_and_daemon() {
     let Some(hosts) = Hosts::up("day", false) else { return };
@@ -87,7 +98,7 @@ fn addresses_stay_served_through_faults_of_network_and_daemon() {
     let fault = Instant::now();
     hosts.bed.address_delete(node, served[0]).unwrap();
     wait_for("the address is back", || hosts.bed.addresses_on(node).unwrap() == served);
-    assert!(hosts.silence(&served, fault) < Duration::from_secs(5));
+    assert_in_time!(hosts.silence(&served, fault) < Duration::from_secs(5));
 
     // The interface goes down and the public network restarts: whatever was there is served.
     for restart in [false, true] {
@@ -107,7 +118,7 @@ fn addresses_stay_served_through_faults_of_network_and_daemon() {
     let fault = Instant::now();
     hosts.bed.cable(node, Network::Public, false).unwrap();
     served_by_any(&hosts.client, &others(node), Duration::from_secs(20));
-    assert!(hosts.silence(&served, fault) < Duration::from_secs(10));
+    assert_in_time!(hosts.silence(&served, fault) < Duration::from_secs(10));
     hosts.bed.cable(node, Network::Public, true).unwrap();
     hosts.all_by(&[0, 1, 2], 60);
 
@@ -116,16 +127,16 @@ fn addresses_stay_served_through_faults_of_network_and_daemon() {
     let fault = Instant::now();
     hosts.bed.stop(node).unwrap();
     hosts.all_by(&others(node), 20);
-    assert!(hosts.silence(&served, fault) < Duration::from_secs(8));
+    assert_in_time!(hosts.silence(&served, fault) < Duration::from_secs(8));
     hosts.bed.start(node).unwrap();
     hosts.all_by(&[0, 1, 2], 90);
 
     // The daemon is killed: its guard releases what it had.
     let fault = Instant::now();
     hosts.bed.kill(node).unwrap();
-    wait_for("the guard has released all", || hosts.bed.addresses_on(node).unwrap().is_empty());
+    wait_for_safety("the guard has released all", || hosts.bed.addresses_on(node).unwrap().is_empty());
     hosts.all_by(&others(node), 30);
-    assert!(fault.elapsed() < Duration::from_secs(40));
+    assert_in_time!(fault.elapsed() < Duration::from_secs(40));
     hosts.bed.start(node).unwrap();
     hosts.all_by(&[0, 1, 2], 90);
     assert!(hosts.observer.twice().is_empty(), "nothing is hosted twice");
@@ -153,9 +164,9 @@ fn a_follower_is_cut_off_and_heals() {
     sleep(Duration::from_secs(15));
     hosts.bed.heal(Network::Private).unwrap();
     let healed = Instant::now();
+    wait_for_safety("nothing is hosted twice", || hosts.observer.twice().is_empty());
     hosts.all_by(&[0, 1, 2], 60);
-    wait_for("nothing is hosted twice", || hosts.observer.twice().is_empty());
-    assert!(hosts.silence(hosts.bed.addresses(), healed) < Duration::from_secs(15));
+    assert_in_time!(hosts.silence(hosts.bed.addresses(), healed) < Duration::from_secs(15));
 }
 
 #[test]
@@ -167,9 +178,9 @@ fn with_a_lock_only_its_holders_side_serves_more() {
     hosts.bed.partition(Network::Private, &[&[], &[node]]).unwrap();
     sleep(Duration::from_secs(40));
     // The leader kept the lock: its side goes on, the others cannot recover.
-    assert_eq!(held(node), hosts.bed.addresses());
     let after: Vec<_> = others(node).into_iter().map(held).collect();
     assert_eq!(after, before, "no recovery without the lock");
+    assert_in_time!(held(node) == hosts.bed.addresses(), "the leader serves only {:?}", held(node));
     hosts.bed.heal(Network::Private).unwrap();
     hosts.all_by(&[0, 1, 2], 90);
 }
@@ -198,7 +209,7 @@ fn standind_serves_beside_a_stock_node_with_a_database() {
     hosts.all_by(&[0, 2], 60);
     hosts.bed.start(1).unwrap();
     hosts.all_by(&[0, 1, 2], 90);
-    assert_eq!(hosts.bed.leader(1).unwrap(), 0, "who can recover databases leads");
+    assert_in_time!(hosts.bed.leader(1).unwrap() == 0, "who can recover databases leads");
     hosts.bed.power_off(0).unwrap();
     hosts.all_by(&[1, 2], 90);
 }

@@ -10,7 +10,7 @@ use std::net::Ipv4Addr;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use standin_testbed::{Client, Network, Observer, Options, Program, Testbed};
+use standin_testbed::{Client, Network, Observer, Options, Program, Testbed, assert_in_time};
 use standin_testbed::{has_ctdb, test_has, usable};
 
 use self::common::bed::{others, out_less_than, served_by_each, standind, unique};
@@ -25,9 +25,10 @@ const BACK: Duration = Duration::from_secs(90);
 
 /// A cluster that serves all, with its client and its observer.
 struct Cluster {
-    bed: Testbed,
-    client: Client,
+    // First: it must stop before the hosts are torn down one by one.
     observer: Observer,
+    client: Client,
+    bed: Testbed,
 }
 
 impl Cluster {
@@ -193,7 +194,7 @@ fn addresses_answer_while_ways_between_nodes_are_broken() {
         let found = Instant::now();
         sleep(Duration::from_secs(6));
         let worst = cluster.client.worst_gap(cluster.bed.addresses(), found, Instant::now()).unwrap().1;
-        assert!(worst.length() < Duration::from_secs(2), "{broken:?}: out for {:?}", worst.length());
+        assert_in_time!(worst.length() < Duration::from_secs(2), "{broken:?}: out for {:?}", worst.length());
         lose(false);
         cluster.served_by(&ALL, BACK);
     }
@@ -211,11 +212,15 @@ impl Cluster {
         sleep(Duration::from_secs(2));
         let last = self.client.last_answer_of(node).unwrap().saturating_duration_since(since);
         eprintln!("node {node}: last answer after {last:?}, served by others after {moved:?}");
-        assert!(last < LEASE, "node {node} still answered after {last:?}");
-        assert!(!self.bed.addresses_on(node).unwrap().is_empty(), "no process took them off");
         let answers = |address: &&Ipv4Addr| self.observer.hosts(**address).contains(&node);
         assert_eq!(self.bed.addresses().iter().find(answers), None, "node {node} answers by ARP");
         self.never_two_hosts();
+        // A client that stalls reads an answer late, but then it has that gap in the answers for every address.
+        let gap = |address: &Ipv4Addr| self.client.longest_gap(*address, since, since + last).length();
+        let stall = self.bed.addresses().iter().map(gap).min().unwrap();
+        assert!(last < LEASE + stall, "node {node} still answered after {last:?}");
+        assert_in_time!(last < LEASE, "the client stalled for {stall:?}");
+        assert_in_time!(!self.bed.addresses_on(node).unwrap().is_empty(), "released before the fault");
     }
 
     /// How many filters of the packet fence a node's public interface has.

@@ -1,6 +1,10 @@
 //! `ci`: every check in order, each named and timed, stopping at the first that fails.
 //!
-//! The steps are the table `STEPS`; a machine's CI runs this and nothing else.
+//! The steps are the table `STEPS`; a machine's CI runs this and nothing else. `test_runs` starts tests, and
+//! `attempts` decides which of them are retried.
+
+mod attempts;
+mod test_runs;
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -9,6 +13,11 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant, SystemTime};
 use std::{env, fs, io};
 
+use standin_testbed::verdict::in_ci;
+
+pub use self::attempts::run_test;
+pub use self::test_runs::quick;
+use self::test_runs::{Report, tests};
 use crate::failure::{Failure, no_cargo};
 use crate::{build, cargo, madsim, package, shell_status, simulator, tidy};
 
@@ -21,6 +30,18 @@ pub struct Args {
     /// Run one step.
     #[arg(long, value_name = "NAME", value_parser = names())]
     only: Option<String>,
+    /// Also run the slow suites.
+    #[arg(long, conflicts_with = "only")]
+    full: bool,
+}
+
+impl Args {
+    fn selects(&self, step: &Step) -> bool {
+        match self.only.as_deref() {
+            Some(only) => only == step.name || step.aliases.contains(&only),
+            None => self.full || !step.slow,
+        }
+    }
 }
 
 /// One step.
@@ -35,6 +56,8 @@ struct Step {
     tool: Option<&'static str>,
     /// Runs beside the steps that follow, with this niceness.
     beside: Option<i8>,
+    /// Runs only with `--full`, or by name.
+    slow: bool,
 }
 
 enum Work {
@@ -52,7 +75,8 @@ enum Work {
     Package,
 }
 
-const STEP: Step = Step { name: "", aliases: &[], work: Work::Tidy, env: &[], tool: None, beside: None };
+const STEP: Step =
+    Step { name: "", aliases: &[], work: Work::Tidy, env: &[], tool: None, beside: None, slow: false };
 const BESIDE: Step = Step { beside: Some(19), ..STEP };
 
 /// All programs as the tests build them, so that nothing is built twice. With an example among them, libraries get the
@@ -64,6 +88,12 @@ pub(crate) const AS_TESTED: &[&str] =
 const STEPS: &[Step] = &[
     Step { name: "fmt", work: Work::Cargo(&["fmt", "--all", "--check"]), tool: Some("fmt"), ..STEP },
     Step { name: "tidy", work: Work::Tidy, ..STEP },
+    Step {
+        name: "deny",
+        work: Work::Cargo(&["deny", "--locked", "check", "licenses", "sources", "bans"]),
+        tool: Some("deny"),
+        ..STEP
+    },
     Step {
         name: "clippy",
         work: Work::Cargo(&[
@@ -136,6 +166,37 @@ const STEPS: &[Step] = &[
         work: Work::Cargo(&["check", "-p", "standin-node", "--no-default-features"]),
         ..STEP
     },
+    Step {
+        name: "slow-tests",
+        work: Work::Tests(&[
+            "--workspace",
+            "--exclude",
+            "standin-simulation",
+            "--all-features",
+            "--no-fail-fast",
+            "--",
+            "--ignored",
+            "slow_",
+        ]),
+        slow: true,
+        ..STEP
+    },
+    Step {
+        name: "slow-sim",
+        work: Work::Tests(&[
+            "--profile",
+            "sim",
+            "-p",
+            "standin-simulation",
+            "--no-fail-fast",
+            "--",
+            "--ignored",
+            "slow_",
+        ]),
+        slow: true,
+        ..STEP
+    },
+    Step { name: "fuzz", work: Work::Cargo(&["xtask", "fuzz", "--seconds", "10"]), slow: true, ..STEP },
 ];
 
 /// How a step ended.
@@ -150,15 +211,15 @@ enum Ended {
 pub fn run(root: &Path, args: &Args) -> i32 {
     if args.list {
         for step in STEPS {
-            println!("{:<10}  {}", step.name, command_line(step));
+            let when = if step.slow { "  (with --full)" } else { "" };
+            println!("{:<10}  {}{when}", step.name, command_line(step));
         }
         return 0;
     }
     let only = args.only.as_deref();
-    let wanted = |step: &&Step| only.is_none_or(|only| only == step.name || step.aliases.contains(&only));
     let mut done = Vec::new();
     let mut beside = Vec::new();
-    for step in STEPS.iter().filter(wanted) {
+    for step in STEPS.iter().filter(|step| args.selects(step)) {
         println!("── {}: {}", step.name, command_line(step));
         if let (Some(nice), None) = (step.beside, only) {
             println!("── {} runs beside the next steps; what it says comes after them", step.name);
@@ -184,7 +245,13 @@ pub fn run(root: &Path, args: &Args) -> i32 {
             done.push(step.finish());
         }
     }
-    print!("{}", summary(&done));
+    let mut listed = String::new();
+    for (name, ended, _) in &mut done {
+        let report = Report::take(root, name);
+        *ended = report.qualify(ended.clone());
+        listed += &report.0;
+    }
+    print!("{}", summary(&done, &listed));
     i32::from(failed(&done))
 }
 
@@ -204,7 +271,7 @@ impl Beside {
             let said = File::create(&log)?;
             let mut work = if let Work::Tests(args) = step.work {
                 // cargo-nextest ends its tests when it is ended.
-                tests(root, args)
+                tests(root, step.name, args)
             } else {
                 let mut ours = Command::new(env::current_exe()?);
                 ours.args(
@@ -243,7 +310,7 @@ impl Beside {
 
 fn run_step(root: &Path, step: &Step) -> Ended {
     if let Some(tool) = step.tool.filter(|tool| !has_tool(root, tool)) {
-        return lacking(tool, in_ci(env::var("CI").ok().as_deref()));
+        return lacking(tool, in_ci());
     }
     let status = match &step.work {
         Work::Cargo(args) => run_cargo(root, step, args),
@@ -251,7 +318,7 @@ fn run_step(root: &Path, step: &Step) -> Ended {
             Ok(program) => simulator::run(root, &program, args.iter().map(OsString::from)),
             Err(why) => return Ended::Failed(why),
         },
-        Work::Tests(args) => status(tests(root, args).envs(step.env.iter().copied())),
+        Work::Tests(args) => status(tests(root, step.name, args).envs(step.env.iter().copied())),
         Work::Tidy => tidy::run(root, &tidy::Args::default()),
         Work::Madsim(seeds) => madsim::run(root, &madsim::Args::seeds(*seeds)),
         Work::Package => package::run(root, &package::Args::trial()),
@@ -265,46 +332,6 @@ fn ended(status: i32) -> Ended {
         package::NOT_TRIED => Ended::Skipped("this machine lets no other systemd start".into()),
         status => Ended::Failed(format!("status {status}")),
     }
-}
-
-/// `cargo test ARGS…`, by cargo-nextest where it is installed.
-fn tests(root: &Path, args: &[&str]) -> Command {
-    let mut cargo = cargo(root);
-    if has_tool(root, "nextest") {
-        // A profile of nextest is another thing.
-        let args = args.iter().map(|arg| if *arg == "--profile" { "--cargo-profile" } else { arg });
-        cargo.args(["nextest", "run"]).args(args);
-    } else {
-        println!("── cargo-nextest is not installed: cargo test instead");
-        cargo.arg("test").args(args);
-    }
-    cargo
-}
-
-/// What a change needs while one works on it: all tests that compute little and need no root.
-const QUICK: &[&str] = &[
-    "--all-features",
-    "--lib",
-    "--bins",
-    "--package=standin-core",
-    "--package=standin-sim",
-    "--package=standin-fuzz",
-    "--package=standin-node",
-    "--package=xtask",
-    "--package=standin-tests",
-    "--test=captures",
-    "--test=captures_redis",
-    "--test=fuzz_corpora",
-    "--test=gossip",
-    "--test=ipalloc",
-    "--test=packets",
-    "--test=redis_replies",
-    "--test=tidy",
-];
-
-/// Runs the quick tests; arguments go to cargo, `NAME` runs the tests with that in their names.
-pub fn quick(root: &Path, args: &[OsString]) -> i32 {
-    status(tests(root, QUICK).args(args))
 }
 
 fn run_cargo(root: &Path, step: &Step, args: &[&str]) -> i32 {
@@ -326,11 +353,6 @@ fn lacking(tool: &str, in_ci: bool) -> Ended {
     if in_ci { Ended::Failed(why) } else { Ended::Skipped(why) }
 }
 
-/// What the variable `CI` says.
-fn in_ci(value: Option<&str>) -> bool {
-    value.is_some_and(|value| !matches!(value, "" | "0" | "false"))
-}
-
 fn command_line(step: &Step) -> String {
     let mut line: String = step.env.iter().map(|(name, value)| format!("{name}='{value}' ")).collect();
     line += &match &step.work {
@@ -348,10 +370,10 @@ fn names() -> Vec<&'static str> {
     STEPS.iter().flat_map(|step| [&[step.name], step.aliases].concat()).collect()
 }
 
-/// The table at the end, and its last line.
+/// The table at the end, the tests that were retried or skipped, and the last line.
 ///
 /// That line does not read like a test run's own count: the last of those belongs to the tests.
-fn summary(done: &[(&str, Ended, Duration)]) -> String {
+fn summary(done: &[(&str, Ended, Duration)], listed: &str) -> String {
     let mut text = String::from("\nstep        seconds  result\n");
     let (mut passed, mut skipped, mut failed) = (0, 0, None);
     for (name, ended, took) in done {
@@ -367,6 +389,7 @@ fn summary(done: &[(&str, Ended, Duration)]) -> String {
             Ended::Failed(_) => failed = Some(name),
         }
     }
+    text += listed;
     text += &match (failed, skipped) {
         (Some(name), _) => format!("ci: stopped at {name}\n"),
         (None, 0) => format!("ci: {passed} steps passed\n"),
@@ -395,21 +418,34 @@ mod tests {
     fn a_missing_tool_fails_ci_and_is_said_aloud_elsewhere() {
         assert_eq!(lacking("fmt", true), Ended::Failed("cargo fmt is not installed".into()));
         assert_eq!(lacking("fmt", false), Ended::Skipped("cargo fmt is not installed".into()));
-        assert_eq!(
-            [Some("true"), Some("1"), Some("false"), Some(""), None].map(in_ci),
-            [true, true, false, false, false]
-        );
+    }
+
+    #[test]
+    fn slow_steps_run_with_full_or_by_name() {
+        let runs_fuzz = |only: Option<&str>, full| {
+            let args = Args { list: false, only: only.map(Into::into), full };
+            STEPS.iter().any(|step| args.selects(step) && step.name == "fuzz")
+        };
+        assert!(!runs_fuzz(None, false) && runs_fuzz(None, true) && runs_fuzz(Some("fuzz"), false));
+    }
+
+    #[test]
+    fn the_summary_lists_retries_and_a_step_with_skipped_tests_has_not_passed() {
+        let report = Report("retried: a after attempt 1: LATE: b\nskipped: c: d\n".into());
+        let text = summary(&[("tests", report.qualify(Ended::Passed), Duration::ZERO)], &report.0);
+        assert!(text.ends_with(&format!("{}ci: 0 steps passed, 1 skipped\n", report.0)), "{text}");
+        assert_eq!(report.qualify(Ended::Failed("e".into())), Ended::Failed("e".into()));
     }
 
     #[test]
     fn the_summary_names_the_step_that_failed() {
         let second = Duration::from_secs(1);
         let passed = [("fmt", Ended::Passed, second), ("example", Ended::Skipped("no".into()), second)];
-        assert!(summary(&passed).ends_with(
+        assert!(summary(&passed, "").ends_with(
             "fmt             1.0  passed\nexample         1.0  skipped: no\nci: 1 steps passed, 1 skipped\n"
         ));
-        assert!(summary(&passed[..1]).ends_with("\nci: 1 steps passed\n"));
-        let failed = summary(&[("tidy", Ended::Failed("status 1".into()), second)]);
+        assert!(summary(&passed[..1], "").ends_with("\nci: 1 steps passed\n"));
+        let failed = summary(&[("tidy", Ended::Failed("status 1".into()), second)], "");
         assert!(failed.ends_with("FAILED: status 1\nci: stopped at tidy\n"), "{failed}");
     }
 }

@@ -287,7 +287,7 @@ fn down(name: &str) -> Result<(), Error> {
 fn watch(bed: &Testbed, seconds: Option<u64>) -> Result<(), Error> {
     let began = Instant::now();
     let until = seconds.map(|seconds| began + Duration::from_secs(seconds));
-    let (client, observer) = (Client::start(bed)?, Observer::start(bed)?);
+    let (client, observer) = (Client::start(bed)?, Observer::allowing_split_brain(bed)?);
     let say =
         |address, what: String| println!("{:>8.2} s  {address:<15} {what}", began.elapsed().as_secs_f64());
     thread::sleep(Duration::from_millis(300));

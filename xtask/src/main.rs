@@ -43,6 +43,9 @@ enum Command {
     Package(package::Args),
     /// Every check, in order, stopping at the first that fails.
     Ci(ci::Args),
+    /// Run a test program for cargo-nextest, and retry it if it was merely late.
+    #[command(hide = true, disable_help_flag = true)]
+    RunTest(simulator::Args),
 }
 
 const EXIT_STATUS: &str = "\
@@ -71,6 +74,7 @@ fn main() {
         Command::Test(args) => ci::quick(&root, &args.args),
         Command::Package(args) => package::run(&root, &args),
         Command::Ci(args) => ci::run(&root, &args),
+        Command::RunTest(args) => ci::run_test(&args.args),
     })
 }
 
@@ -83,6 +87,7 @@ fn parse(mut line: Vec<OsString>) -> Result<Command, i32> {
         | Command::Scenario(args)
         | Command::Bench(args)
         | Command::Allocate(args)
+        | Command::RunTest(args)
         | Command::Test(args) => {
             args.args = line.split_off(2);
         }

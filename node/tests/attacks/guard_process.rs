@@ -5,7 +5,8 @@ use std::path::PathBuf;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use standin_testbed::test_network::{in_namespace, ip, shown, wait_until};
+use standin_testbed::assert_in_time;
+use standin_testbed::test_network::{in_namespace, ip, shown, wait_until, wait_until_safe};
 
 use super::common::process::{Process, kilobytes};
 use super::test_daemon::{Daemon, TestDir};
@@ -55,7 +56,7 @@ fn leaves_no_address_with_another_mask(act: fn(&TestDir, &mut Daemon<'_>)) {
         ip("addr add 10.0.0.9 dev right");
         assert_eq!(all_shown().len(), 3);
         act(&dir, &mut daemon);
-        wait_until("the release", || all_shown().is_empty());
+        wait_until_safe("the release", || all_shown().is_empty());
     });
 }
 
@@ -86,7 +87,7 @@ fn ended_without(shutdown: &str) -> String {
     let mut daemon = dir.start();
     holds(&dir);
     daemon.stop();
-    wait_until("the release", || all_shown().is_empty());
+    wait_until_safe("the release", || all_shown().is_empty());
     dir.log()
 }
 
@@ -133,7 +134,7 @@ fn a_daemon_killed_while_an_address_moves_leaves_it_at_neither_end() {
         wait_until("it is at both ends", || all_shown().len() == 2);
         daemon.child.end();
         drop(asks);
-        wait_until("the release", || all_shown().is_empty());
+        wait_until_safe("the release", || all_shown().is_empty());
     });
 }
 
@@ -151,12 +152,12 @@ fn a_guard_that_dies_is_replaced_at_once_and_then_now_and_then() {
         ready();
         kill(second, Signal::SIGKILL).unwrap();
         std::thread::sleep(std::time::Duration::from_millis(500));
-        assert!(guard_of(&daemon).is_none_or(|guard| guard == second), "{}", dir.log());
+        assert_in_time!(guard_of(&daemon).is_none_or(|guard| guard == second), "{}", dir.log());
         wait_until("a third", || guard_of(&daemon).is_some_and(|guard| guard != second));
         assert_eq!(dir.log().matches("guard process exited").count(), 2, "{}", dir.log());
         ready();
         daemon.child.end();
-        wait_until("the release", || all_shown().is_empty());
+        wait_until_safe("the release", || all_shown().is_empty());
     });
 }
 

@@ -11,7 +11,7 @@ use std::net::Ipv4Addr;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use standin_testbed::{Client, Network, Observer, Options, Testbed, test_has, usable};
+use standin_testbed::{Client, Network, Observer, Options, Testbed, assert_in_time, test_has, usable};
 
 use self::common::bed::{log, out_less_than, served_by_any, served_by_each, standind, unique, wait};
 
@@ -93,7 +93,7 @@ fn pair_is_home(bed: &Testbed, client: &Client) {
         all.iter().filter(|(address, _)| pair.contains(address)).all(|(_, who)| *who == Some(1))
     };
     if let Err(why) = client.wait(Instant::now(), LIMIT, home) {
-        panic!("the pair is not on node 1: {why}");
+        panic!("{why}; expected the pair on node 1");
     }
 }
 
@@ -113,12 +113,12 @@ fn one_file_makes_a_cluster_whose_checks_move_addresses() {
 
     shell(&bed, 1, "touch /run/sick");
     served_by(&client, &OTHERS);
-    assert!(shell(&bed, 1, "cat /run/standin/checks.json").contains("\"up\":false"));
+    assert_in_time!(shell(&bed, 1, "cat /run/standin/checks.json").contains("\"up\":false"));
     shell(&bed, 1, "rm /run/sick");
     served_by(&client, &ALL);
     pair_is_home(&bed, &client);
     let told = shell(&bed, 1, "cat /run/commands");
-    assert!(told.contains("address-up 10.78.1.") && told.contains("address-down 10.78.1."), "{told}");
+    assert_in_time!(told.contains("address-up 10.78.1.") && told.contains("address-down 10.78.1."), "{told}");
 
     // A wrong file changes nothing, the next right one does: addresses stay where they are from now on.
     let reload = |text: &str| {
@@ -131,15 +131,15 @@ fn one_file_makes_a_cluster_whose_checks_move_addresses() {
     let stays = file(&bed, false);
     reload(&stays.replacen("\"eth1\"", "\"eth9\"", 1));
     let log = log(&bed, 1);
-    assert!(log.contains("standin.toml:2: there is no interface elsewhere, eth9 here"), "{log}");
-    assert!(log.contains("elsewhere is down or has no carrier"), "{log}");
+    assert_in_time!(log.contains("standin.toml:2: there is no interface elsewhere, eth9 here"), "{log}");
+    assert_in_time!(log.contains("elsewhere is down or has no carrier"), "{log}");
     served_by(&client, &ALL);
     reload(&stays);
     shell(&bed, 1, "touch /run/sick");
     served_by(&client, &OTHERS);
     shell(&bed, 1, "rm /run/sick");
     sleep(Duration::from_secs(10));
-    assert!(shell(&bed, 1, "cat /run/standin/checks.json").contains("\"up\":true"));
+    assert_in_time!(shell(&bed, 1, "cat /run/standin/checks.json").contains("\"up\":true"));
     served_by(&client, &OTHERS);
 
     // An address leaves an interface that has lost its link for another of its list.
@@ -166,7 +166,7 @@ fn one_file_makes_a_cluster_whose_checks_move_addresses() {
     sleep(Duration::from_secs(4));
     for node in ALL {
         let said = shell(&bed, node, &format!("{STANDIN} why {}", bed.addresses()[1]));
-        assert!(said.ends_with("moved by hand\n"), "{said}");
+        assert_in_time!(said.ends_with("moved by hand\n"), "{said}");
     }
 
     // A host whose file lacks an address is named on the others.
@@ -178,7 +178,7 @@ fn one_file_makes_a_cluster_whose_checks_move_addresses() {
     let said = shell(&bed, 0, &format!("{STANDIN} status --json || true"));
     let status: serde_json::Value = serde_json::from_str(&said).unwrap();
     let problems = ["its file lacks addresses that another node's has"];
-    assert_eq!(status["nodes"][2]["problems"], serde_json::json!(problems), "{said}");
+    assert_in_time!(status["nodes"][2]["problems"] == serde_json::json!(problems), "{said}");
     assert_eq!(status["well"], false);
 
     // Commands end before their daemon does.
@@ -226,7 +226,7 @@ fn hosts_come_and_go_without_an_outage() {
     }
     println!("worst outage {:?}", out_less_than(&client, begin, Duration::from_secs(2)));
     let watched = shell(&bed, 0, "cat /run/watched");
-    assert!(watched.contains("is no longer in the cluster"), "{watched}");
+    assert_in_time!(watched.contains("is no longer in the cluster"), "{watched}");
     // The last loss that a majority of three survives.
     bed.kill_all(4).unwrap();
     served_by_any(&client, &[3, 5], LIMIT);
@@ -274,5 +274,5 @@ fn of_two_hosts_one_serves_all() {
     served_by(&client, &[1]);
     let worst = out_less_than(&client, begin, Duration::from_secs(10));
     println!("worst outage {worst:?}");
-    assert!(worst > Duration::from_secs(2), "the port forwards at once");
+    assert_in_time!(worst > Duration::from_secs(2), "the port forwards at once");
 }

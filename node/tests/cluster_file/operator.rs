@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use std::time::Instant;
 
 use serde_json::Value;
-use standin_testbed::{Client, Network, Testbed};
+use standin_testbed::{Client, Network, Testbed, assert_in_time};
 
 use super::common::bed::{log, wait};
 use super::{ALL, LIMIT, NODES, STANDIN, hosts, nodes_line, prefer, section, served_by, shell, write};
@@ -56,7 +56,8 @@ fn an_operator_is_told_what_is_out_while_it_is_and_why() {
     ALL.iter().for_each(|&node| bed.start(node).unwrap());
     served_by(&client, &ALL);
     all_is_well(&bed);
-    assert_eq!(standin(&bed, "status --nagios"), ("OK: 3 addresses are served\n".into(), 0));
+    let nagios = standin(&bed, "status --nagios");
+    assert_in_time!(nagios == ("OK: 3 addresses are served\n".into(), 0), "{nagios:?}");
     let [_, address, _] = addresses else { panic!("three addresses") };
 
     // A cable, a check, an address that vanishes: the cause with its evidence.

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use standin_testbed::{Client, Network, Testbed};
+use standin_testbed::{Client, Error, Network, Testbed};
 
 use super::common::bed::{out_less_than, served_by_any, wait};
 use super::{ALL, LIMIT, NODES, STANDIN, hosts, nodes_line, prefer, section, served_by, shell, write};
@@ -101,7 +101,7 @@ fn what_comes_with_an_address_follows_it_and_a_stopped_service_costs_seconds() {
     out_less_than(&client, begin, Duration::from_secs(2));
 
     // Nothing is left of a daemon that is killed.
-    let holder = client.answers(home).unwrap();
+    let holder = client.answers(home).ok_or_else(|| Error::late("no answer within 200 ms")).unwrap();
     shows(&bed, holder, "ip rule", &rule, true);
     bed.kill(holder).unwrap();
     shows(&bed, holder, "ip -4 route show table all; ip -4 rule", "100", false);

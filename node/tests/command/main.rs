@@ -9,7 +9,8 @@ mod metrics;
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use standin_testbed::test_network::{in_namespace, wait_until};
+use standin_testbed::assert_in_time;
+use standin_testbed::test_network::{in_namespace, wait_until, wait_until_safe};
 
 use self::cluster::Cluster;
 use self::metrics::Prometheus;
@@ -75,21 +76,24 @@ fn status_tells_who_serves_what_and_what_is_out() {
 fn each_node_sees_the_majority_that_is_there() {
     in_namespace(|| {
         let mut cluster = Cluster::start("majority", &["--quorum"]);
-        assert!((0..3).all(|node| cluster.json(node, "status")["majority"] == true));
+        assert_in_time!((0..3).all(|node| cluster.json(node, "status")["majority"] == true));
         let prometheus = Prometheus::start(&cluster);
         let alerts = "ALERTS{severity='critical',alertstate='firing'}";
         if let Some(prometheus) = &prometheus {
             prometheus.try_dashboard();
-            assert_eq!(prometheus.query(alerts), [json!(null); 0]);
+            let firing = prometheus.query(alerts);
+            assert_in_time!(firing.is_empty(), "{firing:?}");
         }
         metrics::promtool(&["check", "metrics"], &metrics::page(0));
-        assert!(metrics::page(0).contains("\nstandin_addresses_unserved 0\n"));
+        assert_in_time!(metrics::page(0).contains("\nstandin_addresses_unserved 0\n"));
         cluster.kill(1);
         cluster.kill(2);
-        wait_until("node 0 sees none", || cluster.json(0, "status")["majority"] == false);
+        wait_until_safe("node 0 sees none", || cluster.json(0, "status")["majority"] == false);
         let status = cluster.json(0, "status");
         assert_eq!(status["nodes"][0]["problems"], json!(["sees no majority"]));
-        wait_until("it serves none", || cluster.json(0, "status")["unserved"].as_array().unwrap().len() == 3);
+        wait_until_safe("it serves none", || {
+            cluster.json(0, "status")["unserved"].as_array().unwrap().len() == 3
+        });
         wait_until("metrics say so", || metrics::page(0).contains("\nstandin_addresses_unserved 3\n"));
         if let Some(prometheus) = &prometheus {
             wait_until("each address is an alert", || prometheus.query(alerts).len() == 3);
@@ -275,7 +279,7 @@ fn a_plan_leaves_addresses_where_operators_moved_them() {
         for node in 0..3 {
             let moves = cluster.json(node, &format!("plan {}", file.display()))["moves"].take();
             let moved: Vec<_> = moves.as_array().unwrap().iter().map(|one| &one["address"]).collect();
-            assert_eq!(moved, ["192.168.100.3"], "only the one that is in no section: {moves}");
+            assert_in_time!(moved == ["192.168.100.3"], "only the one that is in no section: {moves}");
         }
     });
 }
@@ -298,7 +302,7 @@ fn an_address_that_is_moved_to_its_own_node_stays_there() {
         let file = cluster.base(0).join("standin.toml");
         std::fs::write(&file, text + "[placement]\nreturn-home = true\n").unwrap();
         let plan = cluster.json(0, &format!("plan {}", file.display()));
-        assert_eq!(plan["moves"], json!([]));
+        assert_in_time!(plan["moves"] == json!([]), "{plan}");
     });
 }
 

@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
-use standin_testbed::{Client, Program, Testbed, comes_true};
+use standin_testbed::{Client, Program, Testbed, assert_in_time, comes_true};
 
 /// The daemon that was built for these tests.
 pub(crate) fn standind() -> Program {
@@ -41,7 +41,7 @@ fn served(client: &Client, nodes: &[usize], limit: Duration, each: bool) {
             && nodes.iter().all(|node| !each || all.iter().any(|(_, who)| *who == Some(*node)))
     };
     if let Err(why) = client.wait(Instant::now(), limit, served) {
-        panic!("not served by {nodes:?}: {why}");
+        panic!("{why}; expected to be served by {nodes:?}");
     }
 }
 
@@ -50,12 +50,12 @@ fn served(client: &Client, nodes: &[usize], limit: Duration, each: bool) {
 pub(crate) fn out_less_than(client: &Client, since: Instant, limit: Duration) -> Duration {
     let asked: Vec<Ipv4Addr> = client.all().into_iter().map(|(address, _)| address).collect();
     let (address, worst) = client.worst_gap(&asked, since, Instant::now()).expect("there are addresses");
-    assert!(worst.length() < limit, "{address} was out for {:?}", worst.length());
+    assert_in_time!(worst.length() < limit, "{address} was out for {:?}", worst.length());
     worst.length()
 }
 
-/// Waits until something is so; after the limit the test fails with what `instead` says.
+/// Waits until something is so; after the limit the test is late, with what `instead` says.
 #[track_caller]
 pub(crate) fn wait(limit: Duration, is_so: impl Fn() -> bool, instead: impl Fn() -> String) {
-    assert!(comes_true(limit, is_so), "{}", instead());
+    assert_in_time!(comes_true(limit, is_so), "{}", instead());
 }

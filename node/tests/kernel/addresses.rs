@@ -13,8 +13,10 @@ fn linux_does_with_addresses_what_the_table_says() {
     // Side by side, because most of the time they wait.
     let play = |case| thread::spawn(move || in_namespace(move || play(case)));
     let plays: Vec<_> = TABLE.split("\n== ").skip(1).map(play).collect();
-    let failed = plays.into_iter().map(thread::JoinHandle::join).filter(Result::is_err).count();
-    assert_eq!(failed, 0, "cases failed, as said above");
+    let results: Vec<_> = plays.into_iter().map(thread::JoinHandle::join).collect();
+    if let Some(panic) = results.into_iter().find_map(Result::err) {
+        std::panic::resume_unwind(panic);
+    }
 }
 
 fn play(case: &str) {

@@ -11,7 +11,7 @@ use std::{env, thread};
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::{Pid, getsid};
 use standin_node::guard::Guard;
-use standin_testbed::test_network::{cable, in_namespace, ip, shown, wait_until};
+use standin_testbed::test_network::{cable, in_namespace, ip, shown, wait_until, wait_until_safe};
 
 use super::common::process::{Process, runs};
 
@@ -34,7 +34,7 @@ impl Daemon {
     fn start(holds: &[&str], leaves: bool) -> Self {
         let mut command = Command::new(env::current_exe().unwrap());
         command
-            .args(["--exact", "guard::helper_process_of_the_guard_tests", "--nocapture"])
+            .args(["--exact", "guard::helper_process_of_the_guard_tests", "--nocapture", "--ignored"])
             .env(HOLDS, holds.join(" "));
         if leaves {
             command.env(LEAVES, "1");
@@ -53,10 +53,10 @@ impl Daemon {
     }
 }
 
-/// Not a test when it runs as one: the process the others start.
 #[test]
+#[ignore = "not a test: the process that the other tests start"]
 fn helper_process_of_the_guard_tests() {
-    let Ok(holds) = env::var(HOLDS) else { return };
+    let holds = env::var(HOLDS).unwrap();
     let mut guard = Guard::spawn_from(Path::new(PROGRAM)).unwrap();
     let holds: Vec<_> = holds.split_whitespace().map(address).collect();
     // More than is held at first, so that some of it is taken back.
@@ -94,7 +94,7 @@ fn addresses_of_a_killed_daemon_are_taken_off() {
         put_on(&["10.0.0.98/24", "10.0.0.99/24", "10.1.0.1/24"]);
         killpg(daemon.child.pid(), Signal::SIGKILL).unwrap();
         let mut left = Vec::new();
-        wait_until("the release", || {
+        wait_until_safe("the release", || {
             left = shown("left");
             left.len() <= 3
         });
@@ -114,7 +114,7 @@ fn addresses_of_a_killed_daemon_go_from_every_interface_and_with_every_mask() {
         ip("addr add 10.0.0.2 peer 10.9.0.1 dev right");
         ip("addr add fd00::1/64 nodad dev right");
         killpg(daemon.child.pid(), Signal::SIGKILL).unwrap();
-        wait_until("the release", || shown("left") == ["10.0.0.3/32"] && shown("right").is_empty());
+        wait_until_safe("the release", || shown("left") == ["10.0.0.3/32"] && shown("right").is_empty());
     });
 }
 
@@ -128,7 +128,7 @@ fn an_address_put_on_by_a_script_left_behind_goes_too() {
             let mut daemon = Daemon::start(&address, false);
             put_on(&address);
             daemon.child.kill().unwrap();
-            wait_until("the first look", || shown("left").is_empty());
+            wait_until_safe("the first look", || shown("left").is_empty());
             put_on(&address);
             let in_time = daemon.guard_is_there();
             wait_until("the guard's end", || !daemon.guard_is_there());
@@ -166,7 +166,7 @@ fn signals_to_the_daemon_do_not_end_its_guard() {
         assert!(daemon.guard_is_there());
         assert_eq!(shown("left").len(), 3);
         daemon.child.kill().unwrap();
-        wait_until("the release", || shown("left").is_empty());
+        wait_until_safe("the release", || shown("left").is_empty());
     });
 }
 

@@ -15,6 +15,7 @@ use socket2::{Domain, Protocol, Socket, Type};
 use standin_core::host::{AddressError, Fact, Placed};
 use standin_node::net::Net;
 use standin_testbed::test_network::{LONG, cable, in_namespace, ip, shown, wait_until};
+use standin_testbed::verdict::LATE;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::common::process::{NOTHING, own_mounts};
@@ -54,7 +55,7 @@ impl Facts {
         let mut facts = Vec::new();
         loop {
             let next = tokio::time::timeout(LONG, self.0.recv()).await;
-            let fact = next.unwrap_or_else(|_| panic!("nothing more after {facts:?}")).unwrap();
+            let fact = next.unwrap_or_else(|_| panic!("{LATE}nothing more after {facts:?}")).unwrap();
             let found = wanted(&fact);
             facts.push(fact);
             if found {

@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
+use standin_testbed::assert_in_time;
+
 use super::common::folder::Folder;
 use super::common::process::runs;
 use super::processes::{stock, until};
@@ -65,7 +67,7 @@ async fn held_in_the_end(file: &Path, helper: Option<PathBuf>) -> Lock {
         let mut lock = Lock::on(file, helper.clone());
         match lock.next().await {
             Some(LockNews::Held) => return lock,
-            other => assert!(begin.elapsed() < LONG, "still {other:?}"),
+            other => assert_in_time!(begin.elapsed() < LONG, "still {other:?}"),
         }
     }
 }
@@ -170,10 +172,10 @@ async fn a_lock_helper_that_ignores_sigterm_is_killed() {
 
 const HOLD_HERE: &str = "STANDIN_TEST_HOLD";
 
-/// The other side of the next test.
 #[tokio::test]
+#[ignore = "not a test: the process that the next test starts"]
 async fn helper_process_of_the_lock_tests() {
-    let Ok(file) = std::env::var(HOLD_HERE) else { return };
+    let file = std::env::var(HOLD_HERE).unwrap();
     let mut lock = Lock::new(&file, None);
     println!("\n{:?}", lock.next().await);
     lock.next().await;
@@ -184,7 +186,7 @@ async fn a_stopped_daemon_keeps_the_lock_and_a_dead_one_does_not() {
     let folder = Folder::new("lock");
     let file = folder.file("lock");
     let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args(["--exact", "lock::helper_process_of_the_lock_tests", "--nocapture"]);
+    command.args(["--exact", "lock::helper_process_of_the_lock_tests", "--nocapture", "--ignored"]);
     command.env(HOLD_HERE, &file).stdin(Stdio::null()).stdout(Stdio::piped()).kill_on_drop(true);
     let mut daemon = command.spawn().unwrap();
     let mut lines = BufReader::new(daemon.stdout.take().unwrap()).lines();

@@ -4,6 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use standin_testbed::assert_in_time;
+
 use super::common::folder::Folder;
 
 impl Folder {
@@ -24,7 +26,7 @@ impl Folder {
 pub(crate) async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
     let begin = Instant::now();
     while !is_so() {
-        assert!(begin.elapsed() < Duration::from_secs(30), "in vain: {what}");
+        assert_in_time!(begin.elapsed() < Duration::from_secs(30), "in vain: {what}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }

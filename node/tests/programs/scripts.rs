@@ -10,7 +10,7 @@ use super::common::process::runs;
 use super::processes::until;
 use standin_core::host::{FileError, Script, ScriptEnd};
 use standin_node::jobs::scripts::{EventEnd, OUTPUT_MAX, Outcome, Scripts, Setting};
-use standin_testbed::comes_true;
+use standin_testbed::{assert_in_time, comes_true};
 
 const LONG: Duration = Duration::from_secs(60);
 const SHORT: Duration = Duration::from_millis(300);
@@ -91,7 +91,7 @@ async fn a_script_that_ignores_sigterm_is_killed() {
     let path = folder.script("00.deaf.script", &body);
     let begin = Instant::now();
     assert_eq!(run(&plain(), &path, SHORT).await, ScriptEnd::TimedOut);
-    assert!(begin.elapsed() < Duration::from_secs(10), "a hung script delays nothing");
+    assert_in_time!(begin.elapsed() < Duration::from_secs(10), "a hung script delays nothing");
     let leader = folder.read("leader").await;
     until("the script is killed", || !runs(&leader)).await;
 }
@@ -104,7 +104,7 @@ async fn a_hung_debug_script_does_not_delay_events() {
     let scripts = Scripts::new(Setting { debug_script: Some(debug), ..Setting::default() });
     let begin = Instant::now();
     assert_eq!(run(&scripts, &path, SHORT).await, ScriptEnd::TimedOut);
-    assert!(begin.elapsed() < Duration::from_secs(10));
+    assert_in_time!(begin.elapsed() < Duration::from_secs(10));
 }
 
 #[tokio::test]
@@ -115,7 +115,7 @@ async fn background_children_of_a_script_survive_and_delay_nothing() {
     let scripts = plain();
     let begin = Instant::now();
     assert_eq!(run(&scripts, &path, LONG).await, ScriptEnd::Ok);
-    assert!(begin.elapsed() < Duration::from_secs(20));
+    assert_in_time!(begin.elapsed() < Duration::from_secs(20));
     assert_eq!(output(&scripts, "monitor"), "before\n");
     let child = folder.read("child").await;
     assert!(runs(&child), "a script may start a service");
@@ -129,7 +129,7 @@ async fn endless_output_of_a_scripts_children_does_not_delay_its_end() {
     let path = folder.script("00.chatter.script", "yes &");
     let begin = Instant::now();
     assert_eq!(run(&plain(), &path, LONG).await, ScriptEnd::Ok);
-    assert!(begin.elapsed() < Duration::from_secs(20));
+    assert_in_time!(begin.elapsed() < Duration::from_secs(20));
 }
 
 #[tokio::test]
@@ -284,5 +284,5 @@ fn scripts_end_with_the_daemon() {
         folder.read("id").await
     });
     drop(runtime);
-    assert!(comes_true(Duration::from_secs(1), || !runs(&id)), "SIGKILL comes at once");
+    assert_in_time!(comes_true(Duration::from_secs(1), || !runs(&id)), "SIGKILL comes at once");
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
-use standin_testbed::{CommandOutput, Error, comes_true, test_has, usable};
+use standin_testbed::{CommandOutput, Error, assert_in_time, comes_true, test_has, usable};
 
 use super::client::{Line, ask, nodes};
 use super::common::folder::Folder;
@@ -279,7 +279,7 @@ impl Cluster {
     pub(crate) fn ended(&mut self, at: usize) -> ExitStatus {
         let mut child = self.members[at].child.take().expect("it runs");
         let ends = comes_true(LONG, || child.try_wait().expect("it is ours").is_some());
-        assert!(ends, "node {at} does not end\n{}", self.log(at));
+        assert_in_time!(ends, "node {at} does not end\n{}", self.log(at));
         child.wait().expect("it has ended")
     }
 
@@ -374,6 +374,8 @@ impl Cluster {
     pub(crate) fn tool(&self, line: &str) -> String {
         let said = self.cli(&format!("--cluster {line}"));
         let told = || format!("redis-cli --cluster {line}: {said:?}\n{}", self.told());
+        // The tool does not wait for gossip to spread the previous change.
+        assert_in_time!(said.status != 124 && !said.out.contains("Nodes don't agree"), "{}", told());
         assert!(said.status == 0 && !said.out.contains("[ERR]"), "{}", told());
         said.out
     }
@@ -413,6 +415,12 @@ impl Cluster {
     /// Waits for something.
     #[track_caller]
     pub(crate) fn wait(&self, what: &str, is: impl Fn(&Self) -> bool) {
+        assert_in_time!(comes_true(LONG, || is(self)), "not within {LONG:?}: {what}\n{}", self.told());
+    }
+
+    /// Waits for something that safety depends on. A timeout is never retried.
+    #[track_caller]
+    pub(crate) fn wait_safe(&self, what: &str, is: impl Fn(&Self) -> bool) {
         assert!(comes_true(LONG, || is(self)), "not within {LONG:?}: {what}\n{}", self.told());
     }
 

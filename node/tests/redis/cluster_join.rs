@@ -18,7 +18,7 @@ fn a_witness_joins_by_the_tool_gets_a_slot_and_stays_itself_over_restarts() {
     cluster.reshard(giver, witness, 1);
     cluster.wait_seen("it is an owner to all", &all, witness, |line| line.count() == 1);
     cluster.wait_checked(&[0, 3, witness]);
-    assert_eq!(cluster.info(witness, "cluster_size"), "4");
+    cluster.wait("four votes", |it| it.info(witness, "cluster_size") == "4");
 
     let before = cluster.seen(witness, witness).expect("it knows itself");
     let epoch = cluster.info(witness, "cluster_current_epoch");
@@ -38,7 +38,7 @@ fn a_witness_joins_by_the_tool_gets_a_slot_and_stays_itself_over_restarts() {
         let lines = cluster.nodes(at).into_iter();
         lines.map(|line| (line.id, line.master, line.epoch, line.slots)).collect::<BTreeSet<_>>()
     };
-    assert_eq!(same(witness), same(0), "one picture");
+    cluster.wait("one picture", |_| same(witness) == same(0));
 }
 
 #[test]

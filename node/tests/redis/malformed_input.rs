@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use standin_core::gossip::slots::SlotSet;
 use standin_core::gossip::types::{Epoch, NodeFlags, NodeId};
 use standin_core::gossip::wire::{self, Header, Kind};
+use standin_testbed::assert_in_time;
 use standin_testbed::test_network::is_hung_up;
 
 use super::cluster::{Cluster, LONG};
@@ -297,6 +298,6 @@ fn a_node_timeout_that_is_changed_counts_for_those_who_come_later() {
         let after = bus(&cluster, at);
         sleep(Duration::from_millis(500));
         let asks = [&before, &after].map(|stream| asks_in_minutes(&cluster, at, stream));
-        assert_eq!(asks, [false, true], "node {at}");
+        assert_in_time!(asks == [false, true], "node {at}: {asks:?}");
     }
 }

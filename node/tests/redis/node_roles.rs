@@ -28,7 +28,7 @@ fn an_observer_and_a_replica_without_data_are_known_and_own_nothing() {
     cluster.wait("it failed", |it| it.seen(replica, 0).is_some_and(|line| line.has("fail")));
     std::thread::sleep(super::cluster::NODE_TIMEOUT * 2);
     assert!(cluster.seen(1, replica).is_some_and(|line| line.has("slave")), "{}", cluster.told());
-    assert!(cluster.log(replica).contains("election-barred"), "{}", cluster.log(replica));
+    cluster.wait("it logs why", |it| it.log(replica).contains("election-barred"));
     cluster.start(0);
     cluster.wait_well(&all);
 }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::thread::sleep;
 
 use standin_core::gossip::resp::Value;
-use standin_testbed::{Error, test_has};
+use standin_testbed::{Error, assert_in_time, test_has};
 
 use super::client::{text, values};
 use super::cluster::{Cluster, NODE_TIMEOUT, able};
@@ -108,7 +108,7 @@ fn joins_and_moves_slots(mut cluster: Cluster) {
     assert_eq!(cluster.ask(1, "GET 3560").as_deref(), Some("value"));
     cluster.reshard(witness, 1, 1);
     cluster.wait_checked(&all);
-    assert_eq!(cluster.info(0, "cluster_size"), "3");
+    cluster.wait("three votes", |it| it.info(0, "cluster_size") == "3");
 }
 
 fn its_vote_decides(mut cluster: Cluster) {
@@ -174,7 +174,7 @@ fn forgotten_nodes_stay_away(mut cluster: Cluster) {
         cluster.wait("all have forgotten it", |it| it.meshed(&all));
     }
     sleep(NODE_TIMEOUT * 2);
-    assert!(cluster.meshed(&all), "{}", cluster.told());
+    assert_in_time!(cluster.meshed(&all), "{}", cluster.told());
 }
 
 fn names_are_known(mut cluster: Cluster) {

@@ -32,7 +32,7 @@ fn all_is_well(cluster: &Cluster) {
     }
     cluster.tell(0, "SET {3560}new value");
     assert_eq!(cluster.ask(0, "DEL {3560}new").as_deref(), Some("1"));
-    assert!(cluster.checks(0), "{}", cluster.told());
+    cluster.wait_checked(&[0]);
 }
 
 #[test]

@@ -50,7 +50,7 @@ fn nodes_are_added_and_deleted_by_the_tool() {
     cluster.wait_well(&all[..4]);
     cluster.wait("it is alone", |it| it.nodes(fresh).len() == 1);
     assert_eq!(cluster.id(fresh), id, "a soft reset keeps the name");
-    assert!(cluster.checks(0));
+    cluster.wait_checked(&[0]);
 }
 
 #[test]

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
-use standin_testbed::CommandOutput;
+use standin_testbed::{CommandOutput, assert_in_time};
 
 use super::cluster::{Cluster, LONG};
 
@@ -137,7 +137,9 @@ fn node_without_a_signed_certificate_is_refused() {
     assert!(said.status != 0 && !said.out.contains("PONG"), "{said:?}");
     assert_eq!(cli(&cluster, member, "node", "ping").out, "PONG\n");
     thread::sleep(super::cluster::NODE_TIMEOUT * 2);
-    assert!(cluster.meshed(&[real, member]), "no other node is a member\n{}", cluster.told());
+    let is_member = |by| [stranger, plain].iter().any(|&of| cluster.seen(by, of).is_some());
+    assert!(!is_member(real) && !is_member(member), "another node is a member\n{}", cluster.told());
+    assert_in_time!(cluster.meshed(&[real, member]), "{}", cluster.told());
 }
 
 #[test]
@@ -207,7 +209,7 @@ fn a_hangup_has_new_connections_see_the_certificates_as_they_are_then() {
     assert_eq!(cli(&cluster, member, "node", "ping").out, "PONG\n");
     assert!(!cli(&cluster, member, "old", "ping").out.contains("PONG"));
     thread::sleep(super::cluster::NODE_TIMEOUT);
-    assert!(cluster.meshed(&[real, member]), "links that stand go on\n{}", cluster.told());
+    assert_in_time!(cluster.meshed(&[real, member]), "links that stand go on\n{}", cluster.told());
 
     // A node that has the new ones is a member, by links in both directions.
     let new = cluster.redis_with(|conf| theirs(&folder, conf));

@@ -40,7 +40,7 @@ fn a_site_that_is_cut_off_loses_and_the_other_goes_on_with_the_witness() {
         cluster.tell(at, &format!("CLUSTER SETSLOT 16383 NODE {to}"));
     }
     cluster.wait_checked(&[0, witness]);
-    assert_eq!(cluster.info(2, "cluster_size"), "3");
+    cluster.wait("three votes", |it| it.info(2, "cluster_size") == "3");
 
     cluster.part(&CUT, true);
     cluster.wait("the other site goes on", |it| {
@@ -51,7 +51,7 @@ fn a_site_that_is_cut_off_loses_and_the_other_goes_on_with_the_witness() {
         })
     });
     assert!(cluster.log(witness).contains(&format!("votes for {}", &cluster.id(2)[..8])));
-    cluster.wait("the cut site knows that it is alone", |it| {
+    cluster.wait_safe("the cut site knows that it is alone", |it| {
         CUT.iter().all(|&at| it.ask_there(at, "CLUSTER INFO").contains("cluster_state:fail"))
     });
     for (at, key) in [(2, KEYS[0]), (1, KEYS[1])] {
@@ -78,7 +78,7 @@ fn a_site_that_is_cut_off_loses_and_the_other_goes_on_with_the_witness() {
 fn without_a_witness_both_sites_lose() {
     let Some((cluster, all)) = sites("tied") else { return };
     cluster.part(&CUT, true);
-    cluster.wait("no site serves clients", |it| {
+    cluster.wait_safe("no site serves clients", |it| {
         WELL.iter().all(|&at| !it.is_ok(at))
             && CUT.iter().all(|&at| it.ask_there(at, "CLUSTER INFO").contains("cluster_state:fail"))
     });

@@ -3,6 +3,7 @@
 use std::thread::sleep;
 
 use nix::sys::signal::Signal;
+use standin_testbed::assert_in_time;
 use standin_testbed::test_network::http_get;
 
 use super::client::Line;
@@ -33,7 +34,7 @@ fn witness_vote_decides_the_election() {
     let mut all = cluster.masters_and_replicas(2);
     let witness = joined(&mut cluster, &mut all);
     cluster.wait_checked(&[0, witness]);
-    assert_eq!(cluster.info(2, "cluster_size"), "3");
+    cluster.wait("three votes", |it| it.info(2, "cluster_size") == "3");
     // The tool moves the first slot of a master, which is better somewhere else.
     assert!(cluster.log(witness).contains("owns slot 0"), "{}", cluster.log(witness));
     assert_eq!(cluster.ask(1, "SET {b}key value").map(|said| said.len() > 1), Some(true));
@@ -103,11 +104,11 @@ fn witness_reports_and_votes_as_fast_as_real_nodes() {
     println!("seconds after the kill: FAIL at real nodes {fails:.3?}, at the witness {fail:.3}");
     println!("seconds after the kill: votes of real masters {votes:.3?}, of the witness {vote:.3}");
     assert!(!fails.is_empty() && !votes.is_empty(), "{}", cluster.told());
+    assert!(fail >= NODE_TIMEOUT.as_secs_f64() * 0.9, "a node is not dead before the node timeout: {fail}");
     // The first node to find a FAIL tells all others; a request for votes goes to all at once.
     let near = |ours: f64, theirs: &[f64]| theirs.iter().any(|at| (at - ours).abs() < 1.0);
-    assert!(near(fail, &fails), "{fail} and {fails:?}");
-    assert!(near(vote, &votes), "{vote} and {votes:?}");
-    assert!(fail >= NODE_TIMEOUT.as_secs_f64() * 0.9, "a node is not dead before the node timeout: {fail}");
+    assert_in_time!(near(fail, &fails), "{fail} and {fails:?}");
+    assert_in_time!(near(vote, &votes), "{vote} and {votes:?}");
 }
 
 #[test]
@@ -120,7 +121,7 @@ fn a_partition_is_seen_from_both_sides_and_heals() {
     cluster.cable(witness, false);
     cluster.wait_seen("the others see it fail", &all[..4], witness, |line| line.has("fail"));
     let state = |it: &Cluster| it.ask_there(witness, "CLUSTER INFO");
-    cluster.wait("it knows that it is in a minority", |it| state(it).contains("cluster_state:fail"));
+    cluster.wait_safe("it knows that it is in a minority", |it| state(it).contains("cluster_state:fail"));
     // The witness's slot has no owner then, and full coverage is Redis' default.
     cluster.wait("nothing is served", |it| (0..4).all(|at| !it.is_ok(at)));
     cluster.cable(witness, true);

@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use standin_testbed::test_network::ip;
-use standin_testbed::{CommandOutput, comes_true, enter_new};
+use standin_testbed::verdict::LATE;
+use standin_testbed::{CommandOutput, assert_in_time, comes_true, enter_new};
 
 use super::common::folder::Folder;
 
@@ -197,6 +198,7 @@ impl Cluster {
     #[track_caller]
     pub(crate) fn tell(&self, node: usize, line: &str) {
         let said = self.tool(node, line);
+        assert_in_time!(said.status != 124, "ctdb {line} on node {node} timed out");
         assert_eq!(said.status, 0, "ctdb {line} on node {node}: {}{}", said.out, said.err);
     }
 
@@ -236,7 +238,7 @@ impl Cluster {
         if !comes_true(PATIENCE, || is(self)) {
             let logs: String = (0..self.programs.len()).map(|node| self.log_tail(node)).collect();
             let status = self.tool(0, "status");
-            panic!("not within a minute: {what}\n{}{}\n{logs}", status.out, status.err);
+            panic!("{LATE}not within a minute: {what}\n{}{}\n{logs}", status.out, status.err);
         }
     }
 

@@ -1,5 +1,7 @@
 //! Beside real ctdbd: the stock tool, asked on every node, must see one healthy cluster.
 
+use standin_testbed::assert_in_time;
+
 use super::cluster::{Cluster, Program};
 use super::common::bed::others;
 
@@ -22,7 +24,7 @@ fn lives(cluster: &Cluster, ours: &[usize]) {
     wait_whole(cluster, "served by all", &ALL);
     for node in 0..3 {
         let status = cluster.tool(node, "status").out;
-        assert_eq!(status.matches(" OK").count(), 3, "{status}");
+        assert_in_time!(status.matches(" OK").count() == 3, "{status}");
     }
     // Every leader in turn gives way, and every node takes part again.
     for _ in 0..3 {

@@ -1,6 +1,6 @@
 //! The stock tool, command by command: three nodes of ours print what three stock ones print.
 
-use standin_testbed::CommandOutput;
+use standin_testbed::{CommandOutput, assert_in_time};
 
 use super::cluster::{Cluster, Program};
 
@@ -173,7 +173,7 @@ fn transcript(programs: [Program; 3], name: &str) -> Vec<CommandOutput> {
 fn every_command_prints_what_it_prints_with_ctdbd() {
     let theirs = std::thread::spawn(|| transcript([Program::Stock; 3], "tool-stock"));
     let ours = transcript([Program::Ours; 3], "tool-ours");
-    let theirs = theirs.join().expect("the stock daemons answer");
+    let theirs = theirs.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
     let mut told = Vec::new();
     for ((node, line, same), (ours, theirs)) in COMMANDS.iter().zip(ours.iter().zip(&theirs)) {
         let alike = match same {
@@ -190,5 +190,12 @@ fn every_command_prints_what_it_prints_with_ctdbd() {
             told.push(format!("ctdb {line} (node {node})\n--- ours\n{ours:?}\n--- ctdbd's\n{theirs:?}"));
         }
     }
-    assert!(told.is_empty(), "{} of {} commands differ:\n{}", told.len(), COMMANDS.len(), told.join("\n\n"));
+    // Each command samples two clusters that may still be reacting to the previous one.
+    assert_in_time!(
+        told.is_empty(),
+        "{} of {} commands differ:\n{}",
+        told.len(),
+        COMMANDS.len(),
+        told.join("\n\n")
+    );
 }

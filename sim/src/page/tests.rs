@@ -108,7 +108,11 @@ fn a_browser_draws_the_page_without_an_error() {
     if Command::new("chromium").arg("--version").output().is_err() {
         let in_ci = env::var("CI").is_ok_and(|value| !matches!(value.as_str(), "" | "0" | "false"));
         assert!(!in_ci, "chromium is not installed");
-        eprintln!("chromium is not installed: the page was not looked at");
+        // `cargo xtask` lists the lines of this file. Without it the test would count as passed.
+        let report = env::var_os("STANDIN_TEST_REPORT").expect("chromium is not installed");
+        let mut report = fs::File::options().create(true).append(true).open(report).expect("it is writable");
+        let line = b"skipped: a_browser_draws_the_page_without_an_error: chromium is not installed\n";
+        std::io::Write::write_all(&mut report, line).expect("it is writable");
         return;
     }
     let folder = env::temp_dir().join(format!("standin-page-{}", id()));

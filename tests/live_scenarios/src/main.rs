@@ -63,7 +63,8 @@ fn main() {
     exit(play_all(&args).unwrap_or_else(Failure::print))
 }
 
-/// The status is that of the first scenario that failed. None is played unless all can be.
+/// The status is that of the first scenario that failed; lateness (2) hides no other failure.
+/// None is played unless all can be.
 fn play_all(args: &Args) -> Result<i32, Failure> {
     // As for the simulator, scenarios are named from the workspace's root.
     std::env::set_current_dir(xtask::root())?;
@@ -84,5 +85,5 @@ fn play_all(args: &Args) -> Result<i32, Failure> {
         let played = runner::play(&args.name, scenario, &options, args.tolerance);
         statuses.push(played.unwrap_or_else(|why| Failure::cannot_run(why).print()));
     }
-    Ok(statuses.into_iter().find(|status| *status != 0).unwrap_or(0))
+    Ok(statuses.into_iter().filter(|status| *status != 0).min_by_key(|status| *status == 2).unwrap_or(0))
 }

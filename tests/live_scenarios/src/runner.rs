@@ -33,7 +33,7 @@ struct Begun {
     settled: Option<Instant>,
 }
 
-/// Plays and prints. The status is 0, or that of the first expectation that was not kept.
+/// Plays and prints. The status is 1 if an expectation is broken, else 2 if one came too late, else 0.
 pub(crate) fn play(
     name: &str,
     scenario: &LiveScenario,
@@ -45,7 +45,7 @@ pub(crate) fn play(
         return Err(Error::new(format!("a cluster {name} is up already: choose another --name")));
     }
     let bed = Testbed::up(name, options)?;
-    let (client, observer) = (Client::start(&bed)?, Observer::start(&bed)?);
+    let (client, observer) = (Client::start(&bed)?, Observer::allowing_split_brain(&bed)?);
     let bed = SharedBed::new(bed);
     let poller = StatePoller::new(&bed, &client, scenario);
     let start = Instant::now();
@@ -99,7 +99,7 @@ fn follow(
                 let decided = begun.get(one.steps).and_then(|step| decide(poller, one, *step, held));
                 let Some((after, breach)) = decided else { return true };
                 println!("{}", report::expectation(scenario, one, after, breach.map(|(_, why)| why)));
-                if let (0, Some((broken, _))) = (status, breach) {
+                if let (0 | 2, Some((broken, _))) = (status, breach) {
                     status = broken;
                 }
                 false

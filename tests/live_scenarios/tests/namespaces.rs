@@ -1,13 +1,12 @@
 //! Two scenarios played by real daemons in network namespaces: what the simulator expects of them
-//! holds of standind too. `cargo xtask scenario run --on namespaces scenarios/real` plays all.
+//! holds of standind too. `cargo xtask ci --full` plays all.
 //!
-//! Needs root and the package `ctdb`, whose tool is asked; without them it says so and passes, but
-//! not in CI.
+//! Needs root and the package `ctdb`, whose tool is asked.
 
 use std::path::PathBuf;
 use std::process::Command;
 
-use standin_testbed::{has_ctdb, test_has, usable};
+use standin_testbed::{assert_in_time, has_ctdb, test_has, usable};
 
 fn player() -> Command {
     let mut player = Command::new(env!("CARGO_BIN_EXE_standin-live-scenarios"));
@@ -38,7 +37,15 @@ fn plays(name: &str) {
     let cluster = format!("story-{}{}", std::process::id(), &name[..1]);
     let file = format!("scenarios/real/{name}");
     let status = player().args([&file, "--name", &cluster, "--path"]).arg(standind()).status();
-    assert_eq!(status.expect("the player starts").code(), Some(0), "{name}");
+    let status = status.expect("the player starts").code();
+    assert_in_time!(status != Some(2), "an expectation of {file} came too late");
+    assert_eq!(status, Some(0), "{file}");
+}
+
+#[test]
+#[ignore = "slow: each scenario takes as long as it says"]
+fn slow_all_real_scenarios_hold() {
+    plays(".");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Leases by themselves: no address ever has two hosts, and each is soon served again, whatever clocks, hosts
 //! and the network do: at random, and in every order that a few faults can bring about.
 //!
+//! With `-- --ignored --nocapture a_seed_can_be_read`,
 //! `LEASES_SEED=77,3` prints what happens to three nodes with seed 77, `77,3,fast` with the fast timing.
 
 mod agreeing;
@@ -145,8 +146,9 @@ fn planted_bugs_give_an_address_two_hosts() {
 }
 
 #[test]
+#[ignore = "not a test: prints the run that LEASES_SEED names"]
 fn a_seed_can_be_read() {
-    let Ok(asked) = std::env::var("LEASES_SEED") else { return };
+    let asked = std::env::var("LEASES_SEED").expect("LEASES_SEED is set");
     let (seed, nodes) = asked.split_once(',').expect("a seed, a comma and how many nodes");
     let (nodes, timing) =
         nodes.strip_suffix(",fast").map_or((nodes, Timing::NORMAL), |nodes| (nodes, Timing::FAST));

@@ -205,7 +205,7 @@ impl Client {
                 return Ok(since.elapsed());
             }
             if Instant::now() > until {
-                return Err(Error::new(format!("after {} s: {}", limit.as_secs(), told(&all))));
+                return Err(Error::late(format!("after {} s: {}", limit.as_secs(), told(&all))));
             }
             thread::sleep(EVERY / 4);
         }

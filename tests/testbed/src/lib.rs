@@ -11,7 +11,8 @@
 //!
 //! Reading order: `options` and `testbed` (what there is), `node`, `program` and `daemon` (what runs),
 //! `faults`, `client`, `responder`, `observer`, `monitor`, `usage`; below them `switch`, `files`, `cleanup`,
-//! `netns`, `shell`, `background`, `waiting`. [`test_network`] is for tests of one host.
+//! `netns`, `shell`, `background`, `waiting`. [`test_network`] is for tests of one host, and [`verdict`] says which
+//! failures of a test may be retried.
 
 use std::fmt;
 use std::path::Path;
@@ -37,6 +38,7 @@ mod switch;
 pub mod test_network;
 mod testbed;
 mod usage;
+pub mod verdict;
 mod waiting;
 
 pub use client::{Client, Outage};
@@ -50,6 +52,7 @@ pub use shell::CommandOutput;
 pub use switch::Network;
 pub use testbed::Testbed;
 pub use usage::Usage;
+pub use verdict::test_has;
 pub use waiting::comes_true;
 
 /// Something could not be done; a sentence for people.
@@ -63,6 +66,11 @@ impl Error {
     /// An error that says `what`.
     pub fn new(what: impl Into<String>) -> Self {
         Self(what.into())
+    }
+
+    /// A timeout. A test that unwraps it may be retried: see [`verdict`].
+    pub fn late(what: impl fmt::Display) -> Self {
+        Self(format!("{}{what}", verdict::LATE))
     }
 }
 
@@ -133,23 +141,4 @@ pub fn has_prometheus() -> Result<()> {
         return Ok(());
     }
     Err(Error::new("`prometheus` or `promtool` is not installed: install the package `prometheus`"))
-}
-
-/// Whether a test has what it needs, [`usable`] or [`has_ctdb`]. If not it says why, and where the
-/// variable `CI` is set that is a failure: nothing is left out there.
-///
-/// # Panics
-///
-/// In CI, if something is missing.
-#[must_use]
-pub fn test_has(needed: Result<()>) -> bool {
-    let in_ci = std::env::var("CI").is_ok_and(|value| !matches!(value.as_str(), "" | "0" | "false"));
-    match needed {
-        Ok(()) => true,
-        Err(why) if in_ci => panic!("{why}"),
-        Err(why) => {
-            eprintln!("NOT RUN: {why}");
-            false
-        }
-    }
 }

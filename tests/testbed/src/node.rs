@@ -103,7 +103,8 @@ impl Node {
             let ended = holder.try_wait().is_ok_and(|status| status.is_some());
             if ended || Instant::now() > until {
                 let said = files::read(&console).unwrap_or_default();
-                return Err(Error::new(format!("node {} does not boot: {}", self.number, said.trim())));
+                let what = format!("node {} does not boot: {}", self.number, said.trim());
+                return Err(if ended { Error::new(what) } else { Error::late(what) });
             }
             if let Some(pid) = netns::pid1(&space)? {
                 self.pid1 = Some(pid);

@@ -18,6 +18,7 @@ use nix::sys::time::{TimeVal, TimeValLike};
 use crate::background::Background;
 use crate::switch::node_of;
 use crate::testbed::Testbed;
+use crate::verdict::SAFETY_VIOLATION;
 use crate::{Error, Result, netns};
 
 /// How often each address is asked for.
@@ -46,19 +47,36 @@ pub struct Sighting {
 type Seen = BTreeMap<Ipv4Addr, Vec<Sighting>>;
 
 impl Observer {
-    /// Begins to look.
+    /// Starts to observe a cluster that must have no split brain. One is reported on standard error as soon as it is
+    /// seen, which fails the test in CI however it ends. Drop the observer before the testbed.
     ///
     /// # Errors
     ///
     /// The observer's namespace cannot be entered, or its packet socket does not open.
     pub fn start(bed: &Testbed) -> Result<Self> {
+        Self::with(bed, |Sighting { address, nodes, .. }| {
+            eprintln!("{SAFETY_VIOLATION}split brain: nodes {nodes:?} answered for {address}");
+        })
+    }
+
+    /// Starts to observe a cluster that does not promise to prevent split brain, such as CTDB without a lock.
+    ///
+    /// # Errors
+    ///
+    /// As [`start`](Self::start).
+    pub fn allowing_split_brain(bed: &Testbed) -> Result<Self> {
+        Self::with(bed, |_| {})
+    }
+
+    fn with(bed: &Testbed, on_split_brain: fn(&Sighting)) -> Result<Self> {
         let opened = netns::inside(&bed.space("observer"), open)?;
         let (socket, mac) =
             opened.map_err(|why| Error::new(format!("the observer's packet socket: {why}")))?;
         let seen: Seen = bed.addresses().iter().map(|&address| (address, Vec::new())).collect();
         let seen = Arc::new(Mutex::new(seen));
         let (shared, addresses) = (Arc::clone(&seen), bed.addresses().to_vec());
-        let asker = Background::default().with(move |stop| look(&socket, mac, &addresses, &shared, stop));
+        let asker = Background::default()
+            .with(move |stop| look(&socket, mac, &addresses, &shared, on_split_brain, stop));
         Ok(Self { seen, _asker: asker })
     }
 
@@ -116,7 +134,14 @@ fn open() -> nix::Result<(OwnedFd, [u8; 6])> {
     Ok((socket, link.addr().unwrap_or_default()))
 }
 
-fn look(socket: &OwnedFd, mac: [u8; 6], addresses: &[Ipv4Addr], seen: &Mutex<Seen>, stop: &AtomicBool) {
+fn look(
+    socket: &OwnedFd,
+    mac: [u8; 6],
+    addresses: &[Ipv4Addr],
+    seen: &Mutex<Seen>,
+    on_split_brain: fn(&Sighting),
+    stop: &AtomicBool,
+) {
     while !stop.load(Ordering::Relaxed) {
         let asked = Instant::now();
         for &address in addresses {
@@ -140,7 +165,11 @@ fn look(socket: &OwnedFd, mac: [u8; 6], addresses: &[Ipv4Addr], seen: &Mutex<See
         for (&address, changes) in &mut *seen.lock().expect("no thread panics while polling") {
             let nodes = round.remove(&address).unwrap_or_default();
             if changes.last().is_none_or(|last| last.nodes != nodes) {
-                changes.push(Sighting { address, at: asked, nodes });
+                let sighting = Sighting { address, at: asked, nodes };
+                if sighting.nodes.len() > 1 {
+                    on_split_brain(&sighting);
+                }
+                changes.push(sighting);
             }
         }
     }

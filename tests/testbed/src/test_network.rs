@@ -6,7 +6,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::netns::enter_new;
-use crate::{comes_true, shell, test_has, usable};
+use crate::{assert_in_time, comes_true, shell, test_has, usable};
 
 /// Longer than anything here takes on a busy machine.
 pub const LONG: Duration = Duration::from_secs(20);
@@ -53,9 +53,15 @@ pub fn http_get(server: &str, path: &str) -> String {
     answer.split_once("\r\n\r\n").map(|(_, body)| body.to_owned()).unwrap_or_default()
 }
 
-/// Waits until something is so.
+/// Waits until something is so. A timeout counts as lateness; [`wait_until_safe`] is for safety properties.
 #[track_caller]
 pub fn wait_until(what: &str, so: impl FnMut() -> bool) {
+    assert_in_time!(comes_true(LONG, so), "{what} did not come true");
+}
+
+/// Waits for something that safety depends on, such as the release of an address. A timeout is never retried.
+#[track_caller]
+pub fn wait_until_safe(what: &str, so: impl FnMut() -> bool) {
     assert!(comes_true(LONG, so), "{what} did not come true");
 }
 

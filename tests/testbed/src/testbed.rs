@@ -285,7 +285,7 @@ impl Testbed {
             match complaints.first() {
                 None => return Ok(()),
                 Some(what) if Instant::now() > until => {
-                    return Err(Error::new(format!("not healthy after {} s: {what}", limit.as_secs())));
+                    return Err(Error::late(format!("not healthy after {} s: {what}", limit.as_secs())));
                 }
                 Some(_) => thread::sleep(Duration::from_millis(100)),
             }
@@ -317,7 +317,7 @@ impl Testbed {
     pub fn leader(&self, asked: usize) -> Result<usize> {
         let said = self.tool(asked, &["leader"])?;
         let number = said.out.trim().parse();
-        number.map_err(|_| Error::new(format!("node {asked} knows no leader: {}{}", said.out, said.err)))
+        number.map_err(|_| Error::late(format!("node {asked} knows no leader: {}{}", said.out, said.err)))
     }
 
     /// The name of a namespace of this bed: `switch`, `client`, `observer`.

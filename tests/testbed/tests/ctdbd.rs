@@ -1,10 +1,12 @@
 //! Three stock daemons in a bed: the bed works, and this is what we are measured against.
 //!
-//! Needs root and the package `ctdb`; without them it says so and passes, but not in CI.
+//! Needs root and the package `ctdb`.
 
 use std::time::{Duration, Instant};
 
-use standin_testbed::{Client, Observer, Options, Program, Testbed, has_ctdb, test_has, usable};
+use standin_testbed::{
+    Client, Observer, Options, Program, Testbed, assert_in_time, has_ctdb, test_has, usable,
+};
 
 #[test]
 fn a_stopped_ctdbd_hands_its_addresses_over() {
@@ -14,7 +16,7 @@ fn a_stopped_ctdbd_hands_its_addresses_over() {
     let began = Instant::now();
     let options = Options::new(3, &Program::Ctdbd);
     let bed = Testbed::up(&format!("ctdbd-{}", std::process::id()), &options).unwrap();
-    let (client, observer) = (Client::start(&bed).unwrap(), Observer::start(&bed).unwrap());
+    let (client, observer) = (Client::start(&bed).unwrap(), Observer::allowing_split_brain(&bed).unwrap());
     eprintln!("bed made in {:.2} s", began.elapsed().as_secs_f64());
 
     let started = Instant::now();
@@ -34,7 +36,7 @@ fn a_stopped_ctdbd_hands_its_addresses_over() {
     let spread = |all: &[_]| (0..3).all(|node| share(all, node) == 2);
     client.wait(started, Duration::from_secs(10), spread).unwrap();
     let touched = client.of(2);
-    assert_eq!(bed.addresses_on(2).unwrap(), touched);
+    assert_in_time!(bed.addresses_on(2).unwrap() == touched);
     std::thread::sleep(Duration::from_secs(1));
     assert!(observer.twice().is_empty());
 
@@ -48,8 +50,8 @@ fn a_stopped_ctdbd_hands_its_addresses_over() {
     std::thread::sleep(Duration::from_millis(500));
     let (address, gap) = client.worst_gap(&touched, stopped, Instant::now()).unwrap();
     eprintln!("clean stop: {address} was silent for {:.3} s", gap.length().as_secs_f64());
-    // Eight seconds if the leader was stopped, and the machine may be busy.
-    assert!(gap.length() < Duration::from_secs(20), "{gap:?}");
     assert!(observer.twice().is_empty());
-    assert!(began.elapsed() < Duration::from_secs(120));
+    // Eight seconds if the leader was stopped, and the machine may be busy.
+    assert_in_time!(gap.length() < Duration::from_secs(20), "{gap:?}");
+    assert_in_time!(began.elapsed() < Duration::from_secs(120));
 }

@@ -1,12 +1,14 @@
 //! A bed without daemons: every fault does what it says, and can be undone.
 //!
-//! Needs root; without it, says so and passes, but not in CI.
+//! Needs root.
 
 use std::net::Ipv4Addr;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use standin_testbed::{Client, Network, Observer, Options, Program, Testbed, comes_true, test_has, usable};
+use standin_testbed::{
+    Client, Network, Observer, Options, Program, Testbed, assert_in_time, comes_true, test_has, usable,
+};
 
 const ONE: Ipv4Addr = Ipv4Addr::new(10, 78, 1, 1);
 const TWO: Ipv4Addr = Ipv4Addr::new(10, 78, 1, 2);
@@ -56,18 +58,18 @@ fn soon(what: impl Fn() -> bool) -> bool {
 #[test]
 fn a_client_hears_who_has_an_address_and_an_observer_all_of_them() {
     let Some(bed) = bed("watch") else { return };
-    let (client, observer) = (Client::start(&bed).unwrap(), Observer::start(&bed).unwrap());
-    assert!(soon(|| client.all() == [(ONE, Some(0)), (TWO, Some(1))]));
-    assert!(soon(|| observer.hosts(ONE) == [0].into() && observer.hosts(TWO) == [1].into()));
+    let (client, observer) = (Client::start(&bed).unwrap(), Observer::allowing_split_brain(&bed).unwrap());
+    assert_in_time!(soon(|| client.all() == [(ONE, Some(0)), (TWO, Some(1))]));
+    assert_in_time!(soon(|| observer.hosts(ONE) == [0].into() && observer.hosts(TWO) == [1].into()));
     assert_eq!(bed.addresses_on(1).unwrap(), [TWO]);
 
     let from = Instant::now();
     bed.address_add(2, ONE).unwrap();
-    assert!(soon(|| observer.twice() == [ONE]));
+    assert_in_time!(soon(|| observer.twice() == [ONE]));
     bed.address_delete(2, ONE).unwrap();
-    assert!(soon(|| observer.twice().is_empty()));
+    assert_in_time!(soon(|| observer.twice().is_empty()));
     let twice = observer.twice_for(ONE, from, Instant::now());
-    assert!(twice >= Duration::from_millis(50) && twice < Duration::from_secs(3), "{twice:?}");
+    assert_in_time!(twice >= Duration::from_millis(50) && twice < Duration::from_secs(3), "{twice:?}");
     assert_eq!(observer.twice_for(TWO, from, Instant::now()), Duration::ZERO);
 }
 
@@ -76,29 +78,33 @@ fn a_cable_and_an_interface_go_down_and_up() {
     let Some(bed) = bed("cable") else { return };
     let client = Client::start(&bed).unwrap();
     let carrier = || bed.shell(0, "cat /sys/class/net/eth1/carrier").unwrap().out.trim().to_owned();
-    assert!(soon(|| client.answers(ONE) == Some(0)));
+    assert_in_time!(soon(|| client.answers(ONE) == Some(0)));
     assert_eq!(carrier(), "1");
     let pulled = Instant::now();
     bed.cable(0, Network::Public, false).unwrap();
-    assert!(soon(|| client.answers(ONE).is_none()));
-    assert_eq!((carrier().as_str(), client.answers(TWO)), ("0", Some(1)));
+    assert_in_time!(soon(|| client.answers(ONE).is_none()));
+    assert_eq!(carrier(), "0");
+    assert_in_time!(client.answers(TWO) == Some(1));
     bed.cable(0, Network::Public, true).unwrap();
-    assert!(soon(|| client.answers(ONE) == Some(0)));
+    assert_in_time!(soon(|| client.answers(ONE) == Some(0)));
     assert_eq!(carrier(), "1");
     let now = Instant::now();
     let (address, gap) = client.worst_gap(&[ONE, TWO], pulled, now).unwrap();
-    assert!(
+    assert_in_time!(
         address == ONE && gap.length() >= Duration::from_millis(200) && gap.to <= now,
         "{address} {gap:?}"
     );
 
     bed.interface(1, Network::Public, false).unwrap();
-    assert!(soon(|| client.answers(TWO).is_none()));
+    assert_in_time!(soon(|| client.answers(TWO).is_none()));
     bed.interface(1, Network::Public, true).unwrap();
-    assert!(soon(|| client.answers(TWO) == Some(1)), "an interface that was down keeps its addresses");
+    assert_in_time!(
+        soon(|| client.answers(TWO) == Some(1)),
+        "an interface that was down keeps its addresses"
+    );
     bed.restart_network(1, Network::Public).unwrap();
     assert!(bed.addresses_on(1).unwrap().is_empty(), "a restarted network has none but its own");
-    assert!(soon(|| client.answers(TWO).is_none()));
+    assert_in_time!(soon(|| client.answers(TWO).is_none()));
 }
 
 #[test]
@@ -124,20 +130,20 @@ fn a_network_falls_apart_with_its_carrier_up() {
 fn a_node_comes_back_from_a_power_loss_with_its_files_and_nothing_else() {
     let Some(mut bed) = bed("power") else { return };
     let client = Client::start(&bed).unwrap();
-    assert!(soon(|| client.answers(ONE) == Some(0)));
+    assert_in_time!(soon(|| client.answers(ONE) == Some(0)));
     let sh = |bed: &Testbed, script: &str| bed.shell(0, script).unwrap().out.trim().to_owned();
     sh(&bed, "echo kept >/var/lib/ctdb/file; echo lost >/run/ctdb/file; sleep 600 >/dev/null 2>&1 &");
     assert_eq!(sh(&bed, "hostname; pgrep -c sleep"), "n0\n2");
     bed.power_off(0).unwrap();
     assert!(bed.command(0, "true").is_err() && bed.cable(0, Network::Public, false).is_err());
-    assert!(soon(|| client.answers(ONE).is_none()));
+    assert_in_time!(soon(|| client.answers(ONE).is_none()));
     bed.power_off(0).expect("off is off");
 
     bed.power_on(0).unwrap();
     assert_eq!(sh(&bed, "cat /var/lib/ctdb/file; ls /run/ctdb; pgrep -c sleep"), "kept\n1");
     assert!(bed.addresses_on(0).unwrap().is_empty());
     bed.address_add(0, ONE).unwrap();
-    assert!(soon(|| client.answers(ONE) == Some(0)), "a responder finds its node again");
+    assert_in_time!(soon(|| client.answers(ONE) == Some(0)), "a responder finds its node again");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Three keepalived in a bed, which failover is measured beside.
 //!
-//! Needs root and the package `keepalived`; without them it says so and passes, but not in CI.
+//! Needs root and the package `keepalived`.
 
 use std::time::{Duration, Instant};
 

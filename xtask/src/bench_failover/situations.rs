@@ -135,7 +135,7 @@ pub(super) fn measure(
         let nodes = (0..bed.len()).flat_map(|node| Network::Private.address(node).replace("/24", "").parse());
         bed.import(&files?, &nodes.collect::<Vec<_>>())?;
     }
-    let (client, observer) = (Client::start(&bed)?, Observer::start(&bed)?);
+    let (client, observer) = (Client::start(&bed)?, Observer::allowing_split_brain(&bed)?);
     let served = start(&bed, &client)?;
     eprintln!("{}: cold start: all addresses answer after {served:.1} s", bed.name());
     for &situation in situations {

@@ -9,8 +9,10 @@ const LINES_PLANNED: usize = 450;
 
 /// Marks of unfinished work. In halves, or this file would be found.
 const LEFTOVER_WORDS: &[&str] = &[concat!("FIX", "ME"), concat!("TO", "DO"), concat!("XX", "X")];
-const LEFTOVER_CODE: &[&str] =
-    &[concat!("dbg", "!("), concat!("todo", "!("), concat!("unimplemented", "!("), concat!("#[ign", "ore")];
+const LEFTOVER_CODE: &[&str] = &[concat!("dbg", "!("), concat!("todo", "!("), concat!("unimplemented", "!(")];
+
+/// The attribute of a test that a plain run leaves out.
+const IGNORE: &str = concat!("#[ign", "ore");
 
 /// Paths that lead out of the tree.
 const ABROAD: &[&str] = &[concat!("../sha", "red"), concat!("/wo", "rk/"), concat!("/ro", "ot/")];
@@ -24,6 +26,7 @@ const KERNEL: &str = "SO_KEEPALIVE";
 pub(super) fn check(repo: &Repo, found: &mut Vec<Finding>) {
     lengths(repo, found);
     leftovers(repo, found);
+    ignored_tests(repo, found);
     abroad(repo, found);
     protocols(repo, found);
 }
@@ -53,6 +56,20 @@ fn leftovers(repo: &Repo, found: &mut Vec<Finding>) {
         let words = LEFTOVER_WORDS.iter().filter(|word| has_word(text, word));
         for left in words.chain(LEFTOVER_CODE.iter().filter(|code| text.contains(**code))) {
             let what = format!("`{left}` is left over: do it, or file it");
+            found.push(Finding { file: file.into(), line, check: "leftover", what });
+        }
+    }
+}
+
+/// A test is ignored only if `ci --full` runs it, which selects by name, or if it is no test at all.
+fn ignored_tests(repo: &Repo, found: &mut Vec<Finding>) {
+    let mut lines = lines(repo.below("", ".rs")).peekable();
+    while let Some((file, line, text)) = lines.next() {
+        let Some((_, reason)) = text.split_once(IGNORE) else { continue };
+        let is_slow = lines.peek().is_some_and(|(_, _, next)| next.contains("fn slow_"));
+        if !reason.starts_with(if is_slow { " = \"slow: " } else { " = \"not a test: " }) {
+            let what =
+                format!("`{IGNORE}` needs the reason \"slow: …\" above `fn slow_…`, or \"not a test: …\"");
             found.push(Finding { file: file.into(), line, check: "leftover", what });
         }
     }
@@ -116,6 +133,20 @@ fn names(line: &str) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::tidy::said;
+
+    #[test]
+    fn only_slow_tests_and_helper_processes_are_ignored() {
+        for (reason, name, findings) in [
+            ("", "a", 1),
+            (" = \"flaky\"", "a", 1),
+            (" = \"slow: minutes\"", "a", 1),
+            (" = \"slow: minutes\"", "slow_a", 0),
+            (" = \"not a test: a child process\"", "a", 0),
+        ] {
+            let text = format!("{IGNORE}{reason}]\nfn {name}() {{}}");
+            assert_eq!(said(check, &[("a.rs", &text)]).len(), findings, "{text}");
+        }
+    }
 
     #[test]
     fn a_file_has_a_length() {

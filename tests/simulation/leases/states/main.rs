@@ -4,7 +4,9 @@
 //! The nodes are the real ones. Once all has settled they are back in a state that is known, so a search ends: what it
 //! has not found then cannot happen with that many faults.
 //!
-//! `LEASE_STATES=1,1` searches with one fault and one message astray for up to ten minutes, and says how far it came.
+//! No search has a time limit: one that returns without a finding has visited every state within its bound. Every CI run
+//! searches one fault, and two lost or late messages; `cargo xtask ci --full` searches one of each together.
+//! `LEASE_STATES=2,0` gives that slow search another bound, here two faults and no lost message.
 
 mod actions;
 mod cluster;
@@ -12,7 +14,6 @@ mod normal_form;
 
 use std::collections::HashSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
-use std::time::{Duration, Instant};
 
 use standin_core::leases::timing::Timing;
 use standin_core::leases::{Plant, Plants};
@@ -32,11 +33,11 @@ fn search(faults: u8, astray: u8, plants: Plants) -> Search {
     }
 }
 
-/// How many states there are, and what is wrong in the first that is.
-fn look(search: &Search, at_most: Duration) -> (usize, Option<String>) {
+/// Searches until the first violation or the last state. Returns the number of states, and the violation.
+fn look(search: &Search) -> (usize, Option<String>) {
     let checker = search.clone().checker().threads(2).finish_when(HasDiscoveries::AnyFailures);
     // Depth first: the states that are still to be looked at take no room.
-    let checker = checker.timeout(at_most).spawn_dfs().join();
+    let checker = checker.spawn_dfs().join();
     let wrong = checker.discoveries().into_iter().next().map(|(property, path)| {
         let (mut now, mut said) = (0, format!("not so: {property}"));
         for (state, action) in path.into_vec() {
@@ -51,15 +52,13 @@ fn look(search: &Search, at_most: Duration) -> (usize, Option<String>) {
     (checker.unique_state_count(), wrong)
 }
 
-const ENOUGH: Duration = Duration::from_secs(600);
-
 #[test]
 fn no_fault_gives_an_address_two_hosts_or_none_for_long() {
     let all = search(1, 0, Plants::default());
     // The clock of each node in turn is slow, and the others' are fast.
     for rates in [[0, 0, 0], [-10, 10, 10], [10, -10, 10], [10, 10, -10]] {
         let search = Search { setting: Setting { rates, ..all.setting.clone() }, ..all.clone() };
-        let (states, wrong) = look(&search, ENOUGH);
+        let (states, wrong) = look(&search);
         assert_eq!(wrong, None, "clocks {rates:?}");
         assert!(states > 10_000, "only {states} states, clocks {rates:?}");
     }
@@ -67,7 +66,7 @@ fn no_fault_gives_an_address_two_hosts_or_none_for_long() {
 
 #[test]
 fn no_two_messages_astray_give_an_address_two_hosts_or_none_for_long() {
-    let (states, wrong) = look(&search(0, 2, Plants::default()), ENOUGH);
+    let (states, wrong) = look(&search(0, 2, Plants::default()));
     assert_eq!(wrong, None);
     assert!(states > 50_000, "only {states} states");
 }
@@ -86,7 +85,7 @@ fn planted_bugs_are_found() {
             soon: u32::MAX,
             ..search(faults, astray, Plants::with(plant))
         };
-        let (states, wrong) = look(&search, ENOUGH);
+        let (states, wrong) = look(&search);
         let wrong = wrong.unwrap_or_default();
         assert!(wrong.contains("two hosts"), "{} is not found in {states} states: {wrong}", plant.name());
     }
@@ -115,15 +114,14 @@ fn states_that_are_equal_go_on_in_the_same_way() {
 }
 
 #[test]
-fn a_long_search_can_be_asked_for() {
-    let Ok(asked) = std::env::var("LEASE_STATES") else { return };
+#[ignore = "slow: searches for minutes"]
+fn slow_no_fault_with_a_message_astray_gives_an_address_two_hosts_or_none_for_long() {
+    let asked = std::env::var("LEASE_STATES").unwrap_or_else(|_| "1,1".into());
     let (faults, astray) = asked.split_once(',').expect("how many faults, a comma and how many messages");
     let budget = (faults.parse().expect("a number of faults"), astray.parse().expect("a number of messages"));
-    let start = Instant::now();
     // A second fault may strike what the first has left behind.
     let search = Search { soon: 5_000, ..search(budget.0, budget.1, Plants::default()) };
-    let (states, wrong) = look(&search, ENOUGH);
-    let all = if start.elapsed() < ENOUGH { "these are all" } else { "there are more" };
-    println!("{states} states in {} s, {all}", start.elapsed().as_secs());
+    let (states, wrong) = look(&search);
     assert_eq!(wrong, None);
+    println!("all {states} states were searched");
 }
