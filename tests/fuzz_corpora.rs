@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use standin_core::rng::Rng;
 use standin_fuzz::{TARGETS, Target};
 use xtask::fuzz;
 
@@ -53,6 +54,52 @@ replayed! {
     allocation_problem scenario
     gossip_stream resp_requests resp_replies nodes_conf gossip_options gossip_cluster gossip_commands
     kernel_news
+    lease_datagram node_list_file sealed_datagrams cluster_file
+}
+
+/// Runs a target on seeded mutations of its corpus: changed bytes, cuts, and pieces of other inputs.
+fn mutate(name: &str, cases: u64) {
+    let target = standin_fuzz::find(name).expect("a target of this name");
+    let corpus = inputs(target);
+    for seed in 0..cases {
+        let mut rng = Rng::new(seed, 0);
+        let mut below = |limit: usize| rng.index(limit).unwrap_or(0);
+        let mut bytes = corpus[below(corpus.len())].1.clone();
+        for _ in 0..=below(3) {
+            let start = below(bytes.len());
+            let end = bytes.len().min(start + 1 + below(8));
+            let other = &corpus[below(corpus.len())].1;
+            let (replaced, by) = match below(4) {
+                0 => (start..end.min(start + 1), vec![below(256) as u8]),
+                1 => (start..end, vec![[0, 0xff][below(2)]; end - start]),
+                2 => (start..end, Vec::new()),
+                _ => (start..start, other.iter().skip(below(other.len())).take(below(40)).copied().collect()),
+            };
+            bytes.splice(replaced, by);
+        }
+        let passed = catch_unwind(AssertUnwindSafe(|| (target.read)(&bytes))).is_ok();
+        assert!(passed, "{name} fails with seed {seed} on \"{}\"", bytes.escape_ascii());
+    }
+}
+
+#[test]
+fn mutated_lease_datagrams_keep_their_properties() {
+    mutate("lease_datagram", 5_000);
+}
+
+#[test]
+fn mutated_node_list_files_keep_their_properties() {
+    mutate("node_list_file", 5_000);
+}
+
+#[test]
+fn mutated_sealed_datagram_runs_keep_their_properties() {
+    mutate("sealed_datagrams", 300);
+}
+
+#[test]
+fn mutated_cluster_files_keep_their_properties() {
+    mutate("cluster_file", 1_000);
 }
 
 #[test]

@@ -180,7 +180,7 @@ pub(crate) fn gossip_options(file: &[u8]) {
 
 /// Whether what is wrong with a file can be shown: in places that are there, in visible letters, in
 /// a few lines.
-fn told(problems: &Problems, file: &[u8]) {
+pub(crate) fn told(problems: &Problems, file: &[u8]) {
     assert!(!problems.is_empty(), "refused, and nothing is wrong");
     let text = decode(file);
     for problem in problems.iter() {

@@ -5,9 +5,10 @@
 //! corpora, input by input. What was found stays there under a name that says what it was.
 //!
 //! Reading order: `unstructured` (how bytes become actions), then the families: `ctdb` and `gossip` (the
-//! codecs), `files`, `kernel` (what only a real host hears), and the machines: `fuzzed_wire` (what
-//! happens to bytes between several of them), `ctdb_cluster`, `gossip_cluster`.
+//! codecs), `leases`, `sealed_datagrams`, `files`, `cluster_file`, `kernel` (what only a real host hears), and the
+//! machines: `fuzzed_wire` (what happens to bytes between several of them), `ctdb_cluster`, `gossip_cluster`.
 
+mod cluster_file;
 mod ctdb;
 mod ctdb_cluster;
 mod files;
@@ -15,6 +16,8 @@ mod fuzzed_wire;
 mod gossip;
 mod gossip_cluster;
 mod kernel;
+mod leases;
+mod sealed_datagrams;
 mod unstructured;
 
 use std::path::PathBuf;
@@ -72,6 +75,10 @@ pub const TARGETS: &[Target] = &[
         gossip_cluster::commands,
     ),
     target("kernel_news", "netlink, ARP and the guard's socket", 1_024, kernel::news),
+    target("lease_datagram", "a datagram of the lease protocol, version 1 or 2", 1_024, leases::datagram),
+    target("node_list_file", "the committed node list, as stored on disk", 4_096, leases::node_list_file),
+    target("sealed_datagrams", "three nodes with a key on a hostile network", 512, sealed_datagrams::run),
+    target("cluster_file", "standin.toml", 2_048, cluster_file::read),
 ];
 
 /// The target of this name.

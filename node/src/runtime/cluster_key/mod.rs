@@ -6,7 +6,9 @@
 pub mod guard;
 pub mod key_file;
 pub mod peers;
-pub(crate) mod sealed_datagrams;
+// Not part of the API: public for the fuzz target alone.
+#[doc(hidden)]
+pub mod sealed_datagrams;
 
 use std::cell::RefCell;
 use std::fmt;

@@ -56,7 +56,7 @@ fn random() -> Random {
 
 /// All sessions of one node.
 #[derive(Debug)]
-pub(crate) struct SealedDatagrams {
+pub struct SealedDatagrams {
     own: IpAddr,
     life: Random,
     /// The last ticket that was given.
@@ -163,16 +163,17 @@ fn signed<'a>(key: &Key, greeting: &'a [u8], (from, to): (IpAddr, IpAddr)) -> Op
 
 /// What came of a datagram.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Opened {
+#[non_exhaustive]
+pub struct Opened {
     /// What the sender meant, if it is one.
-    pub(crate) bytes: Option<Vec<u8>>,
+    pub bytes: Option<Vec<u8>>,
     /// What this says of the sender's keys.
     pub(crate) has: Option<Has>,
 }
 
 impl SealedDatagrams {
     /// Of a node with this address, which has heard of no other yet.
-    pub(crate) fn new(own: IpAddr) -> Self {
+    pub fn new(own: IpAddr) -> Self {
         Self { own, life: random(), ticket: 0, peers: BTreeMap::new() }
     }
 
@@ -181,7 +182,7 @@ impl SealedDatagrams {
     }
 
     /// Other keys count. What came by those that are gone counts no more, and all nodes are asked anew.
-    pub(crate) fn follow(&mut self, keys: &Keys) {
+    pub fn follow(&mut self, keys: &Keys) {
         self.life = random();
         for peer in self.peers.values_mut() {
             peer.incoming = peer.incoming.take().filter(|session| keys.find(session.label).is_some());
@@ -191,7 +192,7 @@ impl SealedDatagrams {
     }
 
     /// What travels for one datagram.
-    pub(crate) fn seal(&mut self, now: Instant, keys: &Keys, datagram: Datagram, out: &mut Vec<Datagram>) {
+    pub fn seal(&mut self, now: Instant, keys: &Keys, datagram: Datagram, out: &mut Vec<Datagram>) {
         let (own, to) = (self.own, datagram.peer);
         let peer = self.peers.entry(to.ip()).or_default();
         if keys.all.is_empty() {
@@ -225,13 +226,7 @@ impl SealedDatagrams {
     }
 
     /// Takes what came. What is to be answered at once goes to `out`.
-    pub(crate) fn open(
-        &mut self,
-        now: Instant,
-        keys: &Keys,
-        datagram: Datagram,
-        out: &mut Vec<Datagram>,
-    ) -> Opened {
+    pub fn open(&mut self, now: Instant, keys: &Keys, datagram: Datagram, out: &mut Vec<Datagram>) -> Opened {
         let from = datagram.peer;
         let Some(rest) = datagram.bytes.strip_prefix(&MAGIC) else {
             return self.open_plain(now, keys, datagram);
@@ -338,6 +333,10 @@ impl SealedDatagrams {
         let (about, sealed) = bytes.split_at_checked(HEADER + 16)?;
         let (ticket, counter) = about[HEADER..].split_first_chunk::<8>()?;
         let (ticket, counter) = (u64::from_be_bytes(*ticket), u64::from_be_bytes(counter.try_into().ok()?));
+        // No sender gets that far, and `Seen` could not note it.
+        if counter == u64::MAX {
+            return None;
+        }
         let open = |with: &LessSafeKey| {
             let mut bytes = sealed.to_vec();
             let length = with.open_in_place(nonce(counter), Aad::from(about), &mut bytes).ok()?.len();

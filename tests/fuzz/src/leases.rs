@@ -1,0 +1,102 @@
+//! The lease protocol's datagrams, in both versions, and the node list that a node stores on disk.
+
+use std::collections::BTreeSet;
+
+use standin_core::ctdb::files::node_list;
+use standin_core::leases::Member;
+use standin_core::leases::message::{Message, Report, Said, VERSION};
+use standin_core::leases::node_list::{NODES_MAX, NodeList};
+
+/// A datagram that decodes means the same after it is encoded again, and is rejected when it is cut short.
+pub(crate) fn datagram(bytes: &[u8]) {
+    let received = match Message::decode(bytes) {
+        Ok(received) => received,
+        Err(error) => return assert!(!error.to_string().is_empty()),
+    };
+    let extended = Message::decode(&[bytes, b"more"].concat());
+    if received.version == VERSION {
+        assert_eq!(extended.as_ref(), Ok(&received), "version 2 ignores what a later release appends");
+    } else {
+        assert!(extended.is_err(), "version 1 has no trailing bytes");
+        assert!(received.message.has_version_1());
+    }
+
+    let encoded = encode(&received);
+    assert!(encoded.len() <= bytes.len(), "a datagram grows when it is passed on");
+    let again = Message::decode(&encoded).expect("what a node encodes, a node decodes");
+    assert_eq!(without_digest(&again), without_digest(&received));
+    assert!(Message::decode(&encoded[..encoded.len() - 1]).is_err(), "a truncated datagram is accepted");
+    if let Message::Heartbeat { report, .. } | Message::Vote { report, .. } = &again.message
+        && let Some(lists) = &report.lists
+    {
+        assert_eq!(report.digest, lists.digest(), "the encoding is not canonical");
+        assert!(lists.coming.iter().all(|address| lists.holds.contains(address)));
+    }
+
+    if let Message::Nodes { list, .. } = &received.message {
+        is_consistent(list);
+        assert_eq!(node_list::parse(&node_list::write(list)).as_ref(), Ok(&**list), "it cannot be stored");
+    }
+    if received.message.has_version_1() {
+        // Version 1 loses fields, but only once. Version 2 loses nothing of version 1.
+        let old = encode(&Said { version: 1, ..received });
+        // It also has a lower limit on addresses.
+        let Ok(old) = Message::decode(&old) else { return assert!(old.len() > 3_000 * 16) };
+        assert_eq!(Message::decode(&encode(&old)).as_ref(), Ok(&old));
+        let new = Said { version: VERSION, ..old };
+        assert_eq!(Message::decode(&encode(&new)), Ok(new));
+    }
+}
+
+/// A node list file that parses is consistent, and is the same list after it is written or sent to a peer.
+pub(crate) fn node_list_file(file: &[u8]) {
+    let text = String::from_utf8_lossy(file);
+    match node_list::parse(&text) {
+        Ok(list) => {
+            is_consistent(&list);
+            survives_disk_and_network(&list);
+            let numbered = node_list::numbered(&list);
+            let addresses = numbered.iter().filter_map(|(number, address)| Some((number, address?)));
+            assert!(addresses.eq(list.iter().map(|(member, entry)| (member.0, entry.address))));
+        }
+        Err(problem) => assert!((1..=text.lines().count().max(1)).contains(&problem.line), "{problem:?}"),
+    }
+}
+
+/// The list is the same after it is stored and after it is sent.
+pub(crate) fn survives_disk_and_network(list: &NodeList) {
+    assert_eq!(node_list::parse(&node_list::write(list)).as_ref(), Ok(list));
+    let message = Message::Nodes { list: Box::new(list.clone()), in_use: true };
+    let sent = Said { version: VERSION, from: Member(0), voters: list.name(), message };
+    // A file has to open whatever its length; a datagram has a limit.
+    let fits = list.iter().count() <= NODES_MAX;
+    assert_eq!(Message::decode(&encode(&sent)).ok(), fits.then_some(sent));
+}
+
+fn is_consistent(list: &NodeList) {
+    assert!(list.voters().next().is_some(), "no node votes");
+    let mut seen = BTreeSet::new();
+    for (member, entry) in list.iter() {
+        assert!(seen.insert(entry.address.to_canonical()), "{} is listed twice", entry.address);
+        assert!(!entry.address.is_unspecified() && !entry.address.is_multicast());
+        assert_eq!(list.find(entry.address), Some(member));
+    }
+}
+
+fn encode(datagram: &Said) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    let encode = if datagram.version == VERSION { Message::encode } else { Message::encode_version_1 };
+    encode(&datagram.message, datagram.from, datagram.voters, &mut bytes);
+    bytes
+}
+
+/// The digest of address lists is that of their bytes, which a sender need not have sorted.
+fn without_digest(datagram: &Said) -> Said {
+    let mut datagram = datagram.clone();
+    if let Message::Heartbeat { report, .. } | Message::Vote { report, .. } = &mut datagram.message
+        && let Report { digest, lists: Some(_), .. } = report
+    {
+        *digest = 0;
+    }
+    datagram
+}
