@@ -1,0 +1,42 @@
+//! `standind` and `standin` keep their released commands, flags, options, JSON fields, metrics, log events and hook
+//! variables. The lists are in `tests/frozen/surface/lists`.
+
+#[path = "../common/mod.rs"]
+mod common;
+mod daemons;
+mod options;
+#[path = "../../../tests/frozen/surface/mod.rs"]
+mod surface;
+
+use std::process::Command;
+
+use standin_core::machine::Noticed;
+
+use self::surface::{Entries, List, verify};
+
+const STANDIN: &str = env!("CARGO_BIN_EXE_standin");
+const STANDIND: &str = env!("CARGO_BIN_EXE_standind");
+
+/// The tables of notices that each kind of daemon logs from. A new table is one more row. The event `moved` is in no
+/// table: `daemons` finds it in a real log.
+const NOTICES: &[(&str, &[&str])] = &[
+    ("addresses", standin_core::ctdb::notice::Notice::KINDS),
+    ("witness", standin_core::gossip::Notice::KINDS),
+];
+
+#[test]
+fn log_event_names_stay() {
+    let names =
+        NOTICES.iter().flat_map(|(daemon, kinds)| kinds.iter().map(move |kind| format!("{daemon} {kind}")));
+    verify([List::open("log-events").compare(&names.collect::<Entries>())]);
+}
+
+#[test]
+fn flags_of_standind_stay() {
+    surface::commands::check("standind", || Command::new(STANDIND));
+}
+
+#[test]
+fn commands_and_flags_of_standin_stay() {
+    surface::commands::check("standin", || Command::new(STANDIN));
+}

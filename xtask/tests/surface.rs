@@ -1,0 +1,56 @@
+//! `cargo xtask` keeps its released commands and flags, and the lists themselves work as described.
+
+#[path = "../../tests/frozen/surface/mod.rs"]
+mod surface;
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use self::surface::{Entries, List};
+
+/// The program with a cargo that builds nothing, so that commands that are passed on print their arguments.
+fn xtask() -> Command {
+    let mut xtask = Command::new(env!("CARGO_BIN_EXE_xtask"));
+    xtask.env("CARGO", concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fake-cargo"));
+    xtask
+}
+
+#[test]
+fn commands_and_flags_stay() {
+    surface::commands::check("xtask", xtask);
+}
+
+#[test]
+fn commands_of_other_programs_are_passed_on() {
+    for (line, passed) in [
+        ("sim --seed 7", "sim --seed 7"),
+        ("scenario list", "scenario list"),
+        ("allocate problem.json", "allocate problem.json"),
+        ("bench --untrained --quick", "bench --quick"),
+        ("scenario run --on namespaces a.scn", "--on namespaces a.scn"),
+    ] {
+        let output = xtask().args(line.split(' ')).output().unwrap();
+        assert_eq!(String::from_utf8_lossy(&output.stdout).trim(), passed, "cargo xtask {line}: {output:?}");
+    }
+}
+
+#[test]
+fn a_list_names_what_differs_and_recording_only_adds() {
+    let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("list-{}.txt", std::process::id()));
+    fs::write(&path, "key\nnode: number\nnodes: number\n").unwrap();
+    let found: Entries = ["key.file: string", "node: string", "nodes: number"].map(str::to_owned).into();
+
+    let report = List::at(path.clone(), false).compare(&found).unwrap_err();
+    assert!(report.contains("gone from the product:\n    node: number\nRestore"), "{report}");
+    assert!(
+        report.contains("\n    key.file: string\n    node: string\nRecord it:\n    STANDIN_RECORD=1 "),
+        "{report}"
+    );
+
+    let report = List::at(path.clone(), true).compare(&found).unwrap_err();
+    assert!(report.contains("node: number") && !report.contains("New"), "{report}");
+    let recorded = fs::read_to_string(&path).unwrap();
+    assert_eq!(recorded, "key\nkey.file: string\nnode: number\nnode: string\nnodes: number\n");
+    fs::remove_file(path).unwrap();
+}
