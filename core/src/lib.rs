@@ -16,6 +16,9 @@ extern crate std;
 
 pub mod address_options;
 #[cfg(feature = "protocols")]
+#[doc(hidden)]
+pub mod address_syntax;
+#[cfg(feature = "protocols")]
 mod addresses;
 pub mod bytes;
 #[cfg(feature = "protocols")]

@@ -16,7 +16,7 @@ type Holders = BTreeMap<IpAddr, Option<IpAddr>>;
 
 /// Compares the file with the running cluster. Nothing is changed.
 pub(crate) fn plan(status: &Status, path: &Path, as_json: bool) -> Outcome {
-    let config = placement_config(&cluster::read(path).map_err(Failure::config)?);
+    let config = cluster::read(path).map_err(Failure::config)?.to_config();
     let address_of = |node: u32| status.node(node).map(|node| node.address);
     let now: Holders =
         status.addresses.iter().map(|one| (one.address, one.node.and_then(address_of))).collect();
@@ -63,19 +63,4 @@ pub(crate) fn plan(status: &Status, path: &Path, as_json: bool) -> Outcome {
     };
     table::print(["ADDRESS", "NOW ON NODE", "THEN ON NODE"], moves.iter().map(row));
     Ok(WELL)
-}
-
-/// What placement needs of a file.
-pub(super) fn placement_config(file: &cluster::ClusterFile) -> standin_core::cluster::Config {
-    let mut config = standin_core::cluster::Config::default();
-    (config.nodes, config.witnesses, config.return_home) =
-        (file.nodes.clone(), file.witnesses.clone(), file.return_home);
-    config.fence = file.fence.and_then(|fence| serde_json::from_value(fence.name().into()).ok());
-    for one in &file.addresses {
-        let mut address =
-            standin_core::cluster::AddressConfig::new(one.public.address, one.public.bits, Vec::new());
-        (address.prefer, address.group) = (one.prefer.clone(), one.group.clone());
-        config.addresses.push(address);
-    }
-    config
 }

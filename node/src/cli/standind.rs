@@ -172,7 +172,7 @@ fn begin() -> Result<u8, StartupError> {
     // If this fails, the old limit holds.
     let _ = fd_limit::raise();
     if let Some(file) = &arguments.config {
-        return cluster::start::begin(file, arguments.log);
+        return crate::compat::ctdb_tools::begin(file, arguments.log);
     }
     if let Some(file) = &arguments.gossip {
         return begin_gossip(file, arguments.log);

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use nix::ifaddrs::getifaddrs;
 use nix::net::if_::InterfaceFlags;
-use standin_core::ctdb::files::public_addresses::PublicAddress;
+use standin_core::address_syntax::PublicAddress;
 
 use super::{Address, ClusterFile};
 use crate::config::words::joined;

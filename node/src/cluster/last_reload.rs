@@ -1,4 +1,4 @@
-//! What became of the last reload: the daemon says it in a file, for `standin reload`.
+//! `reload.json` and `in-force.toml`: the result of the last reload and the active file, for other programs.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -8,10 +8,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::sections::sections;
 use super::{ClusterFile, RUN};
-use crate::config::toml_value::text_of;
-use crate::runtime::jobs::files::{read_json, read_now, write_json};
+use crate::runtime::jobs::files::{read_json, write_json};
 
 const NAME: &str = "reload.json";
 
@@ -42,19 +40,24 @@ impl LastReload {
         Self { file: file.into(), fence: fence(cluster), ..Self::default() }
     }
 
-    /// The daemon goes by what the file says now.
-    pub(super) fn note_sections(&mut self) {
-        let bytes = read_now(&self.file).unwrap_or_default();
+    /// The daemon uses a file with this content from now on.
+    pub(super) fn activated(
+        &mut self,
+        cluster: &ClusterFile,
+        bytes: &[u8],
+        sections: BTreeMap<String, String>,
+    ) {
         let copy = fs::File::options()
             .write(true)
             .create(true)
             .truncate(true)
             .mode(0o600)
             .open(Path::new(RUN).join(IN_FORCE));
-        if let Err(error) = copy.and_then(|mut copy| copy.write_all(&bytes)) {
+        if let Err(error) = copy.and_then(|mut copy| copy.write_all(bytes)) {
             tracing::debug!("{RUN}/{IN_FORCE} cannot be written: {error}");
         }
-        self.sections = text_of(&bytes).map(|text| sections(&text)).unwrap_or_default();
+        (self.wrong, self.needs_restart, self.sections) = (Vec::new(), self.needs_restart(cluster), sections);
+        self.write();
     }
 
     /// What the daemon on this host says.
@@ -73,7 +76,7 @@ impl LastReload {
     #[must_use]
     pub fn needs_restart(&self, cluster: &ClusterFile) -> Vec<String> {
         let is_other = fence(cluster) != self.fence;
-        is_other.then(|| "`fence` counts from the next start".to_owned()).into_iter().collect()
+        is_other.then(|| "changing `fence` requires a restart".to_owned()).into_iter().collect()
     }
 }
 

@@ -7,9 +7,8 @@ use std::time::Instant;
 
 use super::ClusterFile;
 use super::host::Host;
-use crate::ctdb::start::{LOOK_EVERY, PATIENCE};
 use crate::os::startup_error::{StartupError, Status};
-use crate::os::systemd::Service;
+use crate::os::systemd::{LOOK_EVERY, PATIENCE, Service};
 
 /// As a service: waits until the host has what it needs by the file, or not much longer.
 pub(super) fn wait(cluster: &ClusterFile) {

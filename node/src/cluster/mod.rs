@@ -1,16 +1,29 @@
-//! `standin.toml`: the one file of a cluster, the same on all its nodes.
+//! The daemon of a `standin.toml` cluster. It executes what [`standin_core::cluster::Cluster`] decides.
 //!
-//! Reading order: this file (what it says), `options` (the table of all options, the template), `option_values` and
-//! `ip_words`, `reader`, [`host`] (what it means on one host), `status_access`, [`checks`] and `user_commands` (what is
-//! run), [`start`], [`last_reload`]; `base` (the same for CTDB's tools).
+//! | module | job |
+//! |---|---|
+//! | this file, `options`, `option_values`, `ip_words`, `reader` | the file: its content, options, template and parser |
+//! | [`host`], `late_network` | what the file means on this host |
+//! | [`start`] | from the command line to a running driver |
+//! | `host_ops`, `facts` | the machine's jobs and facts |
+//! | `active`, `sections`, `status_access`, [`last_reload`] | loading and activating a configuration |
+//! | `commands`, `processes` | running checks and hooks |
+//! | `fencing` | the guard, the packet fence and address lifetimes follow the lease |
+//! | `control` | the control protocol's server |
+//! | `log`, `views`, [`checks`] | the log, metrics, systemd's status line and `checks.json` |
 
-mod base;
+mod active;
 pub mod checks;
+mod commands;
 pub(crate) mod control;
+mod facts;
+mod fencing;
 pub mod host;
+mod host_ops;
 mod ip_words;
 pub mod last_reload;
 mod late_network;
+mod log;
 mod option_values;
 mod options;
 mod processes;
@@ -18,17 +31,17 @@ mod reader;
 mod sections;
 pub mod start;
 mod status_access;
-mod user_commands;
+mod views;
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
-use standin_core::ctdb::config::{ClusterConfig, Preference};
-use standin_core::ctdb::files::public_addresses::PublicAddress;
+use standin_core::address_syntax::PublicAddress;
+use standin_core::cluster::{self as machine, AddressConfig, CheckConfig, Config, Probe, TimingProfile};
 use standin_core::leases::timing::Timing;
 use standin_core::time::Duration;
 
-use crate::net::fence::{Fence, LeaseOptions};
+use crate::net::fence::Fence;
 use crate::net::routes::{Route, Rule};
 use crate::runtime::cluster_key::{Keys, key_file};
 
@@ -40,6 +53,13 @@ pub const PATH: &str = "/etc/standin/standin.toml";
 
 /// Where a daemon that goes by such a file has its sockets and what it writes.
 pub const RUN: &str = "/run/standin";
+
+/// The file in [`RUN`] that makes the next start begin drained: for as many seconds as it holds, or else until an
+/// operator ends that.
+pub const DRAINED: &str = "drained";
+
+/// Where the daemon keeps what outlives a reboot.
+pub(crate) const STATE: &str = "/var/lib/standin";
 
 /// The most nodes a file may name.
 const NODES_MAX: usize = 250;
@@ -180,16 +200,33 @@ impl Address {
     pub const fn has_routes(&self) -> bool {
         !self.routes.is_empty() || !self.rules.is_empty()
     }
+
+    fn to_config(&self) -> AddressConfig {
+        let PublicAddress { address, bits, interfaces } = self.public.clone();
+        let mut config = AddressConfig::new(address, bits, interfaces);
+        config.prefer.clone_from(&self.prefer);
+        config.group.clone_from(&self.group);
+        config.routes = self.routes.iter().map(|route| route.text.clone()).collect();
+        config.rules = self.rules.iter().map(|rule| rule.text.clone()).collect();
+        config
+    }
+}
+
+impl Check {
+    fn to_config(&self) -> CheckConfig {
+        let probe = match self.test.clone() {
+            Test::Command(command) => Probe::Command(command),
+            Test::Process(name) => Probe::Process(name),
+        };
+        let mut config = CheckConfig::new(self.name.clone(), probe);
+        config.serve_last = self.if_down == IfDown::ServeLast;
+        (config.every, config.timeout) = (self.every, self.timeout);
+        (config.down_after, config.up_after) = (self.down_after, self.up_after);
+        config
+    }
 }
 
 impl ClusterFile {
-    /// How long leases last, and what fences them. Every node has to know how many addresses the others may have to take
-    /// off, a witness too.
-    #[must_use]
-    pub fn leases(&self) -> LeaseOptions {
-        LeaseOptions { timing: self.timing.timing().waiting_for(self.addresses.len()), fence: self.fence }
-    }
-
     /// The keys that count by this file, read from the file that it names.
     ///
     /// # Errors
@@ -199,22 +236,29 @@ impl ClusterFile {
         Ok(Keys { all, file: self.key_file.clone(), or_none: self.accept_without_key })
     }
 
-    /// What a node acts on. A witness serves no address, and may have to say which node does.
+    /// The file as the machine and the simulator take it, without the file's path and section digests.
     #[must_use]
-    pub fn config(&self, witness: bool) -> ClusterConfig {
-        let addresses = self.addresses.iter().filter(|_| !witness).map(|address| address.public.clone());
-        let preference = |one: &Address| Preference {
-            address: one.public.address,
-            nodes: one.prefer.clone(),
-            group: one.group.clone(),
+    pub fn to_config(&self) -> Config {
+        let mut config = Config::default();
+        config.nodes.clone_from(&self.nodes);
+        config.witnesses.clone_from(&self.witnesses);
+        config.timing = match self.timing {
+            Profile::Normal => TimingProfile::Normal,
+            Profile::Fast => TimingProfile::Fast,
         };
-        ClusterConfig {
-            nodes: self.nodes.clone(),
-            addresses: addresses.collect(),
-            placement: self.addresses.iter().map(preference).collect(),
-            return_home: self.return_home,
-            return_home_after: self.return_home_after,
-        }
+        config.fence = self.fence.map(|fence| match fence {
+            Fence::Packets => machine::Fence::Packets,
+            Fence::Guard => machine::Fence::Guard,
+            Fence::Kernel => machine::Fence::Kernel,
+        });
+        config.addresses = self.addresses.iter().map(Address::to_config).collect();
+        (config.return_home, config.return_home_after) = (self.return_home, self.return_home_after);
+        config.checks = self.checks.iter().map(Check::to_config).collect();
+        let (hooks, Commands { address_up, address_down, start, unfit, fit, timeout }) =
+            (&mut config.hooks, self.commands.clone());
+        (hooks.address_up, hooks.address_down) = (address_up, address_down);
+        (hooks.start, hooks.unfit, hooks.fit, hooks.timeout) = (start, unfit, fit, timeout);
+        config
     }
 
     /// What is odd and no mistake, a line each.

@@ -4,19 +4,20 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
-use standin_core::ctdb::files::nodes::Nodes;
-use standin_core::ctdb::files::public_addresses::{PublicAddress, PublicAddresses};
-use standin_core::text::{Problems, parse_duration};
+use standin_core::address_syntax::{PublicAddress, address_and_bits, address_of};
+use standin_core::text::{Piece, Problem, parse_duration};
 use standin_core::time::Duration;
 
 use crate::config::toml_value::{InvalidValue, Value};
 
-/// A problem that a reader of CTDB's files found in a line made of this value.
-pub(super) fn first(problems: &Problems) -> InvalidValue {
-    let problem = problems.iter().next();
-    let what = problem.map_or_else(String::new, |problem| problem.what.clone());
-    let nearest = problem.and_then(|problem| problem.nearest.as_ref());
-    InvalidValue::says(what).or_meant(nearest.map(|nearest| format!("\"{nearest}\"")))
+/// Parses one word of a value.
+pub(super) fn word<'a, T>(
+    text: &'a str,
+    parse: fn(Piece<'a>) -> Result<T, Problem>,
+) -> Result<T, InvalidValue> {
+    parse(Piece { text, line: 1, column: 1 }).map_err(|Problem { what, nearest, .. }| {
+        InvalidValue::says(what).or_meant(nearest.map(|nearest| format!("\"{nearest}\"")))
+    })
 }
 
 /// Text that is one word of a line, and no comment.
@@ -34,9 +35,7 @@ pub(super) fn node(value: &Value<'_>) -> Result<IpAddr, InvalidValue> {
     let is_size =
         |size: &str| size.parse::<u8>().is_ok_and(|bits| bits <= 128) || size.parse::<Ipv4Addr>().is_ok();
     let text = text.split_once('/').filter(|(_, size)| is_size(size)).map_or(text, |(address, _)| address);
-    let nodes = Nodes::parse(text.as_bytes()).map_err(|problems| first(&problems))?;
-    let found = nodes.iter().find_map(|(_, address)| address);
-    found.ok_or_else(|| value.wrong("is no address"))
+    Ok(word(text, address_of)?.to_canonical())
 }
 
 /// An address with its network's bits, which may be written as a mask.
@@ -54,10 +53,8 @@ pub(super) fn public_address(value: &Value<'_>) -> Result<PublicAddress, Invalid
     if !text.contains('/') && address.parse::<IpAddr>().is_ok() {
         return Err(value.wrong("has no network bits"));
     }
-    let read = PublicAddresses::parse(format!("{address}/{bits} lo").as_bytes());
-    let read = read.map_err(|problems| first(&problems))?;
-    let mut public = read.entries().first().cloned().ok_or_else(|| InvalidValue::says("no address"))?;
-    public.interfaces.clear();
+    let (address, bits) = word(&format!("{address}/{bits}"), address_and_bits)?;
+    let public = PublicAddress { address, bits, interfaces: Vec::new() };
     if public.address.to_canonical().is_loopback() {
         return Err(value.wrong("is an address of each host's own, which its programs need"));
     }

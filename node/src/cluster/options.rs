@@ -9,7 +9,7 @@ mod placement;
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use standin_core::ctdb::files::public_addresses::PublicAddress;
+use standin_core::address_syntax::PublicAddress;
 use standin_core::time::Duration;
 
 use super::option_values::node;

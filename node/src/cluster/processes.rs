@@ -1,44 +1,74 @@
 //! Whether a process of a name runs. Its end is noticed at once.
 
-use std::collections::BTreeSet;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
 use std::os::fd::{FromRawFd as _, OwnedFd};
 
 use nix::errno::Errno;
 use nix::libc;
+use standin_core::cluster::Fact;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
+use tokio::sync::mpsc::UnboundedSender;
+use tokio::task::AbortHandle;
 
 /// What the kernel keeps of a process's name.
 const NAME_MAX: usize = 15;
 
-/// One of the processes of a name.
-#[derive(Debug, Default)]
-pub(super) struct NamedProcess {
-    /// Its number, and what tells of its end (since Linux 5.3).
-    known: Option<(u32, Option<AsyncFd<OwnedFd>>)>,
+/// The process that each check found last, by the check's name.
+#[derive(Debug)]
+pub(super) struct Processes {
+    found: RefCell<BTreeMap<String, Found>>,
+    facts: UnboundedSender<Fact>,
 }
 
-impl NamedProcess {
-    /// Whether a process of this name runs. All are looked at only if the process found before has ended.
-    pub(super) async fn runs(&mut self, name: &str) -> bool {
-        let (known, name) = (self.known.as_ref().map(|(id, _)| *id), name.to_owned());
-        if known.is_some_and(|id| is_called(id, &name)) {
-            return true;
-        }
-        let found = tokio::task::spawn_blocking(move || find(&name)).await.ok().flatten();
-        // A process that has ended meanwhile is found out next time.
-        self.known = found.map(|id| (id, watch(id).ok()));
-        found.is_some()
+#[derive(Debug)]
+struct Found {
+    id: u32,
+    /// Reports the exit. Linux before 5.3 cannot.
+    watch: Option<AbortHandle>,
+}
+
+impl Drop for Found {
+    fn drop(&mut self) {
+        self.watch.iter().for_each(AbortHandle::abort);
+    }
+}
+
+impl Processes {
+    pub(super) fn new(facts: UnboundedSender<Fact>) -> Self {
+        Self { found: RefCell::default(), facts }
     }
 
-    /// Waits for the end of the process that was found.
-    pub(super) async fn ended(&self) {
-        match &self.known {
-            Some((_, Some(watched))) => drop(watched.readable().await),
-            _ => std::future::pending().await,
+    /// Whether a process of this name runs; its exit is then reported as [`Fact::ProcessExited`]. All processes are
+    /// searched only if the one found before has exited.
+    pub(super) async fn runs(&self, check: String, name: String) -> bool {
+        if self.found.borrow().get(&check).is_some_and(|found| is_called(found.id, &name)) {
+            return true;
         }
+        let id = tokio::task::spawn_blocking(move || find(&name)).await.ok().flatten();
+        let Some(id) = id else {
+            self.found.borrow_mut().remove(&check);
+            return false;
+        };
+        let (facts, exited) = (self.facts.clone(), Fact::ProcessExited(check.clone()));
+        // If it has exited meanwhile, the next run finds that out.
+        let watch = watch(id).ok().map(|process| {
+            let report = async move {
+                drop(process.readable().await);
+                let _ = facts.send(exited);
+            };
+            tokio::spawn(report).abort_handle()
+        });
+        self.found.borrow_mut().insert(check, Found { id, watch });
+        true
+    }
+
+    /// Stops watching for checks that are no longer configured.
+    pub(super) fn retain(&self, configured: impl Fn(&str) -> bool) {
+        self.found.borrow_mut().retain(|check, _| configured(check));
     }
 }
 
@@ -102,14 +132,17 @@ mod tests {
         let program = std::env::temp_dir().join(format!("named-{}", std::process::id()));
         fs::copy("/bin/sleep", &program).unwrap();
         let mut child = Command::new(&program).arg("60").spawn().unwrap();
-        let (mut named, name) = (NamedProcess::default(), program.file_name().unwrap().to_str().unwrap());
+        let (facts, mut reported) = tokio::sync::mpsc::unbounded_channel();
+        let (processes, name) = (Processes::new(facts), program.file_name().unwrap().to_str().unwrap());
+        let runs = async || processes.runs("web".into(), name.into()).await;
         let until = Instant::now() + Duration::from_secs(5);
-        while !named.runs(name).await {
+        while !runs().await {
             assert!(Instant::now() < until, "it is not found");
         }
         child.kill().unwrap();
-        tokio::time::timeout(Duration::from_secs(5), named.ended()).await.unwrap();
-        assert!(!named.runs(name).await, "an ended process does not run, though its parent has not waited");
+        let fact = tokio::time::timeout(Duration::from_secs(5), reported.recv()).await.unwrap();
+        assert_eq!(fact, Some(Fact::ProcessExited("web".into())));
+        assert!(!runs().await, "an ended process does not run, though its parent has not waited");
         child.wait().unwrap();
         fs::remove_file(program).unwrap();
     }

@@ -18,11 +18,16 @@ use crate::runtime::jobs::files;
 /// # Errors
 /// All that is wrong with it, for a person to read.
 pub fn read(file: &Path) -> Result<ClusterFile, String> {
+    read_with_bytes(file).map(|(parsed, _)| parsed)
+}
+
+/// [`read`], and the bytes that were parsed.
+pub(super) fn read_with_bytes(file: &Path) -> Result<(ClusterFile, Vec<u8>), String> {
     let shown = file.display().to_string();
     let bytes = files::read_now(file)
         .map_err(|error| format!("{shown}: {error}\n`standind --template` prints a file to begin with"))?;
     let read = text_of(&bytes).map_err(Problems::from).and_then(|text| parse(&text));
-    read.map_err(|problems| problems.render(&shown, &bytes))
+    Ok((read.map_err(|problems| problems.render(&shown, &bytes))?, bytes))
 }
 
 /// The mark that some editors put before a text.

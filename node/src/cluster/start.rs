@@ -1,298 +1,178 @@
-//! `standind --config`: a daemon by this file, from its start over each reload to its end.
+//! `standind --config`: from the command line to a running driver.
 
-use std::collections::BTreeMap;
-use std::net::IpAddr;
-use std::path::Path;
-use std::pin::Pin;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::net::{IpAddr, SocketAddr};
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::{fs, io};
 
-use standin_core::ctdb::config::ClusterConfig;
-use standin_core::ctdb::files::public_addresses::PublicAddress;
-use tokio::sync::Notify;
+use standin_core::cluster::{Cluster, Done, Fact, Job, Notice, Order, PORT, Startup};
+use standin_core::machine::{Level, Machine};
+use standin_core::time::Duration;
+use tokio::signal::unix::SignalKind;
+use tokio::sync::mpsc::unbounded_channel;
 
-use super::base::{self, SCRIPT};
-use super::checks::Checks;
-use super::host::Host;
-use super::last_reload::LastReload;
-use super::user_commands::UserCommands;
-use super::{Address, ClusterFile, RUN, late_network, read};
-use crate::ctdb::paths::Paths;
-use crate::ctdb::settings::{Settings, by_one_file};
-use crate::ctdb::start::{ClusterSource, Extension, StartOptions, start};
-use crate::net::fence::LeaseOptions;
-use crate::net::routes::keeper::{RouteKeeper, WithAddress};
+use super::active::{Active, Loaded};
+use super::control::Control;
+use super::facts::{DuplicateWatch, Kernel};
+use super::fencing::Fencing;
+use super::host_ops::{ClusterHostOps, Work};
+use super::processes::Processes;
+use super::reader::read_with_bytes;
+use super::views::Views;
+use super::{ClusterFile, DRAINED, RUN, STATE, late_network};
+use crate::net::guard::Guard;
+use crate::net::packet_fence::Owner;
 use crate::net::routes::remove_left_over;
-use crate::os::log::Form;
-use crate::os::startup_error::StartupError;
-use crate::runtime::cluster_key::ClusterKey;
-use crate::runtime::jobs::scripts::{BuiltIn, Outcome};
-use crate::runtime::metrics::Metrics;
-use crate::runtime::mutex::lock;
+use crate::net::try_to_listen;
+use crate::os::daemon::{self, PidFile, on_signal};
+use crate::os::log::{self, Form};
+use crate::os::realtime;
+use crate::os::services::service_port;
+use crate::os::startup_error::{StartupError, Status, system};
+use crate::runtime::clock::Clock;
+use crate::runtime::cluster_key::guard::KeyGuard;
+use crate::runtime::driver::{Driver, HostEvent};
+use crate::runtime::metrics::node::NodeMetrics;
+use crate::runtime::moves_file::MovesFile;
 
-/// Runs the daemon that this file describes to its end, in the foreground, and returns its exit status.
-///
-/// # Errors
-/// Why it does not start.
-pub fn begin(file: &Path, log: Form) -> Result<u8, StartupError> {
-    let cluster = Arc::new(read(file).map_err(StartupError::config)?);
-    let warnings =
-        cluster.warnings().iter().map(|warning| format!("{}: {warning}", file.display())).collect();
-    late_network::wait(&cluster);
-    let (checks_changed, metrics, key) = (Arc::new(Notify::new()), Metrics::default(), ClusterKey::default());
-    let events = Arc::new(Events {
-        cluster: Mutex::new(Arc::clone(&cluster)),
-        checks: Checks::new(Path::new(RUN), Arc::clone(&checks_changed)),
-        commands: UserCommands::default(),
-        here: Mutex::default(),
-        routes: OnceLock::new(),
-    });
-    let (script, last) = (events.clone(), LastReload::none(file, &cluster));
-    let file = Box::new(InForce { events, last, metrics: metrics.clone(), key: key.clone() });
-    let extension = Extension { file, warnings, script, metrics, checks_changed, key };
-    let options = StartOptions { foreground: true, log, metrics: cluster.metrics, ..StartOptions::default() };
-    let ended = start(paths(), &options, Some(cluster.leases()), Some(extension));
-    ended.map_err(|error| late_network::may_pass(&cluster, error))
+pub use crate::compat::cluster_file::start::*;
+
+/// What runs around the cluster machine without being known to it: support for other programs' tools.
+pub(crate) trait Extension: 'static {
+    /// The cluster machine, or one that contains it.
+    type Machine: Machine<Job = Job, Done = Done, Fact = Fact, Order = Order, Notice = Notice>
+        + AsRef<Cluster>;
+
+    fn wrap(&self, cluster: Cluster) -> Self::Machine;
+    /// This file is active from now on.
+    fn activated(&self, file: &ClusterFile, is_witness: bool);
+    /// Its socket that `status-group` may use.
+    fn read_only_socket(&self) -> PathBuf;
+    /// The daemon exits.
+    fn ended(&self);
 }
 
-fn paths() -> Paths {
-    let run = Path::new(RUN);
-    Paths {
-        base: run.join("base"),
-        socket: run.join("ctdbd.socket"),
-        event_socket: run.join("eventd.socket"),
-        pid_file: run.join("standind.pid"),
-        log_file: run.join("log"),
-        test_mode: false,
+/// Runs the daemon that the file at `path` describes, in the foreground, and returns its exit status.
+pub(crate) fn run(path: &Path, form: Form, extension: impl Extension) -> Result<u8, StartupError> {
+    let (file, bytes) = read_with_bytes(path).map_err(StartupError::config)?;
+    late_network::wait(&file);
+    start(path, (file.clone(), bytes), form, extension).map_err(|error| late_network::may_pass(&file, error))
+}
+
+fn start(
+    path: &Path,
+    (file, bytes): (ClusterFile, Vec<u8>),
+    form: Form,
+    extension: impl Extension,
+) -> Result<u8, StartupError> {
+    let _pid_file = PidFile::take_at_start(&Path::new(RUN).join("standind.pid"))?;
+    let (loaded, config) = Loaded::check(path, file, bytes).map_err(StartupError::config)?;
+    let port = service_port().unwrap_or(PORT);
+    let address = own_address(path, &loaded, port).map_err(StartupError::config)?;
+    if !realtime::may_change_addresses() {
+        let what =
+            "cannot put addresses on interfaces: run it as root, or with CAP_NET_ADMIN and CAP_NET_RAW";
+        return Err(StartupError { status: Status::Denied, what: what.into() });
     }
-}
-
-/// Which node this host is, and what it is to do, if it can. CTDB's tools find it in a folder of their own.
-fn here(file: &Path, cluster: &ClusterFile) -> Result<(Option<IpAddr>, ClusterConfig), String> {
-    let host = Host::read().map_err(|error| format!("cannot list this host's addresses: {error}"))?;
-    let role = cluster.role_of(&host);
-    let wrong: Vec<_> =
-        role.complaints(&host).iter().map(|what| format!("{}:{what}", file.display())).collect();
-    if !wrong.is_empty() {
-        return Err(wrong.join("\n"));
+    let _level = log::begin(log::To::terminal(form), form, Level::Info);
+    realtime::claim_resources(true, true, "");
+    // Before there is anything to guard, and before the runtime.
+    let guard = Guard::spawn().map_err(system("cannot start the guard"))?;
+    let owner =
+        Owner::claim().map_err(system("cannot remove the packet fence of a daemon that was killed"))?;
+    if let Err(error) = remove_left_over() {
+        tracing::warn!("cannot remove the routes that a killed daemon left: {error}");
     }
-    let new = Path::new(RUN).join("base.new");
-    let written = cluster.write_base(&new, role.is_witness).and_then(|()| base::replace(&new, &paths().base));
-    written.map_err(|error| format!("{}: {error}", new.display()))?;
-    Ok((role.node, cluster.config(role.is_witness)))
+    // A failure shows when a file is written there.
+    let _ = fs::create_dir_all(STATE);
+    let mut startup = Startup::new(address, config);
+    startup.port = port;
+    if let Some(left) = take_drained(&Path::new(RUN).join(DRAINED)) {
+        (startup.drained, startup.drained_for) = (true, left);
+    }
+    daemon::in_runtime(drive(path, loaded, startup, (guard, owner), extension))
 }
 
-/// The file that the daemon goes by, and what follows it at a reload.
-struct InForce {
-    events: Arc<Events>,
-    last: LastReload,
-    metrics: Metrics,
-    key: ClusterKey,
-}
-
-impl InForce {
-    /// Reads the file again. A wrong one changes nothing.
-    fn take_over(&mut self, file: &Path) -> Result<(ClusterConfig, LeaseOptions), String> {
-        let Self { events, last, metrics, key } = self;
-        let cluster = read(file)?;
-        let keys = cluster.keys()?;
-        let (_, config) = here(file, &cluster)?;
-        key.replace(keys);
-        let (before, leases) = (events.cluster(), cluster.leases());
-        (last.wrong, last.needs_restart) = (Vec::new(), last.needs_restart(&cluster));
-        for warning in last.needs_restart.iter().chain(&cluster.warnings()) {
-            tracing::warn!("{}: {warning}", file.display());
+/// This node's address, if its port is free. Checked before the guard starts, which would remove the floating addresses
+/// of another daemon that has the port.
+fn own_address(path: &Path, loaded: &Loaded, port: u16) -> Result<IpAddr, String> {
+    let none = |tried: String| {
+        format!("{}: none of its addresses is ours (expected one of this host's); {tried}", path.display())
+    };
+    let Some(address) = loaded.node else {
+        let tried: Vec<_> = loaded.file.nodes.iter().map(|node| format!("{node}: on no interface")).collect();
+        return Err(none(tried.join("; ")));
+    };
+    let at = SocketAddr::new(address, port);
+    match try_to_listen(at) {
+        Ok(()) => Ok(address),
+        Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
+            Err(format!("another daemon runs here: it listens on {at}"))
         }
-        if cluster.metrics != before.metrics {
-            metrics.listen(cluster.metrics);
-        }
-        *lock(&events.cluster) = Arc::new(cluster);
-        events.follow_checks();
-        events.follow_commands(&before);
-        events.follow_routes();
-        events.open_status_socket();
-        tracing::info!("{}: read again", file.display());
-        last.note_sections();
-        last.write();
-        Ok((config, leases))
+        Err(error) => Err(none(format!("{address}: {error}"))),
     }
 }
 
-impl ClusterSource for InForce {
-    fn settings(&mut self) -> Result<Settings, String> {
-        let (file, cluster) = (&self.last.file.clone(), self.events.cluster());
-        self.key.replace(cluster.keys()?);
-        let (own, config) = here(file, &cluster)?;
-        self.last.note_sections();
-        self.last.write();
-        let mut settings = by_one_file(&paths(), file, own, config)?;
-        if let Err(error) = remove_left_over() {
-            let what = format!("routes that a daemon has left here that was killed stay: {error}");
-            settings.warnings.push(what);
-        }
-        Ok(settings)
-    }
-
-    fn reread(&mut self) -> Option<(ClusterConfig, LeaseOptions)> {
-        let file = self.last.file.clone();
-        self.last.count += 1;
-        let taken = self.take_over(&file);
-        if let Err(wrong) = &taken {
-            wrong.lines().for_each(|line| tracing::error!("{line}"));
-            self.last.wrong = wrong.lines().map(str::to_owned).collect();
-            self.last.write();
-            tracing::error!("{}: not taken over; the daemon goes on as before", file.display());
-        }
-        taken.ok()
-    }
-
-    fn absent_interfaces(&self) -> Vec<String> {
-        let (cluster, host) = (self.events.cluster(), Host::read().unwrap_or_default());
-        cluster.role_of(&host).absent.into_iter().map(str::to_owned).collect()
-    }
-
-    fn labels(&self) -> BTreeMap<IpAddr, String> {
-        let label = |one: &Address| Some((one.public.address, one.label.clone()?));
-        self.events.cluster().addresses.iter().filter_map(label).collect()
-    }
+/// Removes the [`DRAINED`] file. If there was one, returns the time that is left of the drain, if it has a limit.
+pub(crate) fn take_drained(file: &Path) -> Option<Option<Duration>> {
+    let seconds = fs::read_to_string(file).ok()?;
+    let _ = fs::remove_file(file);
+    Some(seconds.trim().parse::<u32>().ok().map(|seconds| Duration::from_secs(seconds.into())))
 }
 
-/// What happens at each event of the machine.
-#[derive(Debug)]
-struct Events {
-    cluster: Mutex<Arc<ClusterFile>>,
-    checks: Checks,
-    commands: UserCommands,
-    /// The interface of each address that has come.
-    here: Mutex<BTreeMap<IpAddr, String>>,
-    /// Runs from the first address on that comes with a route or a rule.
-    routes: OnceLock<RouteKeeper>,
+async fn drive<E: Extension>(
+    path: &Path,
+    loaded: Loaded,
+    mut startup: Startup,
+    (guard, owner): (Guard, Option<Owner>),
+    extension: E,
+) -> Result<u8, StartupError> {
+    let clock = Clock::start_steady();
+    let ((results, events), (facts, observed)) = (unbounded_channel(), unbounded_channel());
+    let order = {
+        let results = results.clone();
+        move |order| drop(results.send(HostEvent::Order(order)))
+    };
+    handle_signals(&order).map_err(system("cannot install signal handlers"))?;
+    let kernel = Kernel::open(facts.clone()).await.map_err(system("cannot open a netlink socket"))?;
+    let control = Control::open(Path::new(RUN), move |id, request| order(Order::Request(id, request)))
+        .map_err(system("cannot open the control socket"))?;
+    let moves;
+    (moves, startup.last_holders) =
+        MovesFile::open(Path::new(STATE).join("moves.json")).map_err(system("cannot start a thread"))?;
+    extension.activated(&loaded.file, loaded.is_witness);
+    let read_only_sockets = vec![control.read_only_socket(), extension.read_only_socket()];
+    let active = Active::new(path, loaded, kernel.net.clone(), read_only_sockets);
+    let machine = extension.wrap(Cluster::new(startup));
+    let host = ClusterHostOps {
+        key: KeyGuard::new(active.key.clone(), RUN.into()),
+        fencing: Fencing::new(kernel.net.clone(), clock, guard, owner),
+        duplicates: DuplicateWatch::new(kernel.net.clone()),
+        processes: Rc::new(Processes::new(facts.clone())),
+        views: Views::new(NodeMetrics::new(active.metrics.clone(), clock)),
+        work: Work::default(),
+        extension,
+        clock,
+        results,
+        facts,
+        kernel,
+        active,
+        moves,
+        control,
+    };
+    Ok(daemon::as_task(Driver::new(machine, host, clock, observed, events).run()).await)
 }
 
-impl Events {
-    fn cluster(&self) -> Arc<ClusterFile> {
-        Arc::clone(&lock(&self.cluster))
+/// SIGTERM and SIGINT stop the daemon, SIGHUP reloads its file, and SIGUSR1 is ignored.
+fn handle_signals(send: &(impl Fn(Order) + Clone + 'static)) -> io::Result<()> {
+    on_signal(SignalKind::user_defined1(), || ())?;
+    for (kind, order) in [
+        (SignalKind::terminate(), Order::Stop),
+        (SignalKind::interrupt(), Order::Stop),
+        (SignalKind::hangup(), Order::Reload),
+    ] {
+        let send = send.clone();
+        on_signal(kind, move || send(order.clone()))?;
     }
-
-    /// Runs the checks of this host from now on.
-    fn follow_checks(&self) {
-        let cluster = self.cluster();
-        let is_witness = Host::read().is_ok_and(|host| cluster.role_of(&host).is_witness);
-        self.checks.follow(if is_witness { &[] } else { &cluster.checks });
-    }
-
-    /// A new `address-up` counts for the addresses that are here, too.
-    fn follow_commands(&self, before: &ClusterFile) {
-        let cluster = self.cluster();
-        if cluster.commands.address_up == before.commands.address_up {
-            return;
-        }
-        let host = Host::read().unwrap_or_default();
-        for PublicAddress { address, bits, .. } in cluster.addresses.iter().map(|one| &one.public) {
-            if let Some(interface) = host.addresses.get(address) {
-                let arguments = [interface.clone(), address.to_string(), bits.to_string()];
-                self.commands.address_event(&cluster.commands, "takeip", &arguments);
-            }
-        }
-    }
-
-    /// An address has come to an interface, or gone.
-    fn follow_address(&self, address: &str, interface: Option<&String>) {
-        let Ok(address) = address.parse() else { return };
-        match interface {
-            Some(interface) => lock(&self.here).insert(address, interface.clone()),
-            None => lock(&self.here).remove(&address),
-        };
-        if self.cluster().addresses.iter().any(|one| one.has_routes() && one.public.address == address) {
-            self.follow_routes();
-        }
-    }
-
-    /// Has those routes and rules here that come with the addresses that are.
-    fn follow_routes(&self) {
-        let (cluster, here) = (self.cluster(), lock(&self.here));
-        let with = |one: &Address| {
-            let interface = here.get(&one.public.address)?.clone();
-            let (routes, rules) = (one.routes.clone(), one.rules.clone());
-            Some((one.public.address, WithAddress { interface, routes, rules }))
-        };
-        let all: BTreeMap<_, _> =
-            cluster.addresses.iter().filter(|one| one.has_routes()).filter_map(with).collect();
-        if !all.is_empty() && self.routes.get().is_none() {
-            match RouteKeeper::start() {
-                Ok(keeper) => drop(self.routes.set(keeper)),
-                Err(error) => tracing::error!("routes and rules of addresses are not put on: {error}"),
-            }
-        }
-        if let Some(keeper) = self.routes.get() {
-            keeper.keep(all);
-        }
-    }
-
-    fn open_status_socket(&self) {
-        let cluster = self.cluster();
-        tokio::task::spawn_blocking(move || cluster.open_status_socket(Path::new(RUN)));
-    }
-}
-
-impl BuiltIn for Events {
-    fn script(&self) -> &str {
-        SCRIPT
-    }
-
-    fn run<'a>(
-        &'a self,
-        event: &'a str,
-        arguments: &'a [String],
-    ) -> Pin<Box<dyn Future<Output = (Outcome, Vec<u8>)> + Send + 'a>> {
-        Box::pin(async move {
-            match event {
-                // The first of all events.
-                "init" => self.follow_checks(),
-                // The daemon has just opened its sockets.
-                "setup" => self.open_status_socket(),
-                "monitor" => return self.checks.verdict().await,
-                "startup" => {
-                    let (commands, why) = (&self.cluster().commands, "the daemon has started".to_owned());
-                    self.commands.node_event("start", commands.start.as_deref(), commands.timeout, why);
-                }
-                "takeip" | "releaseip" => {
-                    if let [interface, address, _] = arguments {
-                        self.follow_address(address, Some(interface).filter(|_| event == "takeip"));
-                    }
-                    self.commands.address_event(&self.cluster().commands, event, arguments);
-                }
-                "updateip" => {
-                    if let [_, interface, address, _] = arguments {
-                        self.follow_address(address, Some(interface));
-                    }
-                }
-                // The daemon ends, and what it runs with it.
-                "shutdown" => {
-                    lock(&self.here).clear();
-                    self.follow_routes();
-                    if self.routes.get().is_some() {
-                        // There is no time to wait for the thread that keeps them.
-                        let _ = tokio::task::spawn_blocking(remove_left_over).await;
-                    }
-                    self.commands.finish().await;
-                }
-                _ => {}
-            }
-            (Outcome::Exited(0), Vec::new())
-        })
-    }
-
-    fn moves(&self, address: IpAddr, why: String) {
-        self.commands.moves(address, why);
-    }
-
-    fn may_serve(&self, may: bool, why: String) {
-        let commands = &self.cluster().commands;
-        let (name, command) = if may { ("fit", &commands.fit) } else { ("unfit", &commands.unfit) };
-        self.commands.node_event(name, command.as_deref(), commands.timeout, why);
-    }
-
-    fn checks(&self) -> Vec<(String, bool)> {
-        self.checks.up()
-    }
+    Ok(())
 }

@@ -2,12 +2,11 @@
 
 use std::fs::{Permissions, set_permissions};
 use std::os::unix::fs::{PermissionsExt as _, chown};
-use std::path::Path;
+use std::path::PathBuf;
 
 use nix::unistd::Group;
 
 use super::ClusterFile;
-use crate::ctdb::settings::STATUS_SOCKET;
 
 impl ClusterFile {
     /// What is wrong with `status-group` on this host.
@@ -23,15 +22,17 @@ impl ClusterFile {
 ))
     }
 
-    /// Lets the group use the daemon's socket for questions, and no other. Directories of groups may answer late.
-    pub(super) fn open_status_socket(&self, run: &Path) {
+    /// Opens the read-only sockets to the group, and to no other. Blocks: a directory service may answer late.
+    pub(super) fn grant_status_access(&self, sockets: &[PathBuf]) {
         let group =
             self.find_status_group().inspect_err(|problem| tracing::warn!("{problem}")).ok().flatten();
-        let (path, mode) = (run.join(STATUS_SOCKET), if group.is_some() { 0o660 } else { 0o600 });
-        let done = chown(&path, None, Some(group.map_or(0, |group| group.gid.as_raw())))
-            .and_then(|()| set_permissions(&path, Permissions::from_mode(mode)));
-        if let Err(error) = done {
-            tracing::warn!("{}: {error}: only root can run `standin status`", path.display());
+        let (group, mode) = group.map_or((0, 0o600), |group| (group.gid.as_raw(), 0o660));
+        for path in sockets {
+            let done = chown(path, None, Some(group))
+                .and_then(|()| set_permissions(path, Permissions::from_mode(mode)));
+            if let Err(error) = done {
+                tracing::warn!("{}: {error}: only root can use it", path.display());
+            }
         }
     }
 }

@@ -2,6 +2,11 @@
 #![allow(missing_docs, reason = "each item is documented under its present name")]
 
 #[cfg(feature = "tokio")]
+pub(crate) mod cluster_file;
+#[cfg(feature = "tokio")]
+pub(crate) mod ctdb_tools;
+
+#[cfg(feature = "tokio")]
 pub(crate) mod root {
     #[doc(hidden)]
     pub use crate::cli::{import, manual, other_programs, rehearsal};

@@ -10,7 +10,7 @@ mod plain_words;
 mod service_state;
 pub mod settings;
 pub mod start;
-mod startup_checks;
+pub(crate) mod startup_checks;
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -19,28 +19,25 @@ use standin_core::ctdb::notice::{BadFile, FileFault, Notice};
 use standin_core::ctdb::wire::DebugLevel;
 use standin_core::ctdb::{Ctdb, has_script_place_address};
 use standin_core::host::{Done, Fact, Job, Placed, ScriptEnd};
-use standin_core::machine::{Datagram, Endpoint, JobId, Level, Machine as _, PortId};
+use standin_core::machine::{Endpoint, JobId, Level, PortId};
 use standin_core::time::{Duration, Instant};
 use tokio::sync::mpsc::UnboundedSender;
 
-use self::metrics::NodeMetrics;
 use self::moves::MoveRecord;
 use self::service_state::ServiceState;
 use crate::net::Net;
-use crate::net::fence::Deadline;
+use crate::net::fence::{Deadline, Lifetimes};
 use crate::net::guard::Guard;
 use crate::net::guard_supervisor::GuardSupervisor;
 use crate::os::log::{self, LevelControl};
 use crate::os::realtime;
 use crate::runtime::clock::Clock;
-use crate::runtime::cluster_key::guard::KeyGuard;
 use crate::runtime::driver::{ClockFacts, HostEvent, HostOps};
 use crate::runtime::jobs::scripts::Scripts;
 use crate::runtime::jobs::{Jobs, Tools};
+use crate::runtime::metrics::node::NodeMetrics;
 use crate::runtime::pace::Pace;
-use crate::runtime::streams::Handshake;
 use crate::runtime::streams::fd_limit::Caller;
-use crate::runtime::streams::noise::End;
 
 pub use crate::compat::ctdb::*;
 
@@ -76,31 +73,16 @@ pub struct CtdbHostOps {
     /// For the guard, which has a clock of its own.
     clock: Option<Clock>,
     lease_end: Option<Instant>,
-    /// The end of the lease that the guard was last told.
-    guard_knows: Option<Instant>,
     service: ServiceState,
     /// Where moves of addresses are written down.
     moves: Option<MoveRecord>,
-    /// Whether this node may have addresses, as was last told.
-    may_serve: bool,
     metrics: Option<NodeMetrics>,
     pace: Pace,
     /// Renews the addresses' lifetimes in the kernel, where it is to take them off when we cannot.
-    kernel_fence: Option<Net>,
-    renewed: Instant,
+    kernel_fence: Option<Lifetimes>,
     /// Has the kernel drop packets of public addresses when the lease ends.
     packet_fence: Option<Deadline>,
-    /// Lets in nodes that have the cluster's key; none where ctdbd may be one of them.
-    key: Option<KeyGuard>,
 }
-
-/// Lifetimes are renewed this often: the kernel may take an address off after 0.75 s.
-const RENEW_EVERY: Duration = Duration::from_millis(150);
-
-/// For so long the guard knows that it is to do nothing: a daemon that pauses for less costs no address.
-const GUARD_AHEAD: Duration = Duration::from_millis(250);
-/// Between two heartbeats that are answered.
-const NEXT_RENEWAL: Duration = Duration::from_millis(105);
 
 impl CtdbHostOps {
     /// Without a job yet. Answers go to `tell`.
@@ -128,16 +110,12 @@ impl CtdbHostOps {
             list_seen: 0,
             clock: None,
             lease_end: None,
-            guard_knows: None,
             service: ServiceState::begin(),
             moves: None,
-            may_serve: false,
             metrics: None,
             pace: Pace::default(),
             kernel_fence: None,
-            renewed: Instant::START,
             packet_fence: None,
-            key: None,
         }
     }
 
@@ -153,44 +131,6 @@ impl CtdbHostOps {
     #[must_use]
     pub fn watching(self, net: Option<Net>) -> Self {
         Self { watch: net, ..self }
-    }
-
-    /// Tells the guard how long the lease lasts. Each word wakes it, so it does not hear of renewals that it can do
-    /// without until the next.
-    fn tell_guard(&mut self, end: Instant, renewed: bool) {
-        let (Some(guard), Some(clock)) = (&self.guard, self.clock) else { return };
-        let ahead = if renewed { GUARD_AHEAD + NEXT_RENEWAL } else { GUARD_AHEAD };
-        let knows_enough = |known: Instant| {
-            known == end || known < end && end != Instant::NEVER && known.since(clock.now()) > ahead
-        };
-        if !self.guard_knows.is_some_and(knows_enough) {
-            guard.hold_until(clock.boot_time(end));
-            self.guard_knows = Some(end);
-        }
-    }
-
-    /// Has the kernel keep the public addresses a little longer, while there is a lease; or for good, if that has no end.
-    fn renew_lifetimes(&mut self, machine: &Ctdb, end: Instant) {
-        let (Some(net), Some(clock)) = (&self.kernel_fence, self.clock) else { return };
-        if end == Instant::NEVER {
-            return net.renew(held(machine).map(|placed| placed.address).collect(), false, || true);
-        }
-        let now = clock.now();
-        if now >= end || (now.since(self.renewed) < RENEW_EVERY && self.renewed != Instant::START) {
-            return;
-        }
-        self.renewed = now;
-        net.renew(machine.leased_addresses().collect(), true, move || clock.now() < end);
-    }
-
-    /// Tells the built-in script whether this node may have addresses, and why.
-    fn tell_fitness(&mut self, machine: &Ctdb) {
-        let may = machine.may_serve();
-        if let (Some(built_in), Some(moves)) = (self.scripts.built_in(), &self.moves)
-            && std::mem::replace(&mut self.may_serve, may) != may
-        {
-            built_in.may_serve(may, moves.why_it_may_serve(machine, may));
-        }
     }
 
     /// As much is logged as the machine is told to.
@@ -220,12 +160,6 @@ impl HostOps<Ctdb> for CtdbHostOps {
     fn noticed(&mut self, machine: &Ctdb, notice: &Notice) {
         if let Some(moves) = &mut self.moves {
             moves.noticed(machine, notice);
-            if let Notice::Taken { address, .. } | Notice::Released { address, .. } = notice
-                && let Some(built_in) = self.scripts.built_in()
-            {
-                let comes = matches!(notice, Notice::Taken { .. });
-                built_in.moves(*address, moves.why_now(machine, *address, comes));
-            }
         }
         if let Notice::StartRefused(_) = notice {
             // The last thing said, however little is logged.
@@ -234,16 +168,6 @@ impl HostOps<Ctdb> for CtdbHostOps {
             && let FileFault::Wrong(_) = file.fault
         {
             self.tunables_refused();
-        } else if let Notice::ScriptFailed { event: "monitor", script, .. } = notice
-            && self.scripts.is_built_in(script)
-        {
-            // Each check has said so itself when it went down; this comes every second.
-            log::notice_as(Level::Debug, notice);
-            if let Some((moves, words)) = self.moves.as_mut().zip(self.scripts.failed_check_output()) {
-                moves.check_failed(words);
-            }
-        } else if machine.config().leases_only() {
-            plain_words::log(machine, notice);
         } else {
             plain_words::log_as_ctdbd(machine, notice);
         }
@@ -263,31 +187,6 @@ impl HostOps<Ctdb> for CtdbHostOps {
         }
     }
 
-    /// Unix sockets are left alone by it.
-    fn tls_of(&self, _: PortId) -> Option<Handshake> {
-        self.key.as_ref().map(|key| key.handshake(End::Accepts))
-    }
-
-    fn tls_to_dial(&self) -> Option<Handshake> {
-        self.key.as_ref().map(|key| key.handshake(End::Dials))
-    }
-
-    fn seal(&mut self, machine: &Ctdb, datagrams: Vec<Datagram>) -> Vec<Datagram> {
-        match (&mut self.key, machine.datagrams_at()) {
-            (Some(key), Some(own)) => key.seal(own.ip(), datagrams),
-            // The machine has no socket for datagrams either.
-            (Some(_), None) => Vec::new(),
-            (None, _) => datagrams,
-        }
-    }
-
-    fn open(&mut self, machine: &Ctdb, datagram: Datagram, answers: &mut Vec<Datagram>) -> Option<Datagram> {
-        match (&mut self.key, machine.datagrams_at()) {
-            (Some(key), own) => key.open(own?.ip(), datagram, answers),
-            (None, _) => Some(datagram),
-        }
-    }
-
     fn turned(&mut self, machine: &Ctdb) {
         realtime::resume_realtime();
         if let Some(control) = &mut self.log_control {
@@ -301,12 +200,17 @@ impl HostOps<Ctdb> for CtdbHostOps {
         if let Some(end) = machine.lease_end() {
             let before = self.lease_end.replace(end);
             let renewed = before != Some(end);
-            self.tell_guard(end, renewed);
+            if let Some((guard, clock)) = self.guard.as_mut().zip(self.clock) {
+                guard.follow_lease(clock, end, renewed);
+            }
             if renewed {
                 if let Some((metrics, before)) = self.metrics.as_mut().zip(before) {
                     metrics.renewed(before);
                 }
-                self.renew_lifetimes(machine, end);
+                if let Some(lifetimes) = &mut self.kernel_fence {
+                    let held = || held(machine).map(|placed| placed.address).collect();
+                    lifetimes.renew(end, || machine.leased_addresses().collect(), held);
+                }
             }
         }
         let list = machine.public_address_list_changes();
@@ -325,13 +229,12 @@ impl HostOps<Ctdb> for CtdbHostOps {
             // This daemon has no time to look later.
             self.pace = Pace::default();
         }
-        self.tell_fitness(machine);
         self.pace.look(|| {
             self.service.turned(machine, self.clock);
             let moved = self.moves.as_mut().map(|moves| moves.turned(machine)).unwrap_or_default();
             if let Some(metrics) = &mut self.metrics {
-                metrics.moved(&moved);
-                metrics.turned(machine, &self.scripts);
+                moved.iter().for_each(|one| metrics.moved(metrics::cause(&one.reason)));
+                metrics.publish(|now| metrics::snapshot(machine, &self.scripts, now));
             }
             let changes = machine.public_address_changes();
             if std::mem::replace(&mut self.addresses_seen, changes) != changes

@@ -1,18 +1,11 @@
 //! The record of moves: which address went from which node to which, when and why, as this node saw it.
-//!
-//! A line of JSON each, in a file that survives a restart. Nothing waits for the disk, and nothing but the record
-//! suffers if it is full: what cannot be written is lost.
 
 use std::collections::BTreeMap;
-use std::fs::{self, OpenOptions};
-use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
+use std::io;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::thread;
 use std::time::SystemTime;
 
-use serde::{Deserialize, Serialize};
 use serde_json::json;
 use standin_core::ctdb::Ctdb;
 use standin_core::ctdb::moves::{self, Words};
@@ -23,26 +16,9 @@ use standin_core::time::{Duration, Instant};
 
 use super::plain_words::node_name;
 use crate::runtime::clock::Clock;
+use crate::runtime::moves_file::MovesFile;
 
-/// Moves that are kept.
-pub const KEPT: usize = 1000;
-/// Batches that may wait for the disk.
-const WAITING: usize = 64;
-
-/// One move of one address.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Move {
-    /// When it began, as the log writes times.
-    pub time: String,
-    /// What moved.
-    pub address: IpAddr,
-    /// The node that had it; none if no node had.
-    pub from: Option<u32>,
-    /// The node that has it now; none if no node has. The same as before if it was repaired there.
-    pub to: Option<u32>,
-    /// For people.
-    pub why: String,
-}
+pub use crate::runtime::moves_file::{KEPT, Move, parse, read};
 
 /// Where a daemon with this control socket keeps its record: beside the socket, unless that is gone with the
 /// next boot.
@@ -52,22 +28,11 @@ pub fn file_of(socket: &Path) -> PathBuf {
 }
 
 /// Where a daemon with this control socket keeps what is to outlive it.
-pub(super) fn lasting_folder(socket: &Path) -> PathBuf {
+pub(crate) fn lasting_folder(socket: &Path) -> PathBuf {
     if socket.starts_with("/run") || socket.starts_with("/var/run") {
         PathBuf::from("/var/lib/standin")
     } else {
         socket.parent().map(PathBuf::from).unwrap_or_default()
-    }
-}
-
-/// The moves of a file, the oldest first. A line that was torn is passed over.
-///
-/// # Errors
-/// If there is a file, and it cannot be read.
-pub fn read(file: &Path) -> io::Result<Vec<Move>> {
-    match fs::read(file) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-        text => Ok(parse(&text?)),
     }
 }
 
@@ -82,12 +47,6 @@ pub(crate) fn of(file: &Path, address: &str) -> Result<Vec<u8>, FileError> {
     let last = &moves[moves.len().saturating_sub(TOLD_MAX)..];
     let lines = last.iter().filter_map(|one| serde_json::to_string(one).ok());
     Ok(lines.flat_map(|line| [line.into_bytes(), b"\n".to_vec()].concat()).collect())
-}
-
-/// The moves of such an answer, or of a file: one that was torn is passed over.
-#[must_use]
-pub fn parse(text: &[u8]) -> Vec<Move> {
-    text.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok()).collect()
 }
 
 /// How nodes and times are told here.
@@ -119,7 +78,7 @@ impl Words for Told<'_> {
 pub struct MoveRecord {
     log: moves::MoveLog,
     clock: Clock,
-    to_disk: SyncSender<Vec<Move>>,
+    to_disk: MovesFile,
 }
 
 impl MoveRecord {
@@ -128,10 +87,9 @@ impl MoveRecord {
     /// # Errors
     /// If the system gives no thread.
     pub fn open(file: PathBuf, clock: Clock) -> io::Result<Self> {
-        let known = read(&file).unwrap_or_default();
-        let log = moves::MoveLog::after(known.iter().map(|one| (one.address, one.to.map(Pnn))).collect());
-        let (to_disk, moves) = sync_channel(WAITING);
-        thread::Builder::new().name("moves".into()).spawn(move || write_all(&file, known.len(), &moves))?;
+        let (to_disk, holders) = MovesFile::open(file)?;
+        let log =
+            moves::MoveLog::after(holders.into_iter().map(|(address, to)| (address, to.map(Pnn))).collect());
         Ok(Self { log, clock, to_disk })
     }
 
@@ -172,9 +130,7 @@ impl MoveRecord {
             to: one.to.map(|to| to.0),
             why: one.reason.told(&told),
         };
-        if self.to_disk.try_send(moves.iter().map(record).collect()).is_err() {
-            tracing::debug!("the record of moves lacks some: the disk is too slow");
-        }
+        self.to_disk.record(moves.iter().map(record).collect());
         moves
     }
 }
@@ -230,92 +186,9 @@ fn shorten_list(all: &[IpAddr]) -> String {
     }
 }
 
-/// Writes what comes until the daemon ends. `lines`: how many the file has.
-fn write_all(file: &Path, mut lines: usize, moves: &Receiver<Vec<Move>>) {
-    let mut failed = false;
-    for batch in moves {
-        let count = batch.len();
-        let written = append(file, &batch).and_then(|()| {
-            lines += count;
-            if lines > 2 * KEPT {
-                lines = shorten(file)?;
-            }
-            Ok(())
-        });
-        if let Err(error) = &written
-            && !failed
-        {
-            tracing::warn!(%error, "cannot write {}: `standin why` does not know of later moves", file.display());
-        }
-        failed = written.is_err();
-    }
-}
-
-/// Adds lines in one piece.
-fn append(file: &Path, moves: &[Move]) -> io::Result<()> {
-    if let Some(folder) = file.parent() {
-        fs::create_dir_all(folder)?;
-    }
-    let mut text = Vec::new();
-    let mut file = OpenOptions::new().read(true).append(true).create(true).open(file)?;
-    if file.seek(SeekFrom::End(-1)).is_ok() {
-        let mut last = [0];
-        file.read_exact(&mut last)?;
-        // The line before was torn.
-        if last != *b"\n" {
-            text.push(b'\n');
-        }
-    }
-    for one in moves {
-        serde_json::to_writer(&mut text, one)?;
-        text.push(b'\n');
-    }
-    file.write_all(&text)
-}
-
-/// Leaves the last moves only: the old file, or the new one, and never half of one.
-fn shorten(file: &Path) -> io::Result<usize> {
-    let moves = read(file)?;
-    let kept = &moves[moves.len().saturating_sub(KEPT)..];
-    let new = file.with_extension("new");
-    let _ = fs::remove_file(&new);
-    append(&new, kept)?;
-    fs::rename(&new, file)?;
-    Ok(kept.len())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn moved(number: u32) -> Move {
-        let (time, address) = (crate::os::log::timestamp(), IpAddr::from([192, 0, 2, 1]));
-        Move { time, address, from: Some(number), to: None, why: "node 1 was lost".into() }
-    }
-
-    #[test]
-    fn a_torn_line_costs_itself_alone_and_the_file_stays_short() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("run/moves.json");
-        assert_eq!(read(&file).unwrap(), []);
-        append(&file, &[moved(1)]).unwrap();
-        let whole = fs::read(&file).unwrap();
-        fs::write(&file, [&whole[..], &whole[..whole.len() / 2]].concat()).unwrap();
-        append(&file, &[moved(2)]).unwrap();
-        let from: Vec<_> = read(&file).unwrap().iter().map(|one| one.from).collect();
-        assert_eq!(from, [Some(1), Some(2)]);
-
-        let (send, receive) = sync_channel(3);
-        let many = |from: u32| (from..from + KEPT as u32).map(moved).collect();
-        for batch in 0..3 {
-            send.send(many(batch * 10_000)).unwrap();
-        }
-        drop(send);
-        write_all(&file, 2, &receive);
-        let kept = read(&file).unwrap();
-        let last = kept.last().and_then(|one| one.from);
-        assert!((KEPT..=2 * KEPT).contains(&kept.len()) && last == Some(20_000 + KEPT as u32 - 1));
-    }
 
     #[test]
     fn the_record_outlives_a_boot() {

@@ -6,7 +6,7 @@ use standin_core::leases::timing::Timing;
 use standin_core::time::{Duration, Instant};
 
 use super::plain_words::connected_nodes;
-use crate::os::systemd::Service;
+use crate::os::systemd::{Service, serving, waiting};
 use crate::runtime::clock::Clock;
 
 /// A node that cannot serve counts as started after this: it may be the first of its cluster, or ill on all nodes.
@@ -91,21 +91,6 @@ impl ServiceState {
     }
 }
 
-fn waiting(up: usize, nodes: usize) -> String {
-    // Connections outlive a host without power, and a firewall may let nothing else through.
-    if up > nodes / 2 {
-        return "waiting for a majority to answer".into();
-    }
-    format!("waiting for a majority: {up} of {nodes} nodes")
-}
-
-fn serving(own: usize, all: usize) -> String {
-    match all {
-        0 => "has no addresses to serve".into(),
-        _ => format!("serves {own} of {all} addresses"),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -128,16 +113,5 @@ mod tests {
         let fenced = Some(Timing::NORMAL.with_kernel_fence());
         assert!(!joined(Some(300), running, fenced, 3_500) && joined(Some(300), running, fenced, 3_700));
         assert!(joined(None, running, None, 1) && !joined(None, RunState::Startup, None, 60_000));
-    }
-
-    #[test]
-    fn the_status_line_counts_nodes_only_while_too_few_are_connected() {
-        assert_eq!(waiting(1, 3), "waiting for a majority: 1 of 3 nodes");
-        assert_eq!(waiting(2, 4), "waiting for a majority: 2 of 4 nodes");
-        assert_eq!(waiting(2, 3), "waiting for a majority to answer");
-        assert_eq!(
-            (serving(2, 6).as_str(), serving(0, 0).as_str()),
-            ("serves 2 of 6 addresses", "has no addresses to serve")
-        );
     }
 }

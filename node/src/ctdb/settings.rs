@@ -1,34 +1,24 @@
 //! `ctdb.conf` and `ctdb.tunables` as a start finds them, with everything wrong named by file, line
 //! and column. (The machine reads the tunables again when it is told to.)
 
-use std::mem::MaybeUninit;
-use std::net::IpAddr;
+use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::{fs, ptr};
 
-use nix::libc;
-use standin_core::ctdb::config::{ClusterConfig, Config, Fixes, VERSION};
+use standin_core::ctdb::config::{Config, Fixes, VERSION};
 use standin_core::ctdb::files::ctdb_conf::{self, CtdbConf, LogLevel, LogLocation, Syslog};
-use standin_core::ctdb::files::nodes::Nodes;
 use standin_core::ctdb::files::{script_options, tunables};
 use standin_core::ctdb::wire::DebugLevel;
 use standin_core::text::{Problems, decode};
-use standin_core::time::Duration;
 
 use super::log_level;
-use super::moves::lasting_folder;
 use super::paths::Paths;
 use super::startup_checks::{self, each_line};
 use crate::runtime::jobs::files;
 use crate::runtime::jobs::scripts::{Setting, is_enabled};
 
-/// The file beside the socket that has the next start begin drained, for as many seconds as it says, or until an operator
-/// ends that.
-pub const DRAINED: &str = "drained";
-
-/// Beside the daemon's socket: the one for programs that only ask how the cluster is.
-pub const STATUS_SOCKET: &str = "status.socket";
+pub use crate::compat::cluster_file::settings::*;
+pub use crate::os::services::service_port;
 
 /// What a daemon goes by.
 #[derive(Clone, Debug)]
@@ -148,49 +138,7 @@ pub(super) fn read_at_start(
     Ok(Settings { config, log: conf.log_location, scripts, realtime, warnings })
 }
 
-/// The settings of a daemon that goes by this file instead of ctdbd's, and has the address `own` of its nodes.
-///
-/// # Errors
-/// If another daemon runs here.
-pub fn by_one_file(
-    paths: &Paths,
-    file: &Path,
-    own: Option<IpAddr>,
-    cluster: ClusterConfig,
-) -> Result<Settings, String> {
-    let mut config = below_base(paths);
-    // What messages name.
-    (config.nodes_file, config.public_addresses_file) = (text_of(file), text_of(file));
-    let lasting = lasting_folder(&paths.socket);
-    // What cannot be written there is told when it is tried.
-    let _ = fs::create_dir_all(&lasting);
-    config.node_list_file = Some(text_of(&lasting.join("nodes")));
-    config.status_socket = Some(text_of(&paths.socket.with_file_name(STATUS_SOCKET)));
-    config.adopts_version = true;
-    let nodes = Nodes::of(cluster.nodes.iter().copied().map(Some));
-    startup_checks::sockets(paths)?;
-    startup_checks::own_address(paths, &config, &nodes, "").map_err(|(what, _)| what)?;
-    config.listen = own;
-    // A monitor event only asks how the checks went.
-    let tunables = [("MonitorInterval", 1), ("NoIPFailback", u32::from(!cluster.return_home))];
-    for (name, value) in tunables {
-        config.tunables.set(name, value).expect("CTDB has these tunables");
-    }
-    config.cluster = Some(Box::new(cluster));
-    let drained = paths.socket.with_file_name(DRAINED);
-    if let Ok(left) = fs::read_to_string(&drained) {
-        let _ = fs::remove_file(&drained);
-        config.start_as_disabled = true;
-        config.disabled_for = left.trim().parse().ok().map(Duration::from_secs);
-    }
-    // Checks and commands log for themselves.
-    let level = log_level(DebugLevel::DEBUG);
-    let scripts =
-        Setting { environment: environment(paths, None, config.debug_level), debug_script: None, level };
-    Ok(Settings { config, log: None, scripts, realtime: true, warnings: Vec::new() })
-}
-
-fn below_base(paths: &Paths) -> Config {
+pub(crate) fn below_base(paths: &Paths) -> Config {
     let mut config = Config::default();
     let below = |name: &str| text_of(&paths.base.join(name));
     config.nodes_file = below("nodes");
@@ -206,12 +154,16 @@ fn below_base(paths: &Paths) -> Config {
     config
 }
 
-fn text_of(path: &Path) -> Box<str> {
+pub(crate) fn text_of(path: &Path) -> Box<str> {
     path.to_string_lossy().into_owned().into_boxed_str()
 }
 
 /// What scripts find besides the daemon's own variables.
-fn environment(paths: &Paths, log: Option<&LogLocation>, level: DebugLevel) -> Vec<(String, String)> {
+pub(crate) fn environment(
+    paths: &Paths,
+    log: Option<&LogLocation>,
+    level: DebugLevel,
+) -> Vec<(String, String)> {
     let text = |path: &Path| path.to_string_lossy().into_owned();
     let level = match level {
         DebugLevel(..1) => "ERROR",
@@ -287,39 +239,6 @@ fn scripts_that_need_databases(events: &Path) -> Vec<String> {
         enabled(&script).then_some(what)
     };
     services.into_iter().filter_map(told).collect()
-}
-
-/// The port that the services database (`/etc/services`) has for CTDB, if it names it.
-#[must_use]
-pub fn service_port() -> Option<u16> {
-    // The reentrant form: `getservbyname` returns a buffer that all threads share. glibc and musl have it.
-    unsafe extern "C" {
-        fn getservbyname_r(
-            name: *const libc::c_char,
-            protocol: *const libc::c_char,
-            entry: *mut libc::servent,
-            buffer: *mut libc::c_char,
-            length: usize,
-            found: *mut *mut libc::servent,
-        ) -> libc::c_int;
-    }
-    let (mut entry, mut buffer, mut found) = (MaybeUninit::uninit(), [0; 4096], ptr::null_mut());
-    // SAFETY: both names end with a zero, and the buffer has the stated length. Afterwards `found` is null or points
-    // to `entry`, which is then initialised.
-    let port = unsafe {
-        let (name, protocol) = (c"ctdb".as_ptr(), c"tcp".as_ptr());
-        getservbyname_r(
-            name,
-            protocol,
-            entry.as_mut_ptr(),
-            buffer.as_mut_ptr(),
-            buffer.len(),
-            &raw mut found,
-        );
-        found.as_ref()?.s_port
-    };
-    // Two bytes in the network's order.
-    u16::try_from(port).ok().map(u16::from_be)
 }
 
 /// Scripts that are named have to be there and to be executable, as with ctdbd: else the first hang

@@ -1,17 +1,16 @@
 //! A node in ctdbd's place: files → machine → driver, and what it is told from beside: signals, the
 //! end of standard input.
 
-use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::os::fd::AsFd as _;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::sleep;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::Instant;
 
-use standin_core::ctdb::config::{ClusterConfig, Config, Databases, Fixes};
+use standin_core::ctdb::config::{Config, Databases, Fixes};
 use standin_core::ctdb::files::ctdb_conf::{self, LogLocation};
 use standin_core::ctdb::files::public_addresses::PublicAddresses;
 use standin_core::ctdb::{Ctdb, Order};
@@ -21,17 +20,15 @@ use standin_core::machine::Level;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::unix::pipe::Receiver;
 use tokio::signal::unix::SignalKind;
-use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::host_state::HostFiles;
-use super::metrics::NodeMetrics;
 use super::moves::{self, MoveRecord};
 use super::paths::Paths;
 use super::settings::{self, Settings};
 use super::{CtdbHostOps, eventd, log_level, startup_checks};
 use crate::net::Net;
-use crate::net::fence::{Deadline, Fence, LeaseOptions};
+use crate::net::fence::{Deadline, LeaseOptions, Lifetimes};
 use crate::net::guard::Guard;
 use crate::net::packet_fence::{Owner, PacketFence};
 use crate::os::daemon::{self, PidFile, on_signal};
@@ -39,21 +36,16 @@ use crate::os::log::{self, Form, LevelControl, LogFile};
 use crate::os::realtime;
 use crate::os::startup_error::{StartupError, Status, system};
 use crate::os::syslog::Syslog;
-use crate::os::systemd::Service;
+use crate::os::systemd::{LOOK_EVERY, PATIENCE, Service};
 use crate::runtime::clock::Clock;
-use crate::runtime::cluster_key::ClusterKey;
-use crate::runtime::cluster_key::guard::KeyGuard;
 use crate::runtime::driver::{Driver, HostEvent};
 use crate::runtime::jobs::Tools;
-use crate::runtime::jobs::scripts::{BuiltIn, Scripts, Setting};
+use crate::runtime::jobs::scripts::{Scripts, Setting};
 use crate::runtime::metrics::Metrics;
+use crate::runtime::metrics::node::NodeMetrics;
 use crate::runtime::streams::socket_file::SocketFile;
 
 pub use crate::compat::start::*;
-
-/// So long a service waits for what may come later, and so often it looks.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
-pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(200);
 
 /// What the command line says.
 #[derive(Clone, Debug, Default)]
@@ -74,33 +66,6 @@ pub struct StartOptions {
     pub metrics: Option<SocketAddr>,
 }
 
-/// What a daemon has that is configured by another file than ctdbd's.
-pub(crate) struct Extension {
-    pub(crate) file: Box<dyn ClusterSource>,
-    /// What is odd in that file, a line each.
-    pub(crate) warnings: Vec<String>,
-    /// Runs in the place of an event script.
-    pub(crate) script: Arc<dyn BuiltIn>,
-    /// Gets another address if the file says so.
-    pub(crate) metrics: Metrics,
-    /// Hears when the event `monitor` would say something else than before.
-    pub(crate) checks_changed: Arc<Notify>,
-    /// What proves that a peer is a node.
-    pub(crate) key: ClusterKey,
-}
-
-/// The one file that describes a cluster.
-pub(crate) trait ClusterSource {
-    /// What the daemon goes by, asked once no other runs here.
-    fn settings(&mut self) -> Result<Settings, String>;
-    /// On SIGHUP: what the daemon goes by from now on; none if the file is wrong.
-    fn reread(&mut self) -> Option<(ClusterConfig, LeaseOptions)>;
-    /// Interfaces that public addresses may be on and that this host lacks: they may come later.
-    fn absent_interfaces(&self) -> Vec<String>;
-    /// What tools are to call public addresses.
-    fn labels(&self) -> BTreeMap<IpAddr, String>;
-}
-
 /// Runs the daemon that the files describe to its end, and returns its exit status. Why one in the
 /// background does not start is in its log too.
 ///
@@ -116,7 +81,7 @@ pub fn begin(options: &StartOptions) -> Result<u8, StartupError> {
 /// Why it does not start.
 pub fn begin_with(options: &StartOptions, quorum: Option<LeaseOptions>) -> Result<u8, StartupError> {
     let paths = Paths::find(options.base.clone());
-    let ended = start(paths.clone(), options, quorum, None);
+    let ended = start(paths.clone(), options, quorum);
     if let Err(error) = &ended
         && !options.foreground
     {
@@ -150,34 +115,16 @@ fn background_log(paths: &Paths, location: Option<LogLocation>) -> Result<log::T
 }
 
 /// Runs a daemon with its files at `paths`.
-pub(crate) fn start(
-    paths: Paths,
-    options: &StartOptions,
-    mut quorum: Option<LeaseOptions>,
-    mut extension: Option<Extension>,
-) -> Result<u8, StartupError> {
+fn start(paths: Paths, options: &StartOptions, mut quorum: Option<LeaseOptions>) -> Result<u8, StartupError> {
     let background = !options.foreground;
-    if extension.is_none() {
-        settings::look(&paths).map_err(StartupError::config)?;
-    }
-    let mut pid_file = PidFile::take(&paths.pid_file).map_err(|error| {
-        let file = paths.pid_file.display();
-        if error.kind() == io::ErrorKind::AddrInUse {
-            let pid = std::fs::read_to_string(&paths.pid_file).unwrap_or_default();
-            StartupError::config(format!("another daemon runs here: process {} holds {file}", pid.trim()))
-        } else {
-            system(&format!("cannot write {file}"))(error)
-        }
-    })?;
-    let settings = match &mut extension {
-        Some(extension) => extension.file.settings().map_err(StartupError::config),
-        None => with_own_address(|| settings::read_at_start(&paths, options.strict, options.version)),
-    };
+    settings::look(&paths).map_err(StartupError::config)?;
+    let mut pid_file = PidFile::take_at_start(&paths.pid_file)?;
+    let settings = with_own_address(|| settings::read_at_start(&paths, options.strict, options.version));
     let Settings { mut config, log, mut scripts, realtime, warnings } = settings?;
     if let Some(LeaseOptions { timing, .. }) = &mut quorum {
         *timing = match startup_checks::served_by_leases(&config).map_err(StartupError::config)? {
             // A witness knows no address, and waits for nodes that may have all there can be.
-            0 if extension.is_none() => timing.waiting_for(SERVED_MAX),
+            0 => timing.waiting_for(SERVED_MAX),
             count => timing.with_addresses(count),
         };
     }
@@ -205,10 +152,14 @@ pub(crate) fn start(
         config.database_bytes_max = bytes_max;
     }
     let log_control = log::begin(to, options.log, log_level(config.debug_level));
-    for warning in warnings.iter().chain(extension.iter().flat_map(|it| &it.warnings)) {
+    for warning in warnings {
         tracing::warn!("{warning}");
     }
-    claim_resources(realtime, for_real);
+    realtime::claim_resources(
+        realtime,
+        for_real,
+        ", or `realtime scheduling = false` under [legacy] in ctdb.conf",
+    );
     // Before there is anything to guard, and before the runtime.
     let guarded = for_real && !config.failover_disabled && !options.strict;
     let guard = guarded.then(Guard::spawn).transpose().map_err(system("cannot start the guard"))?;
@@ -221,9 +172,9 @@ pub(crate) fn start(
         (config.quorum, packet_fence) = (Some(timing), packets);
     }
     let watched = (guard, packet_fence, log_control);
-    let metrics = extension.as_ref().map_or_else(Metrics::default, |it| it.metrics.clone());
+    let metrics = Metrics::default();
     metrics.listen(options.metrics);
-    let status = daemon::in_runtime(run(paths, config, scripts, watched, metrics, extension));
+    let status = daemon::in_runtime(run(paths, config, scripts, watched, metrics));
     drop(owner);
     drop(pid_file);
     status
@@ -247,66 +198,25 @@ fn with_own_address(read: impl Fn() -> Result<Settings, (String, bool)>) -> Resu
     }
 }
 
-/// Asks for real-time scheduling and locked memory, and logs what is refused.
-fn claim_resources(scheduling: bool, memory: bool) {
-    if scheduling && let Err(error) = realtime::enable_realtime() {
-        tracing::warn!(
-            "no real-time scheduling, so a busy host can make this node look dead: {} (expected CAP_SYS_NICE, or \
-             `realtime scheduling = false` under [legacy] in ctdb.conf)",
-            error.desc()
-        );
-    }
-    if memory && let Err(error) = realtime::lock_memory() {
-        tracing::info!(
-            "memory is not locked and may be swapped out: {} (expected CAP_IPC_LOCK, or no limit to locked memory)",
-            error.desc()
-        );
-    }
-}
-
 async fn run(
     paths: Paths,
     config: Config,
     setting: Setting,
     (guard, packet_fence, log_control): (Option<Guard>, Option<PacketFence>, LevelControl),
     metrics: Metrics,
-    extension: Option<Extension>,
 ) -> Result<u8, StartupError> {
     let clock = if config.quorum.is_some() { Clock::start_steady() } else { Clock::start() };
     let (tell, news) = unbounded_channel::<HostEvent<Ctdb>>();
     let (facts, observed) = unbounded_channel::<Fact>();
     let net = match paths.test_mode {
         true => None,
-        false => Some(Net::open(facts.clone()).await.map_err(system("cannot open a netlink socket"))?),
+        false => Some(Net::open(facts).await.map_err(system("cannot open a netlink socket"))?),
     };
-    if let Some(changed) = extension.as_ref().map(|it| Arc::clone(&it.checks_changed)) {
-        let tell = tell.clone();
-        tokio::task::spawn_local(async move {
-            loop {
-                changed.notified().await;
-                if tell.send(HostEvent::Order(Order::Monitor)).is_err() {
-                    return;
-                }
-            }
-        });
-    }
-    let run = paths.socket.parent().map(PathBuf::from).unwrap_or_default();
-    let key = extension.as_ref().map(|it| KeyGuard::new(it.key.clone(), run));
-    let (script, file) = extension.map(|it| (it.script, it.file)).unzip();
-    let fence = match &config.quorum {
-        Some(timing) if timing.has_kernel_fence() => Fence::Kernel,
-        _ if packet_fence.is_some() => Fence::Packets,
-        _ => Fence::Guard,
-    };
-    let reload: Box<dyn FnMut() -> Vec<Order>> = match file {
-        Some(file) => Box::new(follow(file, fence, facts, net.clone())),
-        None => Box::new(|| vec![Order::Reload]),
-    };
-    listen_to_signals(&tell, log_control.file(), reload).map_err(system("cannot install signal handlers"))?;
+    listen_to_signals(&tell, log_control.file()).map_err(system("cannot install signal handlers"))?;
     if paths.test_mode {
         end_with_stdin(&tell);
     }
-    let scripts = Scripts::with_built_in(setting, script);
+    let scripts = Scripts::new(setting);
     let events = SocketFile::open(&paths.event_socket).map_err(system("cannot open the event socket"))?;
     let directory = PathBuf::from(config.events.as_ref());
     tokio::task::spawn_local(eventd::serve(events, scripts.clone(), directory));
@@ -318,7 +228,8 @@ async fn run(
     let moves = MoveRecord::open(moves_file.clone(), clock).map_err(system("cannot start a thread"))?;
     let host = Arc::new(HostFiles { net: net.clone(), moves: moves_file });
     let tools = Tools { base: paths.base.clone(), scripts, net, lock_helper, host };
-    let kernel_fence = tools.net.clone().filter(|_| fence == Fence::Kernel);
+    let has_kernel_fence = config.quorum.is_some_and(|timing| timing.has_kernel_fence());
+    let kernel_fence = tools.net.clone().filter(|_| has_kernel_fence).map(|net| Lifetimes::new(net, clock));
     if let (Some(net), Some(fence)) = (&tools.net, &packet_fence) {
         net.put_behind(fence.interfaces());
     }
@@ -328,52 +239,18 @@ async fn run(
         metrics: Some(NodeMetrics::new(metrics, clock)),
         kernel_fence,
         packet_fence: packet_fence.map(|fence| Deadline::new(fence, clock)),
-        key,
         ..CtdbHostOps::new(tools, guard, tell.clone()).watching(watched).logging(log_control)
     };
-    let machine = Ctdb::new(config, seed());
+    let machine = Ctdb::new(config, daemon::seed());
     let status = daemon::as_task(Driver::new(machine, host, clock, observed, news).run()).await;
     let _ = std::fs::remove_file(&paths.socket);
-    let _ = std::fs::remove_file(paths.socket.with_file_name(settings::STATUS_SOCKET));
     let _ = std::fs::remove_file(&paths.event_socket);
     Ok(status)
 }
 
-/// Returns what reads the file again, and gives the machine's orders for that.
-///
-/// The machine wants every interface to be there that an address may be on: one that is not is told as one without a
-/// link, before the machine reads of it. Once it is there, that is told as any change. The labels of addresses are the
-/// host's affair alone.
-fn follow(
-    mut file: Box<dyn ClusterSource>,
-    fence: Fence,
-    facts: UnboundedSender<Fact>,
-    net: Option<Net>,
-) -> impl FnMut() -> Vec<Order> {
-    let tell_host = move |file: &dyn ClusterSource| {
-        if let Some(net) = &net {
-            net.label(file.labels());
-        }
-        for name in file.absent_interfaces() {
-            let _ = facts.send(Fact::Interface { name, index: 0, up: false });
-        }
-    };
-    tell_host(&*file);
-    move || {
-        let Some((cluster, leases)) = file.reread() else { return Vec::new() };
-        tell_host(&*file);
-        let timing = leases.by(fence, cluster.addresses.entries().len());
-        vec![Order::SetLeaseTiming(timing), Order::Follow(Box::new(cluster))]
-    }
-}
-
 /// SIGHUP is for the files that may have changed, and for the log that may have been moved away.
 /// SIGUSR1 means nothing to ctdbd either, and shall not end a node.
-fn listen_to_signals(
-    tell: &UnboundedSender<HostEvent<Ctdb>>,
-    log: Option<LogFile>,
-    mut reload: impl FnMut() -> Vec<Order> + 'static,
-) -> io::Result<()> {
+fn listen_to_signals(tell: &UnboundedSender<HostEvent<Ctdb>>, log: Option<LogFile>) -> io::Result<()> {
     on_signal(SignalKind::user_defined1(), || ())?;
     for kind in [SignalKind::terminate(), SignalKind::interrupt()] {
         let tell = tell.clone();
@@ -382,7 +259,7 @@ fn listen_to_signals(
     let tell = tell.clone();
     on_signal(SignalKind::hangup(), move || {
         log.iter().for_each(LogFile::reopen);
-        reload().into_iter().for_each(|order| drop(tell.send(HostEvent::Order(order))));
+        let _ = tell.send(HostEvent::Order(Order::Reload));
     })
 }
 
@@ -400,18 +277,9 @@ fn end_with_stdin(tell: &UnboundedSender<HostEvent<Ctdb>>) {
     });
 }
 
-/// No two lives of a daemon draw the same generations.
-fn seed() -> u64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_nanos() as u64);
-    now ^ u64::from(std::process::id()).rotate_left(40)
-}
-
 /// Where public addresses may be. A file that is wrong has none: the machine says so when it reads it.
 fn interfaces(config: &Config) -> BTreeSet<String> {
-    let file = || std::fs::read(&*config.public_addresses_file).unwrap_or_default();
-    let all = match &config.cluster {
-        Some(cluster) => cluster.addresses.clone(),
-        None => PublicAddresses::parse(&file()).unwrap_or_default(),
-    };
+    let file = std::fs::read(&*config.public_addresses_file).unwrap_or_default();
+    let all = PublicAddresses::parse(&file).unwrap_or_default();
     all.entries().iter().flat_map(|public| public.interfaces.iter().cloned()).collect()
 }

@@ -11,7 +11,6 @@ use std::os::unix::net::UnixStream;
 use std::path::Path;
 
 use nix::net::if_::{if_indextoname, if_nametoindex};
-use socket2::{Domain, Socket, Type};
 use standin_core::ctdb::config::Config;
 use standin_core::ctdb::files::home_nodes;
 use standin_core::ctdb::files::nodes::Nodes;
@@ -19,7 +18,7 @@ use standin_core::ctdb::files::public_addresses::PublicAddresses;
 use standin_core::text::{Problems, decode};
 
 use super::paths::Paths;
-use crate::net::local_addresses;
+use crate::net::{local_addresses, try_to_listen};
 use crate::runtime::jobs::files;
 
 /// Bytes a unix socket's path may have.
@@ -133,9 +132,6 @@ pub(super) fn public_addresses(paths: &Paths, nodes: Option<&Nodes>) -> Result<V
 
 /// How many public addresses this node has, if they are few enough for leases. What else is wrong with them is told before.
 pub(super) fn served_by_leases(config: &Config) -> Result<usize, String> {
-    if let Some(cluster) = &config.cluster {
-        return Ok(cluster.addresses.entries().len());
-    }
     let path = Path::new(&*config.public_addresses_file);
     let file = fs::read(path).unwrap_or_default();
     let all = PublicAddresses::parse_for_leases(&file).map_err(|problems| lines(path, &problems))?;
@@ -144,7 +140,7 @@ pub(super) fn served_by_leases(config: &Config) -> Result<usize, String> {
 
 /// Whether this node's address can be listened on, as the machine will: the configured one, or
 /// the first of this host's in the nodes file that can. If not, whether the host may have it later.
-pub(super) fn own_address(
+pub(crate) fn own_address(
     paths: &Paths,
     config: &Config,
     nodes: &Nodes,
@@ -164,7 +160,7 @@ pub(super) fn own_address(
             tried.push(format!("{address}: on no interface"));
             continue;
         }
-        match bind(address, config.port) {
+        match try_to_listen(SocketAddr::new(address, config.port)) {
             Ok(()) => return Ok(()),
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => taken = Some(address),
             Err(error) => tried.push(format!("{address}: {error}")),
@@ -188,7 +184,7 @@ pub(super) fn own_address(
 }
 
 /// The sockets: paths that the system can take, and on which no daemon answers.
-pub(super) fn sockets(paths: &Paths) -> Result<(), String> {
+pub(crate) fn sockets(paths: &Paths) -> Result<(), String> {
     for path in [&paths.socket, &paths.event_socket] {
         let length = path.as_os_str().len();
         if length > SOCKET_PATH_MAX {
@@ -212,13 +208,6 @@ pub(super) fn base(base: &Path) -> Result<(), String> {
         Ok(_) => Err(format!("{}: no folder ({expected})", base.display())),
         Err(error) => Err(format!("{}: {error} ({expected})", base.display())),
     }
-}
-
-fn bind(address: IpAddr, port: u16) -> io::Result<()> {
-    let at = SocketAddr::new(address, port);
-    let socket = Socket::new(Domain::for_address(at), Type::STREAM, None)?;
-    socket.set_reuse_address(true)?;
-    socket.bind(&at.into())
 }
 
 /// `file:line:column`, or the file alone.

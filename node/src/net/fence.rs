@@ -5,8 +5,9 @@ use std::io;
 use std::net::IpAddr;
 
 use standin_core::leases::timing::Timing;
-use standin_core::time::Instant;
+use standin_core::time::{Duration, Instant};
 
+use crate::net::Net;
 use crate::net::packet_fence::{Owner, PacketFence, try_it};
 use crate::os::startup_error::{StartupError, system};
 use crate::runtime::clock::Clock;
@@ -57,16 +58,6 @@ pub struct LeaseOptions {
 }
 
 impl LeaseOptions {
-    /// The intervals of a node behind this fence that serves so many addresses.
-    pub(crate) fn by(self, fence: Fence, addresses: usize) -> Timing {
-        let timing = self.timing.with_addresses(addresses);
-        match fence {
-            Fence::Packets => timing.with_packet_fence(),
-            Fence::Guard => timing,
-            Fence::Kernel => timing.with_kernel_fence(),
-        }
-    }
-
     /// Puts up the fence, and says in the log which one it is. The intervals are those that the node lives by.
     pub(crate) fn begin(
         self,
@@ -80,21 +71,13 @@ impl LeaseOptions {
                 return (timing.with_kernel_fence(), None);
             }
             Some(Fence::Guard) => String::new(),
-            None | Some(Fence::Packets) => {
-                let started = match owner {
-                    Some(_) => PacketFence::start(interfaces),
-                    None => Err(io::Error::other("another daemon has addresses in this network")),
-                };
-                match started {
-                    Ok(packets) => {
-                        tracing::info!(
-                            "fence: the kernel drops packets of addresses without a lease (packets)"
-                        );
-                        return (timing.with_packet_fence(), Some(packets));
-                    }
-                    Err(error) => format!("; packets cannot be dropped: {error}"),
+            None | Some(Fence::Packets) => match attach(owner, interfaces) {
+                Ok(packets) => {
+                    tracing::info!("fence: the kernel drops packets of addresses without a lease (packets)");
+                    return (timing.with_packet_fence(), Some(packets));
                 }
-            }
+                Err(error) => format!("; packets cannot be dropped: {error}"),
+            },
         };
         if fence == Some(Fence::Packets) {
             tracing::warn!("fence: the guard process takes addresses off (guard){why}");
@@ -102,6 +85,14 @@ impl LeaseOptions {
             tracing::info!("fence: the guard process takes addresses off (guard){why}");
         }
         (timing, None)
+    }
+}
+
+/// Attaches the packet fence, closed. Only the `owner` of this network's addresses can.
+pub(crate) fn attach(owner: Option<&Owner>, interfaces: &BTreeSet<String>) -> io::Result<PacketFence> {
+    match owner {
+        Some(_) => PacketFence::start(interfaces),
+        None => Err(io::Error::other("another daemon has addresses in this network")),
     }
 }
 
@@ -126,12 +117,12 @@ pub(crate) struct Deadline {
     /// What the fence was last told.
     end: Option<Instant>,
     /// What this host still has from an earlier lease.
-    left: BTreeSet<IpAddr>,
+    blocked: BTreeSet<IpAddr>,
 }
 
 impl Deadline {
     pub(crate) fn new(fence: PacketFence, clock: Clock) -> Self {
-        Self { fence, clock, end: None, left: BTreeSet::new() }
+        Self { fence, clock, end: None, blocked: BTreeSet::new() }
     }
 
     /// The machine has had an input. The fence is open until its lease ends. What this host still has from a lease
@@ -143,17 +134,20 @@ impl Deadline {
         is_unwanted: impl Fn(IpAddr) -> bool,
     ) {
         let opens = end != self.end && self.end.is_none_or(|end| self.clock.now() >= end);
+        let blocked = match end {
+            Some(Instant::NEVER) => BTreeSet::new(),
+            _ if opens => unwanted(),
+            _ => self.blocked.iter().copied().filter(|one| is_unwanted(*one)).collect(),
+        };
+        self.set(end, &blocked);
+    }
+
+    /// Opens the fence until `end`, except for the addresses that are `blocked`.
+    pub(crate) fn set(&mut self, end: Option<Instant>, blocked: &BTreeSet<IpAddr>) {
         let mut moved = Ok(());
-        if opens || !self.left.is_empty() {
-            let left: BTreeSet<IpAddr> = match end {
-                Some(Instant::NEVER) => BTreeSet::new(),
-                _ if opens => unwanted(),
-                _ => self.left.iter().copied().filter(|one| is_unwanted(*one)).collect(),
-            };
-            if left != self.left {
-                moved = self.fence.mark(left.clone());
-                self.left = left;
-            }
+        if *blocked != self.blocked {
+            moved = self.fence.mark(blocked.clone());
+            self.blocked.clone_from(blocked);
         }
         if end != self.end {
             let deadline = end.map_or(0, |end| self.clock.kernel_deadline(end));
@@ -169,6 +163,41 @@ impl Deadline {
     pub(crate) fn hold(&mut self, public: &[IpAddr]) {
         if let Err(errno) = self.fence.hold(public.iter().copied().collect()) {
             tracing::error!("not all public addresses are behind the packet fence: {}", errno.desc());
+        }
+    }
+}
+
+/// Lifetimes are renewed this often: the kernel may remove an address after 0.75 s.
+const RENEW_EVERY: Duration = Duration::from_millis(150);
+
+/// The kernel fence: renews the lifetimes of addresses while there is a lease.
+#[derive(Debug)]
+pub(crate) struct Lifetimes {
+    net: Net,
+    clock: Clock,
+    renewed: Option<Instant>,
+}
+
+impl Lifetimes {
+    pub(crate) const fn new(net: Net, clock: Clock) -> Self {
+        Self { net, clock, renewed: None }
+    }
+
+    /// The lease now lasts until `end`: extends the lifetimes of the `assigned` addresses. If it has no end, the `held`
+    /// addresses become permanent.
+    pub(crate) fn renew(
+        &mut self,
+        end: Instant,
+        assigned: impl FnOnce() -> BTreeSet<IpAddr>,
+        held: impl FnOnce() -> BTreeSet<IpAddr>,
+    ) {
+        if end == Instant::NEVER {
+            return self.net.renew(held(), false, || true);
+        }
+        let (clock, now) = (self.clock, self.clock.now());
+        if now < end && self.renewed.is_none_or(|renewed| now.since(renewed) >= RENEW_EVERY) {
+            self.renewed = Some(now);
+            self.net.renew(assigned(), true, move || clock.now() < end);
         }
     }
 }

@@ -7,6 +7,7 @@ use std::os::fd::OwnedFd;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
+use standin_core::time;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use tokio::task::{AbortHandle, spawn_local};
@@ -14,15 +15,23 @@ use tokio::time::{Instant, sleep};
 
 use crate::net::guard::Guard;
 use crate::net::local_addresses;
+use crate::runtime::clock::Clock;
 
 /// Shortest time between two starts of a guard.
 const RESTART_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The guard's deadline stays at least this far ahead: a daemon that stalls for less loses no address.
+const GUARD_AHEAD: time::Duration = time::Duration::from_millis(250);
+/// The time between two answered heartbeats.
+const NEXT_RENEWAL: time::Duration = time::Duration::from_millis(105);
 
 /// A guard process and the task that restarts it.
 #[derive(Debug)]
 pub(crate) struct GuardSupervisor {
     current: Rc<RefCell<Current>>,
     restarts: AbortHandle,
+    /// The end of the lease that the guard was last told.
+    lease_end: Option<time::Instant>,
 }
 
 impl GuardSupervisor {
@@ -30,7 +39,7 @@ impl GuardSupervisor {
     pub(crate) fn new(guard: Guard) -> Self {
         let current = Rc::new(RefCell::new(Current { guard: Some(guard), ..Current::default() }));
         let restarts = spawn_local(restart_on_exit(Rc::downgrade(&current))).abort_handle();
-        Self { current, restarts }
+        Self { current, restarts, lease_end: None }
     }
 
     /// Sets the addresses that are released if the daemon dies.
@@ -40,11 +49,20 @@ impl GuardSupervisor {
         current.tell(|guard| guard.hold_addresses(&public));
     }
 
-    /// Has the guard take them off at this time of the steady clock, unless it hears of a later one.
-    pub(crate) fn hold_until(&self, end: u64) {
-        let mut current = self.current.borrow_mut();
-        current.until = Some(end);
-        current.tell(|guard| guard.hold_until(end));
+    /// Tells the guard when the lease ends. Each message wakes the guard, so renewals that it can do without until the
+    /// next are skipped.
+    pub(crate) fn follow_lease(&mut self, clock: Clock, end: time::Instant, renewed: bool) {
+        let ahead = if renewed { GUARD_AHEAD + NEXT_RENEWAL } else { GUARD_AHEAD };
+        let knows_enough = |known: time::Instant| {
+            known == end || known < end && end != time::Instant::NEVER && known.since(clock.now()) > ahead
+        };
+        if self.lease_end.is_some_and(knows_enough) {
+            return;
+        }
+        self.lease_end = Some(end);
+        let (mut current, until) = (self.current.borrow_mut(), clock.boot_time(end));
+        current.until = Some(until);
+        current.tell(|guard| guard.hold_until(until));
     }
 
     /// The daemon ends: so does the guard, unless public addresses are left for it to remove.

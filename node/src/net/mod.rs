@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::errno::Errno;
+use socket2::{Domain, Socket, Type};
 use standin_core::host::{AddressError, Fact, Placed};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::{Mutex as AsyncMutex, oneshot};
@@ -48,6 +49,13 @@ pub use netlink_monitor::facts_of;
 use packet_fence::FencedInterfaces;
 use request_thread::{Request, RequestThread};
 pub use tcp_kill::connections_in;
+
+/// Whether a TCP listener could be opened there now.
+pub(crate) fn try_to_listen(at: SocketAddr) -> io::Result<()> {
+    let socket = Socket::new(Domain::for_address(at), Type::STREAM, None)?;
+    socket.set_reuse_address(true)?;
+    socket.bind(&at.into())
+}
 
 /// A connection to the kernel. Cheap to clone; every clone speaks to the same sockets. The last one
 /// dropped ends the watch.

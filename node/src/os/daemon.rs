@@ -4,6 +4,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, Seek as _, SeekFrom, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use nix::fcntl::Flock;
 use tokio::runtime::LocalOptions;
@@ -43,6 +44,19 @@ impl PidFile {
         let mut file = Self { path: path.to_owned(), held };
         file.renew()?;
         Ok(file)
+    }
+
+    /// [`take`](Self::take), with its errors as reasons not to start.
+    pub(crate) fn take_at_start(path: &Path) -> Result<Self, StartupError> {
+        Self::take(path).map_err(|error| {
+            let file = path.display();
+            if error.kind() == io::ErrorKind::AddrInUse {
+                let pid = fs::read_to_string(path).unwrap_or_default();
+                StartupError::config(format!("another daemon runs here: process {} holds {file}", pid.trim()))
+            } else {
+                system(&format!("cannot write {file}"))(error)
+            }
+        })
     }
 
     /// Writes this process's number, which a fork has changed.
@@ -103,4 +117,10 @@ pub(crate) fn on_signal(kind: SignalKind, mut act: impl FnMut() + 'static) -> io
         }
     });
     Ok(())
+}
+
+/// A seed for a machine that differs between any two starts.
+pub(crate) fn seed() -> u64 {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_nanos() as u64);
+    now ^ u64::from(std::process::id()).rotate_left(40)
 }

@@ -258,6 +258,16 @@ pub fn notice_in<N: Noticed + Serialize>(level: Level, notice: &N, words: &str) 
     at!(level, kind, facts = %json::Facts(notice), "{kind} {words}");
 }
 
+/// What a notice tells, as the JSON log has it.
+pub(crate) fn facts_of(notice: &impl Serialize) -> serde_json::Value {
+    json::facts(serde_json::to_value(notice).unwrap_or_default())
+}
+
+/// An event with its own facts and message. The JSON log also has the `check` that it is about as a field.
+pub(crate) fn event(level: Level, kind: &str, facts: &serde_json::Value, check: Option<&str>, message: &str) {
+    at!(level, kind, %facts, check, "{message}");
+}
+
 /// A line that a script printed.
 pub fn printed(level: Level, script: &str, event: &str, line: &str) {
     at!(level, script, event, "{line}");

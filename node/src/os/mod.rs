@@ -7,6 +7,7 @@ pub mod log;
 pub(crate) mod process;
 pub mod process_one;
 pub mod realtime;
+pub(crate) mod services;
 pub mod startup_error;
 pub mod syslog;
 pub mod systemd;

@@ -40,6 +40,23 @@ thread_local! {
     static PAUSED: Cell<Option<u64>> = const { Cell::new(None) };
 }
 
+/// Asks for real-time scheduling and locked memory, and logs what is refused. `alternative` is added to the
+/// advice on scheduling.
+pub(crate) fn claim_resources(scheduling: bool, memory: bool, alternative: &str) {
+    if scheduling && let Err(error) = enable_realtime() {
+        tracing::warn!(
+            "no real-time scheduling, so a busy host can make this node look dead: {} (expected CAP_SYS_NICE{alternative})",
+            error.desc()
+        );
+    }
+    if memory && let Err(error) = lock_memory() {
+        tracing::info!(
+            "memory is not locked and may be swapped out: {} (expected CAP_IPC_LOCK, or no limit to locked memory)",
+            error.desc()
+        );
+    }
+}
+
 /// Gives this thread real-time scheduling (`SCHED_FIFO`), as long as it uses little time; to be called once. Threads and
 /// processes that it starts from here on do not inherit it.
 ///

@@ -1,9 +1,14 @@
 //! What systemd is told of the daemon: that it has joined its cluster, how it is, that it is alive, that it stops.
 //! Without systemd this does nothing.
 
+use std::time::Duration;
 use std::{env, io};
 
 use sd_notify::NotifyState;
+
+/// How long a service waits at boot for its network, and how often it checks.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
+pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(200);
 
 /// The daemon as a service.
 #[derive(Debug, Default)]
@@ -63,5 +68,38 @@ impl Service {
 fn told(result: io::Result<()>) {
     if let Err(error) = result {
         tracing::debug!(%error, "systemd cannot be told");
+    }
+}
+
+/// The status line of a node without a lease.
+pub(crate) fn waiting(up: usize, nodes: usize) -> String {
+    // Connections outlive a host without power, and a firewall may let nothing else through.
+    if up > nodes / 2 {
+        return "waiting for a majority to answer".into();
+    }
+    format!("waiting for a majority: {up} of {nodes} nodes")
+}
+
+/// The status line of a node that serves `own` of `all` addresses.
+pub(crate) fn serving(own: usize, all: usize) -> String {
+    match all {
+        0 => "has no addresses to serve".into(),
+        _ => format!("serves {own} of {all} addresses"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_status_line_counts_nodes_only_while_too_few_are_connected() {
+        assert_eq!(waiting(1, 3), "waiting for a majority: 1 of 3 nodes");
+        assert_eq!(waiting(2, 4), "waiting for a majority: 2 of 4 nodes");
+        assert_eq!(waiting(2, 3), "waiting for a majority to answer");
+        assert_eq!(
+            (serving(2, 6).as_str(), serving(0, 0).as_str()),
+            ("serves 2 of 6 addresses", "has no addresses to serve")
+        );
     }
 }

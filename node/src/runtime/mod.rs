@@ -15,6 +15,8 @@ pub mod links;
 #[cfg(feature = "tokio")]
 pub mod metrics;
 #[cfg(feature = "tokio")]
+pub(crate) mod moves_file;
+#[cfg(feature = "tokio")]
 pub(crate) mod mutex;
 #[cfg(any(feature = "tokio", madsim))]
 pub(crate) mod pace;

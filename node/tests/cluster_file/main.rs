@@ -3,6 +3,7 @@
 
 #[path = "../common/mod.rs"]
 mod common;
+mod interfaces;
 mod operator;
 mod options;
 

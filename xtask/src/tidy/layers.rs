@@ -58,6 +58,7 @@ const TABLE: &[Row] = &[
     Row { module: "plants", may: &[] },
     Row { module: "host", may: &[&["time", "machine"]] },
     Row { module: "address_options", may: &[] },
+    Row { module: "address_syntax", may: &[&["text"]] },
     Row { module: "timers", may: &[&["machine", "time"]] },
     Row { module: "bytes", may: &[] },
     Row { module: "sorted", may: &[] },
@@ -76,7 +77,10 @@ const TABLE: &[Row] = &[
     Row { module: "ctdb::ipalloc", may: &[&["ctdb::types", "addresses"]] },
     Row { module: "ctdb::tunables", may: &[&["text", "time"]] },
     // The file of tunables is read against their table.
-    Row { module: "ctdb::files", may: &[&["kinds", "sorted", "text", "time", "ctdb::tunables", "leases"]] },
+    Row {
+        module: "ctdb::files",
+        may: &[&["address_syntax", "kinds", "sorted", "text", "time", "ctdb::tunables", "leases"]],
+    },
     Row { module: "ctdb::config", may: &[BELOW, SHARED, &["leases", "addresses"]] },
     Row { module: "ctdb::notice", may: &[BELOW, SHARED] },
     Row { module: "ctdb::state", may: &[BELOW, SHARED] },

@@ -19,30 +19,18 @@ use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::fmt;
-use core::net::{IpAddr, Ipv4Addr};
+use core::net::IpAddr;
 
-use super::{address_of, from_here, text_of};
+use super::{from_here, text_of};
+use crate::address_syntax::{address_and_bits, interface};
 use crate::text::{Piece, Problem, Problems, lines};
+
+pub use crate::address_syntax::{INTERFACE_NAME_MAX, PublicAddress};
 
 /// Addresses in a file. (Our limit: CTDB has none.)
 pub const ADDRESSES_MAX: usize = 16_384;
 
-/// Bytes of an interface's name.
-pub const INTERFACE_NAME_MAX: usize = 15;
-
 const EXPECTED_INTERFACES: &str = "the interfaces it may be served from: `eth0`, `eth0,eth1`";
-
-/// One address and where it may be served.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub struct PublicAddress {
-    /// The address.
-    pub address: IpAddr,
-    /// Network bits, 0–32 or 0–128.
-    pub bits: u8,
-    /// The interfaces that may carry it, in the order of the file: at least one, each once.
-    pub interfaces: Vec<String>,
-}
 
 /// The addresses of a file, in its order; each once.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -155,67 +143,6 @@ fn entry(
         return Err(list.problem("the interface is missing", EXPECTED_INTERFACES));
     }
     Ok(PublicAddress { address, bits, interfaces })
-}
-
-fn address_and_bits(word: Piece<'_>) -> Result<(IpAddr, u8), Problem> {
-    let Some((address_piece, bits_piece)) = word.split_once('/') else {
-        let address = address_of(word)?;
-        let expected = format!("`/` and the network's bits, 0 to {}", bits_max(address));
-        return Err(word.end().problem(format!("{} has no network bits", word.quoted()), expected));
-    };
-    let address = address_of(address_piece)?;
-    if address != address.to_canonical() {
-        return Err(address_piece
-            .quoted_problem("is an IPv4 address written as IPv6", "the IPv4 address")
-            .or_nearest(Some(address.to_canonical().to_string())));
-    }
-    Ok((address, bits_of(bits_piece, address)?))
-}
-
-const fn bits_max(address: IpAddr) -> u8 {
-    if address.is_ipv4() { 32 } else { 128 }
-}
-
-fn bits_of(piece: Piece<'_>, address: IpAddr) -> Result<u8, Problem> {
-    let most = bits_max(address);
-    let family = if address.is_ipv4() { "IPv4" } else { "IPv6" };
-    let plain = !piece.text.is_empty() && piece.text.bytes().all(|byte| byte.is_ascii_digit());
-    let bits = piece.text.parse::<u8>().ok().filter(|&bits| plain && bits <= most);
-    bits.ok_or_else(|| {
-        let what = match piece.text.parse::<Ipv4Addr>() {
-            _ if piece.text.is_empty() => "the network bits are missing".into(),
-            Ok(_) => format!("{} is a mask, not a number of bits", piece.quoted()),
-            Err(_) => format!("{} network bits in an {family} address", piece.quoted()),
-        };
-        piece.problem(what, format!("0 to {most}")).or_nearest(bits_of_mask(piece.text))
-    })
-}
-
-/// `24` for `255.255.255.0`.
-fn bits_of_mask(text: &str) -> Option<String> {
-    let mask = u32::from(text.parse::<Ipv4Addr>().ok()?);
-    (mask.leading_ones() + mask.trailing_zeros() == u32::BITS).then(|| mask.leading_ones().to_string())
-}
-
-fn interface(name: Piece<'_>) -> Result<&str, Problem> {
-    if name.text.len() > INTERFACE_NAME_MAX {
-        let expected = format!("at most {INTERFACE_NAME_MAX} characters");
-        return Err(name.quoted_problem("is too long for an interface's name", expected));
-    }
-    let possible = |byte: u8| byte.is_ascii_graphic() && !b"/:".contains(&byte);
-    if !name.text.bytes().all(possible) || matches!(name.text, "." | "..") {
-        let expected = "visible ASCII characters but `/` and `:`";
-        return Err(name.quoted_problem("cannot be an interface's name", expected));
-    }
-    Ok(name.text)
-}
-
-/// As a line of the file: `10.0.0.10/24 eth0,eth1`.
-impl fmt::Display for PublicAddress {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { address, bits, interfaces } = self;
-        write!(f, "{address}/{bits} {}", interfaces.join(","))
-    }
 }
 
 /// As a public addresses file.

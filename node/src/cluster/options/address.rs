@@ -1,9 +1,9 @@
 //! Options of `[[address]]`.
 
-use standin_core::ctdb::files::public_addresses::PublicAddresses;
+use standin_core::address_syntax::interface;
 
 use super::super::ip_words;
-use super::super::option_values::{first, label, name, one_line, public_address};
+use super::super::option_values::{label, name, one_line, public_address, word};
 use super::{Spec, one_of_the_nodes};
 use crate::config::toml_value::InvalidValue;
 
@@ -32,16 +32,12 @@ pub(super) const ADDRESS: &[Spec] = &[
         ])
         .read(|value, parsed| {
             for name in value.text()?.split(',') {
-                let name = one_line(value, name.trim())?;
-                let line = format!("192.0.2.1/24 {name}");
-                let read = PublicAddresses::parse(line.as_bytes()).map_err(|problems| first(&problems))?;
+                let name = word(one_line(value, name.trim())?, interface)?;
                 let interfaces = &mut parsed.address().public.interfaces;
-                for name in read.entries().iter().flat_map(|entry| &entry.interfaces) {
-                    if interfaces.contains(name) {
-                        return Err(InvalidValue::says(format!("`{name}` is named twice")));
-                    }
-                    interfaces.push(name.clone());
+                if interfaces.iter().any(|other| other == name) {
+                    return Err(InvalidValue::says(format!("`{name}` is named twice")));
                 }
+                interfaces.push(name.into());
             }
             Ok(())
         }),

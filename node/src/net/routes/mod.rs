@@ -1,10 +1,10 @@
 //! Routes and rules that come and go with an address.
 //!
 //! They carry a number of their own in the kernel, by which a later daemon finds them again: `in_kernel` puts
-//! them on and takes them off, `keeper` does so whenever an address moves or something else has removed one.
+//! them on and takes them off, `worker` is the thread that does so.
 
 mod in_kernel;
-pub(crate) mod keeper;
+pub(crate) mod worker;
 
 use netlink_packet_route::route::{RouteMessage, RouteNextHop, RouteProtocol};
 use netlink_packet_route::rule::RuleMessage;

@@ -25,7 +25,7 @@ impl<N: Serialize> Display for Facts<'_, N> {
 }
 
 /// A notice without its name, which its kind says already.
-fn facts(notice: Value) -> Value {
+pub(super) fn facts(notice: Value) -> Value {
     // A notice that tells nothing more is its name alone.
     let Value::Object(named) = notice else { return json!({}) };
     let told = named.into_iter().next().map(|(_, told)| told).unwrap_or_default();

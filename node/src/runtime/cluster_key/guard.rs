@@ -24,13 +24,15 @@ pub struct KeyGuard {
     peers: Peers,
     /// Where [`Peers`] are written.
     run: PathBuf,
+    /// `peers` has changed since it was last taken.
+    changed: bool,
 }
 
 impl KeyGuard {
     /// Goes by these keys, and by those that replace them.
     #[must_use]
     pub fn new(key: ClusterKey, run: PathBuf) -> Self {
-        Self { key, followed: Rc::default(), datagrams: None, peers: Peers::default(), run }
+        Self { key, followed: Rc::default(), datagrams: None, peers: Peers::default(), run, changed: false }
     }
 
     /// How a connection with another node begins.
@@ -60,7 +62,7 @@ impl KeyGuard {
         let (keys, peer) = (self.key.get(), datagram.peer);
         let opened = self.datagrams.as_mut()?.open(Instant::now(), &keys, datagram, answers);
         if opened.has.is_some_and(|has| self.peers.note(peer.ip(), has)) {
-            self.peers.write(&self.run);
+            self.publish();
         }
         opened.bytes.map(|bytes| Datagram { peer, bytes })
     }
@@ -75,7 +77,17 @@ impl KeyGuard {
             self.followed = Rc::clone(&keys);
             self.datagrams.iter_mut().for_each(|sessions| sessions.follow(&keys));
             self.peers = Peers { key_file: keys.file.clone(), or_none: keys.or_none, ..Peers::default() };
-            self.peers.write(&self.run);
+            self.publish();
         }
+    }
+
+    fn publish(&mut self) {
+        self.peers.write(&self.run);
+        self.changed = true;
+    }
+
+    /// What is known of the nodes' keys, if that has changed since the last call.
+    pub(crate) fn take_change(&mut self) -> Option<&Peers> {
+        std::mem::take(&mut self.changed).then_some(&self.peers)
     }
 }

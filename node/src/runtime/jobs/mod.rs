@@ -3,6 +3,7 @@
 //! Each job is a task of its own; ending it ends the task, and what the task holds lets go:
 //! a script's process group, the lock's helper.
 
+pub(crate) mod addresses;
 pub mod cluster_lock;
 pub mod files;
 pub mod scripts;
@@ -152,31 +153,18 @@ async fn run(tools: &Tools, what: Job) -> Done {
             None => Ok(()),
         }),
         Job::DropAddress(placed) => Done::Address(match &tools.net {
-            Some(net) => {
-                let dropped = net.drop(&placed).await;
-                // Programs that served on it shall not wait for answers that cannot come.
-                if dropped.is_ok()
-                    && let Err(error) = net.kill_connections(placed.address).await
-                {
-                    tracing::warn!(address = %placed.address, %error, "cannot reset the TCP connections of a released address");
-                }
-                dropped
-            }
+            Some(net) => addresses::remove(net, &placed).await,
             None => Ok(()),
         }),
         Job::Announce { interface, address } => {
-            if let Some(net) = &tools.net
-                && let Err(error) = net.announce(&interface, address).await
-            {
-                tracing::warn!(%address, interface, %error, "cannot announce an address");
+            if let Some(net) = &tools.net {
+                addresses::announce(net, &interface, address).await;
             }
             Done::Announced
         }
         Job::Tickle { from, to } => {
-            if let Some(net) = &tools.net
-                && let Err(error) = net.tickle(from, to).await
-            {
-                tracing::warn!(%from, %to, %error, "cannot tickle a connection");
+            if let Some(net) = &tools.net {
+                addresses::tickle(net, from, to).await;
             }
             Done::Announced
         }

@@ -4,6 +4,7 @@
 //! program's makes the page of it when Prometheus asks.
 
 mod listen_address;
+pub(crate) mod node;
 pub(crate) mod page;
 mod server;
 

@@ -61,7 +61,7 @@ pub(super) fn complete(status: &mut Status, replies: &BTreeMap<u32, NodeReplies>
     let Some(here) = record_of(status.this_node) else { return };
     (status.config_file, status.configured_fence) = (Some(here.file.clone()), here.fence);
     if let Ok(file) = cluster::read(Path::new(&here.file)) {
-        let warnings = compare_with_config(status, &crate::cli::plan::placement_config(&file));
+        let warnings = compare_with_config(status, &file.to_config());
         status.warnings.extend(warnings);
     }
     for node in &status.nodes {

@@ -1,0 +1,136 @@
+//! Loading `standin.toml`, and activating the options that only concern this host.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use standin_core::cluster::{Config, RouteSet};
+use tokio::task::{spawn_blocking, spawn_local};
+
+use super::host::Host;
+use super::last_reload::LastReload;
+use super::reader::read_with_bytes;
+use super::sections::sections;
+use super::{Address, ClusterFile};
+use crate::config::toml_value::text_of;
+use crate::net::Net;
+use crate::net::routes::worker::WithAddress;
+use crate::runtime::cluster_key::{ClusterKey, Key, Keys};
+use crate::runtime::metrics::Metrics;
+
+/// A file that is valid, and fits this host.
+#[derive(Debug)]
+pub(super) struct Loaded {
+    pub(super) file: Arc<ClusterFile>,
+    /// This host's address among the file's nodes.
+    pub(super) node: Option<IpAddr>,
+    pub(super) is_witness: bool,
+    bytes: Vec<u8>,
+    sections: BTreeMap<String, String>,
+    keys: Vec<Key>,
+}
+
+impl Loaded {
+    /// Reads and validates the file and the key file that it names. Blocks, and changes nothing.
+    pub(super) fn read(path: &Path) -> Result<(Self, Config), String> {
+        let (file, bytes) = read_with_bytes(path)?;
+        Self::check(path, file, bytes)
+    }
+
+    /// The same for a file that has been parsed already.
+    pub(super) fn check(path: &Path, file: ClusterFile, bytes: Vec<u8>) -> Result<(Self, Config), String> {
+        // Unwrapped, so that they can leave this thread.
+        let keys = file.keys()?.all.into_iter().filter_map(Rc::into_inner).collect();
+        let host = Host::read().map_err(|error| format!("cannot list this host's addresses: {error}"))?;
+        let role = file.role_of(&host);
+        let errors: Vec<_> =
+            role.complaints(&host).iter().map(|what| format!("{}:{what}", path.display())).collect();
+        if !errors.is_empty() {
+            return Err(errors.join("\n"));
+        }
+        let (node, is_witness) = (role.node, role.is_witness);
+        let sections = text_of(&bytes).map(|text| sections(&text)).unwrap_or_default();
+        let mut config = file.to_config();
+        config.file = path.display().to_string();
+        config.sections.clone_from(&sections);
+        Ok((Self { file: Arc::new(file), node, is_witness, bytes, sections, keys }, config))
+    }
+}
+
+/// The active file, and what follows it.
+#[derive(Debug)]
+pub(super) struct Active {
+    file: Arc<ClusterFile>,
+    last_reload: LastReload,
+    pub(super) key: ClusterKey,
+    pub(super) metrics: Metrics,
+    net: Net,
+    /// The sockets that `status-group` may use.
+    read_only_sockets: Vec<PathBuf>,
+}
+
+impl Active {
+    /// Activates the file that the daemon starts with.
+    pub(super) fn new(path: &Path, loaded: Loaded, net: Net, read_only_sockets: Vec<PathBuf>) -> Self {
+        let (last_reload, (file, key, metrics)) = (LastReload::none(path, &loaded.file), Default::default());
+        let mut active = Self { file, last_reload, key, metrics, net, read_only_sockets };
+        active.apply(loaded);
+        active
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        &self.last_reload.file
+    }
+
+    /// Activates a reloaded file.
+    pub(super) fn reloaded(&mut self, loaded: Loaded) {
+        self.last_reload.count += 1;
+        self.apply(loaded);
+        self.grant_status_access();
+    }
+
+    /// Records that a reload has failed.
+    pub(super) fn reload_failed(&mut self, errors: &[String]) {
+        self.last_reload.count += 1;
+        self.last_reload.wrong = errors.to_vec();
+        self.last_reload.write();
+    }
+
+    fn apply(&mut self, Loaded { file, bytes, sections, keys, .. }: Loaded) {
+        let all = keys.into_iter().map(Rc::new).collect();
+        self.key.replace(Keys { all, file: file.key_file.clone(), or_none: file.accept_without_key });
+        for warning in file.warnings() {
+            tracing::warn!("{}: {warning}", self.path().display());
+        }
+        if file.metrics != self.file.metrics {
+            self.metrics.listen(file.metrics);
+        }
+        let label = |one: &Address| Some((one.public.address, one.label.clone()?));
+        self.net.label(file.addresses.iter().filter_map(label).collect());
+        self.last_reload.activated(&file, &bytes, sections);
+        self.file = file;
+    }
+
+    /// Opens the read-only sockets to `status-group`, after this turn, whose effects may create them.
+    pub(super) fn grant_status_access(&self) {
+        let (file, sockets) = (Arc::clone(&self.file), self.read_only_sockets.clone());
+        spawn_local(async move { spawn_blocking(move || file.grant_status_access(&sockets)).await });
+    }
+
+    /// The parsed form of routes and rules, which the machine knows by their text.
+    pub(super) fn routes(&self, sets: Vec<RouteSet>) -> Vec<WithAddress> {
+        let with_routes = self.file.addresses.iter().filter(|one| one.has_routes());
+        let with_routes: BTreeMap<_, _> = with_routes.map(|one| (one.public.address, one)).collect();
+        let parsed = |set: RouteSet| {
+            let Address { routes, rules, .. } = with_routes.get(&set.address)?;
+            Some(WithAddress {
+                routes: routes.iter().filter(|route| set.routes.contains(&route.text)).cloned().collect(),
+                rules: rules.iter().filter(|rule| set.rules.contains(&rule.text)).cloned().collect(),
+                interface: set.interface,
+            })
+        };
+        sets.into_iter().filter_map(parsed).collect()
+    }
+}

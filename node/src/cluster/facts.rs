@@ -1,0 +1,95 @@
+//! What the host observes, on its way to the machine as facts.
+
+use std::cell::RefCell;
+use std::future::poll_fn;
+use std::io;
+use std::rc::Rc;
+
+use standin_core::cluster::{Cluster, Fact, KeyStatus, OtherHolder, PeerKey};
+use standin_core::host;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::task::spawn_local;
+
+use crate::net::{self, Net};
+use crate::runtime::cluster_key::peers::{Has, Peers};
+
+/// The connection to the kernel, whose reports become [`Fact::Host`]. Cheap to clone.
+#[derive(Clone, Debug)]
+pub(super) struct Kernel {
+    pub(super) net: Net,
+    reports: Rc<RefCell<UnboundedReceiver<host::Fact>>>,
+    facts: UnboundedSender<Fact>,
+}
+
+impl Kernel {
+    /// Opens it. The interfaces and addresses that exist now are in `facts` when this returns.
+    pub(super) async fn open(facts: UnboundedSender<Fact>) -> io::Result<Self> {
+        let (report, reports) = unbounded_channel();
+        let kernel = Self { net: Net::open(report).await?, reports: Rc::new(reports.into()), facts };
+        kernel.forward();
+        let Self { reports, facts, .. } = kernel.clone();
+        spawn_local(async move {
+            while let Some(fact) = poll_fn(|cx| reports.borrow_mut().poll_recv(cx)).await {
+                let _ = facts.send(Fact::Host(fact));
+            }
+        });
+        Ok(kernel)
+    }
+
+    /// Returns once all earlier changes are queued as facts, which the driver delivers before any later job result.
+    pub(super) async fn settle(&self) {
+        self.net.settle().await;
+        self.forward();
+    }
+
+    fn forward(&self) {
+        while let Ok(fact) = self.reports.borrow_mut().try_recv() {
+            let _ = self.facts.send(Fact::Host(fact));
+        }
+    }
+}
+
+/// Watches for other devices that answer for this node's addresses.
+#[derive(Debug)]
+pub(super) struct DuplicateWatch {
+    /// None once listening for ARP has failed.
+    net: Option<Net>,
+    revision: Option<u64>,
+    reported: Vec<net::OtherHolder>,
+}
+
+impl DuplicateWatch {
+    pub(super) const fn new(net: Net) -> Self {
+        Self { net: Some(net), revision: None, reported: Vec::new() }
+    }
+
+    /// Watches the addresses that the node holds now. Returns a fact if other devices have appeared or gone.
+    pub(super) fn follow(&mut self, cluster: &Cluster) -> Option<Fact> {
+        let (net, revision) = (self.net.as_ref()?, cluster.held_revision());
+        if self.revision.replace(revision) != Some(revision)
+            && let Err(error) = net.hold(&cluster.held_addresses().cloned().collect::<Vec<_>>())
+        {
+            tracing::warn!(%error, "cannot receive ARP: duplicate addresses are not detected");
+            self.net = None;
+            return None;
+        }
+        self.reported = Some(net.other_holders()).filter(|others| *others != self.reported)?;
+        let others = self.reported.iter().map(|other| OtherHolder::new(other.address, other.mac.clone()));
+        Some(Fact::OtherHolders(others.collect()))
+    }
+}
+
+/// What is known of the nodes' keys.
+pub(super) fn of_keys(peers: &Peers) -> Fact {
+    let key = |has: Has| match has {
+        Has::This => PeerKey::This,
+        Has::Older => PeerKey::Older,
+        Has::Other => PeerKey::Other,
+        Has::None => PeerKey::None,
+    };
+    let mut status = KeyStatus::default();
+    status.file = peers.key_file.as_ref().map(|file| file.display().to_string());
+    status.accept_without_key = peers.or_none;
+    status.peers = peers.peers.iter().map(|(node, has)| (*node, key(*has))).collect();
+    Fact::Key(status)
+}

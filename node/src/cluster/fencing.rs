@@ -1,0 +1,78 @@
+//! Keeps the guard, the packet fence and the kernel's address lifetimes in step with the machine's lease.
+
+use std::net::IpAddr;
+
+use standin_core::cluster::{Cluster, Fence};
+use standin_core::time::Instant;
+
+use crate::net::Net;
+use crate::net::fence::{self, Deadline, Lifetimes};
+use crate::net::guard::Guard;
+use crate::net::guard_supervisor::GuardSupervisor;
+use crate::net::packet_fence::Owner;
+use crate::runtime::clock::Clock;
+
+/// What keeps addresses off the network after the lease has ended.
+#[derive(Debug)]
+pub(super) struct Fencing {
+    net: Net,
+    clock: Clock,
+    guard: Option<GuardSupervisor>,
+    packets: Option<Deadline>,
+    lifetimes: Lifetimes,
+    /// The [`Cluster::guarded_revision`] that guard and packet fence know.
+    revision: Option<u64>,
+    lease_end: Option<Instant>,
+    /// Last, so that it outlives the packet fence.
+    owner: Option<Owner>,
+}
+
+impl Fencing {
+    pub(super) fn new(net: Net, clock: Clock, guard: Guard, owner: Option<Owner>) -> Self {
+        let (guard, lifetimes) = (Some(GuardSupervisor::new(guard)), Lifetimes::new(net.clone(), clock));
+        Self { net, clock, guard, packets: None, lifetimes, revision: None, lease_end: None, owner }
+    }
+
+    /// Attaches the packet fence, closed.
+    pub(super) fn attach(&mut self, interfaces: Vec<String>) -> Result<(), String> {
+        let fence = fence::attach(self.owner.as_ref(), &interfaces.into_iter().collect());
+        let fence = fence.map_err(|error| error.to_string())?;
+        self.net.put_behind(fence.interfaces());
+        (self.packets, self.revision) = (Some(Deadline::new(fence, self.clock)), None);
+        Ok(())
+    }
+
+    /// To be called after each input, before its jobs run. If the lease was renewed, returns when it would have ended.
+    pub(super) fn follow(&mut self, cluster: &Cluster) -> Option<Instant> {
+        let revision = cluster.guarded_revision();
+        if self.revision.replace(revision) != Some(revision) {
+            let all: Vec<IpAddr> = cluster.guarded_addresses().collect();
+            self.packets.iter_mut().for_each(|packets| packets.hold(&all));
+            if let Some(guard) = &self.guard {
+                guard.hold(all);
+            }
+        }
+        if let Some(packets) = &mut self.packets {
+            packets.set(cluster.lease_end(), cluster.blocked_addresses());
+        }
+        let end = cluster.lease_end()?;
+        let before = self.lease_end.replace(end);
+        let renewed = before != Some(end);
+        if let Some(guard) = &mut self.guard {
+            guard.follow_lease(self.clock, end, renewed);
+        }
+        if renewed && cluster.fence() == Some(Fence::Kernel) {
+            let held = || cluster.held_addresses().map(|placed| placed.address).collect();
+            self.lifetimes.renew(end, || cluster.assigned_addresses().collect(), held);
+        }
+        before.filter(|_| renewed)
+    }
+
+    /// The daemon exits. The guard removes any address that is left.
+    pub(super) fn end(&mut self) {
+        self.packets = None;
+        if let Some(guard) = self.guard.take() {
+            guard.end();
+        }
+    }
+}

@@ -1,0 +1,283 @@
+//! Carries out the cluster machine's jobs on this host.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::time::UNIX_EPOCH;
+
+use standin_core::cluster::{CommandEnd, Done, Fact, Job, MoveRecord, Notice, PEER_PORT, Probe, RouteSet};
+use standin_core::host;
+use standin_core::machine::{Datagram, Endpoint, JobId, Machine as _, PortId};
+use standin_core::time::Duration;
+use tokio::sync::mpsc::UnboundedSender;
+use tokio::task::{AbortHandle, spawn_blocking, spawn_local};
+
+use super::active::{Active, Loaded};
+use super::control::Control;
+use super::facts::{self, DuplicateWatch, Kernel};
+use super::fencing::Fencing;
+use super::processes::Processes;
+use super::start::Extension;
+use super::views::Views;
+use super::{STATE, commands, log};
+use crate::net::routes::worker::RouteWorker;
+use crate::os::realtime;
+use crate::runtime::clock::Clock;
+use crate::runtime::cluster_key::guard::KeyGuard;
+use crate::runtime::driver::{ClockFacts, HostEvent, HostOps};
+use crate::runtime::jobs::{addresses, files};
+use crate::runtime::moves_file::{Move, MovesFile};
+use crate::runtime::pace::Pace;
+use crate::runtime::streams::Handshake;
+use crate::runtime::streams::fd_limit::Caller;
+use crate::runtime::streams::noise::End;
+
+/// The host's side of the sans-IO interface.
+pub(super) struct ClusterHostOps<E: Extension> {
+    pub(super) extension: E,
+    pub(super) clock: Clock,
+    pub(super) results: UnboundedSender<HostEvent<E::Machine>>,
+    pub(super) facts: UnboundedSender<Fact>,
+    pub(super) kernel: Kernel,
+    pub(super) active: Active,
+    pub(super) key: KeyGuard,
+    pub(super) fencing: Fencing,
+    pub(super) duplicates: DuplicateWatch,
+    pub(super) processes: Rc<Processes>,
+    pub(super) moves: MovesFile,
+    pub(super) control: Control,
+    pub(super) views: Views,
+    pub(super) work: Work,
+}
+
+/// What is empty at the start.
+#[derive(Default)]
+pub(super) struct Work {
+    /// The jobs whose results are awaited.
+    running: BTreeMap<JobId, AbortHandle>,
+    /// The file that was loaded last, until it is activated.
+    loaded: Rc<Cell<Option<Loaded>>>,
+    /// Starts with the first route or rule.
+    routes: Option<RouteWorker>,
+    /// The revision of the status that the control server knows of.
+    status_revision: u64,
+    /// Limits the time spent on views.
+    pace: Pace,
+}
+
+impl<E: Extension> ClusterHostOps<E> {
+    /// Runs a job as a task, which begins after this turn.
+    fn spawn(&mut self, job: JobId, work: impl Future<Output = Done> + 'static) {
+        let results = self.results.clone();
+        let task = spawn_local(async move { drop(results.send(HostEvent::Job(job, work.await))) });
+        self.work.running.insert(job, task.abort_handle());
+    }
+
+    fn load_config(&self) -> impl Future<Output = Done> + use<E> {
+        let (path, slot) = (self.active.path().to_owned(), Rc::clone(&self.work.loaded));
+        async move {
+            let read = spawn_blocking(move || Loaded::read(&path)).await;
+            Done::Config(match read.unwrap_or_else(|panicked| Err(panicked.to_string())) {
+                Ok((loaded, config)) => {
+                    slot.set(Some(loaded));
+                    Ok(Box::new(config))
+                }
+                Err(errors) => Err(errors.lines().map(str::to_owned).collect()),
+            })
+        }
+    }
+
+    fn activate_config(&mut self) {
+        let Some(loaded) = self.work.loaded.take() else { return };
+        self.extension.activated(&loaded.file, loaded.is_witness);
+        self.processes.retain(|name| loaded.file.checks.iter().any(|check| check.name == name));
+        self.active.reloaded(loaded);
+    }
+
+    fn sync_routes(&mut self, job: JobId, sets: Vec<RouteSet>) {
+        let facts = self.facts.clone();
+        let start = || RouteWorker::start(move || drop(facts.send(Fact::RoutesChanged)));
+        match self.work.routes.take().map_or_else(start, Ok) {
+            Ok(worker) => {
+                let synced = self.work.routes.insert(worker).sync(self.active.routes(sets));
+                self.spawn(job, async { Done::Routes(synced.await) });
+            }
+            Err(error) => {
+                let problem = format!("routes and rules cannot be installed: {error}");
+                self.spawn(job, async { Done::Routes(vec![problem]) });
+            }
+        }
+    }
+
+    fn run_command(
+        &mut self,
+        job: JobId,
+        command: String,
+        environment: Vec<(String, String)>,
+        timeout: Duration,
+    ) {
+        self.spawn(job, async move {
+            let (end, line) = commands::run(&command, &environment, timeout).await;
+            Done::Command(end, line)
+        });
+    }
+
+    fn record_moves(&mut self, moves: Vec<MoveRecord>) {
+        moves.iter().for_each(|one| self.views.metrics.moved(&one.cause));
+        let stored = |MoveRecord { unix_micros, address, from, to, why, .. }| {
+            let time = UNIX_EPOCH + std::time::Duration::from_micros(u64::try_from(unix_micros).unwrap_or(0));
+            Move { time: humantime::format_rfc3339_micros(time).to_string(), address, from, to, why }
+        };
+        self.moves.record(moves.into_iter().map(stored).collect());
+    }
+}
+
+fn node_list() -> PathBuf {
+    Path::new(STATE).join("nodes")
+}
+
+impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
+    fn start(&mut self, job: JobId, what: Job) {
+        let kernel = self.kernel.clone();
+        match what {
+            Job::ReadNodeList => self.spawn(job, async { Done::Read(files::read(&node_list()).await) }),
+            Job::WriteNodeList(text) => {
+                self.spawn(
+                    job,
+                    async move { Done::Written(files::write(&node_list(), text.as_bytes()).await) },
+                );
+            }
+            Job::AttachPacketFence { interfaces } => {
+                let attached = self.fencing.attach(interfaces);
+                self.spawn(job, async { Done::PacketFence(attached) });
+            }
+            Job::LoadConfig => self.spawn(job, self.load_config()),
+            Job::ActivateConfig => self.activate_config(),
+            Job::AddAddress(placed) => self.spawn(job, async move {
+                let added = kernel.net.add(&placed).await;
+                kernel.settle().await;
+                Done::Address(added)
+            }),
+            Job::RemoveAddress(placed) => self.spawn(job, async move {
+                let removed = addresses::remove(&kernel.net, &placed).await;
+                kernel.settle().await;
+                Done::Address(removed)
+            }),
+            Job::Announce { interface, address } => {
+                spawn_local(async move { addresses::announce(&kernel.net, &interface, address).await });
+            }
+            Job::Tickle(connection) => {
+                spawn_local(async move {
+                    addresses::tickle(&kernel.net, connection.server, connection.client).await
+                });
+            }
+            Job::SyncRoutes(sets) => self.sync_routes(job, sets),
+            Job::Check { name, probe: Probe::Command(command), timeout } => {
+                self.run_command(job, command, vec![("STANDIN_CHECK".into(), name)], timeout);
+            }
+            Job::Check { name, probe: Probe::Process(process), .. } => {
+                let processes = Rc::clone(&self.processes);
+                self.spawn(job, async move {
+                    let runs = processes.runs(name, process).await;
+                    Done::Command(
+                        if runs { CommandEnd::Exited(0) } else { CommandEnd::NoProcess },
+                        String::new(),
+                    )
+                });
+            }
+            Job::Hook { command, environment, timeout, .. } => {
+                self.run_command(job, command, environment, timeout)
+            }
+            Job::RecordMoves(moves) => self.record_moves(moves),
+            Job::Respond(request, response) => self.control.respond(request, response),
+            other => unreachable!("the daemon does not know this job of its own machine: {other:?}"),
+        }
+    }
+
+    fn cancel(&mut self, job: JobId) {
+        if let Some(task) = self.work.running.remove(&job) {
+            task.abort();
+        }
+    }
+
+    fn counts(&mut self, job: JobId, _: &Done) -> bool {
+        self.work.running.remove(&job).is_some()
+    }
+
+    fn noticed(&mut self, _: &E::Machine, notice: &Notice) {
+        log::notice(notice);
+        if let Notice::ReloadFailed { errors } = notice {
+            self.active.reload_failed(errors);
+        } else if let Notice::Listening { .. } = notice {
+            self.active.grant_status_access();
+        }
+    }
+
+    fn caller(&self, port: PortId, _: &Endpoint) -> Caller {
+        if port == PEER_PORT { Caller::Peer } else { Caller::Client }
+    }
+
+    fn woke_late(&mut self, delay: Duration) {
+        self.views.metrics.woke_late(delay);
+    }
+
+    fn tls_of(&self, port: PortId) -> Option<Handshake> {
+        (port == PEER_PORT).then(|| self.key.handshake(End::Accepts))
+    }
+
+    fn tls_to_dial(&self) -> Option<Handshake> {
+        Some(self.key.handshake(End::Dials))
+    }
+
+    fn seal(&mut self, machine: &E::Machine, datagrams: Vec<Datagram>) -> Vec<Datagram> {
+        machine.datagrams_at().map(|own| self.key.seal(own.ip(), datagrams)).unwrap_or_default()
+    }
+
+    fn open(
+        &mut self,
+        machine: &E::Machine,
+        datagram: Datagram,
+        answers: &mut Vec<Datagram>,
+    ) -> Option<Datagram> {
+        self.key.open(machine.datagrams_at()?.ip(), datagram, answers)
+    }
+
+    fn turned(&mut self, machine: &E::Machine) {
+        realtime::resume_realtime();
+        let cluster = machine.as_ref();
+        if let Some(before) = self.fencing.follow(cluster) {
+            self.views.metrics.renewed(before);
+        }
+        if let Some(peers) = self.key.take_change() {
+            let _ = self.facts.send(facts::of_keys(peers));
+        }
+        let revision = cluster.status_revision();
+        if std::mem::replace(&mut self.work.status_revision, revision) != revision {
+            self.control.status_changed();
+        }
+        self.work.pace.look(|| {
+            self.views.follow(cluster, self.clock.now());
+            if let Some(fact) = self.duplicates.follow(cluster) {
+                let _ = self.facts.send(fact);
+            }
+        });
+    }
+
+    fn ended(&mut self) {
+        self.views.service.stops();
+        std::mem::take(&mut self.work.running).values().for_each(AbortHandle::abort);
+        self.fencing.end();
+        self.extension.ended();
+    }
+}
+
+impl<E: Extension> ClockFacts<E::Machine> for ClusterHostOps<E> {
+    fn time_of_day(&self, offset: i64) -> Fact {
+        Fact::Host(host::Fact::TimeOfDay { offset })
+    }
+
+    fn woke(&self, slept: Duration) -> Fact {
+        Fact::Host(host::Fact::Woke { slept })
+    }
+}

@@ -1,0 +1,70 @@
+//! The metrics and systemd's status line: views of the machine's [`Status`].
+
+use standin_core::cluster::{Cluster, Problem, Status};
+use standin_core::time::{Duration, Instant};
+
+use super::checks::ChecksFile;
+use crate::os::systemd::{Service, serving, waiting};
+use crate::runtime::metrics::node::{NodeMetrics, Snapshot};
+
+/// What shows the machine's state to other programs.
+#[derive(Debug)]
+pub(super) struct Views {
+    pub(super) metrics: NodeMetrics,
+    pub(super) service: Service,
+    checks: ChecksFile,
+    /// The [`Cluster::status_revision`] that systemd's status line shows.
+    shown: Option<u64>,
+}
+
+impl Views {
+    pub(super) fn new(metrics: NodeMetrics) -> Self {
+        Self { metrics, service: Service::begin(), checks: ChecksFile::default(), shown: None }
+    }
+
+    /// Brings all of them up to date. Takes time in proportion to nodes and addresses.
+    pub(super) fn follow(&mut self, cluster: &Cluster, now: Instant) {
+        if cluster.node_list().is_none() {
+            // Still booting: the status is empty.
+            return;
+        }
+        self.checks.follow(cluster);
+        self.metrics.publish(|now| {
+            let lease_left = cluster.lease_end().map_or(Duration::ZERO, |end| end.since(now));
+            snapshot(&cluster.status(now), lease_left)
+        });
+        if self.service.is_heard() {
+            let revision = cluster.status_revision();
+            if self.shown.replace(revision) != Some(revision) {
+                self.service.shows(status_line(&cluster.status(now)));
+            }
+            self.service.joins(cluster.is_ready());
+        }
+    }
+}
+
+fn status_line(status: &Status) -> String {
+    match status.majority {
+        Some(true) => serving(status.served_by(status.this_node).count(), status.addresses.len()),
+        _ => waiting(status.nodes.iter().filter(|node| node.up).count(), status.nodes.len()),
+    }
+}
+
+fn snapshot(status: &Status, lease_left: Duration) -> Snapshot {
+    let (number, this) = (status.this_node, status.node(status.this_node));
+    let addresses = status.addresses.iter().map(|one| {
+        (one.address, one.node, one.eligible.contains(&number) || one.last_resort.contains(&number))
+    });
+    let states = this.map(|node| {
+        let has = |problem| node.problems.contains(&problem);
+        [node.healthy != Some(true), node.drained().is_some(), has(Problem::Stopped), has(Problem::Banned)]
+    });
+    let checks = this.iter().flat_map(|node| &node.checks);
+    Snapshot {
+        addresses: addresses.collect(),
+        nodes: status.nodes.iter().map(|node| (node.number, node.address, node.up)).collect(),
+        states: states.unwrap_or_default(),
+        checks: checks.filter_map(|check| Some((check.name.clone(), check.up?))).collect(),
+        lease_left: Some(lease_left),
+    }
+}

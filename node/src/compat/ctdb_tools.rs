@@ -1,0 +1,95 @@
+//! Support for CTDB's own tools on a `standin.toml` cluster: their sockets, and a directory with the nodes and addresses
+//! in ctdbd's formats. The daemon reads none of these files.
+
+use std::fs::{self, DirBuilder};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
+
+use nix::errno::Errno;
+use nix::fcntl::{AT_FDCWD, RenameFlags, renameat2};
+use standin_core::cluster::{Cluster, WithCtdbTools};
+
+use crate::cluster::start::{self, Extension};
+use crate::cluster::{Address, ClusterFile, RUN};
+use crate::os::log::Form;
+use crate::os::startup_error::StartupError;
+
+/// The socket for CTDB's tools that only answers questions, next to the daemon's.
+pub const STATUS_SOCKET: &str = "status.socket";
+const SOCKET: &str = "ctdbd.socket";
+const EVENT_SOCKET: &str = "eventd.socket";
+
+/// The event script under whose name `ctdb scriptstatus` shows the health checks.
+const SCRIPT: &str = "50.standin.script";
+
+/// Runs the daemon that this file describes, in the foreground, and returns its exit status.
+///
+/// # Errors
+/// Why it does not start.
+pub fn begin(file: &Path, log: Form) -> Result<u8, StartupError> {
+    start::run(file, log, CtdbTools)
+}
+
+struct CtdbTools;
+
+impl Extension for CtdbTools {
+    type Machine = WithCtdbTools;
+
+    fn wrap(&self, cluster: Cluster) -> Self::Machine {
+        let (socket, status_socket) = (format!("{RUN}/{SOCKET}"), format!("{RUN}/{STATUS_SOCKET}"));
+        WithCtdbTools::new(cluster, &socket, &status_socket, std::process::id())
+    }
+
+    fn activated(&self, file: &ClusterFile, is_witness: bool) {
+        let (new, base) = (in_run("base.new"), in_run("base"));
+        let addresses: &[Address] = if is_witness { &[] } else { &file.addresses };
+        if let Err(error) = write_base(&new, file, addresses).and_then(|()| replace(&new, &base)) {
+            tracing::warn!("{}: {error}: CTDB's tools may see outdated nodes and addresses", base.display());
+        }
+    }
+
+    fn read_only_socket(&self) -> PathBuf {
+        in_run(STATUS_SOCKET)
+    }
+
+    fn ended(&self) {
+        for socket in [SOCKET, STATUS_SOCKET, EVENT_SOCKET] {
+            let _ = fs::remove_file(in_run(socket));
+        }
+    }
+}
+
+fn in_run(name: &str) -> PathBuf {
+    Path::new(RUN).join(name)
+}
+
+fn write_base(base: &Path, file: &ClusterFile, addresses: &[Address]) -> io::Result<()> {
+    remove(base)?;
+    let events = base.join("events/legacy");
+    DirBuilder::new().recursive(true).mode(0o755).create(&events)?;
+    fs::write(base.join("nodes"), file.nodes.iter().map(|node| format!("{node}\n")).collect::<String>())?;
+    let lines = addresses.iter().map(|address| format!("{}\n", address.public));
+    fs::write(base.join("public_addresses"), lines.collect::<String>())?;
+    let script = events.join(SCRIPT);
+    fs::write(&script, "#!/bin/sh\n# standind itself runs what standin.toml says for each event.\n")?;
+    fs::set_permissions(&script, fs::Permissions::from_mode(0o755))
+}
+
+/// Puts a folder in another's place, at once for programs that read there.
+fn replace(new: &Path, old: &Path) -> io::Result<()> {
+    match renameat2(AT_FDCWD, new, AT_FDCWD, old, RenameFlags::RENAME_EXCHANGE) {
+        Ok(()) => remove(new),
+        Err(Errno::ENOENT) => fs::rename(new, old),
+        // Not every file system can.
+        Err(Errno::EINVAL | Errno::ENOSYS) => remove(old).and_then(|()| fs::rename(new, old)),
+        Err(errno) => Err(errno.into()),
+    }
+}
+
+fn remove(folder: &Path) -> io::Result<()> {
+    match fs::remove_dir_all(folder) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        _ => Ok(()),
+    }
+}

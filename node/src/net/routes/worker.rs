@@ -1,0 +1,145 @@
+//! A thread that installs routes and rules on request, and reports when something may have removed one.
+
+use std::io::{self, PipeReader, PipeWriter, Read as _, Write as _};
+use std::os::fd::{AsFd as _, AsRawFd as _};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::thread;
+
+use netlink_sys::Socket;
+use nix::errno::Errno;
+use nix::libc;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::sys::socket::{MsgFlags, recv};
+use tokio::sync::oneshot;
+
+use super::super::netlink::{ANSWER_BYTES, Message, messages, subscribe};
+use super::in_kernel::OwnRoutes;
+use super::{OWN_NUMBER, Route, Rule};
+
+/// The routes and rules of one address that this host has.
+#[derive(Clone, Debug)]
+pub(crate) struct WithAddress {
+    /// The interface that the address is on.
+    pub(crate) interface: String,
+    pub(crate) routes: Vec<Route>,
+    pub(crate) rules: Vec<Rule>,
+}
+
+type Request = (Vec<WithAddress>, oneshot::Sender<Vec<String>>);
+
+/// The thread ends when this is dropped.
+#[derive(Debug)]
+pub(crate) struct RouteWorker {
+    requests: Sender<Request>,
+    wake: PipeWriter,
+}
+
+impl RouteWorker {
+    /// Starts the thread. It calls `changed` when a route or rule may have been removed, at most once after each
+    /// [`sync`](Self::sync).
+    pub(crate) fn start(changed: impl Fn() + Send + 'static) -> io::Result<Self> {
+        let ((woken, wake), (requests, queue)) = (io::pipe()?, channel());
+        let (routes, monitor) = (OwnRoutes::open()?, monitor()?);
+        thread::Builder::new()
+            .name("routes".into())
+            .spawn(move || work(routes, &monitor, woken, &queue, changed))?;
+        Ok(Self { requests, wake })
+    }
+
+    /// Makes these the only routes and rules of ours in the kernel. Returns a line for each that could not be installed.
+    pub(crate) fn sync(&self, wanted: Vec<WithAddress>) -> impl Future<Output = Vec<String>> + use<> {
+        let (answer, answered) = oneshot::channel();
+        // If the thread has ended, the answer is dropped.
+        if self.requests.send((wanted, answer)).is_ok() {
+            let _ = (&self.wake).write(&[0]);
+        }
+        async { answered.await.unwrap_or_else(|_| vec!["the thread that installs routes has ended".into()]) }
+    }
+}
+
+fn work(
+    mut routes: OwnRoutes,
+    monitor: &Socket,
+    mut woken: PipeReader,
+    queue: &Receiver<Request>,
+    changed: impl Fn(),
+) {
+    let (mut armed, mut datagram) = (false, vec![0; ANSWER_BYTES]);
+    loop {
+        let mut both = [woken.as_fd(), monitor.as_fd()].map(|fd| PollFd::new(fd, PollFlags::POLLIN));
+        let _ = poll(&mut both, PollTimeout::NONE);
+        if both[0].any() == Some(true) && woken.read(&mut [0; 64]).unwrap_or(0) == 0 {
+            return;
+        }
+        if has_news(monitor, &mut datagram) && std::mem::take(&mut armed) {
+            changed();
+        }
+        for (wanted, answer) in queue.try_iter() {
+            let _ = answer.send(bring_to(&mut routes, &wanted));
+            armed = true;
+        }
+    }
+}
+
+fn bring_to(routes: &mut OwnRoutes, wanted: &[WithAddress]) -> Vec<String> {
+    let (mut all_routes, mut all_rules): (Vec<(Route, String)>, Vec<Rule>) = Default::default();
+    // Several addresses may want the same.
+    for WithAddress { interface, routes, rules } in wanted {
+        for route in routes {
+            let one = (route.clone(), interface.clone());
+            if !all_routes.contains(&one) {
+                all_routes.push(one);
+            }
+        }
+        for rule in rules {
+            if !all_rules.contains(rule) {
+                all_rules.push(rule.clone());
+            }
+        }
+    }
+    routes.bring_to(&all_routes, &all_rules).unwrap_or_else(|errno| {
+        vec![format!("routes and rules of addresses cannot be looked at: {}", errno.desc())]
+    })
+}
+
+/// Hears of what may remove a route: the kernel says nothing of those that go with an interface.
+fn monitor() -> io::Result<Socket> {
+    let socket = subscribe(&[
+        libc::RTNLGRP_LINK,
+        libc::RTNLGRP_IPV4_IFADDR,
+        libc::RTNLGRP_IPV6_IFADDR,
+        libc::RTNLGRP_IPV4_ROUTE,
+        libc::RTNLGRP_IPV6_ROUTE,
+        libc::RTNLGRP_IPV4_RULE,
+        libc::RTNLGRP_IPV6_RULE,
+    ])?;
+    socket.set_non_blocking(true)?;
+    Ok(socket)
+}
+
+/// Reads all that has come; whether any of it may concern us.
+fn has_news(monitor: &Socket, datagram: &mut [u8]) -> bool {
+    let mut news = false;
+    loop {
+        match recv(monitor.as_raw_fd(), datagram, MsgFlags::MSG_TRUNC) {
+            Ok(length) => {
+                let length = length.min(datagram.len());
+                news |= messages(&datagram[..length]).any(|message| is_news(&message));
+            }
+            Err(Errno::EINTR) => {}
+            Err(Errno::EAGAIN) => return news,
+            // Some were lost.
+            Err(_) => news = true,
+        }
+    }
+}
+
+/// Other programs may change thousands of routes.
+fn is_news(message: &Message<'_>) -> bool {
+    match message.kind {
+        libc::RTM_DELROUTE => message.body.get(5) == Some(&OWN_NUMBER),
+        // The machine asks for a sync itself when it adds an address. The kernel reports one at each renewal, too.
+        libc::RTM_NEWROUTE | libc::RTM_NEWRULE | libc::RTM_NEWADDR => false,
+        _ => true,
+    }
+}

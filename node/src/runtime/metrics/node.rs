@@ -1,0 +1,246 @@
+//! What a node tells of itself and its cluster in metrics: a copy of the state once a second, and what is counted.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use standin_core::time::{Duration, Instant};
+
+use super::page::Page;
+use super::{Metrics, State};
+use crate::runtime::clock::Clock;
+
+/// The least that was left of a lease is that of this time at least, and of twice as much at most.
+const MINUTE: Duration = Duration::from_secs(60);
+
+/// Upper bounds of the delays that are counted, in microseconds. A host may stand still for 50 ms with the timing `fast`,
+/// and for 150 ms with `normal`.
+const BOUNDS: [u64; 6] = [1_000, 10_000, 50_000, 150_000, 500_000, 2_000_000];
+
+/// The states in which a node serves no address, as their label has them.
+const STATES: [&str; 4] = ["unhealthy", "drained", "stopped", "banned"];
+
+/// Causes of moves, as their label has them.
+const CAUSES: [&str; 17] = [
+    "lost",
+    "unhealthy",
+    "no_link",
+    "refused",
+    "drained",
+    "stopped",
+    "banned",
+    "removed",
+    "no_majority",
+    "shutdown",
+    "by_hand",
+    "reload",
+    "node_ready",
+    "spread",
+    "put_back",
+    "other_interface",
+    "unknown",
+];
+
+/// Follows a machine.
+#[derive(Debug)]
+pub(crate) struct NodeMetrics {
+    metrics: Metrics,
+    clock: Clock,
+    margin: LeaseMargin,
+    delays: Delays,
+    /// By cause.
+    moves: BTreeMap<&'static str, u64>,
+}
+
+/// How much was left of the lease when it was renewed: the least since a time, and of the minute before.
+#[derive(Clone, Copy, Debug)]
+struct LeaseMargin {
+    since: Instant,
+    least: Duration,
+    before: Duration,
+}
+
+/// How late the daemon saw its deadlines.
+#[derive(Clone, Copy, Debug, Default)]
+struct Delays {
+    counts: [u64; BOUNDS.len()],
+    count: u64,
+    sum: Duration,
+}
+
+/// What a machine contributes to the page.
+pub(crate) struct Snapshot {
+    /// Each address, the number of the node that serves it, and whether this node could.
+    pub(crate) addresses: Vec<(IpAddr, Option<u32>, bool)>,
+    /// Each node's number and address, and whether it is up.
+    pub(crate) nodes: Vec<(u32, IpAddr, bool)>,
+    /// Whether this node is unhealthy, drained, stopped and banned.
+    pub(crate) states: [bool; 4],
+    pub(crate) checks: Vec<(String, bool)>,
+    /// The time left of this node's lease, zero without one; none by CTDB's rules.
+    pub(crate) lease_left: Option<Duration>,
+}
+
+/// The copy that the server's thread reads.
+struct NodeState {
+    snapshot: Snapshot,
+    margin: Option<Duration>,
+    delays: Delays,
+    moves: BTreeMap<&'static str, u64>,
+}
+
+impl LeaseMargin {
+    const fn new(since: Instant) -> Self {
+        Self { since, least: Duration(u64::MAX), before: Duration(u64::MAX) }
+    }
+
+    fn note(&mut self, now: Instant, left: Duration) {
+        if now.since(self.since) >= MINUTE {
+            *self = Self { since: now, least: left, before: self.least };
+        }
+        self.least = self.least.min(left);
+    }
+}
+
+impl Delays {
+    fn note(&mut self, delay: Duration) {
+        let bounds = self.counts.iter_mut().zip(BOUNDS);
+        bounds.filter(|(_, bound)| delay.as_micros() <= *bound).for_each(|(count, _)| *count += 1);
+        self.count += 1;
+        self.sum = Duration(self.sum.0.saturating_add(delay.0));
+    }
+}
+
+impl NodeMetrics {
+    pub(crate) fn new(metrics: Metrics, clock: Clock) -> Self {
+        let (margin, delays) = (LeaseMargin::new(Instant::START), Delays::default());
+        let moves = CAUSES.map(|cause| (cause, 0)).into();
+        Self { metrics, clock, margin, delays, moves }
+    }
+
+    /// Counts a move.
+    pub(crate) fn moved(&mut self, cause: &str) {
+        if let Some(count) = self.moves.get_mut(cause) {
+            *count += 1;
+        }
+    }
+
+    /// The daemon saw a deadline so late.
+    pub(crate) fn woke_late(&mut self, delay: Duration) {
+        self.delays.note(delay);
+    }
+
+    /// A lease that would have ended then was renewed.
+    pub(crate) fn renewed(&mut self, end: Instant) {
+        let now = self.clock.now();
+        self.margin.note(now, end.since(now));
+    }
+
+    /// Copies the state, if it is time.
+    pub(crate) fn publish(&self, snapshot: impl FnOnce(Instant) -> Snapshot) {
+        self.metrics.copy(|| {
+            let snapshot = snapshot(self.clock.now());
+            let margin = snapshot.lease_left.map(|left| self.margin.least.min(self.margin.before).min(left));
+            NodeState { snapshot, margin, delays: self.delays, moves: self.moves.clone() }
+        });
+    }
+}
+
+fn seconds(time: Duration) -> f64 {
+    time.as_micros() as f64 / 1e6
+}
+
+impl State for NodeState {
+    fn write(&self, page: &mut Page) {
+        let Snapshot { addresses, nodes, states, checks, .. } = &self.snapshot;
+        let names: BTreeMap<u32, String> =
+            nodes.iter().map(|(number, address, _)| (*number, address.to_string())).collect();
+        let help = "Whether a node serves the address, as this one knows it; the label names that node.";
+        let mut family = page.family("standin_address_served", "gauge", help);
+        for (address, holder, _) in addresses {
+            let node = holder.and_then(|holder| names.get(&holder)).map_or("", String::as_str);
+            family.sample(&[("address", &address.to_string()), ("node", node)], u8::from(holder.is_some()));
+        }
+        let help = "Whether this node could serve the address now: the sum over all nodes is how many can.";
+        let able = addresses.iter().map(|(address, _, able)| (address, *able));
+        page.flags("standin_address_able", help, "address", able);
+        let help = "Addresses that no node serves, as this one knows it.";
+        let unserved = addresses.iter().filter(|(_, holder, _)| holder.is_none()).count();
+        page.gauge("standin_addresses_unserved", help, unserved);
+        let help = "Addresses that have moved, as this node saw it, by the cause.";
+        let mut family = page.family("standin_address_moves_total", "counter", help);
+        for (cause, count) in &self.moves {
+            family.sample(&[("cause", cause)], count);
+        }
+        let heard = nodes.iter().map(|(_, address, heard)| (address, *heard));
+        page.flags("standin_node_heard", "Whether this node hears the other.", "node", heard);
+        let help = "Whether this node is in a state in which it serves no address.";
+        let states = STATES.into_iter().zip(*states);
+        page.flags("standin_node_state", help, "state", states);
+        let checks = checks.iter().cloned();
+        page.flags("standin_check_up", "Whether a check of this node succeeds.", "check", checks);
+        if let Some(margin) = self.margin {
+            let help = "Least time that was left of this node's lease within the last minute; 0 without one.";
+            page.gauge("standin_lease_margin_seconds", help, seconds(margin));
+        }
+        self.delays.write(page);
+    }
+}
+
+impl Delays {
+    fn write(&self, page: &mut Page) {
+        let help = "How late the daemon woke: its host gave it no processor time, or it was busy.";
+        let mut family = page.family("standin_wake_delay_seconds", "histogram", help);
+        for (bound, count) in BOUNDS.iter().zip(self.counts) {
+            family.part("_bucket", &[("le", &seconds(Duration(*bound)).to_string())], count);
+        }
+        family.part("_bucket", &[("le", "+Inf")], self.count);
+        family.part("_sum", &[], seconds(self.sum));
+        family.part("_count", &[], self.count);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_least_margin_is_told_for_a_minute_at_least() {
+        let at = |secs| Instant::START + Duration::from_secs(secs);
+        let mut margin = LeaseMargin::new(at(0));
+        let mut after = |secs, left| {
+            margin.note(at(secs), Duration::from_millis(left));
+            margin.least.min(margin.before)
+        };
+        let told =
+            [(1, 300), (59, 100), (61, 300), (118, 300), (122, 300)].map(|(secs, left)| after(secs, left));
+        assert_eq!(told, [300, 100, 100, 100, 300].map(Duration::from_millis));
+    }
+
+    #[test]
+    fn a_delay_counts_in_each_bucket_that_it_fits() {
+        let mut delays = Delays::default();
+        for micros in [500, 50_000, 5_000_000] {
+            delays.note(Duration(micros));
+        }
+        assert_eq!((delays.counts, delays.count, delays.sum), ([1, 1, 2, 2, 2, 2], 3, Duration(5_050_500)));
+    }
+
+    /// Prometheus reads it every few seconds.
+    #[test]
+    fn the_page_of_the_largest_cluster_is_below_a_mebibyte() {
+        let address = |number: u32| IpAddr::from((0x0a64_0000 + number).to_be_bytes());
+        let snapshot = Snapshot {
+            addresses: (0..5000).map(|number| (address(number), Some(1), true)).collect(),
+            nodes: (0..3).map(|number| (number, address(0x1_0000 + number), true)).collect(),
+            states: [false; 4],
+            checks: Vec::new(),
+            lease_left: None,
+        };
+        let state = NodeState { snapshot, margin: None, delays: Delays::default(), moves: BTreeMap::new() };
+        let (mut page, begin) = (Page::default(), std::time::Instant::now());
+        state.write(&mut page);
+        let (took, bytes) = (begin.elapsed(), page.into_text().len());
+        println!("{bytes} bytes in {took:?}");
+        assert!((500_000..1 << 20).contains(&bytes), "{bytes}");
+    }
+}

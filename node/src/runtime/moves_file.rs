@@ -1,0 +1,178 @@
+//! `moves.json`, the stored history of moves: one line of JSON for each.
+//!
+//! Nothing waits for the disk, and only the history suffers if it is full: what cannot be written is lost.
+
+use std::collections::BTreeMap;
+use std::fs::{self, OpenOptions};
+use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::thread;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+/// Moves that are kept.
+pub const KEPT: usize = 1000;
+/// Batches that may wait for the disk.
+const WAITING: usize = 64;
+/// How long an exiting daemon waits for the disk.
+const FLUSH_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// One move of one address.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Move {
+    /// When it began, as the log writes times.
+    pub time: String,
+    /// What moved.
+    pub address: IpAddr,
+    /// The node that had it; none if no node had.
+    pub from: Option<u32>,
+    /// The node that has it now; none if no node has. The same as before if it was repaired there.
+    pub to: Option<u32>,
+    /// For people.
+    pub why: String,
+}
+
+/// The moves of a file, the oldest first. A line that was torn is passed over.
+///
+/// # Errors
+/// If there is a file, and it cannot be read.
+pub fn read(file: &Path) -> io::Result<Vec<Move>> {
+    match fs::read(file) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        text => Ok(parse(&text?)),
+    }
+}
+
+/// The moves in a text of that format. A torn line is skipped.
+#[must_use]
+pub fn parse(text: &[u8]) -> Vec<Move> {
+    text.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok()).collect()
+}
+
+/// Appends to the file from a thread of its own.
+#[derive(Debug)]
+pub(crate) struct MovesFile {
+    to_disk: Option<SyncSender<Vec<Move>>>,
+    /// Disconnects when the thread has ended.
+    ended: Receiver<()>,
+}
+
+/// Waits a moment for the last moves to be written.
+impl Drop for MovesFile {
+    fn drop(&mut self) {
+        self.to_disk = None;
+        let _ = self.ended.recv_timeout(FLUSH_TIMEOUT);
+    }
+}
+
+impl MovesFile {
+    /// Opens the file, and returns with it the last holder of each address that it names.
+    pub(crate) fn open(file: PathBuf) -> io::Result<(Self, BTreeMap<IpAddr, Option<u32>>)> {
+        let known = read(&file).unwrap_or_default();
+        let (lines, (to_disk, moves)) = (known.len(), sync_channel(WAITING));
+        let (running, ended) = sync_channel(0);
+        thread::Builder::new().name("moves".into()).spawn(move || {
+            write_all(&file, lines, &moves);
+            drop(running);
+        })?;
+        Ok((Self { to_disk: Some(to_disk), ended }, known.iter().map(|one| (one.address, one.to)).collect()))
+    }
+
+    /// Queues moves for the disk, or drops them if too many are waiting.
+    pub(crate) fn record(&self, moves: Vec<Move>) {
+        if self.to_disk.as_ref().is_some_and(|to_disk| to_disk.try_send(moves).is_err()) {
+            tracing::debug!("the record of moves lacks some: the disk is too slow");
+        }
+    }
+}
+
+/// Writes what comes until the daemon ends. `lines`: how many the file has.
+fn write_all(file: &Path, mut lines: usize, moves: &Receiver<Vec<Move>>) {
+    let mut failed = false;
+    for batch in moves {
+        let count = batch.len();
+        let written = append(file, &batch).and_then(|()| {
+            lines += count;
+            if lines > 2 * KEPT {
+                lines = shorten(file)?;
+            }
+            Ok(())
+        });
+        if let Err(error) = &written
+            && !failed
+        {
+            tracing::warn!(%error, "cannot write {}: `standin why` does not know of later moves", file.display());
+        }
+        failed = written.is_err();
+    }
+}
+
+/// Adds lines in one piece.
+fn append(file: &Path, moves: &[Move]) -> io::Result<()> {
+    if let Some(folder) = file.parent() {
+        fs::create_dir_all(folder)?;
+    }
+    let mut text = Vec::new();
+    let mut file = OpenOptions::new().read(true).append(true).create(true).open(file)?;
+    if file.seek(SeekFrom::End(-1)).is_ok() {
+        let mut last = [0];
+        file.read_exact(&mut last)?;
+        // The line before was torn.
+        if last != *b"\n" {
+            text.push(b'\n');
+        }
+    }
+    for one in moves {
+        serde_json::to_writer(&mut text, one)?;
+        text.push(b'\n');
+    }
+    file.write_all(&text)
+}
+
+/// Leaves the last moves only: the old file, or the new one, and never half of one.
+fn shorten(file: &Path) -> io::Result<usize> {
+    let moves = read(file)?;
+    let kept = &moves[moves.len().saturating_sub(KEPT)..];
+    let new = file.with_extension("new");
+    let _ = fs::remove_file(&new);
+    append(&new, kept)?;
+    fs::rename(&new, file)?;
+    Ok(kept.len())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn moved(number: u32) -> Move {
+        let (time, address) = (crate::os::log::timestamp(), IpAddr::from([192, 0, 2, 1]));
+        Move { time, address, from: Some(number), to: None, why: "node 1 was lost".into() }
+    }
+
+    #[test]
+    fn a_torn_line_costs_itself_alone_and_the_file_stays_short() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("run/moves.json");
+        assert_eq!(read(&file).unwrap(), []);
+        append(&file, &[moved(1)]).unwrap();
+        let whole = fs::read(&file).unwrap();
+        fs::write(&file, [&whole[..], &whole[..whole.len() / 2]].concat()).unwrap();
+        append(&file, &[moved(2)]).unwrap();
+        let from: Vec<_> = read(&file).unwrap().iter().map(|one| one.from).collect();
+        assert_eq!(from, [Some(1), Some(2)]);
+
+        let (send, receive) = sync_channel(3);
+        let many = |from: u32| (from..from + KEPT as u32).map(moved).collect();
+        for batch in 0..3 {
+            send.send(many(batch * 10_000)).unwrap();
+        }
+        drop(send);
+        write_all(&file, 2, &receive);
+        let kept = read(&file).unwrap();
+        let last = kept.last().and_then(|one| one.from);
+        assert!((KEPT..=2 * KEPT).contains(&kept.len()) && last == Some(20_000 + KEPT as u32 - 1));
+    }
+}
