@@ -107,8 +107,8 @@ impl<K: Kit> Run<K> {
 
     /// Whether a promise broke.
     #[must_use]
-    pub fn broken(&self) -> Option<&Violation> {
-        self.broken.as_ref().map(|broken| &broken.violation)
+    pub const fn broken(&self) -> Option<&Violation> {
+        if let Some(broken) = &self.broken { Some(&broken.violation) } else { None }
     }
 
     /// Records a broken promise, if it is the first.

@@ -2,6 +2,13 @@
 
 #![expect(missing_docs, reason = "each note names the type that has the documentation")]
 
+pub(crate) mod leases;
+#[doc(hidden)]
+pub mod placement;
+
+// Its `BTreeSet` would ask for `K: RefUnwindSafe` as well, although it owns its keys.
+impl<K: core::panic::UnwindSafe> core::panic::UnwindSafe for crate::timers::Timers<K> {}
+
 pub(crate) mod gossip_notice {
     use crate::gossip::notice::{FailoverMode, ForgetCause, NoElectionCause, PacketProblem, PreviousRole};
 

@@ -19,6 +19,8 @@ use crate::bytes::layout::{By, Form as _, layouts, variants};
 use crate::bytes::{DecodeError, Reader, Writer};
 use crate::time::Duration;
 
+pub use crate::compat::leases::*;
+
 /// A term of leadership. The later one has the higher number; of equals the order of leaders counts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

@@ -18,6 +18,8 @@ use crate::runtime::jobs::files::write_json;
 use crate::runtime::jobs::scripts::{Outcome, run_command};
 use crate::runtime::mutex::lock;
 
+pub use crate::compat::cluster_file::*;
+
 /// The file below [`RUN`](super::RUN) that says how the checks went.
 pub const STATES: &str = "checks.json";
 

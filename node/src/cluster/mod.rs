@@ -4,7 +4,8 @@
 //! `ip_words`, `reader`, [`host`] (what it means on one host), `status_access`, [`checks`] and `user_commands` (what is
 //! run), [`start`], [`last_reload`]; `base` (the same for CTDB's tools).
 
-mod base;
+#[doc(hidden)]
+pub mod base;
 pub mod checks;
 pub mod host;
 mod ip_words;
@@ -63,6 +64,9 @@ pub struct ClusterFile {
     pub timing: Profile,
     /// What keeps addresses off the network after their lease; none for the best that a host has.
     pub fence: Option<Fence>,
+    /// Whether the file says `fence = "kernel"`.
+    #[deprecated(note = "now `fence`")]
+    pub kernel_fence: bool,
     /// Where each node's metrics are.
     pub metrics: Option<SocketAddr>,
     /// The addresses that the cluster serves, in the order of the file.

@@ -18,7 +18,7 @@ use super::user_commands::UserCommands;
 use super::{Address, ClusterFile, RUN, late_network, read};
 use crate::ctdb::paths::Paths;
 use crate::ctdb::settings::{Settings, by_one_file};
-use crate::ctdb::start::{ClusterSource, Extension, StartOptions, start};
+use crate::ctdb::start::{ClusterParts, ClusterSource, StartOptions, start};
 use crate::net::fence::LeaseOptions;
 use crate::net::routes::keeper::{RouteKeeper, WithAddress};
 use crate::net::routes::remove_left_over;
@@ -48,7 +48,7 @@ pub fn begin(file: &Path, log: Form) -> Result<u8, StartupError> {
     });
     let (script, last) = (events.clone(), LastReload::none(file, &cluster));
     let file = Box::new(InForce { events, last, metrics: metrics.clone(), key: key.clone() });
-    let extension = Extension { file, warnings, script, metrics, checks_changed, key };
+    let extension = ClusterParts { file, warnings, script, metrics, checks_changed, key };
     let options = StartOptions { foreground: true, log, metrics: cluster.metrics, ..StartOptions::default() };
     let ended = start(paths(), &options, Some(cluster.leases()), Some(extension));
     ended.map_err(|error| late_network::may_pass(&cluster, error))

@@ -2,6 +2,17 @@
 #![allow(missing_docs, reason = "each item is documented under its present name")]
 
 #[cfg(feature = "tokio")]
+pub(crate) mod cluster_file;
+#[cfg(feature = "tokio")]
+pub(crate) mod host_ops;
+
+// Only a handle: what it shares is behind locks and channels.
+#[cfg(feature = "tokio")]
+impl std::panic::UnwindSafe for crate::net::Net {}
+#[cfg(feature = "tokio")]
+impl std::panic::RefUnwindSafe for crate::net::Net {}
+
+#[cfg(feature = "tokio")]
 pub(crate) mod root {
     #[doc(hidden)]
     pub use crate::cli::{import, manual, other_programs, rehearsal};
@@ -32,6 +43,15 @@ pub(crate) mod paths {
 pub(crate) mod start {
     #[deprecated(note = "now `StartOptions`")]
     pub type Wishes = crate::ctdb::start::StartOptions;
+
+    #[deprecated(note = "no public function has ever taken it")]
+    pub struct Extension {
+        pub warnings: Vec<String>,
+        pub script: std::sync::Arc<dyn crate::runtime::jobs::scripts::BuiltIn>,
+        pub prepare: Option<Box<dyn FnOnce() -> Result<(), String>>>,
+        pub rewrite: Box<dyn FnMut() -> bool>,
+        pub absent_interfaces: Box<dyn Fn() -> Vec<String>>,
+    }
 }
 #[cfg(any(feature = "tokio", madsim))]
 pub(crate) mod driver {

@@ -74,19 +74,19 @@ pub struct CtdbHostOps {
     addresses_seen: u64,
     list_seen: u64,
     /// For the guard, which has a clock of its own.
-    clock: Option<Clock>,
+    pub(crate) clock: Option<Clock>,
     lease_end: Option<Instant>,
     /// The end of the lease that the guard was last told.
     guard_knows: Option<Instant>,
     service: ServiceState,
     /// Where moves of addresses are written down.
-    moves: Option<MoveRecord>,
+    pub(crate) moves: Option<MoveRecord>,
     /// Whether this node may have addresses, as was last told.
     may_serve: bool,
     metrics: Option<NodeMetrics>,
     pace: Pace,
     /// Renews the addresses' lifetimes in the kernel, where it is to take them off when we cannot.
-    kernel_fence: Option<Net>,
+    pub(crate) kernel_fence: Option<Net>,
     renewed: Instant,
     /// Has the kernel drop packets of public addresses when the lease ends.
     packet_fence: Option<Deadline>,

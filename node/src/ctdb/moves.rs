@@ -24,6 +24,8 @@ use standin_core::time::{Duration, Instant};
 use super::plain_words::node_name;
 use crate::runtime::clock::Clock;
 
+pub use crate::compat::host_ops::*;
+
 /// Moves that are kept.
 pub const KEPT: usize = 1000;
 /// Batches that may wait for the disk.

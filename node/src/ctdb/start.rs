@@ -75,7 +75,7 @@ pub struct StartOptions {
 }
 
 /// What a daemon has that is configured by another file than ctdbd's.
-pub(crate) struct Extension {
+pub(crate) struct ClusterParts {
     pub(crate) file: Box<dyn ClusterSource>,
     /// What is odd in that file, a line each.
     pub(crate) warnings: Vec<String>,
@@ -154,7 +154,7 @@ pub(crate) fn start(
     paths: Paths,
     options: &StartOptions,
     mut quorum: Option<LeaseOptions>,
-    mut extension: Option<Extension>,
+    mut extension: Option<ClusterParts>,
 ) -> Result<u8, StartupError> {
     let background = !options.foreground;
     if extension.is_none() {
@@ -270,7 +270,7 @@ async fn run(
     setting: Setting,
     (guard, packet_fence, log_control): (Option<Guard>, Option<PacketFence>, LevelControl),
     metrics: Metrics,
-    extension: Option<Extension>,
+    extension: Option<ClusterParts>,
 ) -> Result<u8, StartupError> {
     let clock = if config.quorum.is_some() { Clock::start_steady() } else { Clock::start() };
     let (tell, news) = unbounded_channel::<HostEvent<Ctdb>>();

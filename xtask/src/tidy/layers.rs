@@ -63,7 +63,7 @@ const TABLE: &[Row] = &[
     Row { module: "sorted", may: &[] },
     Row { module: "text", may: &[&["time"]] },
     // What the machine that lives by leases drives.
-    Row { module: "leases", may: &[&["plants", "rng", "time", "bytes", "sorted"]] },
+    Row { module: "leases", may: &[&["compat", "plants", "rng", "time", "bytes", "sorted"]] },
     // The rooms of the machine, where the parts meet: they see the whole folder.
     Row { module: "ctdb", may: &[BELOW] },
     Row { module: "ctdb::machine", may: &[BELOW, &["ctdb", "leases"]] },
@@ -73,7 +73,10 @@ const TABLE: &[Row] = &[
     Row { module: "ctdb::ipalloc", may: &[&["ctdb::types"]] },
     Row { module: "ctdb::tunables", may: &[&["text", "time"]] },
     // The file of tunables is read against their table.
-    Row { module: "ctdb::files", may: &[&["kinds", "sorted", "text", "time", "ctdb::tunables", "leases"]] },
+    Row {
+        module: "ctdb::files",
+        may: &[&["compat", "kinds", "sorted", "text", "time", "ctdb::tunables", "leases"]],
+    },
     Row { module: "ctdb::config", may: &[BELOW, SHARED, &["leases"]] },
     Row { module: "ctdb::notice", may: &[BELOW, SHARED] },
     Row { module: "ctdb::state", may: &[BELOW, SHARED] },

@@ -21,6 +21,9 @@ use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use crate::text::{Piece, Problem, decode};
 
+#[doc(hidden)]
+pub use crate::compat::placement;
+
 /// A larger file is none of ours, whatever is in it. (Our limit: CTDB has none.)
 pub const FILE_BYTES_MAX: usize = 1 << 20;
 
@@ -28,7 +31,7 @@ const EXPECTED_ADDRESS: &str = "an IPv4 or IPv6 address, as `10.0.0.1` or `fd00:
 
 /// The text of a file that is not too large to be one. A no-break space is the blank that it looks like; what is no
 /// text becomes U+FFFD, which is right nowhere but in a comment.
-fn text_of(file: &[u8]) -> Result<Cow<'_, str>, Problem> {
+pub(crate) fn text_of(file: &[u8]) -> Result<Cow<'_, str>, Problem> {
     if file.len() > FILE_BYTES_MAX {
         let what = format!("the file has {} bytes", file.len());
         return Err(Piece::START.problem(what, format!("at most {FILE_BYTES_MAX} bytes")));
@@ -53,7 +56,7 @@ fn is_host(address: IpAddr) -> bool {
 }
 
 /// Why `piece` is not an address, as well as can be guessed.
-fn no_address(piece: Piece<'_>) -> Problem {
+pub(crate) fn no_address(piece: Piece<'_>) -> Problem {
     if piece.text.is_empty() {
         return piece.problem("the address is missing", EXPECTED_ADDRESS);
     }

@@ -69,7 +69,9 @@ pub trait BuiltIn: fmt::Debug + Send + Sync {
     fn may_serve(&self, _may: bool, _why: String) {}
 
     /// Its checks by name, and whether each succeeds.
-    fn checks(&self) -> Vec<(String, bool)>;
+    fn checks(&self) -> Vec<(String, bool)> {
+        Vec::new()
+    }
 }
 
 #[derive(Debug)]
