@@ -32,6 +32,9 @@ pub(crate) mod membership {
 }
 
 pub(crate) mod message {
+    #[deprecated(note = "the limit of protocol version 1; now `leases::lists::SERVED_MAX`")]
+    pub const ADDRESSES_MAX: u32 = 3_000;
+
     #[deprecated(note = "now `Envelope`")]
     pub type Said = crate::leases::message::Envelope;
 }
@@ -39,6 +42,19 @@ pub(crate) mod message {
 pub(crate) mod node_list {
     #[deprecated(note = "now `ListVersion`")]
     pub type Made = crate::leases::node_list::ListVersion;
+}
+
+#[doc(hidden)]
+impl Leases {
+    #[deprecated(note = "now `is_releasing`, and `leaving` of `lists`")]
+    pub fn leaving(&self) -> impl Iterator<Item = IpAddr> {
+        self.hosted_addresses().filter(|address| !self.serves(*address))
+    }
+
+    #[deprecated(note = "now `set_external`")]
+    pub fn set_free(&mut self, now: Instant, free: bool, has: Addresses) {
+        self.set_external(now, free, has);
+    }
 }
 
 impl Leases {

@@ -4,6 +4,11 @@
 
 pub(crate) mod ctdb_tools;
 pub(crate) mod leases;
+#[doc(hidden)]
+pub mod placement;
+
+// Its `BTreeSet` would ask for `K: RefUnwindSafe` as well, although it owns its keys.
+impl<K: core::panic::UnwindSafe> core::panic::UnwindSafe for crate::timers::Timers<K> {}
 
 pub(crate) mod gossip_notice {
     use crate::gossip::notice::{FailoverMode, ForgetCause, NoElectionCause, PacketProblem, PreviousRole};

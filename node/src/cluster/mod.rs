@@ -47,6 +47,8 @@ use crate::runtime::cluster_key::{Keys, key_file};
 
 pub use self::options::template;
 pub use self::reader::{parse, read};
+#[doc(hidden)]
+pub use crate::compat::cluster_file::base;
 
 /// Where the file is, unless a command line says otherwise.
 pub const PATH: &str = "/etc/standin/standin.toml";
@@ -84,6 +86,9 @@ pub struct ClusterFile {
     pub timing: Profile,
     /// What keeps addresses off the network after their lease; none for the best that a host has.
     pub fence: Option<Fence>,
+    /// Whether the file says `fence = "kernel"`.
+    #[deprecated(note = "now `fence`")]
+    pub kernel_fence: bool,
     /// Where each node's metrics are.
     pub metrics: Option<SocketAddr>,
     /// The addresses that the cluster serves, in the order of the file.

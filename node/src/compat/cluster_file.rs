@@ -1,13 +1,15 @@
 //! Released items from when a `standin.toml` cluster was a mode of the CTDB machine.
 #![allow(deprecated, reason = "they are adapters to the deprecated items of core")]
 
+use std::net::IpAddr;
+
 use serde::{Deserialize, Serialize};
 use standin_core::ctdb::config::{ClusterConfig, Preference};
 
 use crate::cluster::last_reload::LastReload;
 use crate::cluster::{Address, ClusterFile};
 use crate::net::OtherHolder;
-use crate::net::fence::LeaseOptions;
+use crate::net::fence::{Fence, LeaseOptions};
 
 /// What one host knows. Later versions may add to it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,12 +48,58 @@ impl ClusterFile {
     }
 }
 
+#[doc(hidden)]
+impl ClusterFile {
+    /// Sets `fence`, and the field that it has replaced.
+    pub(crate) fn set_fence(&mut self, fence: Fence) {
+        (self.fence, self.kernel_fence) = (Some(fence), fence == Fence::Kernel);
+    }
+
+    /// What the file says, as the files of ctdbd by their names.
+    #[deprecated(note = "the machine takes a `ClusterConfig`, and no files")]
+    #[must_use]
+    pub fn machine_files(&self, witness: bool) -> Vec<(&'static str, String)> {
+        let addresses: &[Address] = if witness { &[] } else { &self.addresses };
+        let failback = u8::from(!self.return_home);
+        vec![
+            ("nodes", self.nodes.iter().map(|node| format!("{node}\n")).collect()),
+            ("public_addresses", addresses.iter().map(|address| format!("{}\n", address.public)).collect()),
+            ("placement", addresses.iter().map(|address| placement(address, &self.nodes)).collect()),
+            ("ctdb.conf", "[legacy]\n\tscript log level = DEBUG\n".into()),
+            ("ctdb.tunables", format!("MonitorInterval=1\nNoIPFailback={failback}\n")),
+            ("script.options", "CTDB_PARTIALLY_ONLINE_INTERFACES=yes\n".into()),
+        ]
+    }
+}
+
+/// `192.0.2.10 nodes=0,2 group=web`
+fn placement(address: &Address, nodes: &[IpAddr]) -> String {
+    let number = |node| Some(nodes.iter().position(|other| other == node)?.to_string());
+    let numbers: Vec<String> = address.prefer.iter().filter_map(number).collect();
+    let nodes = if numbers.is_empty() { String::new() } else { format!(" nodes={}", numbers.join(",")) };
+    let group = address.group.as_ref().map_or_else(String::new, |group| format!(" group={group}"));
+    format!("{}{nodes}{group}\n", address.public.address)
+}
+
+/// It never had public items.
+pub mod base {}
+
 pub(crate) mod start {
     pub use crate::compat::ctdb_tools::begin;
 }
 
 pub(crate) mod checks {
+    use std::path::Path;
+    use std::{fs, io};
+
     use serde::{Deserialize, Serialize};
+
+    use crate::cluster::checks::STATES;
+
+    #[deprecated(note = "read the JSON of the file `STATES` in that folder")]
+    pub fn states(run: &Path) -> io::Result<Vec<CheckState>> {
+        serde_json::from_slice(&fs::read(run.join(STATES))?).map_err(io::Error::other)
+    }
 
     /// What a node says of a check that is down and leaves it what no other node can serve.
     pub const SERVES_WHAT_IS_LEFT: &str = "so this node serves only what no other can";

@@ -71,15 +71,15 @@ pub struct CtdbHostOps {
     addresses_seen: u64,
     list_seen: u64,
     /// For the guard, which has a clock of its own.
-    clock: Option<Clock>,
+    pub(crate) clock: Option<Clock>,
     lease_end: Option<Instant>,
     service: ServiceState,
     /// Where moves of addresses are written down.
-    moves: Option<MoveRecord>,
+    pub(crate) moves: Option<MoveRecord>,
     metrics: Option<NodeMetrics>,
     pace: Pace,
     /// Renews the addresses' lifetimes in the kernel, where it is to take them off when we cannot.
-    kernel_fence: Option<Lifetimes>,
+    pub(crate) kernel_fence: Option<Lifetimes>,
     /// Has the kernel drop packets of public addresses when the lease ends.
     packet_fence: Option<Deadline>,
 }

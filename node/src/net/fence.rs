@@ -174,7 +174,7 @@ const RENEW_EVERY: Duration = Duration::from_millis(150);
 #[derive(Debug)]
 pub(crate) struct Lifetimes {
     net: Net,
-    clock: Clock,
+    pub(crate) clock: Clock,
     renewed: Option<Instant>,
 }
 

@@ -79,7 +79,7 @@ const TABLE: &[Row] = &[
     // The file of tunables is read against their table.
     Row {
         module: "ctdb::files",
-        may: &[&["address_syntax", "kinds", "sorted", "text", "time", "ctdb::tunables", "leases"]],
+        may: &[&["address_syntax", "compat", "kinds", "sorted", "text", "time", "ctdb::tunables", "leases"]],
     },
     Row { module: "ctdb::config", may: &[BELOW, SHARED, &["leases", "addresses"]] },
     Row { module: "ctdb::notice", may: &[BELOW, SHARED] },

@@ -20,12 +20,15 @@ use alloc::format;
 use crate::address_syntax::{address_of, is_host, no_address};
 use crate::text::{Piece, Problem, decode};
 
+#[doc(hidden)]
+pub use crate::compat::placement;
+
 /// A larger file is none of ours, whatever is in it. (Our limit: CTDB has none.)
 pub const FILE_BYTES_MAX: usize = 1 << 20;
 
 /// The text of a file that is not too large to be one. A no-break space is the blank that it looks like; what is no
 /// text becomes U+FFFD, which is right nowhere but in a comment.
-fn text_of(file: &[u8]) -> Result<Cow<'_, str>, Problem> {
+pub(crate) fn text_of(file: &[u8]) -> Result<Cow<'_, str>, Problem> {
     if file.len() > FILE_BYTES_MAX {
         let what = format!("the file has {} bytes", file.len());
         return Err(Piece::START.problem(what, format!("at most {FILE_BYTES_MAX} bytes")));
