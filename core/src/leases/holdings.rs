@@ -44,6 +44,11 @@ pub(super) struct Assignment {
 }
 
 impl Leases {
+    /// Addresses that the host has on or is to put on, those that are to go included.
+    pub(crate) fn hosted_addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.holdings.hosted.iter().map(|(address, _)| address)
+    }
+
     /// Accepts an assignment unless it is stale or this node has no lease.
     pub(super) fn on_assignment(&mut self, now: Instant, assignment: Assignment, out: &mut Vec<Effect>) {
         let Assignment { term, incarnation, heartbeat, number, addresses } = assignment;

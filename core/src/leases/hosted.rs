@@ -66,10 +66,3 @@ impl FromIterator<(IpAddr, State)> for Hosted {
         hosted
     }
 }
-
-impl super::Leases {
-    /// Addresses that the host has on or is to put on, those that are to go included.
-    pub(crate) fn hosted_addresses(&self) -> impl Iterator<Item = IpAddr> {
-        self.hosted.iter().map(|(address, _)| address)
-    }
-}

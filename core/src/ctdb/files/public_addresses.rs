@@ -281,7 +281,7 @@ public_addresses:7:11: `255.255.255.0` is a mask, not a number of bits
         let interfaces = proptest::collection::btree_set("[a-z][a-z0-9.@_-]{0,14}", 1..4);
         (any::<IpAddr>(), 0_u8..=128, interfaces).prop_map(|(address, bits, interfaces)| PublicAddress {
             address,
-            bits: bits.min(bits_max(address)),
+            bits: bits.min(if address.is_ipv4() { 32 } else { 128 }),
             interfaces: interfaces.into_iter().collect(),
         })
     }
