@@ -69,10 +69,10 @@ impl Boot {
                 match (cx.jobs.finish(job)?, done) {
                     (Purpose::ReadNodeList, Done::Read(read)) => self.list_read(cx, read),
                     (Purpose::PacketFence, Done::PacketFence(Ok(()))) => {
-                        self.use_fence(cx, Fence::Packets, None)
+                        self.use_fence(cx, Fence::Packets, None);
                     }
                     (Purpose::PacketFence, Done::PacketFence(Err(why))) => {
-                        self.use_fence(cx, Fence::Guard, Some(why))
+                        self.use_fence(cx, Fence::Guard, Some(why));
                     }
                     _ => return None,
                 }
@@ -81,7 +81,7 @@ impl Boot {
                 }
             }
             Input::Port(_, Err(why)) => {
-                self.refuse(cx, format!("cannot listen on {}: {why}", self.endpoint()))
+                self.refuse(cx, format!("cannot listen on {}: {why}", self.endpoint()));
             }
             Input::Port(_, Ok(_)) => return self.join(cx),
         }

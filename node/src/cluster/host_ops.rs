@@ -138,6 +138,7 @@ fn node_list() -> PathBuf {
 }
 
 impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "`Job` and `Probe` are non-exhaustive")]
     fn start(&mut self, job: JobId, what: Job) {
         let kernel = self.kernel.clone();
         match what {
@@ -169,7 +170,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             }
             Job::Tickle(connection) => {
                 spawn_local(async move {
-                    addresses::tickle(&kernel.net, connection.server, connection.client).await
+                    addresses::tickle(&kernel.net, connection.server, connection.client).await;
                 });
             }
             Job::SyncRoutes(sets) => self.sync_routes(job, sets),
@@ -187,7 +188,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 });
             }
             Job::Hook { command, environment, timeout, .. } => {
-                self.run_command(job, command, environment, timeout)
+                self.run_command(job, command, environment, timeout);
             }
             Job::RecordMoves(moves) => self.record_moves(moves),
             Job::Respond(request, response) => self.control.respond(request, response),

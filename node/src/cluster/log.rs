@@ -14,7 +14,7 @@ pub(super) fn notice(notice: &Notice) {
     match notice {
         Notice::ReloadFailed { errors } => errors.iter().for_each(|line| tracing::error!("{line}")),
         Notice::CheckUp { check: name } | Notice::CheckDown { check: name, .. } => {
-            check = Some(name.as_str())
+            check = Some(name.as_str());
         }
         Notice::FenceChosen { .. } => separator = ": ",
         _ => {}

@@ -7,11 +7,14 @@ use std::fs::{self, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+
+use super::mutex::lock;
 
 /// Moves that are kept.
 pub const KEPT: usize = 1000;
@@ -56,15 +59,15 @@ pub fn parse(text: &[u8]) -> Vec<Move> {
 #[derive(Debug)]
 pub(crate) struct MovesFile {
     to_disk: Option<SyncSender<Vec<Move>>>,
-    /// Disconnects when the thread has ended.
-    ended: Receiver<()>,
+    /// Disconnects when the thread has ended. The mutex only makes the type `Sync`.
+    ended: Mutex<Receiver<()>>,
 }
 
 /// Waits a moment for the last moves to be written.
 impl Drop for MovesFile {
     fn drop(&mut self) {
         self.to_disk = None;
-        let _ = self.ended.recv_timeout(FLUSH_TIMEOUT);
+        let _ = lock(&self.ended).recv_timeout(FLUSH_TIMEOUT);
     }
 }
 
@@ -78,7 +81,10 @@ impl MovesFile {
             write_all(&file, lines, &moves);
             drop(running);
         })?;
-        Ok((Self { to_disk: Some(to_disk), ended }, known.iter().map(|one| (one.address, one.to)).collect()))
+        Ok((
+            Self { to_disk: Some(to_disk), ended: Mutex::new(ended) },
+            known.iter().map(|one| (one.address, one.to)).collect(),
+        ))
     }
 
     /// Queues moves for the disk, or drops them if too many are waiting.

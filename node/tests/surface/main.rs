@@ -17,10 +17,11 @@ use self::surface::{Entries, List, verify};
 const STANDIN: &str = env!("CARGO_BIN_EXE_standin");
 const STANDIND: &str = env!("CARGO_BIN_EXE_standind");
 
-/// The tables of notices that each kind of daemon logs from. A new table is one more row. The event `moved` is in no
-/// table: `daemons` finds it in a real log.
+/// The tables of notices that each kind of daemon logs from. A new table is one more row. In place of ctdbd, the event
+/// `moved` is in no table.
 const NOTICES: &[(&str, &[&str])] = &[
     ("addresses", standin_core::ctdb::notice::Notice::KINDS),
+    ("cluster", standin_core::cluster::Notice::KINDS),
     ("witness", standin_core::gossip::Notice::KINDS),
 ];
 

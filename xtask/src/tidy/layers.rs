@@ -100,7 +100,10 @@ const TABLE: &[Row] = &[
     Row { module: "ctdb::database_stub", may: &[BELOW, SHARED, &["ctdb::control_answers"]] },
     Row { module: "ctdb::simulated_databases", may: &[BELOW, SHARED, &["ctdb::control_answers"]] },
     Row { module: "ctdb::*", may: &[BELOW, SHARED] },
-    Row { module: "compat", may: &[BELOW, &["address_options", "cluster", "ctdb", "gossip", "leases"]] },
+    Row {
+        module: "compat",
+        may: &[BELOW, &["address_options", "address_syntax", "cluster", "ctdb", "gossip", "leases"]],
+    },
     Row { module: "gossip", may: &[BELOW] },
     Row { module: "gossip::machine", may: &[BELOW, &["gossip"]] },
     Row { module: "gossip::commands", may: &[BELOW, &["gossip"]] },

@@ -215,14 +215,14 @@ impl Node {
             (Purpose::WriteNodeList(name), Done::Written(result)) => self.quorum.stored(cx, name, result),
             (Purpose::LoadConfig, Done::Config(result)) => self.config_loaded(cx, result),
             (Purpose::AddAddress(address), Done::Address(result)) => {
-                self.local.job_finished(cx, address, true, result)
+                self.local.job_finished(cx, address, true, result);
             }
             (Purpose::RemoveAddress(address), Done::Address(result)) => {
-                self.local.job_finished(cx, address, false, result)
+                self.local.job_finished(cx, address, false, result);
             }
             (Purpose::Routes, Done::Routes(problems)) => self.routes.finished(cx, problems),
             (Purpose::Hook(address), Done::Command(end, output)) => {
-                self.hooks.finished(cx, address, end.failure(&output))
+                self.hooks.finished(cx, address, end.failure(&output));
             }
             (Purpose::Check(name), Done::Command(end, output)) => {
                 if self.checks.finished(cx, &name, end.failure(&output)) {

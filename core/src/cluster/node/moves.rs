@@ -193,7 +193,7 @@ impl Node {
         let peer = || self.peers.iter().find(|(_, peer)| peer.serves(address)).map(|(_, peer)| peer.member);
         let holder = if is_local { Some(self.quorum.me) } else { peer() };
         self.with_history(now, |history, evidence| {
-            history.observe(now, (address, holder), is_local, evidence)
+            history.observe(now, (address, holder), is_local, evidence);
         });
     }
 

@@ -210,7 +210,9 @@ impl Node {
         let mut lists = match self.own.eligibility {
             _ if self.shutdown.is_releasing() => Lists::default(),
             Eligibility::No => Lists::default(),
-            eligibility => self.local.offers(eligibility == Eligibility::LastResort),
+            eligibility @ (Eligibility::LastResort | Eligibility::Yes) => {
+                self.local.offers(eligibility == Eligibility::LastResort)
+            }
         };
         if self.own.state.stopping {
             // What no other node can take is served until the exit.

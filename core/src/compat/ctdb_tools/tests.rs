@@ -81,7 +81,7 @@ impl Host {
                     results.push_back(Input::Job(job, Done::Read(Err(FileError::Missing))));
                 }
                 Effect::Start { job, what: Job::WriteNodeList(_) } => {
-                    results.push_back(Input::Job(job, Done::Written(Ok(()))))
+                    results.push_back(Input::Job(job, Done::Written(Ok(()))));
                 }
                 Effect::Start { job, what: Job::AddAddress(place) } => {
                     self.has_added = true;
@@ -101,7 +101,7 @@ impl Host {
     /// version 1.
     fn run(&mut self, seconds: u64, mut peer: impl FnMut(Vec<(u32, Message)>) -> Option<Message>) {
         for _ in 0..seconds * 10 {
-            self.now = self.now + Duration::from_millis(100);
+            self.now += Duration::from_millis(100);
             self.input(Input::Wake);
             let received = self.datagrams.drain(..).map(|one| Message::decode(&one.bytes).unwrap());
             if let Some(message) = peer(received.map(|said| (said.version, said.message)).collect()) {
