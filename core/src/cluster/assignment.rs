@@ -2,6 +2,7 @@
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::net::IpAddr;
 
 use super::config::Config;
 use super::heartbeat::NodeState;
@@ -64,6 +65,9 @@ impl Assignment {
             }
             withdraw_superseded_moves(report);
         }
+        if membership.is_pair() {
+            prefer_own_claims(&mut reports);
+        }
         self.failback.hold_back(now, config.return_home_after, &mut reports);
         let policy = Policy {
             preferences: &self.preferences,
@@ -81,6 +85,16 @@ impl Assignment {
 /// Whether a node has come as far as the start-up waits for: it has a lease, and offers something unless it is a witness.
 fn has_arrived(report: &Report) -> bool {
     report.leased && (NodeState::decode(report.word, None).witness || !report.lists().offers.is_empty())
+}
+
+/// Where both nodes of a pair hold an address after a partition, the leader, whose report is the last, keeps it.
+fn prefer_own_claims(reports: &mut [(Member, Report)]) {
+    if let [(_, Report { lists: Some(partner), .. }), (_, own)] = reports {
+        let is_own = |address: &IpAddr| own.lists().holds.contains(address);
+        if partner.holds.iter().any(is_own) {
+            Arc::make_mut(partner).holds.retain(|address| !is_own(address));
+        }
+    }
 }
 
 /// A node that is releasing an address may still report the manual move that once brought it there.

@@ -5,6 +5,7 @@
 use alloc::vec::Vec;
 
 use super::control::Maintenance;
+use crate::leases::membership::Advertisement;
 use crate::time::Instant;
 
 bitflags::bitflags! {
@@ -62,6 +63,8 @@ pub(super) struct NodeState {
     pub(super) starting: bool,
     /// It is about to exit. Travels in the trailer.
     pub(super) stopping: bool,
+    /// It cannot write the node list. Travels in the trailer.
+    pub(super) storage_failed: bool,
 }
 
 /// Ends a trailer.
@@ -85,16 +88,28 @@ impl NodeState {
             file: (word >> 34) as u32,
             starting: bit(0),
             stopping: bit(1),
+            storage_failed: bit(2),
         }
     }
 
-    /// Appends the trailer: u64 clock, u8 bits, then u8 length of those fields and the magic. Later releases may add fields
-    /// before the length.
-    pub(super) fn append_trailer(&self, now: Instant, datagram: &mut Vec<u8>) {
+    /// Appends the trailer: u64 clock, u8 bits, u64 `founded`, then u8 length of those fields and the magic. Later
+    /// releases may add fields before the length.
+    pub(super) fn append_trailer(&self, now: Instant, founded: u64, datagram: &mut Vec<u8>) {
         datagram.extend(now.0.to_le_bytes());
-        datagram.extend([u8::from(self.starting) | u8::from(self.stopping) << 1, 9]);
+        datagram.push(
+            u8::from(self.starting) | u8::from(self.stopping) << 1 | u8::from(self.storage_failed) << 2,
+        );
+        datagram.extend(founded.to_le_bytes());
+        datagram.push(17);
         datagram.extend(MAGIC);
     }
+}
+
+/// What a heartbeat with this free field and trailer says to the membership.
+pub(super) fn advertisement(word: u64, trailer: Option<Trailer>) -> Advertisement {
+    let NodeState { file: configured, storage_failed, .. } = NodeState::decode(word, trailer);
+    let founded = trailer.map_or(0, |trailer| trailer.founded);
+    Advertisement { configured, upgraded: trailer.is_some(), storage_failed, founded }
 }
 
 /// The fields after a heartbeat.
@@ -103,6 +118,8 @@ pub(super) struct Trailer {
     /// The sender's monotonic clock, in microseconds.
     pub(super) clock: u64,
     bits: u8,
+    /// When the sender's cluster was founded.
+    founded: u64,
 }
 
 impl Trailer {
@@ -111,7 +128,12 @@ impl Trailer {
         let (length, rest) = datagram.strip_suffix(&MAGIC)?.split_last()?;
         let fields = rest.get(rest.len().checked_sub(usize::from(*length))?..)?;
         let (clock, fields) = fields.split_first_chunk()?;
-        Some(Self { clock: u64::from_le_bytes(*clock), bits: *fields.first()? })
+        let (bits, fields) = fields.split_first()?;
+        Some(Self {
+            clock: u64::from_le_bytes(*clock),
+            bits: *bits,
+            founded: u64::from_le_bytes(*fields.first_chunk()?),
+        })
     }
 }
 
@@ -123,21 +145,21 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_state_survives_the_heartbeat(flags: u32, bits: [bool; 4], file in 0_u32..1 << 30, clock: u64, before: Vec<u8>) {
-            let [cluster_started, witness, starting, stopping] = bits;
+        fn a_state_survives_the_heartbeat(flags: u32, bits: [bool; 5], file in 0_u32..1 << 30, clock: u64, before: Vec<u8>) {
+            let [cluster_started, witness, starting, stopping, storage_failed] = bits;
             let flags = NodeFlags::from_bits_truncate(flags);
-            let state = NodeState { flags, cluster_started, witness, file, starting, stopping };
+            let state = NodeState { flags, cluster_started, witness, file, starting, stopping, storage_failed };
             let mut datagram = before;
-            state.append_trailer(Instant(clock), &mut datagram);
+            state.append_trailer(Instant(clock), !clock, &mut datagram);
             let trailer = Trailer::of(&datagram);
-            prop_assert_eq!(trailer.map(|trailer| trailer.clock), Some(clock));
+            prop_assert_eq!(trailer.map(|trailer| (trailer.clock, trailer.founded)), Some((clock, !clock)));
             prop_assert_eq!(NodeState::decode(state.word(), trailer), state);
         }
 
         #[test]
         fn a_trailer_is_only_found_where_its_fields_fit(fields: Vec<u8>, length: u8) {
             let trailer = Trailer::of(&[&fields[..], &[length], &MAGIC].concat());
-            prop_assert_eq!(trailer.is_some(), (9..=fields.len()).contains(&usize::from(length)));
+            prop_assert_eq!(trailer.is_some(), (17..=fields.len()).contains(&usize::from(length)));
         }
     }
 }

@@ -88,7 +88,7 @@ notices! {
          files, and a reload on each node)";
     /// The node list cannot be stored.
     "nodes-not-kept" Warn NodesNotStored { error: FileError } [error] =>
-        "the node list cannot be written: {error}; after a restart this node must ask the others for it";
+        "the node list cannot be written: {error}; retrying every second. Meanwhile this node agrees to no change of `nodes`";
     /// The cluster has removed this node.
     "left-cluster" Warn LeftCluster [] => "the other nodes continue without this one: their files do not name it";
     /// An interface for floating addresses is down, has no carrier or does not exist.

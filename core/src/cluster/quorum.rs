@@ -1,6 +1,5 @@
 //! This node's part in the lease protocol: the leases themselves, the agreed list of nodes, and its storage.
 
-use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -9,11 +8,11 @@ use super::context::{Context, Purpose};
 use super::host::Job;
 use super::notice::Notice;
 use crate::host::FileError;
-use crate::leases::membership::Membership;
+use crate::leases::membership::{Advertisement, Membership};
 use crate::leases::message::{Envelope, Message};
 use crate::leases::node_list::NodeList;
 use crate::leases::timing::Timing;
-use crate::leases::{self, Effect, Input, Leases, Member, Plants, node_list_file};
+use crate::leases::{Effect, Input, Leases, Member, Plants, node_list_file};
 use crate::time::Instant;
 
 /// What a node needs to join the protocol.
@@ -39,9 +38,6 @@ pub(super) struct Quorum {
     /// Always empty between inputs.
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(super) effects: Vec<Effect>,
-    /// Whether a list is being written. Two writes at once could end in either order.
-    writing: bool,
-    next_write: Option<Box<NodeList>>,
     logged: Logged,
 }
 
@@ -70,13 +66,9 @@ impl Quorum {
     pub(super) fn new(now: Instant, joining: Joining<'_>) -> Option<Self> {
         let Joining { own, file, stored, timing, incarnation, plants } = joining;
         let membership = Membership::new(own, file, stored);
-        let list = membership.list();
-        let (me, voters) = (list.find(own)?, list.voters().collect());
-        let mut leases =
-            Leases::new(leases::Config { me, voters, timing, life: incarnation, pairs: true, plants }, now);
-        leases.skip_to_term(list.made.term);
-        let (list_name, effects, logged) = (list.name(), Vec::new(), Logged::default());
-        Some(Self { leases, membership, me, list_name, effects, writing: false, next_write: None, logged })
+        let leases = membership.start_leases(now, timing, incarnation, plants)?;
+        let (me, list_name) = (membership.list().find(own)?, membership.list().name());
+        Some(Self { leases, membership, me, list_name, effects: Vec::new(), logged: Logged::default() })
     }
 
     pub(super) fn input(&mut self, now: Instant, input: Input) {
@@ -106,21 +98,10 @@ impl Quorum {
         &mut self,
         now: Instant,
         from: IpAddr,
-        said: &Envelope,
-        file: Option<u32>,
+        envelope: &Envelope,
+        says: Advertisement,
     ) -> bool {
-        if matches!(said.message, Message::Nodes { .. } | Message::Kept { .. }) {
-            self.membership.handle(now, from, said.message.clone(), &mut self.leases, &mut self.effects);
-            return true;
-        }
-        if let Some(file) = file {
-            self.membership.record_heartbeat(now, from, file);
-        }
-        if said.voters != self.list_name {
-            let (leases, effects) = (&mut self.leases, &mut self.effects);
-            self.membership.handle_foreign_list(now, (from, said.voters), file.is_some(), leases, effects);
-        }
-        false
+        self.membership.receive(now, (from, envelope), says, &mut self.leases, &mut self.effects)
     }
 
     /// Handles a message from a node that uses another list, and returns the reply. If both serve an address, the node
@@ -140,25 +121,19 @@ impl Quorum {
         reply
     }
 
-    /// Stores a list, after the one that is being written.
-    pub(super) fn store(&mut self, cx: &mut Context<'_>, list: Box<NodeList>) {
-        if core::mem::replace(&mut self.writing, true) {
-            self.next_write = Some(list);
-        } else {
-            cx.start(Purpose::WriteNodeList(list.name()), Job::WriteNodeList(node_list_file::write(&list)));
-        }
+    /// Has a list written.
+    pub(super) fn store(cx: &mut Context<'_>, list: &NodeList) {
+        cx.start(Purpose::WriteNodeList(list.name()), Job::WriteNodeList(node_list_file::write(list)));
     }
 
-    /// The write of the list with this name has ended.
+    /// The write of the list with this name has ended. Of failures in a row the first is logged.
     pub(super) fn stored(&mut self, cx: &mut Context<'_>, name: u64, result: Result<(), FileError>) {
-        if let Err(error) = result {
+        let Self { leases, membership, effects, .. } = self;
+        let Err(error) = result else { return membership.stored(cx.now, name, leases, effects) };
+        if !membership.advertisement().storage_failed {
             cx.notice(Notice::NodesNotStored { error });
         }
-        self.writing = false;
-        if let Some(next) = self.next_write.take() {
-            self.store(cx, next);
-        }
-        self.membership.stored(cx.now, name, &mut self.leases, &mut self.effects);
+        membership.store_failed(cx.now, name, leases, effects);
     }
 
     /// Logs what has changed about the lease and the leader.

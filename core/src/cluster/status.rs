@@ -38,7 +38,7 @@ pub struct Status {
     pub key: Option<KeyStatus>,
 }
 
-/// One node. Of a node that is down only `number`, `address`, `witness` and `problems` are known.
+/// One node. Of a node that is down only `number`, `address`, `witness`, `votes` and `problems` are known.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
@@ -51,6 +51,8 @@ pub struct NodeStatus {
     pub up: bool,
     /// Whether it only votes.
     pub witness: bool,
+    /// Whether it counts towards a majority. A node that is being added does not yet.
+    pub votes: bool,
     /// Whether its checks pass and one of its interfaces has a link.
     pub healthy: Option<bool>,
     /// What keeps it from serving addresses.
@@ -70,6 +72,7 @@ impl NodeStatus {
             address,
             up: false,
             witness: false,
+            votes: true,
             healthy: None,
             problems: Vec::new(),
             checks: Vec::new(),
@@ -297,6 +300,19 @@ with_texts! {
             sections: Vec<String>,
         } => "node {node} goes by another standin.toml than this host ({}): make the files the same, then `standin reload` on both",
             sections.join(", ");
+        /// A node that is being added has no vote yet.
+        NotVoting {
+            /// That node.
+            node: NodeName,
+            /// The two voters are still a pair, of which each serves alone during a partition.
+            pair: bool,
+        } => "node {node} has no vote yet: it gets one once it runs and a majority has stored the node list{}",
+            if *pair { "; until then the other two both serve if they lose each other" } else { "" };
+        /// A node cannot write the node list.
+        NodeListNotStored {
+            /// That node.
+            node: NodeName,
+        } => "node {node} cannot write /var/lib/standin/nodes, which holds up changes of `nodes`: see its log, and free space there";
     }
 }
 
@@ -353,7 +369,8 @@ impl Status {
     #[must_use]
     pub fn risks(&self) -> Vec<String> {
         let mut risks = Vec::new();
-        let (up, all) = (self.nodes.iter().filter(|node| node.answers()).count(), self.nodes.len());
+        let voters = || self.nodes.iter().filter(|node| node.votes);
+        let (up, all) = (voters().filter(|node| node.answers()).count(), voters().count());
         if self.majority == Some(true) && all > 2 && up == all / 2 + 1 {
             risks.push(format!("{up} of {all} nodes are up: if one more is lost, no address is served"));
         }

@@ -167,6 +167,19 @@ impl Leases {
 }
 
 impl Membership {
+    #[deprecated(note = "now `receive`, which also checks that the sender uses this node's list")]
+    #[expect(clippy::needless_pass_by_value, reason = "the released signature")]
+    pub fn handle(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        message: Message,
+        leases: &mut Leases,
+        out: &mut Vec<Effect>,
+    ) {
+        self.handle_lists(now, (from, true), &message, leases, out);
+    }
+
     #[deprecated(note = "now `take_changed`")]
     pub const fn take_news(&mut self) -> bool {
         self.take_changed()
@@ -188,12 +201,12 @@ impl Membership {
         self.take_mismatch(now)
     }
 
-    #[deprecated(note = "now `record_heartbeat`")]
+    #[deprecated(note = "now `receive`")]
     pub fn heard_from(&mut self, now: Instant, from: IpAddr, digest: u32) {
         self.record_heartbeat(now, from, digest);
     }
 
-    #[deprecated(note = "now `handle_foreign_list`")]
+    #[deprecated(note = "now `receive`")]
     pub fn met_other_list(
         &mut self,
         now: Instant,

@@ -12,6 +12,9 @@ use crate::time::{Duration, Instant};
 impl Leases {
     pub(super) fn receive(&mut self, now: Instant, from: Member, message: Message, out: &mut Vec<Effect>) {
         let was_silent = self.peers.record_contact(now, from, self.timing.lease);
+        if was_silent && self.voters.one_suffices() {
+            self.pair.contact_resumed(now);
+        }
         if was_silent && (!self.lease.is_held() || self.voters.one_suffices()) {
             // The peer grants nothing until a heartbeat shows that its messages arrive.
             self.heartbeats.send_at(now);
@@ -69,8 +72,12 @@ impl Leases {
             }
             self.lease.granted(from, number);
             self.renew_lease(now, out);
-        } else if incarnation > self.incarnation && !self.lease.is_held() {
-            // The peer knows a later incarnation of this node: the time of day was set back before this start.
+        } else if incarnation > self.incarnation
+            && (!self.lease.is_held()
+                || self.voters.one_suffices() && !self.plants.has(Plant::PairKeepsItsIncarnation))
+        {
+            // The peer knows a later incarnation of this node: the time of day was set back before this start. A node of a
+            // pair has a lease even so.
             self.incarnation = incarnation;
             self.start_incarnation(out);
         }

@@ -66,14 +66,20 @@ impl Grants {
         if now < grant.suspended_until || !allowed {
             return Verdict::Denied;
         }
-        // The latest heartbeat sets the expiry, even if it requests less than earlier ones.
         if (incarnation, number) <= (grant.incarnation, grant.number) {
             return Verdict::Reordered;
         }
         let external = length >= EXTERNAL_GRANT;
-        let expiry = now + with_drift(length);
+        // A lease that was granted under a slower timing may still be running. An external node has none.
+        let earlier = if grant.external { now } else { grant.expiry };
+        let expiry = earlier.max(now + with_drift(length));
         *grant = Grant { incarnation, number, external, expiry, ..*grant };
         Verdict::Granted
+    }
+
+    /// Sets when a node's grant expires, although its lease may last longer. Only a planted bug does this.
+    pub(super) fn cut_short(&mut self, member: Member, expiry: Instant) {
+        self.members.entry(member).or_default().expiry = expiry;
     }
 
     /// Whether a later heartbeat of this node is known, or its incarnation was revoked.
@@ -161,5 +167,14 @@ mod tests {
         assert_eq!(grants.request(at(110), node, (1, 2), EXTERNAL_GRANT, true), Verdict::Reordered);
         assert!(grants.is_active(at(800), node) && !grants.is_external(at(800), node));
         assert!(!grants.is_active(at(900), node));
+    }
+
+    #[test]
+    fn a_short_request_does_not_end_a_longer_grant() {
+        let (node, ms) = (Member(1), Duration::from_millis);
+        let mut grants = Grants::default();
+        grants.request(Instant::START, node, (1, 1), ms(419), true);
+        grants.request(Instant::START + ms(20), node, (1, 2), ms(245), true);
+        assert_eq!(grants.expiry(node), Some(Instant::START + with_drift(ms(419))));
     }
 }

@@ -8,7 +8,7 @@ use super::lists::Digested;
 use super::members::Members;
 use super::message::{Message, Report, Term};
 use super::relative::{Count, Renumber, Shift};
-use super::timing::EXTERNAL_GRANT;
+use super::timing::{EXTERNAL_GRANT, with_drift};
 use super::{Effect, Leases, Member, Plant};
 use crate::time::{Duration, Instant};
 
@@ -123,14 +123,8 @@ impl Leases {
             self.quarantine.stop_deferring();
         }
         let hears_me = self.me.0 >= Members::MAX || report.hears.contains(self.me);
-        if !hears_me
-            && from_leading_partner
-            && self.lease.is_held()
-            && self.holdings.overlaps(&report.lists().holds)
-        {
-            // An asymmetric partition of a pair: the leader serves everything and cannot be told otherwise.
-            self.start_incarnation(out);
-            self.heartbeats.due = now;
+        if self.voters.one_suffices() {
+            self.resolve_pair_conflict(now, (number, &report), from_leading_partner && !hears_me, out);
         }
         if self.is_quarantined(now) {
             return self.warn_of_foreign_list(now, from, out);
@@ -152,6 +146,9 @@ impl Leases {
             Verdict::Superseded(incarnation) => self.reply(from, 0, incarnation, out),
             Verdict::Reordered => self.reply(from, number, report.life, out),
             Verdict::Granted => {
+                if self.plants.has(Plant::GrantShrinks) {
+                    self.grants.cut_short(from, now + with_drift(length));
+                }
                 self.reply(from, number, report.life, out);
                 self.record_report(now, from, term, report, out);
                 let elapsed = now.since(self.heartbeats.sent_at);
@@ -179,6 +176,9 @@ impl Leases {
     ) {
         let leader = self.election.as_leader_mut().filter(|leader| leader.leads_term(term));
         let is_news = leader.is_some_and(|leader| leader.record_report(from, &report));
+        if self.voters.one_suffices() {
+            self.partner_reported(from);
+        }
         let known = self.report_of(from);
         let same_placement = known.is_some_and(|known| {
             (known.leased, known.word) == (report.leased, report.word)

@@ -156,6 +156,11 @@ impl Leader {
         self.replan |= self.goal.replace(goal) != self.goal;
     }
 
+    /// Assigns nothing until the caller has set a new placement.
+    pub(super) fn clear_goal(&mut self) {
+        self.goal = None;
+    }
+
     pub(super) const fn set_frozen(&mut self, frozen: bool) {
         self.replan |= self.frozen != frozen;
         self.frozen = frozen;

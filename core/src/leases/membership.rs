@@ -1,31 +1,45 @@
 //! Adding and removing nodes while the cluster serves.
 //!
-//! Every heartbeat carries a digest of the nodes that its sender's configuration names. Once all running nodes agree,
-//! the leader moves there through lists that each change at most one vote, so that the majorities of consecutive lists
-//! intersect. A list is committed once a majority of its voters have stored it. A node that starts uses its stored
-//! list, whatever its configuration says. A leader's first list changes no vote: it supersedes any uncommitted list of
-//! an earlier leader.
+//! Every heartbeat carries a digest of the nodes that its sender's configuration names. Once a majority agrees, the
+//! leader moves there through lists that each change at most one vote. A node that starts uses the
+//! committed list that it has stored, whatever its configuration says.
+//!
+//! No two lists with disjoint majorities can be in use, by the argument of Schultz et al. (*Design and Analysis of a
+//! Logless Dynamic Reconfiguration Protocol*, 2021):
+//!
+//! - A list is committed by majorities of both the old and the new voters.
+//! - A node acknowledges a proposal only if it uses the proposer's list, and has stored that list together with the
+//!   proposal's version. It acknowledges no earlier version afterwards.
+//! - A leader's first list changes no vote, and so supersedes all that earlier leaders have proposed.
+//!
+//! A proposal itself is never stored, so a restart cannot activate it.
+
+mod adoption;
+mod changes;
+mod storage;
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use self::adoption::Adoption;
+use self::changes::Proposal;
+use self::storage::Storage;
 use super::lists::digest;
-use super::message::Message;
+use super::message::{Envelope, Message};
 use super::node_list::{ListVersion, NodeList};
-use super::{Effect, Leases, Member};
+use super::timing::Timing;
+use super::{Config, Effect, Leases, Plant, Plants};
 pub use crate::compat::leases::membership::*;
 use crate::time::{Duration, Instant};
 
 /// A node without a heartbeat for this long counts as down.
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
-/// The interval of polls, and so of retransmissions of a proposed list.
+/// The interval of polls, and so of retransmissions of a list.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long configurations may differ before that has consequences: they are edited one host at a time.
 const MISMATCH_GRACE: Duration = Duration::from_secs(3);
-/// How long the leader waits for the remaining live voters once a majority has stored a list.
-const SLOW_DISK_WAIT: Duration = Duration::from_secs(1);
 
 /// One node's state in membership changes.
 #[derive(Clone, Debug)]
@@ -33,20 +47,31 @@ const SLOW_DISK_WAIT: Duration = Duration::from_secs(1);
 pub struct Membership {
     /// This node's address.
     me: IpAddr,
-    /// The committed list.
+    /// The committed list, and its name.
     list: NodeList,
-    /// A later list that is not active here yet.
-    pending: Option<Pending>,
+    name: u64,
+    /// The latest version that this node has accepted. It accepts no earlier one.
+    promised: ListVersion,
+    /// The proposal of that version and its proposer, until it is committed or this node restarts.
+    accepted: Option<(NodeList, IpAddr)>,
+    /// This node's own proposal, while it leads.
+    proposal: Option<Proposal>,
+    storage: Storage,
+    /// Whether the two-node rule applies.
+    is_pair: bool,
     /// The nodes that this node's configuration names.
     configured: Vec<IpAddr>,
     /// Their [`nodes_digest`].
     configured_digest: u32,
-    /// For each node, the time and the configuration digest of its last heartbeat.
-    peers: BTreeMap<IpAddr, (Instant, u32)>,
+    /// The last heartbeat of each running node.
+    peers: BTreeMap<IpAddr, Peer>,
+    /// The nodes that have been sent the committed list since the last poll.
+    informed: BTreeSet<IpAddr>,
     /// Nodes removed since this node started, which may not know it.
     removed_nodes: BTreeSet<IpAddr>,
     /// Whether a later committed list omits this node.
     is_removed: bool,
+    had_lease: bool,
     /// When the configured nodes last changed.
     configured_at: Instant,
     mismatch_reported: bool,
@@ -58,20 +83,30 @@ pub struct Membership {
     changed: bool,
 }
 
-#[derive(Clone, Debug)]
+/// What a node's heartbeats must tell the others for membership changes. The caller chooses how it travels.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-struct Pending {
-    list: NodeList,
-    /// Whether this node has stored it.
-    stored: bool,
-    /// Whether it is known to be committed.
-    committed: bool,
-    /// The node that awaits the acknowledgement; `None` if this node proposed it.
-    proposer: Option<IpAddr>,
-    /// The other nodes that have acknowledged it.
-    stored_by: BTreeSet<Member>,
-    since: Instant,
-    sent: Instant,
+#[non_exhaustive]
+pub struct Advertisement {
+    /// The [`nodes_digest`] of its configuration; 0 if its release has no node lists.
+    pub configured: u32,
+    /// Whether its release follows the rules of this module. No list changes while a node runs that does not.
+    pub upgraded: bool,
+    /// Whether its last attempt to store the list has failed.
+    pub storage_failed: bool,
+    /// When its cluster was founded, in the unit of incarnations; 0 if its list has no identity.
+    pub founded: u64,
+}
+
+/// A node's last heartbeat.
+#[derive(Clone, Copy, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Peer {
+    at: Instant,
+    /// The name of its list, and whether it has a lease under that.
+    list: u64,
+    leased: bool,
+    says: Advertisement,
 }
 
 impl Membership {
@@ -80,15 +115,23 @@ impl Membership {
     #[must_use]
     pub fn new(me: IpAddr, configured: &[IpAddr], stored: Option<NodeList>) -> Self {
         let stored = stored.filter(|list| list.find(me).is_some());
+        let mut list = stored.unwrap_or_else(|| NodeList::from_config(configured));
         Self {
             me,
-            list: stored.unwrap_or_else(|| NodeList::from_config(configured)),
-            pending: None,
+            name: list.name(),
+            promised: core::mem::take(&mut list.promised),
+            is_pair: list.is_pair_of(configured),
+            list,
+            accepted: None,
+            proposal: None,
+            storage: Storage::default(),
             configured: configured.to_vec(),
             configured_digest: nodes_digest(configured),
             peers: BTreeMap::new(),
+            informed: BTreeSet::new(),
             removed_nodes: BTreeSet::new(),
             is_removed: false,
+            had_lease: false,
             configured_at: Instant::START,
             mismatch_reported: false,
             outvoted_since: None,
@@ -97,15 +140,37 @@ impl Membership {
         }
     }
 
+    /// The leases of this node as it starts; `None` if its list does not name it. `incarnation` is [`Config::life`].
+    #[must_use]
+    pub fn start_leases(
+        &self,
+        now: Instant,
+        timing: Timing,
+        incarnation: u64,
+        plants: Plants,
+    ) -> Option<Leases> {
+        let (me, voters) = (self.list.find(self.me)?, self.list.voters().collect());
+        let mut leases =
+            Leases::new(Config { me, voters, timing, life: incarnation, pairs: true, plants }, now);
+        self.constrain(&mut leases);
+        Some(leases)
+    }
+
+    /// Passes on to the leases whether two voters are a pair, and the earliest term in which a list can be proposed.
+    fn constrain(&self, leases: &mut Leases) {
+        leases.voters.set_pair(self.is_pair || leases.plants.has(Plant::AnyTwoVotersAreAPair));
+        leases.skip_to_term(self.list.made.max(self.promised).term);
+    }
+
     /// Checks the invariants. They hold between any two calls, whatever peers have sent.
     ///
     /// # Panics
     /// If one does not hold, which is a bug in this module.
     pub fn check(&self) {
         assert_eq!(
-            self.configured_digest,
-            nodes_digest(&self.configured),
-            "the digest is that of the configured nodes"
+            (self.configured_digest, self.name),
+            (nodes_digest(&self.configured), self.list.name()),
+            "the digests are up to date"
         );
         assert!(
             self.is_unconfirmed() || self.list.find(self.me).is_some(),
@@ -115,19 +180,23 @@ impl Membership {
             self.removed_nodes.iter().all(|node| self.list.find(*node).is_none()),
             "removed nodes are not listed"
         );
-        if let Some(pending) = &self.pending {
-            assert!(pending.list.find(self.me).is_some(), "the pending list names this node");
-            assert!(
-                !(pending.stored && pending.committed),
-                "a list that is stored and committed is no longer pending"
-            );
-        }
+        assert!(!self.is_pair || self.list.voters().count() == 2, "a pair has two voters");
+        assert!(
+            self.accepted.as_ref().is_none_or(|(list, _)| list.made == self.promised),
+            "the accepted proposal is the latest"
+        );
     }
 
     /// The committed list that this node uses.
     #[must_use]
     pub const fn list(&self) -> &NodeList {
         &self.list
+    }
+
+    /// Whether the two-node rule applies: this node may serve while it hears no other.
+    #[must_use]
+    pub const fn is_pair(&self) -> bool {
+        self.is_pair
     }
 
     /// Whether this node is a member and is not leaving.
@@ -154,11 +223,23 @@ impl Membership {
         self.is_removed
     }
 
+    /// What this node's heartbeats must carry.
+    #[must_use]
+    pub fn advertisement(&self) -> Advertisement {
+        Advertisement {
+            configured: self.configured_digest,
+            upgraded: true,
+            storage_failed: self.storage.has_failed(),
+            founded: self.list.identity.map_or(0, |identity| identity.founded),
+        }
+    }
+
     /// Sets the nodes that the configuration names, for example after a reload.
     pub fn set_configured(&mut self, now: Instant, nodes: &[IpAddr]) {
         if self.configured != nodes {
             (self.configured, self.configured_digest) = (nodes.to_vec(), nodes_digest(nodes));
             (self.configured_at, self.mismatch_reported) = (now, false);
+            self.is_pair |= self.list.is_pair_of(nodes);
         }
     }
 
@@ -171,44 +252,71 @@ impl Membership {
         {
             return None;
         }
-        let others = || self.peers.iter().filter(|(_, (at, _))| now.since(*at) < PEER_TIMEOUT);
-        let (at, _) = others().find(|(address, (_, digest))| {
-            *digest != self.configured_digest && self.configured.contains(address)
-        })?;
-        self.mismatch_reported = true;
-        Some(*at)
+        let mut voters = self.list.voter_addresses().filter(|_| !self.majority_agrees(now));
+        let differs =
+            |node: &IpAddr| self.digest_of(now, *node).is_some_and(|its| its != self.configured_digest);
+        let at = self.configured.iter().copied().find(differs).or_else(|| voters.find(differs));
+        drop(voters);
+        self.mismatch_reported = at.is_some();
+        at
     }
 
-    /// Records a heartbeat, under whichever list, with the [`nodes_digest`] of its sender's configuration.
-    pub fn record_heartbeat(&mut self, now: Instant, from: IpAddr, digest: u32) {
+    /// Handles a message from the host `from`, under whichever list. `says` is what came with a heartbeat. Returns
+    /// whether the message was for the membership alone.
+    pub fn receive(
+        &mut self,
+        now: Instant,
+        (from, envelope): (IpAddr, &Envelope),
+        says: Advertisement,
+        leases: &mut Leases,
+        out: &mut Vec<Effect>,
+    ) -> bool {
+        let (name, message) = (envelope.voters, &envelope.message);
+        if let Message::Heartbeat { report, .. } = message {
+            self.record(from, Peer { at: now, list: name, leased: report.leased, says });
+        }
+        if name != self.name {
+            let is_heartbeat = matches!(message, Message::Heartbeat { .. });
+            self.handle_foreign_list(now, (from, name), is_heartbeat, leases, out);
+        }
+        self.handle_lists(now, (from, name == self.name), message, leases, out)
+    }
+
+    /// Records a heartbeat of which only the [`nodes_digest`] of its sender's configuration is known.
+    pub(crate) fn record_heartbeat(&mut self, now: Instant, from: IpAddr, digest: u32) {
         // A node that has just started also sends version 1, which carries no digest.
-        let digest = if digest == 0 { self.digest_of(now, from).unwrap_or(0) } else { digest };
-        self.peers.insert(from, (now, digest));
+        let configured = if digest == 0 { self.digest_of(now, from).unwrap_or(0) } else { digest };
+        let says = Advertisement { configured, upgraded: configured != 0, ..Advertisement::default() };
+        self.record(from, Peer { at: now, list: self.name, leased: false, says });
+    }
+
+    fn record(&mut self, from: IpAddr, peer: Peer) {
+        match self.peers.get_mut(&from) {
+            Some(known) => *known = peer,
+            None => {
+                if self.is_known(from) {
+                    self.peers.insert(from, peer);
+                }
+            }
+        }
+    }
+
+    /// Whether a host is in the list or in the configuration.
+    fn is_known(&self, host: IpAddr) -> bool {
+        self.list.find(host).is_some() || self.configured.contains(&host)
+    }
+
+    /// Another node's last heartbeat; `None` if the node is down.
+    fn peer(&self, now: Instant, node: IpAddr) -> Option<&Peer> {
+        self.peers.get(&node).filter(|peer| now.since(peer.at) < PEER_TIMEOUT)
     }
 
     /// A node's configuration digest; `None` if the node is down.
     fn digest_of(&self, now: Instant, node: IpAddr) -> Option<u32> {
-        self.peers.get(&node).filter(|(at, _)| now.since(*at) < PEER_TIMEOUT).map(|(_, digest)| *digest)
-    }
-
-    /// Handles a message whose header carries the [name](NodeList::name) of another list. That commits a pending list
-    /// of that name; otherwise a heartbeat is answered with this node's list.
-    pub fn handle_foreign_list(
-        &mut self,
-        now: Instant,
-        (from, name): (IpAddr, u64),
-        is_heartbeat: bool,
-        leases: &mut Leases,
-        out: &mut Vec<Effect>,
-    ) {
-        if let Some(pending) = self.pending.as_mut().filter(|pending| pending.list.name() == name) {
-            pending.committed = true;
-            self.activate_pending(now, leases, out);
-        } else if is_heartbeat
-            && (self.list.find(from).is_some() || self.removed_nodes.contains(&from) || self.is_unconfirmed())
-        {
-            out.push(self.send_committed(from));
+        if node == self.me {
+            return Some(self.configured_digest);
         }
+        self.peer(now, node).map(|peer| peer.says.configured)
     }
 
     /// Whether the list comes from the configuration alone. Other nodes may know a committed one.
@@ -216,118 +324,120 @@ impl Membership {
         self.list.made == ListVersion::default()
     }
 
-    fn send_committed(&self, to: IpAddr) -> Effect {
-        Effect::Tell(to, Message::Nodes { list: Box::new(self.list.clone()), in_use: true })
-    }
-
-    /// Handles [`Message::Nodes`] and [`Message::Kept`], and ignores all other messages.
-    pub fn handle(
+    /// Handles a message whose header carries the [name](NodeList::name) of another list. That shows an accepted
+    /// proposal of that name to be committed; otherwise a heartbeat is answered with this node's list.
+    pub(crate) fn handle_foreign_list(
         &mut self,
         now: Instant,
-        from: IpAddr,
-        message: Message,
+        (from, name): (IpAddr, u64),
+        is_heartbeat: bool,
         leases: &mut Leases,
         out: &mut Vec<Effect>,
     ) {
-        if let Message::Kept { made } = message {
-            let member = self.list.find(from).or_else(|| self.pending.as_ref()?.list.find(from));
-            let pending = self.pending.as_mut().filter(|pending| pending.list.made == made);
-            if let (Some(member), Some(pending)) = (member, pending) {
-                pending.stored_by.insert(member);
+        if let Some((list, _)) = self.accepted.take_if(|(list, _)| list.name() == name) {
+            self.activate(now, list, Adoption::Later, leases, out);
+        } else if is_heartbeat {
+            self.inform(from, out);
+        }
+    }
+
+    /// Sends the committed list to a host that uses another, at most once per poll.
+    fn inform(&mut self, to: IpAddr, out: &mut Vec<Effect>) {
+        // A node that waits to be added must answer nodes that it has never heard of.
+        let is_due = self.is_known(to) || self.removed_nodes.contains(&to) || self.is_unconfirmed();
+        if is_due && self.informed.insert(to) {
+            out.push(Effect::Tell(to, Message::Nodes { list: Box::new(self.list.clone()), in_use: true }));
+        }
+    }
+
+    /// Handles [`Message::Nodes`] and [`Message::Kept`], and returns false for all other messages. `same_list`: their
+    /// sender uses this node's list.
+    pub(crate) fn handle_lists(
+        &mut self,
+        now: Instant,
+        (from, same_list): (IpAddr, bool),
+        message: &Message,
+        leases: &mut Leases,
+        out: &mut Vec<Effect>,
+    ) -> bool {
+        match message {
+            Message::Nodes { list, in_use: true } => {
+                if let Some(adoption) = self.adoption(now, from, list, leases) {
+                    self.activate(now, NodeList::clone(list), adoption, leases, out);
+                } else if list.name() != self.name {
+                    self.inform(from, out);
+                }
             }
-        } else if let Message::Nodes { list, in_use: committed } = message {
-            self.on_list(now, from, (*list, committed), leases, out);
+            Message::Nodes { list, in_use: false } => {
+                if same_list && self.list.find(from).is_some() {
+                    self.accept(now, (list, from), leases, out);
+                }
+            }
+            Message::Kept { made } => {
+                if let Some(proposal) = self.proposal.as_mut().filter(|_| same_list) {
+                    proposal.acknowledged(from, *made);
+                }
+            }
+            _ => return false,
         }
+        true
     }
 
-    fn on_list(
+    /// Accepts a proposal, this node's own too, unless it has accepted a later one.
+    fn accept(
         &mut self,
         now: Instant,
-        from: IpAddr,
-        (list, committed): (NodeList, bool),
+        (list, proposer): (&NodeList, IpAddr),
         leases: &mut Leases,
         out: &mut Vec<Effect>,
     ) {
-        let is_member = self.list.find(from).is_some();
-        if is_member && list.made < self.list.made {
-            out.push(self.send_committed(from));
-        }
-        // A member of one cluster is not taken over by a stranger's list.
-        let is_trusted = is_member || self.is_unconfirmed() || self.configured.contains(&from);
-        if !is_trusted || !self.is_behind(&list, leases) {
+        if self.is_removed || list.made <= self.list.made || list.made < self.promised {
             return;
         }
         leases.observe_term(list.made.term);
-        if list.find(self.me).is_none() {
-            // A node that was never a member waits to be added.
-            if committed && is_member && !self.is_unconfirmed() && !self.is_removed {
-                (self.pending, self.is_removed, self.changed) = (None, true, true);
-                // This node's number may belong to another node by now.
-                let me = leases.me;
-                let voters = list.voters().filter(|voter| *voter != me).collect();
-                leases.adopt_voters(now, (me, voters), false, out);
-            }
+        if core::mem::replace(&mut self.promised, list.made) != list.made {
+            self.storage.invalidate();
+        }
+        self.accepted = Some((list.clone(), proposer));
+        self.store(now, leases, out);
+        self.acknowledge(now, leases, out);
+    }
+
+    /// Acknowledges the accepted proposal once its version is stored. A node that is still silent would be a voter
+    /// that grants nothing, so it waits.
+    fn acknowledge(&mut self, now: Instant, leases: &Leases, out: &mut Vec<Effect>) {
+        let Some((_, proposer)) = self.accepted else { return };
+        let is_silent = leases.is_quarantined(now) && !leases.plants.has(Plant::SilentNodeGetsAVote);
+        if !self.storage.is_current() || is_silent {
             return;
         }
-        match &mut self.pending {
-            Some(pending) if pending.list.made > list.made => {}
-            Some(pending) if pending.list == list => {
-                pending.committed |= committed;
-                pending.proposer = Some(from);
-                if pending.stored {
-                    out.push(Effect::Tell(from, Message::Kept { made: list.made }));
-                    self.activate_pending(now, leases, out);
-                }
-            }
-            _ => self.store(now, (list, committed), Some(from), out),
+        if proposer != self.me {
+            out.push(Effect::Tell(proposer, Message::Kept { made: self.promised }));
+        } else if let Some(proposal) = &mut self.proposal {
+            proposal.acknowledged(self.me, self.promised);
         }
     }
 
-    /// Whether that list supersedes this node's. Between initial lists that order the same nodes differently, the lower
-    /// name wins.
-    fn is_behind(&self, list: &NodeList, leases: &Leases) -> bool {
-        let is_initial = list.made == ListVersion::default()
-            && leases.lease_end().is_none()
-            && list.matches(&self.configured);
-        list.made > self.list.made
-            || list.made == self.list.made && is_initial && list.name() < self.list.name()
-    }
-
-    fn store(
+    /// Switches to a committed list. It need not be stored first: until it is, no later list is acknowledged.
+    fn activate(
         &mut self,
         now: Instant,
-        (list, committed): (NodeList, bool),
-        proposer: Option<IpAddr>,
+        mut list: NodeList,
+        adoption: Adoption,
+        leases: &mut Leases,
         out: &mut Vec<Effect>,
     ) {
-        out.push(Effect::Keep(Box::new(list.clone())));
-        let (stored_by, sent) = (BTreeSet::new(), Instant::START);
-        self.pending =
-            Some(Pending { list, stored: false, committed, proposer, stored_by, since: now, sent });
-    }
-
-    /// Reports that an [`Effect::Keep`] has completed: the list with this name is stored.
-    pub fn stored(&mut self, now: Instant, name: u64, leases: &mut Leases, out: &mut Vec<Effect>) {
-        let Some(pending) = self.pending.as_mut().filter(|pending| pending.list.name() == name) else {
-            return;
-        };
-        pending.stored = true;
-        let made = pending.list.made;
-        if let Some(proposer) = pending.proposer {
-            out.push(Effect::Tell(proposer, Message::Kept { made }));
+        (self.accepted, self.proposal) = (None, None);
+        let Some(me) = list.find(self.me) else { return self.leave(now, &list, leases, out) };
+        let same_voters = list.voter_addresses().eq(self.list.voter_addresses());
+        let start_over = adoption != Adoption::Later || self.is_removed || !list.has_same_numbers(&self.list);
+        if adoption == Adoption::Foreign {
+            self.promised = ListVersion::default();
+        } else {
+            // A leader of the previous release drops the identity.
+            list.identity = list.identity.or(self.list.identity);
         }
-        self.activate_pending(now, leases, out);
-        self.poll(now, leases, out);
-    }
-
-    /// Switches to the pending list once it is both stored and committed.
-    fn activate_pending(&mut self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) {
-        let Some(Pending { list, .. }) = self.pending.take_if(|pending| pending.stored && pending.committed)
-        else {
-            return;
-        };
-        let me = list.find(self.me).expect("only lists that name this node are stored");
-        let renumbered = self.is_removed || !list.has_same_numbers(&self.list);
+        self.is_pair = list.is_pair_of(&self.configured) || self.is_pair && same_voters && !start_over;
         self.removed_nodes.extend(self.list.iter().map(|(_, entry)| entry.address));
         self.removed_nodes.retain(|address| list.find(*address).is_none());
         for (member, entry) in self.list.iter() {
@@ -335,148 +445,47 @@ impl Membership {
                 leases.peers.forget(member);
             }
         }
-        leases.adopt_voters(now, (me, list.voters().collect()), renumbered, out);
-        leases.skip_to_term(list.made.term);
-        (self.list, self.is_removed, self.changed) = (list, false, true);
+        leases.adopt_voters(now, (me, list.voters().collect()), start_over, out);
+        (self.name, self.list, self.is_removed, self.changed) = (list.name(), list, false, true);
+        self.constrain(leases);
+        self.informed.clear();
+        if self.list.made.max(self.promised) != ListVersion::default() {
+            self.storage.invalidate();
+            self.store(now, leases, out);
+        }
     }
 
-    /// On the leader, moves the list towards the configured nodes. Does nothing on other nodes.
+    /// A later list omits this node.
+    fn leave(&mut self, now: Instant, list: &NodeList, leases: &mut Leases, out: &mut Vec<Effect>) {
+        if !core::mem::replace(&mut self.is_removed, true) {
+            (self.is_pair, self.changed) = (false, true);
+            // This node's number may belong to another node by now.
+            let me = leases.me;
+            leases.adopt_voters(now, (me, list.voters().filter(|voter| *voter != me).collect()), false, out);
+        }
+    }
+
+    /// Retries a failed write, and on the leader moves the list towards the configured nodes.
     pub fn poll(&mut self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) {
         if !self.is_due(now) {
             return;
         }
         self.polled_at = now;
-        if !leases.leads() || leases.lease_end().is_none() {
-            return;
+        self.informed.clear();
+        self.peers.retain(|_, peer| now.since(peer.at) < PEER_TIMEOUT);
+        self.had_lease |= leases.lease_end().is_some();
+        self.constrain(leases);
+        self.store(now, leases, out);
+        if leases.leads() && leases.lease_end().is_some() {
+            return self.lead(now, leases, out);
         }
-        if let Some(config) = self.outvoted_by(now) {
-            // A node with the new configuration takes over: this node may not even be in it.
-            let has_config = |member: &Member| {
-                self.list.get(*member).is_some_and(|entry| self.digest_of(now, entry.address) == Some(config))
-            };
-            return leases.transfer_leadership_among(now, has_config, out);
-        }
-        let is_own =
-            |pending: &Pending| pending.proposer.is_none() && pending.list.made.term == leases.term();
-        if !self.pending.as_ref().is_some_and(is_own) {
-            if leases.voters_are_settled(now)
-                && self.all_support_lists(now)
-                && let Some(list) = self.next_proposal(now, leases, out)
-            {
-                let changed = list.voters().collect::<BTreeSet<_>>();
-                let changed = changed.symmetric_difference(&self.list.voters().collect()).count();
-                assert!(changed <= 1, "a proposal changes at most one vote");
-                self.store(now, (list, false), None, out);
-            }
-            return;
-        }
-        let Some(pending) = &mut self.pending else { return };
-        let others = pending.list.iter().filter(|(member, entry)| {
-            entry.address != self.me
-                && !pending.stored_by.contains(member)
-                && now.since(pending.sent) >= POLL_INTERVAL
-        });
-        let message = || Message::Nodes { list: Box::new(pending.list.clone()), in_use: false };
-        let before = out.len();
-        out.extend(others.map(|(_, entry)| Effect::Tell(entry.address, message())));
-        if out.len() > before {
-            pending.sent = now;
-        }
-        let has = |voter: &Member| {
-            pending.stored_by.contains(voter)
-                || pending.list.get(*voter).is_some_and(|entry| entry.address == self.me)
-        };
-        let (count, stored_count) =
-            (pending.list.voters().count(), pending.list.voters().filter(has).count());
-        // The two-node rule applies here too, or a survivor could not replace its dead partner.
-        let needed = leases.voters.quorum_of(count);
-        let is_waiting = || pending.list.voters().any(|voter| !has(&voter) && leases.is_live(now, voter));
-        if pending.stored
-            && stored_count >= needed
-            && (now.since(pending.since) >= SLOW_DISK_WAIT || !is_waiting())
-        {
-            pending.committed = true;
-            self.activate_pending(now, leases, out);
+        (self.proposal, self.outvoted_since) = (None, None);
+        // A node that has never been part of a cluster follows its configuration, as it would at a restart.
+        let is_new = !self.had_lease && self.list.made.max(self.promised) == ListVersion::default();
+        if is_new && !self.list.matches(&self.configured) && self.configured.contains(&self.me) {
+            self.activate(now, NodeList::from_config(&self.configured), Adoption::First, leases, out);
         }
     }
-
-    /// A different configuration that all other running nodes have had for the grace period. A majority is enough if
-    /// this node's own configuration asks for no change, since leaving hosts need not be reconfigured.
-    fn outvoted_by(&mut self, now: Instant) -> Option<u32> {
-        let others = self.list.iter().filter(|(_, entry)| entry.address != self.me);
-        let configs: Vec<u32> = others.filter_map(|(_, entry)| self.digest_of(now, entry.address)).collect();
-        let nodes = self.list.iter().count();
-        let is_at_rest = nodes == self.configured.len() && self.list.matches(&self.configured);
-        let prevails = |config: &u32| {
-            let count = configs.iter().filter(|other| *other == config).count();
-            count == configs.len() || is_at_rest && count > nodes / 2
-        };
-        let differing =
-            configs.iter().copied().filter(|config| *config != 0 && *config != self.configured_digest);
-        let config = differing.filter(|_| nodes >= 3).find(prevails);
-        self.outvoted_since = config.and(self.outvoted_since.or(Some(now)));
-        config.filter(|_| self.outvoted_since.is_some_and(|since| now.since(since) >= MISMATCH_GRACE))
-    }
-
-    /// Whether every running node supports node lists. Release 0.2.0 does not.
-    fn all_support_lists(&self, now: Instant) -> bool {
-        self.peers.keys().all(|node| self.digest_of(now, *node) != Some(0))
-    }
-
-    /// The next list to propose; `None` if the committed one needs no change.
-    fn next_proposal(&self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) -> Option<NodeList> {
-        let mut list = self.list.clone();
-        let (configured, digest) = (&self.configured, &self.configured_digest);
-        let agrees = |address: &IpAddr| {
-            *address == self.me || self.digest_of(now, *address).is_none_or(|other| other == *digest)
-        };
-        if !list.matches(configured) && configured.iter().all(agrees) {
-            list.set_configured(configured);
-        }
-        let term = leases.term();
-        let is_own = self.list.made.term == term;
-        list.made =
-            ListVersion { term, number: if is_own { self.list.made.number.saturating_add(1) } else { 0 } };
-        if list.iter().ne(self.list.iter()) || self.list.made == ListVersion::default() {
-            return Some(list);
-        }
-        let step = self.step(now, leases, out)?;
-        if is_own {
-            match step {
-                Step::Promote(member) => list.promote(member),
-                Step::Remove(member) => list.remove(member),
-            }
-        }
-        Some(list)
-    }
-
-    /// The next change of a vote: dead nodes are removed first, and the leader last.
-    fn step(&self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) -> Option<Step> {
-        let leaving = || self.list.iter().filter(|(_, entry)| !entry.stays && entry.address != self.me);
-        let is_away = |address: &IpAddr| self.digest_of(now, *address).is_none();
-        let dead = leaving()
-            .find(|(member, entry)| !entry.votes || is_away(&entry.address) && leases.is_expired(*member));
-        let joining =
-            || self.list.iter().find(|(_, entry)| entry.stays && !entry.votes && !is_away(&entry.address));
-        let drained = || leaving().find(|(member, _)| leases.is_drained(*member));
-        let step = dead.map(|(member, _)| Step::Remove(member));
-        let step = step.or_else(|| joining().map(|(member, _)| Step::Promote(member)));
-        let step = step.or_else(|| drained().map(|(member, _)| Step::Remove(member)));
-        if step.is_none() && !self.stays() && leaving().next().is_none() {
-            // The next leader removes this node.
-            let staying =
-                |member: &Member| self.list.get(*member).is_some_and(|entry| entry.stays && entry.votes);
-            leases.transfer_leadership_among(now, staying, out);
-        }
-        step
-    }
-}
-
-/// A single-server change.
-enum Step {
-    Promote(Member),
-    /// Removes a node that holds no address any more.
-    Remove(Member),
 }
 
 /// A 30-bit digest of a set of nodes, independent of their order. Never 0.

@@ -53,6 +53,7 @@ pub mod message;
 pub mod node_list;
 pub mod node_list_file;
 mod own_lease;
+mod pair;
 mod peers;
 mod planted;
 mod quarantine;
@@ -78,6 +79,7 @@ pub use self::members::Members;
 use self::message::{Lists, Message, Report};
 use self::node_list::NodeList;
 use self::own_lease::OwnLease;
+use self::pair::Pair;
 use self::peers::Peers;
 pub use self::planted::{Plant, Plants};
 use self::quarantine::Quarantine;
@@ -138,7 +140,8 @@ pub enum Effect {
     HoldUntil(Instant),
     /// Send a message to the node with this address, which need not be a voter.
     Tell(IpAddr, Message),
-    /// Store a node list durably, then call [`Membership::stored`](membership::Membership::stored).
+    /// Store a node list durably, then call [`Membership::stored`](membership::Membership::stored) or
+    /// [`Membership::store_failed`](membership::Membership::store_failed).
     Keep(Box<NodeList>),
 }
 
@@ -158,6 +161,7 @@ pub struct Leases {
     /// The grants that this node has given.
     grants: Grants,
     peers: Peers,
+    pair: Pair,
     election: Election,
     holdings: Holdings,
     external: External,
@@ -183,6 +187,7 @@ impl Leases {
             lease: OwnLease::default(),
             grants: Grants::default(),
             peers: Peers::default(),
+            pair: Pair::default(),
             election: Election::new(),
             holdings: Holdings::new(),
             external: External::default(),

@@ -3,6 +3,7 @@
 //! A node keeps its number while others join and leave.
 
 use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use super::Member;
@@ -25,6 +26,25 @@ pub struct ListVersion {
     pub number: u32,
 }
 
+/// Tells clusters apart whose lists name the same hosts. It is made with the first list; older clusters sort first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Identity {
+    /// The incarnation of the leader that made it, which is a time of day.
+    pub(super) founded: u64,
+    /// The name of that list.
+    pub(super) first_list: u64,
+}
+
+impl Identity {
+    pub(super) fn of_first(list: &NodeList) -> Self {
+        Self { founded: list.made.term.life, first_list: list.name() }
+    }
+}
+
+/// Precedes the identity on the wire. Release 908dc854 ignores both.
+const IDENTITY_TAG: [u8; 4] = *b"CLID";
+
 /// A node in the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -44,6 +64,12 @@ pub struct NodeList {
     /// The list's version.
     pub made: ListVersion,
     nodes: BTreeMap<Member, Entry>,
+    /// The cluster's identity; none in an initial list, and in those of earlier releases.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) identity: Option<Identity>,
+    /// Only in a stored list: the later version that its node has accepted, if any.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) promised: ListVersion,
 }
 
 impl NodeList {
@@ -51,7 +77,7 @@ impl NodeList {
     #[must_use]
     pub fn from_config(nodes: &[IpAddr]) -> Self {
         let entry = |address: &IpAddr| Entry { address: *address, votes: true, stays: true };
-        Self { made: ListVersion::default(), nodes: (0..).map(Member).zip(nodes.iter().map(entry)).collect() }
+        Self { nodes: (0..).map(Member).zip(nodes.iter().map(entry)).collect(), ..Self::default() }
     }
 
     /// The nodes in the order of their numbers.
@@ -62,6 +88,25 @@ impl NodeList {
     /// The voters.
     pub fn voters(&self) -> impl Iterator<Item = Member> {
         self.iter().filter(|(_, entry)| entry.votes).map(|(member, _)| member)
+    }
+
+    pub(super) fn voter_addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.nodes.values().filter(|entry| entry.votes).map(|entry| entry.address)
+    }
+
+    pub(super) fn is_voter(&self, address: IpAddr) -> bool {
+        self.voter_addresses().any(|voter| voter == address)
+    }
+
+    /// Whether the voters are two, and exactly these.
+    pub(super) fn is_pair_of(&self, nodes: &[IpAddr]) -> bool {
+        nodes.len() == 2 && self.voters().count() == 2 && nodes.iter().all(|node| self.is_voter(*node))
+    }
+
+    /// Whether both lists have the same nodes, in whichever order.
+    pub(super) fn matches_nodes_of(&self, other: &Self) -> bool {
+        self.nodes.len() == other.nodes.len()
+            && self.nodes.values().all(|entry| other.find(entry.address).is_some())
     }
 
     /// The node with this number.
@@ -112,10 +157,12 @@ impl NodeList {
         self.iter().all(|(member, entry)| other.find(entry.address).is_none_or(|number| number == member))
     }
 
-    /// The digest that identifies this list in datagram headers.
+    /// The digest that identifies this list in datagram headers. It omits the identity, which earlier releases drop.
     #[must_use]
     pub fn name(&self) -> u64 {
-        digest(&self.to_bytes())
+        let mut bytes = Vec::with_capacity(64);
+        self.encode_nodes(&mut Writer::new(&mut bytes));
+        digest(&bytes)
     }
 
     /// Adds a node. `None` if its number or address is invalid or already in the list.
@@ -126,10 +173,8 @@ impl NodeList {
         let fits = is_host && (member.0 as usize) < NODES_MAX * 2 && self.find(address).is_none();
         (fits && self.nodes.insert(member, entry).is_none()).then_some(())
     }
-}
 
-impl Wire for NodeList {
-    fn encode(&self, out: &mut Writer<'_>) {
+    fn encode_nodes(&self, out: &mut Writer<'_>) {
         self.made.term.encode(out);
         out.all_u32_le([self.made.number, self.nodes.len() as u32]);
         for (member, Entry { address, votes, stays }) in &self.nodes {
@@ -141,6 +186,17 @@ impl Wire for NodeList {
             }
         }
     }
+}
+
+impl Wire for NodeList {
+    fn encode(&self, out: &mut Writer<'_>) {
+        self.encode_nodes(out);
+        if let Some(Identity { founded, first_list }) = self.identity {
+            out.bytes(&IDENTITY_TAG);
+            out.u64_le(founded);
+            out.u64_le(first_list);
+        }
+    }
 
     fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let made = ListVersion { term: Term::decode(from)?, number: from.u32_le()? };
@@ -148,7 +204,7 @@ impl Wire for NodeList {
         if count as usize > NODES_MAX {
             return Err(DecodeError::BadValue { field: "nodes", value: count.into() });
         }
-        let mut list = Self { made, nodes: BTreeMap::new() };
+        let mut list = Self { made, ..Self::default() };
         for _ in 0..count {
             let (member, flags) = (Member(from.u32_le()?), from.u8()?);
             let address = if flags & 4 == 0 {
@@ -162,14 +218,17 @@ impl Wire for NodeList {
         if list.voters().next().is_none() {
             return Err(DecodeError::BadValue { field: "voters", value: 0 });
         }
+        let mut ahead = *from;
+        if ahead.array() == Ok(&IDENTITY_TAG) {
+            from.skip(IDENTITY_TAG.len())?;
+            list.identity = Some(Identity { founded: from.u64_le()?, first_list: from.u64_le()? });
+        }
         Ok(list)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use alloc::vec::Vec;
-
     use proptest::prelude::*;
 
     use super::*;
@@ -198,8 +257,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_list_round_trips(nodes in proptest::collection::btree_map(0_u32..300, any::<(u8, bool, bool)>(), 0..9)) {
-            let mut list = NodeList { made: ListVersion { term: Term::default(), number: 7 }, nodes: BTreeMap::new() };
+        fn a_list_round_trips(nodes in proptest::collection::btree_map(0_u32..300, any::<(u8, bool, bool)>(), 0..9), identity: Option<(u64, u64)>) {
+            let mut list = NodeList { made: ListVersion { term: Term::default(), number: 7 }, ..NodeList::default() };
+            list.identity = identity.map(|(founded, first_list)| Identity { founded, first_list });
             for (member, (last, votes, stays)) in nodes {
                 list.add(Member(member), Entry { address: address(last), votes, stays });
             }

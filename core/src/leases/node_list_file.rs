@@ -1,18 +1,35 @@
-//! The node list as a node stores it on disk: the leader that made it, then one line for each node.
+//! The node list as a node stores it on disk: its version, then one line for each node.
+//!
+//! ```text
+//! made 3 0 17 1 cluster 12 905 promised 4 1 22 0
+//! 0 10.0.0.1 votes stays
+//! ```
+//!
+//! A version is a term's number, leader and incarnation, and a count. Format 2 has added the optional `cluster` (the
+//! identity) and `promised` (the latest proposal accepted). Readers of format 1 ignore the rest of that line.
 
 use alloc::format;
 use alloc::string::String;
 
 use super::Member;
 use super::message::Term;
-use super::node_list::{Entry, ListVersion, NodeList};
+use super::node_list::{Entry, Identity, ListVersion, NodeList};
 use crate::text::{Piece, Problem, lines};
 
 /// The file of a list.
 #[must_use]
 pub fn write(list: &NodeList) -> String {
-    let ListVersion { term: Term { number, leader, life }, number: lists } = list.made;
-    let mut text = format!("made {number} {} {life} {lists}\n", leader.0);
+    let version = |ListVersion { term: Term { number, leader, life }, number: lists }| {
+        format!("{number} {} {life} {lists}", leader.0)
+    };
+    let mut text = format!("made {}", version(list.made));
+    if let Some(Identity { founded, first_list }) = list.identity {
+        text += &format!(" cluster {founded} {first_list}");
+    }
+    if list.promised != ListVersion::default() {
+        text += &format!(" promised {}", version(list.promised));
+    }
+    text.push('\n');
     for (member, Entry { address, votes, stays }) in list.iter() {
         let votes = if *votes { " votes" } else { "" };
         let stays = if *stays { " stays" } else { "" };
@@ -28,16 +45,8 @@ pub fn write(list: &NodeList) -> String {
 pub fn parse(text: &str) -> Result<NodeList, Problem> {
     let mut rows = lines(text);
     let first = rows.next().unwrap_or(Piece::START);
-    let number = |word: Option<&str>| word?.parse::<u64>().ok();
-    let made = || {
-        let mut words = first.text.strip_prefix("made ")?.split(' ');
-        let mut next = || number(words.next());
-        let term = Term { number: next()?, leader: Member(next()?.try_into().ok()?), life: next()? };
-        Some(ListVersion { term, number: next()?.try_into().ok()? })
-    };
-    let made = made().ok_or_else(|| first.problem("this does not say who made the list", "made 3 0 17 1"))?;
-    let mut list = NodeList::default();
-    list.made = made;
+    let mut list = parse_header(first.text)
+        .ok_or_else(|| first.problem("this does not say who made the list", "made 3 0 17 1"))?;
     for row in rows {
         let node = || {
             let mut words = row.text.split(' ');
@@ -63,6 +72,30 @@ pub fn parse(text: &str) -> Result<NodeList, Problem> {
     Ok(list)
 }
 
+/// A list without nodes. Words that a later format has appended are ignored.
+fn parse_header(line: &str) -> Option<NodeList> {
+    let mut words = line.strip_prefix("made ")?.split(' ').peekable();
+    let mut list = NodeList::default();
+    list.made = version(&mut words)?;
+    if words.next_if_eq(&"cluster").is_some() {
+        list.identity = Some(Identity { founded: number(words.next())?, first_list: number(words.next())? });
+    }
+    if words.next_if_eq(&"promised").is_some() {
+        list.promised = version(&mut words)?;
+    }
+    Some(list)
+}
+
+fn version<'a>(words: &mut impl Iterator<Item = &'a str>) -> Option<ListVersion> {
+    let mut next = || number(words.next());
+    let term = Term { number: next()?, leader: Member(next()?.try_into().ok()?), life: next()? };
+    Some(ListVersion { term, number: next()?.try_into().ok()? })
+}
+
+fn number(word: Option<&str>) -> Option<u64> {
+    word?.parse().ok()
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -77,12 +110,28 @@ mod tests {
             ("", 1),
             ("made 1 2 3\n0 10.0.0.1 votes\n", 1),
             ("made 1 2 3 4\n", 1),
+            ("made 1 2 3 4 cluster 5\n0 10.0.0.1 votes\n", 1),
+            ("made 1 2 3 4 promised 5 6 7\n0 10.0.0.1 votes\n", 1),
             ("made 1 2 3 4\n0 10.0.0.1 votes\n0 10.0.0.2 votes\n", 3),
             ("made 1 2 3 4\n0 10.0.0.1 votes\n1 10.0.0.1 votes\n", 3),
             ("made 1 2 3 4\n0 10.0.0.1 vot", 2),
         ] {
             assert_eq!(read(text), Err(line), "{text}");
         }
+    }
+
+    #[test]
+    fn format_2_only_extends_the_first_line_and_keeps_the_name_of_a_list() {
+        let nodes = "0 10.0.0.1 votes stays\n1 10.0.0.2 stays\n";
+        let texts = ["made 3 0 17 1", "made 3 0 17 1 cluster 12 905 promised 4 1 22 0"];
+        let [old, new] = texts.map(|first| {
+            let text = format!("{first}\n{nodes}");
+            let list = parse(&text).expect("a valid list");
+            assert_eq!(write(&list), text);
+            list
+        });
+        assert_eq!((old.identity, old.name()), (None, new.name()));
+        assert_eq!((new.identity.map(|identity| identity.founded), new.promised.term.life), (Some(12), 22));
     }
 
     proptest! {

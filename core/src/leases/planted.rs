@@ -34,4 +34,28 @@ plants! {
     FileCounts "file-counts-at-a-start",
     /// The leader never excludes a node that blocks it.
     WaitsForEver "waits-for-ever",
+    /// The two-node rule applies to any two voters, and old votes go before new ones come.
+    AnyTwoVotersAreAPair "any-two-voters-are-a-pair",
+    /// A list is acknowledged although it could not be stored.
+    FailedWriteIsAcknowledged "failed-write-is-acknowledged",
+    /// A request for a short grant cuts a longer one short.
+    GrantShrinks "grant-shrinks",
+    /// The leader's configuration changes the list without a majority's.
+    OneFileSuffices "one-file-suffices",
+    /// The versions of different clusters' lists are compared.
+    NoClusterIdentity "no-cluster-identity",
+    /// A proposal is stored like a committed list, and is made although its voters are down.
+    ProposalCountsAtAStart "proposal-counts-at-a-start",
+    /// A node of a pair ignores that its partner knows a later incarnation of it.
+    PairKeepsItsIncarnation "pair-keeps-its-incarnation",
+    /// A message that needs IP fragments is not sent by TCP too.
+    LongMessagesByUdpOnly "long-messages-by-udp-only",
+    /// A node of a pair that has started without hearing its partner keeps the addresses when they meet.
+    BootingPartnerStays "booting-partner-stays",
+    /// A node that stops releases all addresses first, even those that no other can take.
+    StopReleasesAtOnce "stop-releases-at-once",
+    /// A node gets its vote during its start-up silence.
+    SilentNodeGetsAVote "silent-node-gets-a-vote",
+    /// A manual move pins only the address that it names, so an earlier move of its group wins.
+    FirstMoveOfAGroupWins "first-move-of-a-group-wins",
 }

@@ -90,6 +90,7 @@ impl Leases {
         node.lease.shift(&shift);
         node.grants.shift(&shift);
         node.peers.shift(&shift);
+        node.pair.shift(&shift);
         node.holdings.shift(&shift);
         node.external.normalize();
         node.offers_changed = 0;

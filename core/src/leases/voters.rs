@@ -17,6 +17,8 @@ pub(super) struct Voters {
     all: Vec<Member>,
     /// Whether either of exactly two voters is a quorum.
     two_node_rule: bool,
+    /// Whether that rule is suspended, because two voters are only a stage of a change.
+    suspended: bool,
     /// Whether leases granted by an earlier set have to be waited out.
     changed: bool,
     /// When a quorum of this set first renewed this node's lease.
@@ -112,7 +114,13 @@ impl Leases {
 
 impl Voters {
     pub(super) fn new(all: BTreeSet<Member>, two_node_rule: bool) -> Self {
-        Self { all: all.into_iter().collect(), two_node_rule, changed: false, active_since: None }
+        Self {
+            all: all.into_iter().collect(),
+            two_node_rule,
+            suspended: false,
+            changed: false,
+            active_since: None,
+        }
     }
 
     pub(super) fn all(&self) -> &[Member] {
@@ -125,12 +133,13 @@ impl Voters {
 
     /// How many voters make a quorum.
     pub(super) const fn quorum(&self) -> usize {
-        self.quorum_of(self.all.len())
+        let count = self.all.len();
+        if self.two_node_rule && !self.suspended && count == 2 { 1 } else { count / 2 + 1 }
     }
 
-    /// How many of `count` voters would make a quorum.
-    pub(super) const fn quorum_of(&self, count: usize) -> usize {
-        if self.two_node_rule && count == 2 { 1 } else { count / 2 + 1 }
+    /// Sets whether two voters are a pair, if the two-node rule is enabled.
+    pub(super) const fn set_pair(&mut self, is_pair: bool) {
+        self.suspended = !is_pair;
     }
 
     /// Whether a single node is a quorum.

@@ -70,7 +70,12 @@ pub(crate) fn survives_disk_and_network(list: &NodeList) {
     let sent = Envelope { version: VERSION, from: Member(0), voters: list.name(), message };
     // A file has to open whatever its length; a datagram has a limit.
     let fits = list.iter().count() <= NODES_MAX;
-    assert_eq!(Message::decode(&encode(&sent)).ok(), fits.then_some(sent));
+    // What a node has promised is stored with its list, but not sent.
+    let received = Message::decode(&encode(&sent)).ok();
+    assert_eq!(received.as_ref().map(encode), fits.then(|| encode(&sent)));
+    if let Some(Envelope { message: Message::Nodes { list: received, .. }, .. }) = received {
+        assert!(received.made == list.made && received.iter().eq(list.iter()));
+    }
 }
 
 fn is_consistent(list: &NodeList) {

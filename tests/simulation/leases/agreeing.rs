@@ -3,8 +3,8 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use standin_core::ctdb::files::node_list::write;
-use standin_core::leases::membership::{Membership, nodes_digest};
-use standin_core::leases::message::Message;
+use standin_core::leases::membership::Membership;
+use standin_core::leases::message::{Envelope, Message, VERSION};
 use standin_core::leases::node_list::NodeList;
 use standin_core::leases::{Effect, Input, Leases, Member};
 use standin_core::time::Instant;
@@ -43,18 +43,10 @@ impl World {
     /// As the machine hears what other nodes say.
     pub(super) fn hear_agreeing(&mut self, node: usize, from: usize, message: Message, name: u64) {
         let is_all = matches!(message, Message::Nodes { .. } | Message::Kept { .. });
-        let says = nodes_digest(&self.nodes[from].agrees.file);
+        let Some(says) = self.nodes[from].agrees.part.as_ref().map(Membership::advertisement) else { return };
+        let envelope = Envelope { version: VERSION, from: Member(0), voters: name, message: message.clone() };
         self.agree(node, |now, members, part, out| {
-            let asks = matches!(message, Message::Heartbeat { .. });
-            if is_all {
-                return members.handle(now, host(from), message.clone(), part, out);
-            }
-            if asks {
-                members.record_heartbeat(now, host(from), says);
-            }
-            if members.list().name() != name {
-                members.handle_foreign_list(now, (host(from), name), asks, part, out);
-            }
+            members.receive(now, (host(from), &envelope), says, part, out);
         });
         let Some(members) = &self.nodes[node].agrees.part else { return };
         let member = members.list().find(host(from));
@@ -62,8 +54,8 @@ impl World {
             _ if is_all => {}
             Some(member) => self.give(node, Input::Heard(member, message)),
             None => {
-                let first = members.list().name() > name;
                 let (now, mut effects) = (Instant(self.clock(node)), Vec::new());
+                let first = members.prevails_over(now, host(from), name);
                 let Some(part) = &mut self.nodes[node].part else { return };
                 if let Some(answer) = part.handle_foreign(now, (member, &message), first, &mut effects) {
                     self.send(node, from, answer);

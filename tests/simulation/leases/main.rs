@@ -134,6 +134,8 @@ fn planted_bugs_give_an_address_two_hosts() {
         aimed::PLANS.iter().any(|(aimed, _)| aimed == plant)
             || broken_ways::FINDS.contains(plant)
             || *plant == Plant::FileCounts
+            // Those of clusters by standin.toml are found by that kit's seeds.
+            || *plant as usize >= Plant::AnyTwoVotersAreAPair as usize
     };
     for &plant in Plant::ALL.iter().filter(|plant| !elsewhere(plant)) {
         let first = RARE.iter().find(|(rare, _)| *rare == plant).map_or(0, |(_, first)| *first);

@@ -15,7 +15,7 @@ use crate::cluster::host::{Connection, Job};
 use crate::cluster::status::summarise;
 use crate::cluster::streams::Release;
 use crate::cluster::wire::{Command, Message};
-use crate::leases::Member;
+use crate::leases::{Member, Plant};
 use crate::time::{Duration, Instant};
 
 /// How long a move may take.
@@ -144,7 +144,9 @@ impl Node {
         if let Err(reason) = self.check_can_serve(cx.now, address) {
             return self.reply(cx, requester, Err(reason));
         }
-        for member_of_group in self.config.group_of(address) {
+        let mut group = self.config.group_of(address);
+        group.retain(|one| *one == address || !self.plants.has(Plant::FirstMoveOfAGroupWins));
+        for member_of_group in group {
             self.own.pin(member_of_group);
             self.moves.manual_move(cx.now, member_of_group, self.quorum.me);
         }

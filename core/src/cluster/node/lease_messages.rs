@@ -5,18 +5,22 @@ use core::net::{IpAddr, SocketAddr};
 
 use super::Node;
 use crate::cluster::context::Context;
-use crate::cluster::heartbeat::{NodeState, Trailer};
+use crate::cluster::heartbeat::{Trailer, advertisement};
 use crate::cluster::notice::Notice;
 use crate::cluster::peers::Peer;
 use crate::cluster::streams::Release;
 use crate::cluster::wire;
-use crate::leases::Input;
+use crate::leases::membership::Advertisement;
 use crate::leases::message::{Envelope, Lists, Message, Report, VERSION};
+use crate::leases::{Input, Plant};
 use crate::machine::Datagram;
 use crate::time::Instant;
 
 /// The list name in a probe for release 0.2.0; no real list has it.
 const PROBE: u64 = 0;
+
+/// A longer datagram may need IP fragments, which some networks drop: IPv6's least MTU, without headers and encryption.
+const UNFRAGMENTED_MAX: usize = 1_100;
 
 impl Node {
     /// Sends a lease message to the peers that `to` selects.
@@ -37,7 +41,8 @@ impl Node {
                 }
                 Some(_) => whole.get_or_insert_with(|| self.encode(cx.now, message)).clone(),
             };
-            if let Some(misses_udp) = self.stream_needed(cx.now, address) {
+            let is_long = datagram.len() > UNFRAGMENTED_MAX && !self.plants.has(Plant::LongMessagesByUdpOnly);
+            if let Some(misses_udp) = self.stream_needed(cx.now, address).or(is_long.then_some(false)) {
                 self.streams.send(
                     cx,
                     address,
@@ -64,7 +69,7 @@ impl Node {
         let mut bytes = Vec::with_capacity(320);
         message.encode(self.quorum.me, self.quorum.list_name, &mut bytes);
         if matches!(message, Message::Heartbeat { .. }) {
-            self.own.state().append_trailer(now, &mut bytes);
+            self.own.state().append_trailer(now, self.quorum.membership.advertisement().founded, &mut bytes);
         }
         bytes
     }
@@ -133,17 +138,17 @@ impl Node {
         if said.version != VERSION {
             return self.obsolete_message(cx, from, &said);
         }
-        let file = if let Message::Heartbeat { report, .. } = &said.message {
+        let says = if let Message::Heartbeat { report, .. } = &said.message {
             self.streams.set_release(
                 cx.now,
                 from,
                 if trailer.is_some() { Release::Current } else { Release::Previous },
             );
-            Some(NodeState::decode(report.word, None).file)
+            advertisement(report.word, trailer)
         } else {
-            None
+            Advertisement::default()
         };
-        let is_complete = self.quorum.membership_message(cx.now, from, &said, file);
+        let is_complete = self.quorum.membership_message(cx.now, from, &said, says);
         // The message may have made this node use another list.
         self.apply_lease_effects(cx);
         let peer = self.peers.get_mut(from).map(|peer| {
@@ -182,7 +187,7 @@ impl Node {
         {
             return;
         }
-        let prevail = self.quorum.list_name > said.voters;
+        let prevail = self.quorum.membership.prevails_over(cx.now, from, said.voters);
         if let Some(reply) = self.quorum.foreign_message(cx, (from, member), &said.message, prevail) {
             self.send_lease_to(cx, from, &reply);
         }

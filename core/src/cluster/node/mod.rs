@@ -39,7 +39,7 @@ use super::streams::Streams;
 use crate::host;
 use crate::leases::node_list::NodeList;
 use crate::leases::timing::Timing;
-use crate::leases::{self, Effect};
+use crate::leases::{self, Effect, Plants};
 use crate::machine::{Deadline, Input};
 use crate::time::{Duration, Instant};
 
@@ -79,6 +79,7 @@ pub(super) struct Node {
     /// The fence in use, and the option `fence` at the start.
     fence: (Fence, Option<Fence>),
     timing: Timing,
+    plants: Plants,
     host: HostFacts,
     clock: Clock,
     quorum: Quorum,
@@ -122,6 +123,7 @@ impl Node {
             config: config.clone(),
             fence: (fence, config.fence),
             timing,
+            plants: startup.plants,
             host,
             clock: Clock {
                 last_input: now,
@@ -212,7 +214,10 @@ impl Node {
 
     fn job_finished(&mut self, cx: &mut Context<'_>, purpose: Purpose, done: Done) {
         match (purpose, done) {
-            (Purpose::WriteNodeList(name), Done::Written(result)) => self.quorum.stored(cx, name, result),
+            (Purpose::WriteNodeList(name), Done::Written(result)) => {
+                self.quorum.stored(cx, name, result);
+                self.own.mark();
+            }
             (Purpose::LoadConfig, Done::Config(result)) => self.config_loaded(cx, result),
             (Purpose::AddAddress(address), Done::Address(result)) => {
                 self.local.job_finished(cx, address, true, result);
@@ -282,7 +287,7 @@ impl Node {
                     self.own.unpin(address);
                     self.local.mark(address);
                 }
-                Effect::Keep(list) => self.quorum.store(cx, list),
+                Effect::Keep(list) => Quorum::store(cx, &list),
                 // The driver reads the end of the lease after each input.
                 Effect::HoldUntil(_) => {}
             }

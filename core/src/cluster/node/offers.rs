@@ -11,6 +11,7 @@ use crate::cluster::heartbeat::{NodeFlags, NodeState};
 use crate::cluster::hooks::NodeEvent;
 use crate::cluster::notice::Notice;
 use crate::cluster::wire::{Details, Message};
+use crate::leases::Plant;
 use crate::leases::membership::nodes_digest;
 use crate::leases::message::Lists;
 use crate::time::{Duration, Instant};
@@ -150,6 +151,7 @@ impl Node {
             file: nodes_digest(&self.config.nodes),
             starting: health == Health::Starting,
             stopping: self.shutdown.has_begun(),
+            storage_failed: self.quorum.membership.advertisement().storage_failed,
         };
         let before = core::mem::replace(&mut self.own.state, state);
         if before.starting && !state.starting {
@@ -214,7 +216,9 @@ impl Node {
                 self.local.offers(eligibility == Eligibility::LastResort)
             }
         };
-        if self.own.state.stopping {
+        if self.own.state.stopping && self.plants.has(Plant::StopReleasesAtOnce) {
+            lists = Lists::default();
+        } else if self.own.state.stopping {
             // What no other node can take is served until the exit.
             for list in [&mut lists.offers, &mut lists.failed, &mut lists.refused] {
                 list.retain(|address| self.local.holds(*address) && !self.peers.can_take(*address));

@@ -6,6 +6,7 @@ use core::net::IpAddr;
 use super::Node;
 use crate::cluster::context::Context;
 use crate::cluster::notice::Notice;
+use crate::leases::Plant;
 use crate::machine::Effect;
 use crate::time::{Duration, Instant};
 
@@ -84,10 +85,9 @@ impl Node {
             Shutdown::HandingOver { addresses, deadline } => {
                 let has_lease = self.quorum.leases.lease_end().is_some();
                 let is_served = |address: IpAddr| self.peers.iter().any(|(_, peer)| peer.serves(address));
-                while addresses
-                    .pop_if(|one| !has_lease || is_served(*one) || !self.peers.can_take(*one))
-                    .is_some()
-                {}
+                let is_left_here =
+                    |address| !self.peers.can_take(address) && !self.plants.has(Plant::StopReleasesAtOnce);
+                while addresses.pop_if(|one| !has_lease || is_served(*one) || is_left_here(*one)).is_some() {}
                 let is_done = addresses.is_empty();
                 if !is_done && cx.now >= *deadline {
                     cx.notice(Notice::HandoverTimedOut { held: self.local.held().len() as u32 });

@@ -126,6 +126,9 @@ impl Node {
             nodes.push(NodeStatus { witness, problems, ..NodeStatus::new(peer.member.0, address) });
         }
         nodes.sort_by_key(|node| node.number);
+        for node in &mut nodes {
+            node.votes = self.quorum.leases.voters().contains(&Member(node.number));
+        }
         let leader = self.quorum.leader().map(|leader| leader.0);
         let mut status = Status {
             this_node: self.quorum.me.0,
@@ -195,6 +198,13 @@ impl Node {
         {
             warnings.push(Warning::NodesPending);
         }
+        let joining = status.nodes.iter().filter(|node| !node.votes && nodes.contains(&node.address));
+        let pair = self.quorum.membership.is_pair();
+        if !self.quorum.membership.is_removed() {
+            warnings.extend(joining.map(|node| Warning::NotVoting { node: node.name(), pair }));
+        }
+        let failing = views.iter().filter(|view| view.state.storage_failed);
+        warnings.extend(failing.map(|view| Warning::NodeListNotStored { node: view.name }));
         let mut groups: BTreeMap<&String, BTreeSet<u32>> = BTreeMap::new();
         for (group, address) in
             self.config.addresses.iter().filter_map(|one| Some((one.group.as_ref()?, one.address)))

@@ -1,0 +1,79 @@
+//! Whether a node gives up its list for a committed one that another host has sent.
+
+use core::cmp::Reverse;
+use core::net::IpAddr;
+
+use super::Membership;
+use crate::leases::node_list::{ListVersion, NodeList};
+use crate::leases::{Leases, Plant};
+use crate::time::Instant;
+
+/// How an adopted list relates to the one that it replaces.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Adoption {
+    /// It continues that list: the node keeps its lease and its addresses.
+    Later,
+    /// That list came from the configuration, and had other voters.
+    First,
+    /// It is another cluster's.
+    Foreign,
+}
+
+impl Membership {
+    /// How `list`, which `from` uses, replaces this node's; `None` if it does not.
+    pub(super) fn adoption(
+        &self,
+        now: Instant,
+        from: IpAddr,
+        list: &NodeList,
+        leases: &Leases,
+    ) -> Option<Adoption> {
+        let name = list.name();
+        let sender_has_lease = self.peer(now, from).is_some_and(|peer| peer.list == name && peer.leased);
+        let (has_lease, is_configured) = (leases.lease_end().is_some(), list.matches(&self.configured));
+        let own = list.find(self.me).and_then(|me| list.get(me));
+        if self.is_unconfirmed() {
+            let same_voters = list.voter_addresses().eq(self.list.voter_addresses());
+            let adopts = if list.made == ListVersion::default() {
+                // Between initial lists that order the same nodes differently, the lower name wins.
+                !has_lease && is_configured && list.matches_nodes_of(&self.list) && name < self.name
+            } else {
+                // This node may have lost its disk. Its vote must not revive a list that was superseded long ago.
+                is_configured || sender_has_lease || list.made == self.promised || !own?.votes
+            };
+            return own
+                .filter(|_| adopts)
+                .map(|_| if same_voters { Adoption::Later } else { Adoption::First });
+        }
+        if !self.is_known(from) || list.made == ListVersion::default() {
+            return None;
+        }
+        let is_later = list.made > self.list.made;
+        let same_cluster = match (self.list.identity, list.identity) {
+            // The cluster may have got its identity while this node was down.
+            (None, Some(_)) => is_later,
+            (ours, theirs) => ours == theirs,
+        };
+        if same_cluster || leases.plants.has(Plant::NoClusterIdentity) {
+            return is_later.then_some(Adoption::Later);
+        }
+        // Versions of different clusters cannot be compared. The configuration decides, then who serves, then age.
+        let rank = |list: &NodeList, leased: bool| {
+            let is_settled = list.iter().all(|(_, entry)| entry.votes && entry.stays);
+            (leased, list.matches(&self.configured), is_settled, list.identity.map(Reverse))
+        };
+        let joins = own.is_some() && is_configured && name != self.name;
+        (joins && rank(list, sender_has_lease) > rank(&self.list, has_lease)).then_some(Adoption::Foreign)
+    }
+
+    /// Whether this node keeps an address that it holds together with `other`, which uses the list named `name`. The
+    /// older cluster does, which has the clients.
+    #[must_use]
+    pub fn prevails_over(&self, now: Instant, other: IpAddr, name: u64) -> bool {
+        let rank = |founded: u64, name: u64| (founded != 0, Reverse(founded), name);
+        match self.peer(now, other).filter(|peer| peer.says.upgraded) {
+            Some(peer) => rank(self.advertisement().founded, self.name) > rank(peer.says.founded, name),
+            None => self.name > name,
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! When the two nodes of a pair meet again, both may be serving. The one that has the clients should keep them.
+
+use alloc::vec::Vec;
+
+use super::message::Report;
+use super::relative::Shift;
+use super::{Effect, Leases, Member, Plant};
+use crate::time::Instant;
+
+/// What a node of a pair knows of its contact with the other.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Pair {
+    /// Whether a report of the partner has arrived since this node started.
+    has_met: bool,
+    /// When the partner's messages last began to arrive after a silence.
+    resumed_at: Option<Instant>,
+}
+
+impl Leases {
+    /// Releases all addresses if the partner holds some of them too and has the better claim. `number` is that of its
+    /// heartbeat; `deaf_leader` means that it leads and does not hear this node.
+    pub(super) fn resolve_pair_conflict(
+        &mut self,
+        now: Instant,
+        (number, report): (u64, &Report),
+        deaf_leader: bool,
+        out: &mut Vec<Effect>,
+    ) {
+        let planted = self.plants.has(Plant::BootingPartnerStays);
+        // Heartbeats are numbered from the start: the partner was serving when this node came up without hearing it.
+        let came_later = !core::mem::replace(&mut self.pair.has_met, true)
+            && number > self.heartbeats.number()
+            && !planted;
+        // An asymmetric partition: the leader serves everything and cannot be told otherwise. Right after a silence it
+        // has merely not heard this node yet.
+        let is_one_way = deaf_leader
+            && (planted || self.pair.resumed_at.is_none_or(|at| now.since(at) >= self.timing.lease));
+        if (came_later || is_one_way) && self.lease.is_held() && self.holdings.overlaps(&report.lists().holds)
+        {
+            self.start_incarnation(out);
+            self.heartbeats.send_at(now);
+        }
+    }
+
+    /// A leader that has placed the addresses without its partner must not take them from it before it has placed again.
+    pub(super) fn partner_reported(&mut self, partner: Member) {
+        if let Some(leader) =
+            self.election.as_leader_mut().filter(|leader| leader.unreachable().contains(&partner))
+        {
+            leader.clear_goal();
+            self.offers_changed += 1;
+        }
+    }
+}
+
+impl Pair {
+    pub(super) const fn contact_resumed(&mut self, now: Instant) {
+        self.resumed_at = Some(now);
+    }
+
+    /// For the model checker: see [`relative`](super::relative).
+    pub(super) fn shift(&mut self, shift: &Shift) {
+        self.resumed_at = self.resumed_at.filter(|at| shift.is_within(shift.lease, *at));
+        self.resumed_at.iter_mut().for_each(|at| shift.moment(at));
+    }
+}
