@@ -22,6 +22,8 @@ pub struct Status {
     pub leader: Option<u32>,
     /// Whether this node has a lease from a majority; none under CTDB's rules, which need no majority.
     pub majority: Option<bool>,
+    /// Whether this node may serve without hearing its only fellow voter; none if the daemon does not say.
+    pub pair: Option<bool>,
     /// All nodes, by number.
     pub nodes: Vec<NodeStatus>,
     /// All floating addresses that any reachable node knows, in ascending order.

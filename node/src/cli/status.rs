@@ -120,19 +120,22 @@ fn print_addresses(status: &Status) {
 }
 
 fn majority(status: &Status) -> String {
-    let (up, all) = (status.nodes.iter().filter(|node| node.answers()).count(), status.nodes.len());
+    let voters = || status.nodes.iter().filter(|node| node.votes);
+    let (up, all) = (voters().filter(|node| node.answers()).count(), voters().count());
+    let is_pair = status.pair.unwrap_or(all == 2);
     let rule = match status.majority {
-        Some(true) if (up, all) == (2, 2) => {
+        Some(true) if is_pair && up == 2 => {
             "neither is a majority, so while they cannot reach each other both serve all addresses"
         }
-        Some(true) if all == 2 => {
+        Some(true) if is_pair => {
             "this one serves all addresses; if the other is only cut off, it does so too"
         }
         Some(true) => "a majority",
         Some(false) => "no majority, so this node serves no address",
         None => "addresses are served without asking for a majority (CTDB's rules)",
     };
-    format!("{up} of {all} nodes are up: {rule}.")
+    let nodes = if all == status.nodes.len() { "nodes" } else { "voting nodes" };
+    format!("{up} of {all} {nodes} are up: {rule}.")
 }
 
 /// The last line.

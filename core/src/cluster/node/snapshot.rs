@@ -134,6 +134,7 @@ impl Node {
             this_node: self.quorum.me.0,
             leader: leader.filter(|leader| views.iter().any(|view| view.name.number == *leader)),
             majority: Some(self.quorum.leases.lease_end().is_some()),
+            pair: Some(self.quorum.membership.is_pair()),
             nodes,
             addresses,
             warnings: Vec::new(),
