@@ -166,6 +166,7 @@ const STEPS: &[Step] = &[
         work: Work::Cargo(&["check", "-p", "standin-node", "--no-default-features"]),
         ..STEP
     },
+    Step { name: "releases", work: Work::Cargo(&["xtask", "releases"]), slow: true, ..STEP },
     Step {
         name: "slow-tests",
         work: Work::Tests(&[

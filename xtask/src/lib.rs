@@ -22,6 +22,7 @@ pub mod fuzz;
 pub mod madsim;
 pub mod package;
 mod pgo;
+pub mod releases;
 pub mod simulator;
 pub mod tidy;
 

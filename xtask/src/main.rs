@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::process::exit;
 
 use clap::Parser;
-use xtask::{api, bench, ci, cluster, fuzz, madsim, package, root, simulator, tidy};
+use xtask::{api, bench, ci, cluster, fuzz, madsim, package, releases, root, simulator, tidy};
 
 /// The workspace's own commands.
 #[derive(Parser)]
@@ -36,6 +36,8 @@ enum Command {
     Tidy(tidy::Args),
     /// Check that the public Rust items of every release are still there, with their signatures.
     Api(api::Args),
+    /// Build the programs of earlier releases from git, for the upgrade tests of `ci --full`.
+    Releases,
     /// The tests a change needs while one works on it: no root, two minutes at most. Arguments go to
     /// cargo; a word runs the tests with that in their names.
     Test(simulator::Args),
@@ -71,6 +73,7 @@ fn main() {
         Command::Fuzz(args) => fuzz::run(&root, &args),
         Command::Tidy(args) => tidy::run(&root, &args),
         Command::Api(args) => api::run(&root, &args),
+        Command::Releases => releases::run(&root),
         Command::Test(args) => ci::quick(&root, &args.args),
         Command::Package(args) => package::run(&root, &args),
         Command::Ci(args) => ci::run(&root, &args),
@@ -96,6 +99,7 @@ fn parse(mut line: Vec<OsString>) -> Result<Command, i32> {
         | Command::Fuzz(_)
         | Command::Tidy(_)
         | Command::Api(_)
+        | Command::Releases
         | Command::Package(_)
         | Command::Ci(_) => {}
     }

@@ -3,9 +3,12 @@
 
 #[path = "../common/mod.rs"]
 mod common;
+mod compatibility;
 mod interfaces;
 mod operator;
 mod options;
+mod transcript;
+mod upgrade;
 
 use std::fs;
 use std::net::Ipv4Addr;

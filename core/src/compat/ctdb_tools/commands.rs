@@ -202,13 +202,9 @@ impl WithCtdbTools {
         found.ok_or_else(|| format!("{address} is not a floating address of this node"))
     }
 
-    /// The packet fence covers only interfaces that the file names.
     fn known_interface(&self, name: &str) -> Result<String, String> {
-        let all = self.commands.file_addresses.as_deref().unwrap_or_else(|| self.own_addresses());
-        let found = all.iter().flat_map(|one| &one.interfaces).find(|known| *known == name);
-        found
-            .cloned()
-            .ok_or_else(|| format!("no address of this node in standin.toml is on interface `{name}`"))
+        let exists = self.commands.kernel_links.contains_key(name);
+        if exists { Ok(name.into()) } else { Err(format!("this host has no interface `{name}`")) }
     }
 
     fn new_address(&self, asked: &AddrInfo) -> Result<AddressConfig, String> {

@@ -1,0 +1,39 @@
+//! This daemon beside those of earlier releases, which `cargo xtask releases` builds.
+
+mod obsolete;
+mod rolling;
+
+use std::path::{Path, PathBuf};
+
+use standin_testbed::{CommandOutput, Program, Testbed};
+
+use crate::transcript;
+
+/// The release that a cluster can be upgraded from node by node.
+const PREVIOUS: &str = "908dc854";
+
+/// The daemon of an earlier release.
+fn release(commit: &str) -> Program {
+    let built = || Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("releases");
+    let path =
+        std::env::var_os("STANDIN_RELEASES").map_or_else(built, PathBuf::from).join(commit).join("standind");
+    assert!(path.exists(), "{} is missing: run `cargo xtask releases`", path.display());
+    Program::Standind { path, strict: false }
+}
+
+/// Runs the `standin` of a daemon's release on a node.
+fn standin_of(daemon: &Program, bed: &Testbed, node: usize, arguments: &str) -> CommandOutput {
+    let Program::Standind { path, .. } = daemon else { panic!("{daemon:?} is not standind") };
+    bed.shell(node, &format!("{} {arguments}", path.with_file_name("standin").display())).unwrap()
+}
+
+/// Runs the `standin` that is installed on a node.
+fn standin(bed: &Testbed, node: usize, arguments: &str) -> CommandOutput {
+    standin_of(bed.program(node), bed, node, arguments)
+}
+
+#[test]
+#[ignore = "slow: needs builds of earlier releases"]
+fn slow_the_recorded_session_of_the_ctdb_tool_is_that_of_the_previous_release() {
+    transcript::replay("tool-previous", &release(PREVIOUS));
+}

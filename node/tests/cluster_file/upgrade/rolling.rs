@@ -1,0 +1,217 @@
+//! A rolling upgrade from the previous release and back, under a client that asks every 20 ms.
+
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use standin_testbed::{Client, Network, Observer, Options, Program, Testbed, has_ctdb, test_has, usable};
+
+use super::{PREVIOUS, release, standin, standin_of};
+use crate::LIMIT;
+use crate::common::bed::{log, out_less_than, served_by_any, standind, unique, wait};
+
+/// By how much two handovers may differ on a busy machine. A failover, which waits for a lease to end, takes longer.
+const NOISE: Duration = Duration::from_millis(300);
+
+/// A cluster in which each node is preferred by two addresses, so that they leave it and fail back at each restart.
+struct Cluster {
+    client: Client,
+    observer: Observer,
+    bed: Testbed,
+    /// `standin status` warns of that.
+    udp_blocked: bool,
+}
+
+impl Cluster {
+    fn start(
+        name: &str,
+        daemons: Vec<Program>,
+        prepare: impl FnOnce(&Testbed) -> &'static str,
+    ) -> Option<Self> {
+        if !test_has(usable()) {
+            return None;
+        }
+        let count = daemons.len();
+        let mut bed =
+            Testbed::up(&unique(name), &Options { programs: daemons, ..Options::new(count, &standind()) })
+                .unwrap();
+        let nodes: Vec<String> = (0..count).map(|node| Network::Private.address(node)).collect();
+        let mut file = format!("nodes = {nodes:?}\n{}\n", prepare(&bed));
+        file += "[placement]\nreturn-home = true\nreturn-home-after = \"1s\"\n";
+        for (address, prefer) in bed.addresses().iter().zip(nodes.iter().cycle()) {
+            file += &format!(
+                "[[address]]\naddress = \"{address}/16\"\ninterface = \"eth1\"\nprefer = {prefer:?}\n"
+            );
+        }
+        bed.go_by(&file).unwrap();
+        let (client, observer) = (Client::start(&bed).unwrap(), Observer::start(&bed).unwrap());
+        bed.start_all().unwrap();
+        let cluster = Self { client, observer, bed, udp_blocked: false };
+        cluster.settle();
+        Some(cluster)
+    }
+
+    /// Waits until each address is on its preferred node, and each node's own `standin` finds no problem.
+    fn settle(&self) {
+        let (bed, count) = (&self.bed, self.bed.len());
+        let is_home =
+            || self.client.all().iter().enumerate().all(|(at, (_, node))| *node == Some(at % count));
+        let is_healthy = |node| {
+            let status = standin(bed, node, "status --json");
+            let all_up = || status.out.matches("\"problems\":[]").count() == count;
+            status.ok() || self.udp_blocked && all_up()
+        };
+        let report = |node| format!("{:?}\n{}", standin(bed, node, "status"), log(bed, node));
+        wait(LIMIT, || is_home() && (0..count).all(is_healthy), || (0..count).map(report).collect());
+    }
+
+    /// Restarts one node after the other as `daemon`.
+    fn roll(&mut self, daemon: &Program) {
+        for node in 0..self.bed.len() {
+            let before = log(&self.bed, node).len();
+            self.bed.stop(node).unwrap();
+            let others = (0..self.bed.len()).filter(|other| *other != node);
+            let held: usize = others.map(|other| self.bed.addresses_on(other).unwrap().len()).sum();
+            assert_eq!(held, self.bed.addresses().len(), "no handover: {}", &log(&self.bed, node)[before..]);
+
+            let (list, moves) = (self.stored(node, "nodes"), self.stored(node, "moves.json"));
+            self.bed.set_program(node, daemon.clone()).unwrap();
+            self.bed.start(node).unwrap();
+            self.settle();
+            assert_eq!(self.stored(node, "nodes"), list, "the node list is kept");
+            self.assert_history_continues(node, &moves);
+        }
+    }
+
+    fn stored(&self, node: usize, name: &str) -> String {
+        let read = self.bed.shell(node, &format!("cat /var/lib/standin/{name}")).unwrap();
+        assert!(read.ok() && !read.out.is_empty(), "{read:?}");
+        read.out
+    }
+
+    /// The daemon appends to the moves that its predecessor has recorded, and `standin why` shows them all.
+    fn assert_history_continues(&self, node: usize, before: &str) {
+        let has_grown =
+            || self.stored(node, "moves.json").strip_prefix(before).is_some_and(|new| !new.is_empty());
+        wait(LIMIT, has_grown, || format!("{before}has become\n{}", self.stored(node, "moves.json")));
+        let address = self.bed.addresses()[node];
+        let shown = standin(&self.bed, node, &format!("why {address} --json")).out;
+        for line in before.lines().filter(|line| line.contains(&format!("\"{address}\""))) {
+            let recorded: serde_json::Value = serde_json::from_str(line).unwrap();
+            assert!(shown.contains(recorded["time"].as_str().unwrap()), "{line} is not in {shown}");
+        }
+    }
+
+    /// Restarts the previous release, upgrades it, and goes back.
+    fn upgrade_and_downgrade(mut self) {
+        let begin = Instant::now();
+        self.roll(&release(PREVIOUS));
+        let restart = out_less_than(&self.client, begin, LIMIT);
+        for (what, daemon) in [("upgrade", standind()), ("downgrade", release(PREVIOUS))] {
+            let begin = Instant::now();
+            self.roll(&daemon);
+            println!(
+                "longest downtime: restart {restart:?}, {what} {:?}",
+                out_less_than(&self.client, begin, LIMIT)
+            );
+            assert_eq!(self.observer.ever_twice(), [], "two hosts answered for one address");
+            out_less_than(&self.client, begin, restart + NOISE);
+        }
+    }
+}
+
+fn upgrade(name: &str, nodes: usize, prepare: impl FnOnce(&Testbed) -> &'static str) {
+    if let Some(cluster) = Cluster::start(name, vec![release(PREVIOUS); nodes], prepare) {
+        cluster.upgrade_and_downgrade();
+    }
+}
+
+#[test]
+#[ignore = "slow: needs builds of earlier releases"]
+fn slow_three_nodes_without_a_key() {
+    upgrade("up-three", 3, |_| "");
+}
+
+#[test]
+#[ignore = "slow: needs builds of earlier releases"]
+fn slow_three_nodes_with_a_key() {
+    upgrade("up-three-key", 3, |bed| bed.make_key().unwrap());
+}
+
+#[test]
+#[ignore = "slow: needs builds of earlier releases"]
+fn slow_a_pair_without_a_key() {
+    upgrade("up-pair", 2, |_| "");
+}
+
+#[test]
+#[ignore = "slow: needs builds of earlier releases"]
+fn slow_a_pair_with_a_key() {
+    upgrade("up-pair-key", 2, |bed| bed.make_key().unwrap());
+}
+
+#[test]
+#[ignore = "slow: needs builds of earlier releases"]
+fn slow_three_nodes_where_udp_is_blocked() {
+    let Some(mut cluster) = Cluster::start("up-tcp", vec![release(PREVIOUS); 3], |_| "") else { return };
+    cluster.udp_blocked = true;
+    cluster.bed.drop_udp(true).unwrap();
+    let warns = || standin(&cluster.bed, 0, "status").out.contains("open UDP port");
+    wait(LIMIT, warns, || log(&cluster.bed, 0));
+    cluster.settle();
+    cluster.upgrade_and_downgrade();
+}
+
+/// Node 0 still runs the previous release.
+#[test]
+#[ignore = "slow: needs builds of earlier releases"]
+fn slow_a_mixed_cluster_stays_connected_takes_commands_and_fails_over() {
+    let daemons = vec![release(PREVIOUS), standind(), standind()];
+    let cluster = test_has(has_ctdb()).then(|| Cluster::start("up-mixed", daemons, |_| "")).flatten();
+    let Some(mut cluster) = cluster else { return };
+    let (bed, client, begin) = (&cluster.bed, &cluster.client, Instant::now());
+    let logged = log(bed, 0).len();
+
+    for (from, to) in [(0, 1), (1, 0)] {
+        // On the previous release these commands never return.
+        let timeout = if from == 0 { 3 } else { 30 };
+        let tool = |command: &str| {
+            let script =
+                format!("CTDB_SOCKET=/run/standin/ctdbd.socket timeout {timeout} ctdb {command} -n {to}");
+            let said = bed.shell(from, &script).unwrap();
+            assert!(said.ok() || from == 0, "ctdb {command} on node {from}: {said:?}");
+        };
+        tool("disable");
+        served_by_any(client, &[from, 2], LIMIT);
+        tool("enable");
+        cluster.settle();
+    }
+    // The previous `standin` on its own daemon, and on this one as after a downgrade of the package.
+    for node in [0, 1] {
+        let previous = |arguments: &str| {
+            let said = standin_of(&release(PREVIOUS), bed, node, arguments);
+            assert!(said.ok(), "standin {arguments} on node {node}: {said:?}");
+        };
+        previous("drain 2 --for 10m");
+        served_by_any(client, &[0, 1], LIMIT);
+        previous("undrain 2");
+        cluster.settle();
+        for to in [2, 0] {
+            previous(&format!("move {} {to}", bed.addresses()[0]));
+        }
+        previous("status");
+    }
+    // The previous release closes a link after 25 to 30 seconds without a packet.
+    sleep(Duration::from_secs(35));
+    let since = log(bed, 0).split_off(logged);
+    assert!(!since.contains("node-dead"), "{since}");
+    out_less_than(client, begin, Duration::from_secs(1));
+
+    for (lost, left) in [(0, [1, 2]), (1, [0, 2])] {
+        cluster.bed.power_off(lost).unwrap();
+        served_by_any(&cluster.client, &left, LIMIT);
+        cluster.bed.power_on(lost).unwrap();
+        cluster.bed.start(lost).unwrap();
+        cluster.settle();
+    }
+    assert_eq!(cluster.observer.ever_twice(), [], "two hosts answered for one address");
+}

@@ -1,0 +1,45 @@
+//! `releases`: builds the programs of earlier releases from the repository's history, for the upgrade tests.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{env, fs};
+
+use crate::build;
+use crate::failure::Failure;
+
+/// The commits of the releases that `node/tests/cluster_file/upgrade` runs.
+const RELEASES: [&str; 2] = ["908dc854", "46ad6a15"];
+/// The absolute path of a directory to use instead of `target/releases`, with `COMMIT/standind` and `COMMIT/standin`.
+const BUILDS: &str = "STANDIN_RELEASES";
+
+/// Builds the releases that are missing.
+pub fn run(root: &Path) -> i32 {
+    let builds = env::var_os(BUILDS).map_or_else(|| crate::target(root).join("releases"), PathBuf::from);
+    for commit in RELEASES.into_iter().filter(|commit| !builds.join(commit).join("standind").exists()) {
+        if let Err(why) = build_release(root, commit, &builds) {
+            return Failure::cannot_run(format!("release {commit}: {why}")).print();
+        }
+    }
+    0
+}
+
+fn build_release(root: &Path, commit: &str, builds: &Path) -> Result<(), String> {
+    let (programs, source) = (builds.join(commit), builds.join(commit).join("source"));
+    fs::create_dir_all(&source).map_err(|error| format!("{}: {error}", source.display()))?;
+    // With the time of extraction, or cargo would take one release's build for the other's.
+    let extract = "git cat-file -e \"$0\" && git archive \"$0\" | tar -xm -C \"$1\"";
+    let extracted = Command::new("sh").args(["-c", extract, commit]).arg(&source).current_dir(root).status();
+    if !extracted.is_ok_and(|status| status.success()) {
+        return Err(format!("not in this clone: run `git fetch --unshallow`, or name builds in {BUILDS}"));
+    }
+    let args = ["--locked", "--package=standin-node", "--bins"];
+    let daemon = build::with(&source, "standind", &args, |cargo| {
+        cargo.env("CARGO_TARGET_DIR", builds.join("target"));
+    })?;
+    // The daemon comes last: it marks the release as built.
+    for name in ["standin", "standind"] {
+        fs::copy(daemon.with_file_name(name), programs.join(name))
+            .map_err(|error| format!("{name}: {error}"))?;
+    }
+    fs::remove_dir_all(&source).map_err(|error| format!("{}: {error}", source.display()))
+}
