@@ -4,6 +4,7 @@
 #[path = "../common/mod.rs"]
 mod common;
 mod compatibility;
+mod control_protocol;
 mod interfaces;
 mod operator;
 mod options;

@@ -233,6 +233,15 @@ impl Testbed {
         self.node(node)?.command(program)
     }
 
+    /// A node's root directory as this process finds it: the way to its `/run`.
+    ///
+    /// # Errors
+    ///
+    /// No such node, or it has no power.
+    pub fn root(&self, node: usize) -> Result<PathBuf> {
+        Ok(format!("/proc/{}/root", self.node(node)?.running_pid1()?).into())
+    }
+
     /// Runs a shell script on a node.
     ///
     /// # Errors
