@@ -19,7 +19,7 @@ enum Command {
     Scenario(simulator::Args),
     /// Measure the simulator, built with what was seen of itself at work (`bench --untrained …` as
     /// it is otherwise); everything after that is the simulator's, but `bench failover`, `bench calm`,
-    /// `bench bus` and `bench deaths` measure real daemons in namespaces.
+    /// `bench status`, `bench bus` and `bench deaths` measure real daemons in namespaces.
     #[command(disable_help_flag = true)]
     Bench(simulator::Args),
     /// Say which node would serve which public address; everything after `allocate` is the
