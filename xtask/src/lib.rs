@@ -13,6 +13,7 @@ pub mod bench;
 mod bench_bus;
 mod bench_calm;
 mod bench_failover;
+mod bench_status;
 mod build;
 mod busy;
 pub mod ci;
@@ -22,6 +23,7 @@ pub mod fuzz;
 pub mod madsim;
 pub mod package;
 mod pgo;
+pub mod releases;
 pub mod simulator;
 pub mod tidy;
 

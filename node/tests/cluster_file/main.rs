@@ -3,9 +3,13 @@
 
 #[path = "../common/mod.rs"]
 mod common;
+mod compatibility;
+mod control_protocol;
 mod interfaces;
 mod operator;
 mod options;
+mod transcript;
+mod upgrade;
 
 use std::fs;
 use std::net::Ipv4Addr;
