@@ -7,6 +7,7 @@
 use std::panic::{self, catch_unwind};
 use std::path::{Path, PathBuf};
 
+use standin_sim::cluster::ClusterKit;
 use standin_sim::ctdb::CtdbKit;
 use standin_sim::gossip::GossipKit;
 use standin_sim::scenario::command::{FOLDER, Protocol, scenarios, snapshot};
@@ -15,7 +16,7 @@ const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
 #[test]
 fn every_scenario_keeps_its_promises_and_its_snapshot() {
-    let protocols = [Protocol::of::<CtdbKit>(), Protocol::of::<GossipKit>()];
+    let protocols = [Protocol::of::<CtdbKit>(), Protocol::of::<GossipKit>(), Protocol::of::<ClusterKit>()];
     std::env::set_current_dir(ROOT).expect("the repository is there");
     let files = scenarios(&[PathBuf::from(FOLDER)]).expect("scenarios can be read");
     assert!(!files.is_empty(), "there are scenarios");

@@ -5,6 +5,7 @@ use serde::de::DeserializeOwned;
 use standin_core::ctdb::Ctdb;
 use standin_core::machine::{Depth, Input, Machine, Outbox};
 use standin_core::time::Instant;
+use standin_sim::cluster::ClusterKit;
 use standin_sim::ctdb::CtdbKit;
 use standin_sim::gossip::GossipKit;
 use standin_sim::kit::Kit;
@@ -21,7 +22,7 @@ fn future<M: Machine>(machine: &mut M) -> String {
     for _ in 0..30 {
         let at = machine.next_deadline().map_or(Instant(u64::MAX / 2), |next| next.at);
         machine.handle(at, Input::Wake, &mut out);
-        told.push_str(&format!("{at}: {:?}\n", out.take()));
+        told.push_str(&format!("{at}: {:?} {:?}\n", out.take(), out.take_datagrams()));
     }
     told
 }
@@ -51,6 +52,15 @@ fn goes_on<M: Machine + Serialize + DeserializeOwned>(mut world: World<M>, loss:
 fn a_deserialized_ctdb_machine_goes_on_like_the_original() {
     let setup = Setup { seed: 7, nodes: 4, settings: Vec::new(), plant: None };
     goes_on(CtdbKit::new(&setup).expect("nothing is set").build(&setup), 61, 88, "NodeDead");
+}
+
+#[test]
+fn a_deserialized_cluster_machine_goes_on_like_the_original() {
+    let settings =
+        [("checks", "web, db process"), ("hooks", "all"), ("routes", "10.1.0.10 default via 10.1.0.1")];
+    let settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
+    let setup = Setup { seed: 7, nodes: 4, settings, plant: None };
+    goes_on(ClusterKit::new(&setup).expect("that can be set").build(&setup), 5, 6, "LeaseLost");
 }
 
 #[test]

@@ -35,6 +35,16 @@ pub trait Kit: Sized {
     const VERBS: &'static [&'static str] = &[];
     /// The first words of its facts.
     const FACTS: &'static [&'static str] = &[];
+    /// Further first words that [`parse_action`](Self::parse_action) is given, and that no message lists: aliases, and
+    /// words that it refuses with an explanation.
+    const FORMER_VERBS: &'static [&'static str] = &[];
+    /// The same for [`parse_fact`](Self::parse_fact).
+    const FORMER_FACTS: &'static [&'static str] = &[];
+    /// The protocol and the setting (name, value) by which earlier releases selected this one. Scenarios and command lines
+    /// that name both run on this kit.
+    const FORMERLY: Option<(&'static str, (&'static str, &'static str))> = None;
+    /// Whether it takes part in a campaign that names no single protocol.
+    const IN_EVERY_CAMPAIGN: bool = true;
     /// What its scripts are run for; none, if it runs none.
     const EVENTS: &'static [&'static str] = &[];
     /// The numbers of nodes a seed may draw, each as likely as the others.

@@ -1,5 +1,6 @@
-//! What the kits of CTDB and Redis Cluster both need: hosts to act on, values of settings, words of scenarios.
+//! What several of our kits need: hosts to act on and their addresses, values of settings, words of scenarios.
 
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::ops::{ControlFlow, RangeInclusive};
 
 use standin_core::bytes::{FrameBuffer, Framing};
@@ -11,7 +12,7 @@ use crate::plan::Setup;
 use crate::scenario::words::Words;
 use crate::world::World;
 use crate::world::fault::Target;
-use crate::world::ids::HostId;
+use crate::world::ids::{HostId, Net};
 
 /// Inside an `impl Checker`: its `name`, its `promise`, and `looked`, which answers the field of that name.
 macro_rules! name_and_promise {
@@ -30,6 +31,43 @@ macro_rules! name_and_promise {
     };
 }
 pub(crate) use name_and_promise;
+
+/// The most floating addresses of a run.
+pub(crate) const VIPS_MAX: u32 = 1_000;
+/// The second interface on the public network, where there is one.
+pub(crate) const SECOND_INTERFACE: &str = "eth2";
+
+/// The stranger's number among addresses, beyond every member's.
+pub(crate) const STRANGER: u32 = 50_000;
+
+/// A host's address where the cluster's own are not given: IPv4, or IPv6 on the private network.
+pub(crate) fn usual_address(net: Net, ipv6: bool, host: u32) -> IpAddr {
+    let (high, low) = ((host / 200) as u8, (host % 200) as u8 + 1);
+    if ipv6 {
+        return Ipv6Addr::new(0xfd00, 0, 0, net as u16, 0, 0, u16::from(high), u16::from(low)).into();
+    }
+    // Benchmarking networks for what no nodes file should name.
+    match (net, host) {
+        (Net::Private, 0..STRANGER) => Ipv4Addr::new(10, 0, high, low).into(),
+        (Net::Private, _) => Ipv4Addr::new(198, 19, high, low).into(),
+        (Net::Public, _) => Ipv4Addr::new(198, 18, high, low).into(),
+    }
+}
+
+/// A host's own address on the second public interface.
+pub(crate) fn second_address(host: u32) -> IpAddr {
+    Ipv4Addr::new(198, 18, 100 + (host / 200) as u8, (host % 200) as u8 + 1).into()
+}
+
+/// `10.1.0.10` and those after it, 200 for each third number.
+pub(crate) fn usual_vip4(place: u16) -> IpAddr {
+    Ipv4Addr::new(10, 1, (place / 200) as u8, (place % 200) as u8 + 10).into()
+}
+
+/// `fd01::10` and those after it.
+pub(crate) fn usual_vip6(place: u16) -> IpAddr {
+    Ipv6Addr::new(0xfd01, 0, 0, 0, 0, 0, 0, place + 0x10).into()
+}
 
 /// A cluster with these settings and no planted bug.
 pub(crate) fn setup(seed: u64, nodes: u32, settings: &[(&str, &str)]) -> Setup {
@@ -71,6 +109,22 @@ pub(crate) fn packets_in_words<F: Framing>(bytes: &[u8], packet: fn(&[u8]) -> St
         ControlFlow::<()>::Continue(())
     });
     (read.is_ok() && !packets.is_empty()).then(|| packets.join("; "))
+}
+
+/// `n0 and n2`, or `no host`.
+pub(crate) fn hosts_in_sentence(hosts: &[HostId]) -> String {
+    match hosts {
+        [] => "no host".to_owned(),
+        _ => hosts.iter().map(HostId::to_string).collect::<Vec<_>>().join(" and "),
+    }
+}
+
+/// Takes `10.1.0.10` or `fd01::10`.
+pub(crate) fn ip_address(words: &mut Words<'_, '_>) -> Result<IpAddr, Problem> {
+    const EXPECTED: &str = "a public address: `10.1.0.10`";
+    let word = words.take(EXPECTED)?;
+    let wrong = || word.problem(format!("{} is not an IP address", word.quoted()), EXPECTED);
+    word.text.parse().map_err(|_| wrong())
 }
 
 /// Takes all words that are left.

@@ -6,7 +6,7 @@
 //! (one run), [`trace`], [`outcome`], [`scenario`] (a plan written by a person), [`campaign`]
 //! (many seeds), [`shrink`] (what a failure needs), [`snapshots`] (any moment of a run), [`recording`] and [`page`] (a run to
 //! look at), [`cli`] (all of it from a command line), then the
-//! kits: [`ctdb`], [`gossip`]. For a protocol of your own: [`peer`], [`replayed`], [`history`], [`test`](mod@test).
+//! kits: [`cluster`], [`ctdb`], [`gossip`], and [`rehearsal`]. For a protocol of your own: [`peer`], [`replayed`], [`history`], [`test`](mod@test).
 
 // What only the command line and the built-in protocols use.
 #![cfg_attr(not(all(feature = "cli", feature = "protocols")), allow(dead_code))]
@@ -16,6 +16,8 @@ pub mod campaign;
 pub mod check;
 #[cfg(feature = "cli")]
 pub mod cli;
+#[cfg(feature = "protocols")]
+pub mod cluster;
 mod compat;
 #[cfg(feature = "protocols")]
 pub mod ctdb;
@@ -33,6 +35,8 @@ pub mod panics;
 pub mod peer;
 pub mod plan;
 pub mod recording;
+#[cfg(feature = "protocols")]
+pub mod rehearsal;
 pub mod replayed;
 pub mod run;
 pub mod scenario;

@@ -133,6 +133,12 @@ impl Cluster {
         self.node()?.quorum().leases.lease_end()
     }
 
+    /// Whether this node assigns the addresses.
+    #[must_use]
+    pub fn is_leader(&self) -> bool {
+        self.node().map(Node::quorum).is_some_and(|quorum| quorum.leader() == Some(quorum.me))
+    }
+
     /// The fence that this node uses; none until it takes part.
     #[must_use]
     pub fn fence(&self) -> Option<Fence> {

@@ -109,14 +109,16 @@ mod tests {
     use std::path::Path;
 
     use super::*;
+    use crate::cluster::ClusterKit;
     use crate::ctdb::CtdbKit;
     use crate::gossip::GossipKit;
 
     const BOTH: [Protocol; 2] = [Protocol::of::<CtdbKit>(), Protocol::of::<GossipKit>()];
+    const ALL: [Protocol; 3] = [BOTH[0], BOTH[1], Protocol::of::<ClusterKit>()];
 
     #[test]
-    fn every_check_of_both_protocols_has_a_name_of_its_own_and_a_sentence() {
-        for protocol in BOTH {
+    fn every_check_of_every_protocol_has_a_name_of_its_own_and_a_sentence() {
+        for protocol in ALL {
             let checks = (protocol.checks)().expect("a cluster without settings can be built");
             for (place, check) in checks.iter().enumerate() {
                 let sentence = check.promise.ends_with('.') && check.promise.len() < 100;
@@ -153,7 +155,7 @@ mod tests {
     #[test]
     fn every_promise_of_the_source_has_a_check_and_a_page_that_explains_it() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-        for protocol in BOTH {
+        for protocol in ALL {
             let mut source = String::new();
             for file in fs::read_dir(root.join("sim/src").join(protocol.name).join("check")).unwrap() {
                 source += &fs::read_to_string(file.unwrap().path()).unwrap();

@@ -140,8 +140,11 @@ pub(super) fn told(sim: Command, program: Program<'_>, reads: impl Fn(ConfigFile
     let [first, others @ ..] = &names[..] else { return sim };
     let all = program.all_protocols();
     let one_of: String = names.iter().map(|name| format!("`{name}`, ")).collect();
+    let in_turn = program.protocols.iter().filter(|protocol| protocol.in_every_campaign);
+    let in_turn: Vec<_> = in_turn.map(|protocol| format!("`{}`", protocol.name)).collect();
+    let they = if in_turn.len() == names.len() { "they".to_owned() } else { in_turn.join(" and ") };
     let help = format!(
-        "The protocol to simulate: {one_of}or `{all}` for a campaign in which they take turns. Without it a \
+        "The protocol to simulate: {one_of}or `{all}` for a campaign in which {they} take turns. Without it a \
          single seed is of `{first}`, and a campaign of each that its other options fit"
     );
     sim.mut_arg("protocol", |arg| arg.help(help).hide(others.is_empty()))

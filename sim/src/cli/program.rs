@@ -119,7 +119,28 @@ impl<'p> Program<'p> {
 
     /// As `--protocol` takes it: a campaign of all of them.
     pub(super) const fn all_protocols(self) -> &'p str {
-        if self.protocols.len() == 2 { "both" } else { "all" }
+        let (mut count, mut place) = (0, 0);
+        while place < self.protocols.len() {
+            count += self.protocols[place].in_every_campaign as usize;
+            place += 1;
+        }
+        if count == 2 { "both" } else { "all" }
+    }
+
+    /// The protocol that has replaced the one that is asked for, or the default, with these settings.
+    pub(super) fn replacement(
+        self,
+        asked: Option<&str>,
+        settings: &[(String, String)],
+    ) -> Option<&'static str> {
+        let asked = asked.or(self.protocols.first().map(|first| first.name))?;
+        let replaces = |protocol: &&Protocol| {
+            protocol.played.formerly.is_some_and(|(former, (name, value))| {
+                former == asked
+                    && settings.iter().any(|(one, is)| one.eq_ignore_ascii_case(name) && is == value)
+            })
+        };
+        self.protocols.iter().find(replaces).map(|protocol| protocol.name)
     }
 
     pub(super) fn protocol(self, name: &str) -> Result<Protocol, Refusal> {
@@ -132,6 +153,7 @@ impl<'p> Program<'p> {
 #[derive(Clone, Copy, Debug)]
 pub struct Protocol {
     pub(super) name: &'static str,
+    pub(super) in_every_campaign: bool,
     played: command::Protocol,
     reads: fn(ConfigFile) -> bool,
     /// `scenario run` of one file, looked at closely.
@@ -149,6 +171,7 @@ impl Protocol {
     pub const fn of<K: Kit>() -> Self {
         Self {
             name: K::NAME,
+            in_every_campaign: K::IN_EVERY_CAMPAIGN,
             played: command::Protocol::of::<K>(),
             reads: |file| K::read_config(file, b"").is_some(),
             closely: scenario::closely::<K>,

@@ -10,6 +10,10 @@ pub(super) fn run(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
     if let Some(Verb::Merge(args)) = &args.verb {
         return merge::run(args);
     }
+    let replacement = program.replacement(args.protocol.as_deref(), &args.settings).map(str::to_owned);
+    let mut args = args.clone();
+    args.protocol = replacement.or(args.protocol);
+    let args = &args;
     let (all, asked) = (program.all_protocols(), args.protocol.as_deref());
     if args.checks.is_some() || args.plant.as_deref() == Some("list") {
         let protocols = match asked {
@@ -54,7 +58,8 @@ fn plants(protocols: &[Protocol]) -> String {
 /// The protocols that can do what is asked. An error if none can, or if all were asked for by name and
 /// one cannot.
 fn participants(program: Program<'_>, args: &Sim) -> Result<Vec<Participant>, Refusal> {
-    let all: Vec<_> = program.protocols.iter().map(|protocol| (protocol.participant)(args)).collect();
+    let protocols = program.protocols.iter().filter(|protocol| protocol.in_every_campaign);
+    let all: Vec<_> = protocols.map(|protocol| (protocol.participant)(args)).collect();
     if args.protocol.is_some() || all.iter().all(Result::is_err) {
         return all.into_iter().collect();
     }

@@ -1,6 +1,11 @@
 //! The names of the first release, each beside its present name. A module here stands for the place that had
 //! these names; that place exports them again.
 
+#[cfg(feature = "protocols")]
+pub(crate) mod leases_only;
+#[cfg(feature = "protocols")]
+pub mod rehearsal;
+
 use std::net::IpAddr;
 
 use standin_core::machine::{Endpoint, Machine};

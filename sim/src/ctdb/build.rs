@@ -1,11 +1,11 @@
 //! The cluster: addresses, disks, and how a daemon is born from them.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::IpAddr;
 use std::rc::Rc;
 
 use standin_core::ctdb::Ctdb;
-use standin_core::ctdb::config::{ClusterConfig, Config, Databases, Fixes, Preference};
-use standin_core::ctdb::files::public_addresses::{PublicAddress, PublicAddresses};
+use standin_core::ctdb::config::{Config, Databases, Fixes};
+use standin_core::ctdb::files::public_addresses::PublicAddress;
 use standin_core::ctdb::files::{self, nodes::Nodes};
 use standin_core::ctdb::tunables::{TUNABLES, Tunables};
 use standin_core::ctdb::types::{Capabilities, Pnn};
@@ -15,10 +15,11 @@ use standin_core::time::Duration;
 
 use super::interface_script;
 use super::packet_text;
-use super::public_addresses::{Public, SECOND, Wish};
+use super::public_addresses::{Public, Wish};
 use super::settings::tunable_range;
 use super::verbs::NodesLine;
 use crate::kit::Configured;
+use crate::kit_helpers::{SECOND_INTERFACE, STRANGER, second_address, usual_address};
 use crate::plan::{NODES_MAX, Setup};
 use crate::world::disk::Disk;
 use crate::world::fault::{Target, interface_name};
@@ -48,12 +49,6 @@ pub struct Cluster {
     pub(super) listen: bool,
     /// The members' addresses on the private network.
     pub(super) addresses: Vec<IpAddr>,
-    /// How long a node has to be well before addresses go back to it, where `standin.toml` says so.
-    pub(super) return_home_after: Duration,
-    /// The hosts that an address prefers, the best first.
-    pub(super) prefer: Vec<(IpAddr, Vec<u32>)>,
-    /// Addresses that are on one host.
-    pub(super) groups: Vec<Vec<IpAddr>>,
     /// Lines that were deleted before the run began.
     pub(super) deleted: Vec<u32>,
     pub(super) public: Vec<Public>,
@@ -99,23 +94,6 @@ pub(super) const QUORUM: &str = "quorum";
 /// The cluster lock's file, on storage all share.
 pub(super) const LOCK: &str = "cluster.lock";
 
-/// The stranger's number among addresses, beyond every member's.
-const STRANGER: u32 = 50_000;
-
-/// A host's address where the cluster's own are not given: IPv4, or IPv6 on the private network.
-pub(super) fn usual_address(net: Net, ipv6: bool, host: u32) -> IpAddr {
-    let (high, low) = ((host / 200) as u8, (host % 200) as u8 + 1);
-    if ipv6 {
-        return Ipv6Addr::new(0xfd00, 0, 0, net as u16, 0, 0, u16::from(high), u16::from(low)).into();
-    }
-    // Benchmarking networks for what no nodes file should name.
-    match (net, host) {
-        (Net::Private, 0..STRANGER) => Ipv4Addr::new(10, 0, high, low).into(),
-        (Net::Private, _) => Ipv4Addr::new(198, 19, high, low).into(),
-        (Net::Public, _) => Ipv4Addr::new(198, 18, high, low).into(),
-    }
-}
-
 impl Cluster {
     /// The address of a member on the private network.
     #[must_use]
@@ -129,16 +107,11 @@ impl Cluster {
         self.addresses.iter().position(|held| *held == address).map(|host| HostId(host as u32))
     }
 
-    /// A host's own address on the second public interface.
-    fn second(host: u32) -> IpAddr {
-        Ipv4Addr::new(198, 18, 100 + (host / 200) as u8, (host % 200) as u8 + 1).into()
-    }
-
     /// Whether a member has this address for itself, on any network.
     #[must_use]
     pub fn is_own(&self, address: IpAddr) -> bool {
         let usual =
-            |host| usual_address(Net::Public, false, host) == address || Self::second(host) == address;
+            |host| usual_address(Net::Public, false, host) == address || second_address(host) == address;
         self.addresses.contains(&address) || (0..self.members).any(usual)
     }
 
@@ -214,27 +187,6 @@ impl Cluster {
     pub fn public_file(&self, host: HostId) -> Option<String> {
         let none = self.public.is_empty() || self.wish.without.contains(&host.0);
         (!none).then(|| self.public_of(host).map(|entry| format!("{entry}\n")).collect())
-    }
-
-    /// What a host's `standin.toml` says: the disk has it in ctdbd's files. None if those are wrong.
-    pub(super) fn by_one_file(&self, disk: &Disk) -> Option<Box<ClusterConfig>> {
-        let file = |name| disk.read(name).map(<[u8]>::to_vec).unwrap_or_default();
-        let nodes = Nodes::parse(&file(NODES)).ok()?.iter().filter_map(|(_, address)| address).collect();
-        let addresses = PublicAddresses::parse(&file(&self.config.public_addresses_file)).ok()?;
-        let placement = self.public.iter().map(|public| self.preference(public.entry.address)).collect();
-        let return_home = !self.config.tunables.no_ip_failback();
-        let return_home_after = self.return_home_after;
-        Some(Box::new(ClusterConfig { nodes, addresses, placement, return_home, return_home_after }))
-    }
-
-    fn preference(&self, address: IpAddr) -> Preference {
-        let hosts = self.prefer.iter().filter(|(of, _)| *of == address).flat_map(|(_, hosts)| hosts);
-        let group = self.groups.iter().position(|group| group.contains(&address));
-        Preference {
-            address,
-            nodes: hosts.filter_map(|host| self.addresses.get(*host as usize).copied()).collect(),
-            group: group.map(|group| group.to_string()),
-        }
     }
 
     /// Lines as they stand in a file.
@@ -317,9 +269,6 @@ impl Boot<Ctdb> for Cluster {
             config.fixes = Fixes::ALL;
         }
         config.version = text(VERSION).parse().unwrap_or(config.version);
-        if config.leases_only() {
-            config.cluster = Some(self.by_one_file(disk).unwrap_or_default());
-        }
         Ctdb::new(config, seed)
     }
 
@@ -359,7 +308,7 @@ pub(super) fn world(setup: &Setup, cluster: &Rc<Cluster>) -> World<Ctdb> {
         kernel.nonlocal_bind = cluster.nonlocal_bind;
         kernel.duplicate_detection = cluster.duplicate_detection;
         if cluster.wish.two && host < STRANGER {
-            kernel.plugged(SECOND, Net::Public, Cluster::second(host), 16)
+            kernel.plugged(SECOND_INTERFACE, Net::Public, second_address(host), 16)
         } else {
             kernel
         }

@@ -415,7 +415,7 @@ mod tests {
     fn wired(cluster: &Rc<Cluster>, hosts: [&[&str]; 2]) -> World<Ctdb> {
         let mut world = World::new(1, cluster.clone());
         for (host, held) in (0..).zip(hosts) {
-            let own = build::usual_address(Net::Public, false, host);
+            let own = kit_helpers::usual_address(Net::Public, false, host);
             let mut kernel = Kernel::new().plugged("eth1", Net::Public, own, 16);
             for address in held {
                 let placed =

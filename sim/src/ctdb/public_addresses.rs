@@ -1,21 +1,20 @@
 //! The public addresses of a rehearsal: which there are, and which hosts may serve them.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::IpAddr;
 
 use standin_core::ctdb::files::public_addresses::{PublicAddress, PublicAddresses};
 use standin_core::text::Problems;
 
 use crate::kit::{Configured, WrongSetting};
+use crate::kit_helpers::{SECOND_INTERFACE, VIPS_MAX, usual_vip4, usual_vip6};
 use crate::world::fault::interface_name;
 use crate::world::ids::Net;
 
 /// Addresses a cluster may have.
-pub(super) const PUBLIC_MAX: u32 = 1_000;
+pub(super) const PUBLIC_MAX: u32 = VIPS_MAX;
 /// Addresses a node if nothing else is said.
 pub(super) const PER_NODE: u32 = 2;
 pub(super) const PER_NODE_MAX: u32 = PUBLIC_MAX / crate::plan::NODES_MAX;
-/// The second interface on the public network, where there is one.
-pub(super) const SECOND: &str = "eth2";
 
 /// A public address of the cluster as it begins.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,7 +52,7 @@ impl Default for Wish {
 impl Wish {
     /// Interfaces an address may be on.
     pub(super) fn interfaces(&self) -> Vec<String> {
-        let names: &[&str] = &[interface_name(Net::Public), SECOND];
+        let names: &[&str] = &[interface_name(Net::Public), SECOND_INTERFACE];
         names[..if self.two { 2 } else { 1 }].iter().map(|&name| name.to_owned()).collect()
     }
 
@@ -85,21 +84,11 @@ impl Wish {
         }
         let count = self.count.unwrap_or(members * self.per_node).min(PUBLIC_MAX);
         let six = self.six.min(count);
-        let fours = (0..).map(four).filter(|address| !taken(*address)).take((count - six) as usize);
-        let sixes = (0..).map(six_of).filter(|address| !taken(*address)).take(six as usize);
+        let fours = (0..).map(usual_vip4).filter(|address| !taken(*address)).take((count - six) as usize);
+        let sixes = (0..).map(usual_vip6).filter(|address| !taken(*address)).take(six as usize);
         let fours = fours.map(|address| public(address, 16, None));
         Ok(fours.chain(sixes.map(|address| public(address, 64, None))).collect())
     }
-}
-
-/// `10.1.0.10` and those after it, 200 for each third number.
-fn four(place: u16) -> IpAddr {
-    Ipv4Addr::new(10, 1, (place / 200) as u8, (place % 200) as u8 + 10).into()
-}
-
-/// `fd01::10` and those after it.
-fn six_of(place: u16) -> IpAddr {
-    Ipv6Addr::new(0xfd01, 0, 0, 0, 0, 0, 0, place + 0x10).into()
 }
 
 /// Reads the value of `public-addresses`: `10.1.0.10/16@0+1,10.1.0.11/16`.
@@ -108,7 +97,7 @@ pub(super) fn listed(value: &str) -> Option<Vec<Listed>> {
     let mut hosts = Vec::new();
     for one in value.split(',') {
         let (address, of) = one.split_once('@').map_or((one, None), |(address, of)| (address, Some(of)));
-        file += &format!("{address} {SECOND}\n");
+        file += &format!("{address} {SECOND_INTERFACE}\n");
         hosts.push(match of {
             Some(of) => Some(of.split('+').map(|host| host.parse().ok()).collect::<Option<Vec<u32>>>()?),
             None => None,

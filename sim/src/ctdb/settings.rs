@@ -11,10 +11,10 @@ use standin_core::leases;
 use standin_core::leases::timing::Timing;
 use standin_core::time::Duration;
 
-use super::build::{Cluster, Fence, LOCK, usual_address};
+use super::build::{Cluster, Fence, LOCK};
 use super::public_addresses::{self, PER_NODE_MAX, PUBLIC_MAX};
 use crate::kit::WrongSetting;
-use crate::kit_helpers::{choice, number, numbers, switch};
+use crate::kit_helpers::{choice, number, numbers, switch, usual_address};
 use crate::plan::Setup;
 use crate::world::ids::Net;
 
@@ -23,10 +23,10 @@ pub(super) const SETTINGS: &[(&str, &str)] = &[
     ("strict", "0 or 1: every fault of ctdbd as it is"),
     ("quorum", "0, 1 or fast: addresses by leases of a majority"),
     ("fence", "packets, guard or kernel: what holds a host to its lease's end"),
-    ("leases-only", "0 or 1: as by standin.toml, without CTDB's elections and recoveries"),
-    ("return-home-after", "seconds, 0 to 3600, with leases-only"),
-    ("prefer", "10.1.0.10@0+1 with commas between them, with leases-only"),
-    ("groups", "10.1.0.10+10.1.0.11 with commas between them, with leases-only"),
+    ("leases-only", "0: with 1 the protocol is `cluster`"),
+    ("return-home-after", "anything: only the protocol `cluster` uses it"),
+    ("prefer", "anything: only the protocol `cluster` uses it"),
+    ("groups", "anything: only the protocol `cluster` uses it"),
     ("leases-version-1", "numbers of hosts, as 1 or 1,3, or none"),
     ("no-quorum", "numbers of hosts, as 1 or 1,3, or none"),
     ("listen", "auto or configured"),
@@ -146,28 +146,8 @@ impl Cluster {
                 let all = [("packets", Fence::Packets), ("guard", Fence::Guard), ("kernel", Fence::Kernel)];
                 self.fence = all.into_iter().find(|(name, _)| *name == value)?.1;
             }
-            "leases-only" => {
-                // A host's disk says the rest.
-                self.config.cluster = switch(value)?.then(Box::default);
-                if self.config.leases_only() {
-                    self.config.quorum.get_or_insert(Timing::NORMAL);
-                    self.config.node_list_file = Some("nodes-in-force".into());
-                }
-            }
-            "return-home-after" => {
-                self.return_home_after = Duration::from_secs(number(value, 0..=3_600)?.into());
-            }
-            "prefer" => {
-                let wish = |one: &str| {
-                    let (address, hosts) = one.split_once('@')?;
-                    Some((address.parse().ok()?, numbers(&hosts.replace('+', ","), HOST_MAX)?))
-                };
-                self.prefer = value.split(',').map(wish).collect::<Option<_>>()?;
-            }
-            "groups" => {
-                let group = |one: &str| one.split('+').map(|address| address.parse().ok()).collect();
-                self.groups = value.split(',').map(group).collect::<Option<_>>()?;
-            }
+            "leases-only" => (!switch(value)?).then_some(())?,
+            "return-home-after" | "prefer" | "groups" => {}
             "leases-version-1" => self.leases_version_1 = numbers(value, HOST_MAX)?,
             "no-quorum" => self.no_quorum = numbers(value, HOST_MAX)?,
             "listen" => self.listen = choice(value, "auto", "configured")?,

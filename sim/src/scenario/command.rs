@@ -10,7 +10,7 @@ use standin_core::text::{Piece, Problems, decode};
 use super::Scenario;
 pub use super::files::{FOLDER, scenarios};
 use super::json::tell;
-use super::parse::{SIZE_MAX, parse, protocol, title};
+use super::parse::{SIZE_MAX, parse, protocol, sets, title};
 use super::run::{Kept, Played, play_in};
 use super::snapshot::{self, Checked, Form};
 use crate::kit::Kit;
@@ -66,6 +66,7 @@ pub struct Report {
 #[derive(Clone, Copy, Debug)]
 pub struct Protocol {
     pub(crate) name: &'static str,
+    pub(crate) formerly: Option<(&'static str, (&'static str, &'static str))>,
     play: fn(&str, Show) -> Result<Report, Problems>,
     tell: fn(&str, &str) -> Result<String, Problems>,
 }
@@ -74,7 +75,7 @@ impl Protocol {
     /// The protocol of a kit.
     #[must_use]
     pub const fn of<K: Kit>() -> Self {
-        Self { name: K::NAME, play: run_text::<K>, tell: tell::<K> }
+        Self { name: K::NAME, formerly: K::FORMERLY, play: run_text::<K>, tell: tell::<K> }
     }
 }
 
@@ -271,14 +272,22 @@ fn unreadable(file: &Path, why: &io::Error) -> String {
 }
 
 /// The protocol a scenario names in its head, else the one a folder of the file is named for, else
-/// the first.
+/// the first; or the one that has replaced that protocol for one of the scenario's settings.
 fn protocol_of(file: &Path, text: &str, protocols: &[Protocol]) -> Option<Protocol> {
     let called = |name: &OsStr| protocols.iter().find(|protocol| name == protocol.name).copied();
-    if let Some(name) = protocol(text) {
-        return called(OsStr::new(name));
-    }
-    let named = |folder: &Path| called(folder.file_name()?);
-    file.ancestors().skip(1).find_map(named).or_else(|| protocols.first().copied())
+    // A folder that is named like a new protocol may hold scenarios for the one that it came from.
+    let named = |folder: &Path| {
+        let is_ours = folder.parent().is_some_and(|parent| parent.ends_with(FOLDER));
+        called(folder.file_name()?).filter(|protocol| protocol.formerly.is_none() || is_ours)
+    };
+    let meant = match protocol(text) {
+        Some(name) => called(OsStr::new(name)),
+        None => file.ancestors().skip(1).find_map(named).or_else(|| protocols.first().copied()),
+    }?;
+    let replaces = |one: &&Protocol| {
+        one.formerly.is_some_and(|(name, setting)| name == meant.name && sets(text, setting))
+    };
+    Some(protocols.iter().find(replaces).copied().unwrap_or(meant))
 }
 
 /// A file's text, up to just over what a scenario may have.

@@ -6,7 +6,8 @@ use std::{fs, io};
 
 /// Where scenarios lie if no file is named.
 pub const FOLDER: &str = "scenarios";
-/// In [`FOLDER`]: scenarios that had another name, `OLD NEW` a line; `#` begins a comment.
+/// In [`FOLDER`]: scenarios that had another name, `OLD NEW` a line; `#` begins a comment. One that has moved to another
+/// folder has its path from there as NEW.
 const RENAMED: &str = "renamed.txt";
 
 /// The files, and the scenarios below the folders among them, sorted and each once. A file that has
@@ -49,6 +50,9 @@ pub fn locate(file: &Path) -> io::Result<PathBuf> {
     if found.is_empty()
         && let Some(name) = new_name(&top, name)?
     {
+        if Path::new(&name).components().count() > 1 {
+            return Ok(top.join(name));
+        }
         found = called(&name);
     }
     match found[..] {
@@ -128,13 +132,16 @@ mod tests {
             "scenarios/regressions/votes/cause.scn",
             "scenarios/ctdb/here.scn",
             "scenarios/ctdb/power/here.scn",
+            "scenarios/cluster/pairs/two.scn",
         ];
-        let root = tree("moved", &files, "# Old and new.\nsymptom   cause # found later\n")?;
+        let renamed = "# Old and new.\nsymptom   cause # found later\npair cluster/pairs/two\n";
+        let root = tree("moved", &files, renamed)?;
         for (old, now) in [
             ("scenarios/ctdb/lost.scn", "scenarios/ctdb/power/lost.scn"),
             ("scenarios/gossip/lost.scn", "scenarios/gossip/failover/lost.scn"),
             ("scenarios/regressions/symptom.scn", "scenarios/regressions/votes/cause.scn"),
             ("scenarios/ctdb/../regressions/cause.scn", "scenarios/ctdb/../regressions/votes/cause.scn"),
+            ("scenarios/ctdb/power/pair.scn", "scenarios/cluster/pairs/two.scn"),
             ("scenarios/ctdb/here.scn", "scenarios/ctdb/here.scn"),
             ("scenarios/ctdb/cause.scn", "scenarios/ctdb/cause.scn"),
             ("scenarios/ctdb/never.scn", "scenarios/ctdb/never.scn"),

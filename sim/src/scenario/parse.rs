@@ -36,6 +36,7 @@ pub fn parse<K: Kit>(text: &str) -> Result<Scenario<K::Action, K::Fact>, Problem
         return Err(BEGINNING.problem("this is too long for a scenario", "at most 1 MiB").into());
     }
     let mut reader = Reader::<K>::new(title(text));
+    reader.former_protocol = K::FORMERLY.filter(|(_, setting)| sets(text, *setting)).map(|(name, _)| name);
     for statement in statements(text) {
         let words: Vec<_> = statement.words().collect();
         if !words.is_empty()
@@ -72,6 +73,14 @@ pub fn protocol(text: &str) -> Option<&str> {
     })
 }
 
+/// Whether a scenario has the statement `set NAME VALUE`.
+pub(crate) fn sets(text: &str, (name, value): (&str, &str)) -> bool {
+    statements(text).any(|statement| {
+        let words: Vec<_> = statement.words().take(4).map(|word| word.text).collect();
+        matches!(words[..], ["set", one, is] if one.eq_ignore_ascii_case(name) && is == value)
+    })
+}
+
 /// The first comment that says something.
 #[must_use]
 pub fn title(text: &str) -> Option<String> {
@@ -96,6 +105,8 @@ struct Reader<'t, K: Kit> {
     headers: Vec<(&'static str, usize)>,
     settings: Vec<Setting<'t>>,
     plant: Option<Piece<'t>>,
+    /// Another name that the header `protocol` may have.
+    former_protocol: Option<&'static str>,
     story: bool,
     /// The last `at`, and its line.
     last: (Moment, usize),
@@ -122,6 +133,7 @@ impl<'t, K: Kit> Reader<'t, K> {
             headers: Vec::new(),
             settings: Vec::new(),
             plant: None,
+            former_protocol: None,
             story: false,
             last: (Moment::START, 0),
             deadlines: Vec::new(),
@@ -186,7 +198,7 @@ impl<'t, K: Kit> Reader<'t, K> {
             "plant" => self.plant = Some(rest.take("the name of a planted bug")?),
             "protocol" => {
                 let word = rest.take("the name of a protocol")?;
-                if word.text != K::NAME {
+                if word.text != K::NAME && Some(word.text) != self.former_protocol {
                     let what = format!("this is played as a story of {}", K::NAME);
                     return Err(word.problem(what, format!("`{}`", K::NAME)));
                 }
@@ -249,7 +261,7 @@ impl<'t, K: Kit> Reader<'t, K> {
             }
             return Ok(StepAction::Fault(fault));
         }
-        if K::VERBS.contains(&verb.text) {
+        if K::VERBS.contains(&verb.text) || K::FORMER_VERBS.contains(&verb.text) {
             return K::parse_action(words, hosts).map(StepAction::Protocol);
         }
         let known = parse_fault::VERBS.iter().chain(K::VERBS).copied().chain(["look"]);
@@ -263,7 +275,7 @@ impl<'t, K: Kit> Reader<'t, K> {
         let holds = !rest.take_if("not");
         let expected = format!("a fact: {}", listed(K::FACTS));
         let Some(first) = rest.peek() else { return Err(rest.missing(expected)) };
-        if !K::FACTS.contains(&first.text) {
+        if !K::FACTS.contains(&first.text) && !K::FORMER_FACTS.contains(&first.text) {
             if OF_EXPECT.contains(&first.text) {
                 let expected = "the time first: `expect within 30s not …`";
                 return Err(complaint(first, "stands in the wrong place", expected));

@@ -18,7 +18,9 @@ pub struct Disk {
     pub full: bool,
     pub(super) fault: Option<DiskFault>,
     /// When the last [`DiskJob`] ends.
-    pub(super) busy_until: super::time::Moment,
+    pub(crate) busy_until: super::time::Moment,
+    /// Files that a kit keeps as typed values. They are durable, and no fault of the disk concerns them.
+    pub(crate) typed: super::host_model::Attachment,
 }
 
 /// What can be wrong with a disk.

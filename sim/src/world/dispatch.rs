@@ -2,7 +2,7 @@
 
 use standin_core::host::{Done, Fact, LockNews};
 use standin_core::machine::{
-    Depth, Effect, Endpoint, How, Input, LinkId, LinkInput, Machine, Outbox, PortId, Why,
+    Depth, Effect, Endpoint, How, Input, JobId, LinkId, LinkInput, Machine, Outbox, PortId, Why,
 };
 use standin_core::rng::Rng;
 use standin_core::time::{Duration, Instant};
@@ -112,6 +112,8 @@ impl<M: Machine> World<M> {
                 | QueuedInput::Port(..)
                 | QueuedInput::Accepted(..)
                 | QueuedInput::Fact(_)
+                | QueuedInput::OwnJob(..)
+                | QueuedInput::OwnFact(_)
                 | QueuedInput::Datagram(_)
                 | QueuedInput::Order(_) => false,
             };
@@ -162,6 +164,8 @@ impl<M: Machine> World<M> {
             }
             QueuedInput::Job(job, done) => Some(Input::Job(job, self.translator.done(*done))),
             QueuedInput::Fact(fact) => self.translator.fact(*fact).map(Input::Fact),
+            QueuedInput::OwnJob(job, done) => Some(Input::Job(job, *done)),
+            QueuedInput::OwnFact(fact) => Some(Input::Fact(*fact)),
             QueuedInput::Order(order) => Some(Input::Order(*order)),
         };
         if self.now >= self.log_from
@@ -261,10 +265,7 @@ impl<M: Machine> World<M> {
                 }
                 Effect::Listen { port, on } => self.listen(host, port, on),
                 Effect::Unlisten { port } => process.listeners.retain(|listener| listener.port != port),
-                Effect::Start { job, what } => match self.translator.disk_job(&what) {
-                    Some(what) => self.start_disk_job(host, job, what),
-                    None => self.start_job(host, job, self.translator.job(what)),
-                },
+                Effect::Start { job, what } => self.start_any_job(host, job, what),
                 Effect::Cancel { job } => self.cancel_job(host, job),
                 Effect::Exit { status } => {
                     self.dismiss_guard(host);
@@ -283,6 +284,18 @@ impl<M: Machine> World<M> {
         }
         if self.hosts[host.index()].returns {
             self.start(host);
+        }
+    }
+
+    fn start_any_job(&mut self, host: HostId, job: JobId, what: M::Job) {
+        let left = match self.model.clone() {
+            Some(model) => model.start_job(self, host, job, what),
+            None => Some(what),
+        };
+        let Some(what) = left else { return };
+        match self.translator.disk_job(&what) {
+            Some(what) => self.start_disk_job(host, job, what),
+            None => self.start_job(host, job, self.translator.job(what)),
         }
     }
 
@@ -322,9 +335,12 @@ impl<M: Machine> World<M> {
         if !there.powered || there.process.is_some() {
             return;
         }
+        there.returns = false;
+        if let Some(status) = self.model.as_ref().and_then(|model| model.refuses_start(&there.disk)) {
+            return self.news.push(News::Exited(host, status));
+        }
         self.replace_guard(host);
         let there = &mut self.hosts[host.index()];
-        there.returns = false;
         there.lives += 1;
         let seed = Rng::new(self.seed, (u64::from(host.0) << 32) | (1 << 31) | u64::from(there.lives)).bits();
         let machine = self.translator.boot(host, &there.disk, seed);

@@ -174,7 +174,7 @@ impl<M: Machine> World<M> {
         }
         there.powered = true;
         there.kernel.boot(&there.wiring);
-        there.guard = Guard::default();
+        (there.guard, there.packet_fence) = (Guard::default(), None);
         there.clock.set_drift(self.now, 0);
         self.added_by_hand.retain(|(stray, _)| *stray != host);
         self.changed();
@@ -210,6 +210,9 @@ impl<M: Machine> World<M> {
     fn wake_up(&mut self, host: HostId) {
         let Some(since) = self.hosts[host.index()].suspended.take() else { return };
         let slept = self.now.since(since);
+        if self.is_lease_over(host) {
+            self.close_packet_fence(host);
+        }
         self.schedule_kernel(host);
         self.clock_changed(host, slept);
     }

@@ -20,12 +20,17 @@ pub(super) struct Guard {
     serial: u32,
     /// Whether that event is under way.
     due: bool,
+    /// The process was killed: only the kernel still acts at the lease's end.
+    killed: bool,
 }
 
 impl<M: Machine> World<M> {
     /// The daemon tells the guard until when addresses may be on; `born` is the daemon's start.
     pub(super) fn tell_guard(&mut self, host: HostId, born: Instant, lease: AddressLease) {
-        if self.hosts[host.index()].expires {
+        let there = &self.hosts[host.index()];
+        if self.model.is_some() {
+            self.follow_fence(host, there.clock.read(self.now).since(born).0 < lease.end.0);
+        } else if there.expires {
             return;
         }
         let guard = &mut self.hosts[host.index()].guard;
@@ -49,7 +54,26 @@ impl<M: Machine> World<M> {
         let watched = self.watched();
         if !self.hosts[host.index()].kernel.addresses().any(|placed| watched.contains(&placed.address)) {
             self.hosts[host.index()].guard.end = None;
+            self.detach_packet_fence(host);
         }
+    }
+
+    /// Kills a host's guard. The next daemon starts another.
+    pub(crate) fn set_guard_killed(&mut self, host: HostId, killed: bool) {
+        if std::mem::replace(&mut self.hosts[host.index()].guard.killed, killed) != killed {
+            self.guard_sees(host);
+            self.changed();
+        }
+    }
+
+    pub(crate) fn is_guard_killed(&self, host: HostId) -> bool {
+        self.host(host).guard.killed
+    }
+
+    /// Whether the lease that the guard was last told of has ended.
+    pub(super) fn is_lease_over(&self, host: HostId) -> bool {
+        let there = self.host(host);
+        there.guard.end.is_some_and(|end| there.clock.read(self.now) >= end)
     }
 
     /// The guard looks again: the host's clock has changed, or an address has appeared.
@@ -76,7 +100,13 @@ impl<M: Machine> World<M> {
         if there.clock.read(self.now) < end {
             return self.schedule_guard(host);
         }
-        self.guard_takes_off(host);
+        if !there.guard.killed {
+            self.guard_takes_off(host);
+        }
+        // The daemon may have got a new lease meanwhile.
+        if self.is_lease_over(host) {
+            self.close_packet_fence(host);
+        }
     }
 
     /// A daemon starts: the guard of the former one has ended, and has taken off what was left.
@@ -86,6 +116,9 @@ impl<M: Machine> World<M> {
         if former.runs {
             self.guard_takes_off(host);
         }
+        self.detach_packet_fence(host);
+        // With a host model each daemon chooses its fence.
+        self.hosts[host.index()].expires &= self.model.is_none();
     }
 
     fn guard_takes_off(&mut self, host: HostId) {
@@ -101,9 +134,7 @@ impl<M: Machine> World<M> {
 
     /// Without a lease the guard takes off whatever appears.
     pub(super) fn guard_sees(&mut self, host: HostId) {
-        let there = &self.hosts[host.index()];
-        let over = there.guard.end.is_some_and(|end| there.clock.read(self.now) >= end);
-        if over && !there.guard.due {
+        if self.is_lease_over(host) && !self.host(host).guard.due {
             self.schedule_guard(host);
         }
     }

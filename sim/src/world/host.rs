@@ -11,9 +11,11 @@ use standin_core::time::{Duration, Instant};
 use super::disk::Disk;
 use super::endpoint::EndRef;
 use super::guard::Guard;
+use super::host_model::Attachment;
 use super::ids::Net;
 use super::kernel::Kernel;
 use super::link_map::LinkMap;
+use super::packet_fence::PacketFence;
 use super::scripts::Scripts;
 use super::time::{EPOCH, Moment};
 
@@ -45,6 +47,13 @@ pub struct Host<M: Machine> {
     pub(super) guard: Guard,
     /// Its kernel ends public addresses that the daemon does not renew.
     pub(super) expires: bool,
+    /// The timer that renews those lifetimes runs.
+    pub(super) renews: bool,
+    pub(super) packet_fence: Option<PacketFence>,
+    /// The client gets no answers from it.
+    pub(super) service_down: bool,
+    /// What the kit keeps of it.
+    pub(crate) attachment: Attachment,
     /// When its kernel next does something by itself.
     pub(super) kernel_due: Option<Moment>,
     /// A firewall drops its datagrams, both ways.
@@ -72,6 +81,10 @@ impl<M: Machine> Host<M> {
             returns: false,
             guard: Guard::default(),
             expires: false,
+            renews: false,
+            packet_fence: None,
+            service_down: false,
+            attachment: Attachment::default(),
             kernel_due: None,
             drops_datagrams: false,
             datagram_fault: None,
@@ -119,6 +132,11 @@ impl<M: Machine> Host<M> {
     pub fn machine_time(&self, now: Moment) -> Option<Instant> {
         let process = self.process.as_ref()?;
         Some(Instant(self.clock.read(now).since(process.born).0))
+    }
+
+    /// Whether some of the datagrams that it sends are dropped, delayed or damaged.
+    pub(crate) const fn has_datagram_fault(&self) -> bool {
+        self.drops_datagrams || self.datagram_fault.is_some()
     }
 
     /// Whether its kernel answers the network.
@@ -190,6 +208,8 @@ pub struct Process<M: Machine> {
     pub(super) deadline: Option<Instant>,
     pub(super) wake_serial: u32,
     pub(super) jobs: SortedMap<JobId, Running>,
+    /// How the jobs that the kit has started will end.
+    pub(super) results: SortedMap<JobId, M::Done>,
     pub(super) disk_jobs: VecDeque<(JobId, super::disk::DiskJob)>,
     /// Inputs not yet taken, each with the time it is taken at the earliest.
     pub(super) inbox: VecDeque<(Moment, QueuedInput<M>)>,
@@ -237,6 +257,7 @@ impl<M: Machine> Process<M> {
             deadline: None,
             wake_serial: 0,
             jobs: SortedMap::new(),
+            results: SortedMap::new(),
             disk_jobs: VecDeque::new(),
             inbox: VecDeque::new(),
         }
@@ -284,6 +305,8 @@ pub(super) enum QueuedInput<M: Machine> {
     Closed(LinkId, Why),
     Job(JobId, Box<Done>),
     Fact(Box<Fact>),
+    OwnJob(JobId, Box<M::Done>),
+    OwnFact(Box<M::Fact>),
     Order(Box<M::Order>),
     Datagram(Box<Datagram>),
 }

@@ -51,11 +51,11 @@ impl<M: Machine> World<M> {
         self.schedule_job(host, job, takes, Work::Disk);
     }
 
-    fn schedule_job(&mut self, host: HostId, job: JobId, takes: Duration, work: Work) {
+    pub(super) fn schedule_job(&mut self, host: HostId, job: JobId, takes: Duration, work: Work) {
         let Some(process) = &mut self.hosts[host.index()].process else { return };
         let running = match &work {
             Work::Do(Job::HoldLock { name }) => Running::WaitsForLock(name.clone()),
-            Work::Do(_) | Work::Script(..) | Work::Disk => Running::Plain,
+            Work::Do(_) | Work::Script(..) | Work::Disk | Work::Modelled => Running::Plain,
         };
         let former = process.jobs.insert(job, running);
         assert!(former.is_none(), "{host} started {job:?} while a job of that number was under way");
@@ -81,6 +81,12 @@ impl<M: Machine> World<M> {
         let done = match work {
             Work::Script(acts, end) => Some(Done::Script(self.script_ends(host, acts, end))),
             Work::Do(what) => self.perform(host, what),
+            Work::Modelled => {
+                let Some(process) = &mut there.process else { return };
+                process.jobs.remove(&job);
+                let Some(done) = process.results.remove(&job) else { return };
+                return self.deliver(host, QueuedInput::OwnJob(job, Box::new(done)));
+            }
             Work::Disk => {
                 let Some(process) = &mut there.process else { return };
                 // After a suspend, jobs wake in any order.
@@ -237,6 +243,7 @@ impl<M: Machine> World<M> {
     pub(super) fn cancel_job(&mut self, host: HostId, job: JobId) {
         let Some(process) = self.hosts[host.index()].process.as_mut() else { return };
         process.disk_jobs.retain(|(waiting, _)| *waiting != job);
+        process.results.remove(&job);
         match process.jobs.remove(&job) {
             Some(Running::HoldsLock(name)) => self.locks.release(&name, host),
             Some(waited @ Running::WaitsForLock(_)) if process.jobs.values().any(|it| *it == waited) => {}
@@ -255,4 +262,6 @@ pub(super) enum Work {
     Do(Job),
     /// The first of the process's jobs on the disk.
     Disk,
+    /// The result that the kit has prepared.
+    Modelled,
 }

@@ -141,6 +141,11 @@ impl Kernel {
         self.changes
     }
 
+    /// Something else has changed which addresses answer.
+    pub(super) const fn touch(&mut self) {
+        self.changes += 1;
+    }
+
     /// A new interface: plugged in, with carrier, but down until [`set_admin`](Self::set_admin).
     ///
     /// # Panics

@@ -15,10 +15,15 @@ const RENEW_EVERY: Duration = Duration::from_millis(150);
 impl<M: Machine> World<M> {
     /// From now on daemons of these hosts have the kernel end public addresses that they do not renew. There is no guard.
     pub fn let_addresses_expire(&mut self, who: Target) {
-        self.each(who, |world, host| {
-            world.hosts[host.index()].expires = true;
-            world.schedule.push(world.now + RENEW_EVERY, Event::Renewal { host });
-        });
+        self.each(who, Self::start_lifetimes);
+    }
+
+    pub(super) fn start_lifetimes(&mut self, host: HostId) {
+        let there = &mut self.hosts[host.index()];
+        there.expires = true;
+        if !std::mem::replace(&mut there.renews, true) {
+            self.schedule.push(self.now + RENEW_EVERY, Event::Renewal { host });
+        }
     }
 
     /// A daemon puts a public address on: for good, unless it has a lease that can end.
@@ -35,7 +40,8 @@ impl<M: Machine> World<M> {
     pub(super) fn renewal_due(&mut self, host: HostId) {
         self.schedule.push(self.now + RENEW_EVERY, Event::Renewal { host });
         let there = &self.hosts[host.index()];
-        let lease = there.machine().filter(|_| there.brisk()).and_then(Machine::address_lease);
+        let lease =
+            there.machine().filter(|_| there.expires && there.brisk()).and_then(Machine::address_lease);
         if let (Some(lease), Some(now)) = (lease, there.machine_time(self.now))
             && now < lease.end
         {

@@ -13,6 +13,7 @@ pub mod fault;
 mod fault_injection;
 mod guard;
 pub mod host;
+pub(crate) mod host_model;
 mod idle_faults;
 pub mod ids;
 pub mod input_log;
@@ -25,6 +26,7 @@ mod manual_addresses;
 pub(crate) mod messages;
 pub mod neighbour_table;
 pub mod network;
+mod packet_fence;
 pub mod schedule;
 pub mod scripted_connection;
 pub mod scripts;
@@ -213,6 +215,7 @@ pub struct World<M: Machine> {
     now: Moment,
     seed: u64,
     translator: Rc<dyn Translator<M>>,
+    model: Option<Rc<dyn host_model::HostModel<M>>>,
     schedule: Schedule<Event>,
     hosts: Vec<Host<M>>,
     /// The first so many hosts run daemons.
@@ -257,6 +260,7 @@ impl<M: Machine> World<M> {
             now: Moment::START,
             seed,
             translator,
+            model: None,
             schedule: Schedule::new(),
             hosts: Vec::new(),
             members: 0,

@@ -213,6 +213,11 @@ impl Scripts {
         if planned.takes < limit { planned } else { timed_out }
     }
 
+    /// The fault of an event (`None`: of any), whichever script it names.
+    pub(crate) fn fault_of(&self, event: Option<&str>) -> Option<ScriptFault> {
+        self.faults.iter().find(|fault| fault.event.as_deref() == event).map(|fault| fault.trouble)
+    }
+
     /// What is wrong with this run.
     fn trouble(&self, run: &ScriptRun<'_>, outcome: &ScriptOutcome) -> Option<ScriptFault> {
         let of = |event| self.faults.iter().find(|fault| fault.event.as_deref() == event);

@@ -5,9 +5,13 @@ use std::collections::BTreeSet;
 
 use super::{Finding, Repo};
 
+/// The cluster machine has many names of notices in common with CTDB's, so only its own scenarios count for it. In
+/// [`UNSEEN`] its names have this prefix.
+const CLUSTER: &str = "cluster/";
 /// Notices that no scenario shows: one a line, the reason after `#`.
 const UNSEEN: &str = "scenarios/unseen.txt";
-/// Scenarios that had another name, by which `scenario run` finds them still: `OLD NEW` a line.
+/// Scenarios that had another name, by which `scenario run` finds them still: `OLD NEW` a line. NEW is a path for one that
+/// has moved to another directory.
 const RENAMED: &str = "scenarios/renamed.txt";
 
 pub(super) fn check(repo: &Repo, found: &mut Vec<Finding>) {
@@ -32,11 +36,16 @@ fn pairs(repo: &Repo, found: &mut Vec<Finding>) {
 fn notices(repo: &Repo, found: &mut Vec<Finding>) {
     let mut say =
         |file: &str, line, what| found.push(Finding { file: file.into(), line, check: "notices", what });
-    let seen: BTreeSet<&str> = repo
-        .below("scenarios/", ".snap")
-        .flat_map(|(_, text)| text.lines().filter(|line| noticed(line)))
-        .flat_map(|line| line.split(|char| !in_name(char)))
-        .collect();
+    let mut seen = BTreeSet::new();
+    for (_, text) in repo.below("scenarios/", ".snap") {
+        let is_cluster = text.lines().any(|line| line.starts_with("# cluster,"));
+        for word in
+            text.lines().filter(|line| noticed(line)).flat_map(|line| line.split(|char| !in_name(char)))
+        {
+            seen.insert(word.to_owned());
+            seen.extend(is_cluster.then(|| format!("{CLUSTER}{word}")));
+        }
+    }
     let excused: Vec<Excuse<'_>> = repo.get(UNSEEN).map(excuses).unwrap_or_default();
     let mut known = BTreeSet::new();
     // Wherever they are declared: a file that is moved or split must not escape.
@@ -48,9 +57,11 @@ fn notices(repo: &Repo, found: &mut Vec<Finding>) {
                 "notices are declared in a table `notices! {…}`, where their names are found".into(),
             );
         }
+        let prefix = if file.starts_with("core/src/cluster/") { CLUSTER } else { "" };
         for (line, kind) in kinds(text) {
-            known.insert(kind);
-            if !seen.contains(kind) && excused.iter().all(|excuse| excuse.kind != kind) {
+            let kind = format!("{prefix}{kind}");
+            known.insert(kind.clone());
+            if !seen.contains(&kind) && excused.iter().all(|excuse| excuse.kind != kind) {
                 say(
                     file,
                     line,
@@ -79,6 +90,9 @@ fn renamed(repo: &Repo, found: &mut Vec<Finding>) {
         let words: Vec<_> = line.split('#').next().unwrap_or_default().split_whitespace().collect();
         let what = match words[..] {
             [] => continue,
+            [_, path] if path.contains('/') && repo.get(&format!("scenarios/{path}.scn")).is_some() => {
+                continue;
+            }
             [old, _] if names.contains(old) => format!("`{old}` is a scenario's name again: take it off"),
             [_, new] if !names.contains(new) => format!("there is no scenario `{new}`"),
             [_, _] => continue,
@@ -159,7 +173,7 @@ mod tests {
 
     #[test]
     fn an_old_name_leads_to_a_scenario() {
-        let list = "# Old and new.\nsymptom  a # why\na b\nold gone\nalone\n";
+        let list = "# Old and new.\nsymptom  a # why\na b\nold gone\nalone\na ctdb/x/a\n";
         let files = [("scenarios/ctdb/x/a.scn", ""), ("scenarios/ctdb/x/a.snap", ""), (RENAMED, list)];
         assert_eq!(
             said(check, &files),
@@ -208,6 +222,24 @@ mod tests {
         assert_eq!(story("link-up link-lost", "link-up # why\n"), [seen]);
         let unknown = "scenarios/unseen.txt:1: notices: there is no notice `link-old`";
         assert_eq!(story("link-up link-lost", "link-old # why\n"), [unknown]);
+    }
+
+    #[test]
+    fn only_its_own_scenarios_show_the_notices_of_the_cluster_machine() {
+        let story = |protocol: &str, unseen: &str| {
+            let snapshot = format!("# {protocol}, nodes 3\nlink-up\n");
+            let notices = ("core/src/cluster/notice.rs", NOTICE);
+            said(
+                check,
+                &[notices, ("scenarios/a.scn", ""), ("scenarios/a.snap", &snapshot), (UNSEEN, unseen)],
+            )
+        };
+        assert_eq!(story("cluster", "cluster/link-lost # why"), [""; 0]);
+        let unseen = story("ctdb", "cluster/link-lost # why");
+        assert!(
+            matches!(&unseen[..], [one] if one.contains("no scenario shows `cluster/link-up`")),
+            "{unseen:?}"
+        );
     }
 
     #[test]

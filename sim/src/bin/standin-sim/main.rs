@@ -1,4 +1,4 @@
-//! `standin-sim`: simulates CTDB and Redis Cluster, and measures the simulator.
+//! `standin-sim`: simulates `standin.toml` clusters, CTDB and Redis Cluster, and measures the simulator.
 
 use std::io::{self, Read as _};
 use std::path::Path;
@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use clap::{CommandFactory as _, Parser};
 use clap_complete::Shell;
 use standin_sim::cli::{self, Program, Protocol};
+use standin_sim::cluster::ClusterKit;
 use standin_sim::ctdb::CtdbKit;
 use standin_sim::gossip::GossipKit;
 
@@ -28,8 +29,10 @@ enum Cli {
     Rehearse(rehearse::Rehearse),
 }
 
-const OURS: Program<'static> =
-    Program { name: "cargo xtask", protocols: &[Protocol::of::<CtdbKit>(), Protocol::of::<GossipKit>()] };
+const OURS: Program<'static> = Program {
+    name: "cargo xtask",
+    protocols: &[Protocol::of::<CtdbKit>(), Protocol::of::<GossipKit>(), Protocol::of::<ClusterKit>()],
+};
 
 fn main() -> ExitCode {
     let line: Vec<_> = std::env::args_os().collect();

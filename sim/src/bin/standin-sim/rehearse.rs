@@ -7,10 +7,12 @@ use standin_core::text::{Problems, decode, parse_duration};
 use standin_core::time::Duration;
 use standin_sim::cli::output_file::AtomicFile;
 use standin_sim::cli::{BAD_FILE, Refusal, print};
-use standin_sim::ctdb::rehearsal::report::{self, Report, aligned, in_words, rounded};
-use standin_sim::ctdb::rehearsal::{Cluster, Outage, advice, play, seen, troubles};
+use standin_sim::cluster::ClusterKit;
+use standin_sim::ctdb::CtdbKit;
 use standin_sim::outcome::Outcome;
 use standin_sim::page;
+use standin_sim::rehearsal::report::{self, Report, aligned, in_words, rounded};
+use standin_sim::rehearsal::{Cluster, Outage, Rehearsable, Rehearsal, advice, is_for, play, seen, troubles};
 use standin_sim::world::time::Moment;
 
 /// Break everything in one cluster, and say what its clients meet.
@@ -24,7 +26,8 @@ pub(crate) struct Rehearse {
     /// Exit with 1 if a single fault takes an address out for longer, or puts one on two hosts
     #[arg(long, value_name = "TIME", value_parser = time)]
     at_most: Option<Duration>,
-    /// How long a check takes to find out that its service has stopped; without it no service stops
+    /// How long the event `monitor` takes to find out that a service has stopped; without it only the services of the
+    /// cluster's own `checks` stop
     #[arg(long, value_name = "TIME", value_parser = time)]
     service_noticed_after: Option<Duration>,
     /// Try no changes of the cluster
@@ -55,24 +58,32 @@ fn time(text: &str) -> Result<Duration, String> {
 pub(crate) fn run(args: &Rehearse) -> Result<u8, Refusal> {
     let bytes = crate::read_input(&args.file).map_err(|why| Refusal::file(&args.file, &why.to_string()))?;
     let text = decode(&bytes);
+    if is_for::<ClusterKit>(&text) {
+        run_on::<ClusterKit>(&text, args)
+    } else {
+        run_on::<CtdbKit>(&text, args)
+    }
+}
+
+fn run_on<K: Rehearsable>(text: &str, args: &Rehearse) -> Result<u8, Refusal> {
     let name = args.file.display().to_string();
     let refuse = |problems: Problems| Refusal {
         status: BAD_FILE,
-        said: problems.render(&name, &*text).trim_end().to_owned(),
+        said: problems.render(&name, text).trim_end().to_owned(),
     };
-    let (cluster, asked) = Cluster::read(&text).map_err(refuse)?;
+    let (rehearsal, asked) = Rehearsal::<K>::read(text).map_err(refuse)?;
     if let Some(since) = asked {
-        let outcome = play(&text).map_err(refuse)?;
-        return one_question(&cluster, &text, &outcome, since, args);
+        let outcome = play::<K>(text).map_err(refuse)?;
+        return one_question(rehearsal.cluster(), text, &outcome, since, args);
     }
-    let (all, sampled) = troubles::all(&cluster, args.service_noticed_after.is_some());
-    let report = Report { sampled, ..played(&cluster, &all, args.service_noticed_after) };
-    let helps = if args.no_advice { Vec::new() } else { what_helps(&cluster, &report, args) };
+    let (all, sampled) = rehearsal.troubles(args.service_noticed_after.is_some());
+    let report = Report { sampled, ..played(&rehearsal, &all, args.service_noticed_after) };
+    let helps = if args.no_advice { Vec::new() } else { what_helps(&rehearsal, &report, args) };
     if let Some(folder) = &args.html {
-        write_pages(folder, &cluster, &report)?;
+        write_pages(folder, &rehearsal, &report)?;
     }
     if args.json {
-        let mut json = report.json(&cluster);
+        let mut json = rehearsal.json(&report);
         json["helps"] = helps
             .iter()
             .map(|(what, gain, then)| {
@@ -83,7 +94,7 @@ pub(crate) fn run(args: &Rehearse) -> Result<u8, Refusal> {
             .collect();
         print(&format!("{json}\n"));
     } else {
-        print(&told(&cluster, &report, &helps, args));
+        print(&told(&rehearsal, &report, &helps, args));
     }
     let fails = args.at_most.is_some_and(|most| {
         report.twice() > Duration::ZERO || report.worst().is_some_and(|row| row.worst.out > Outage::For(most))
@@ -91,11 +102,15 @@ pub(crate) fn run(args: &Rehearse) -> Result<u8, Refusal> {
     Ok(fails.into())
 }
 
-fn played(cluster: &Cluster, all: &[troubles::Trouble], noticed_after: Option<Duration>) -> Report {
+fn played<K: Rehearsable>(
+    rehearsal: &Rehearsal<K>,
+    all: &[troubles::Trouble],
+    noticed_after: Option<Duration>,
+) -> Report {
     let mut report = Report { noticed_after: noticed_after.unwrap_or_default(), ..Report::default() };
     let play = |trouble: &troubles::Trouble| {
         // The head has been read, and the steps are ours.
-        let mut rehearsed = cluster.rehearse(trouble).expect("what we write can be played");
+        let mut rehearsed = rehearsal.rehearse(trouble).expect("what we write can be played");
         (rehearsed.outcome.lines, rehearsed.outcome.recording) = (Vec::new(), None);
         rehearsed
     };
@@ -108,15 +123,16 @@ type Help = (&'static str, advice::Gain, Report);
 
 /// Each change that makes a single fault cost less, the best first. With many hosts it is tried on the faults that it is
 /// meant for, and on the worst.
-fn what_helps(cluster: &Cluster, now: &Report, args: &Rehearse) -> Vec<Help> {
+fn what_helps<K: Rehearsable>(rehearsal: &Rehearsal<K>, now: &Report, args: &Rehearse) -> Vec<Help> {
     let Some(worst) = now.worst().map(|row| row.kind) else { return Vec::new() };
-    let few = cluster.setup.nodes <= troubles::ALL_HOSTS;
-    let tried = advice::changes(cluster, args.service_noticed_after).into_iter().filter_map(|change| {
-        let (mut all, _) = troubles::all(&change.cluster, change.noticed_after.is_some());
+    let few = rehearsal.cluster().setup.nodes <= troubles::ALL_HOSTS;
+    let tried = rehearsal.changes(args.service_noticed_after).into_iter().filter_map(|change| {
+        let changed = Rehearsal::<K>::of(change.cluster).ok()?;
+        let (mut all, _) = changed.troubles(change.noticed_after.is_some());
         all.retain(|one| {
             one.kind.single && (few || one.kind == worst || change.against.contains(&one.kind.name))
         });
-        let then = played(&change.cluster, &all, change.noticed_after);
+        let then = played(&changed, &all, change.noticed_after);
         Some((change.what, advice::gain(now, &then, change.against)?, then))
     });
     let mut helps: Vec<_> = tried.collect();
@@ -124,12 +140,18 @@ fn what_helps(cluster: &Cluster, now: &Report, args: &Rehearse) -> Vec<Help> {
     helps
 }
 
-fn told(cluster: &Cluster, report: &Report, helps: &[Help], args: &Rehearse) -> String {
+fn told<K: Rehearsable>(
+    rehearsal: &Rehearsal<K>,
+    report: &Report,
+    helps: &[Help],
+    args: &Rehearse,
+) -> String {
+    let cluster = rehearsal.cluster();
     let mut text = [report.summary(cluster), aligned(&report.cells(cluster)), report.by_address()].join("\n");
     let runs: usize = report.rows.iter().map(|row| row.runs).sum();
     text += &format!("\n{runs} faults were simulated, each on every host or link that it can meet");
     text += if report.sampled { "; of links, partitions and pairs of faults a part.\n" } else { ".\n" };
-    if args.service_noticed_after.is_none() {
+    if args.service_noticed_after.is_none() && !rehearsal.has_checks() {
         text += "No check looks at a service: one that stops stays out unnoticed.\n";
     }
     if report.worst().is_some_and(|row| row.kind.name == troubles::SERVICE) {
@@ -183,12 +205,17 @@ fn write_page(file: &Path, title: &str, outcome: &Outcome) -> Result<(), Refusal
 }
 
 /// A page for the worst run of each row, and one that leads to them.
-fn write_pages(folder: &Path, cluster: &Cluster, report: &Report) -> Result<(), Refusal> {
+fn write_pages<K: Rehearsable>(
+    folder: &Path,
+    rehearsal: &Rehearsal<K>,
+    report: &Report,
+) -> Result<(), Refusal> {
+    let cluster = rehearsal.cluster();
     fs::create_dir_all(folder).map_err(|why| Refusal::file(folder, &why.to_string()))?;
     let cells = report.cells(cluster);
     let mut links = format!("<tr><th>{}\n", cells[0].join("<th>"));
     for (place, row) in report.rows.iter().enumerate() {
-        let rehearsed = cluster.rehearse(&row.trouble).expect("it was played before");
+        let rehearsed = rehearsal.rehearse(&row.trouble).expect("it was played before");
         let (title, page) = (cluster.name_hosts(&row.trouble.what), format!("{}.html", place + 1));
         write_page(&folder.join(&page), &title, &rehearsed.outcome)?;
         let (name, cells) = (row.kind.name, cells[place + 1][1..].join("<td>"));

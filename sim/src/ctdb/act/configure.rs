@@ -9,14 +9,8 @@ use crate::world::World;
 use crate::world::fault::Target;
 
 /// Every daemon is told to read its files.
-pub(super) fn reload(cluster: &Cluster, world: &mut World<Ctdb>, who: Target) {
-    for host in hosts(world, who) {
-        if !cluster.config.leases_only() {
-            world.order(host, Order::Reload);
-        } else if let Some(file) = cluster.by_one_file(world.disk(host)) {
-            world.order(host, Order::Follow(file));
-        }
-    }
+pub(super) fn reload(world: &mut World<Ctdb>, who: Target) {
+    hosts(world, who).into_iter().for_each(|host| world.order(host, Order::Reload));
 }
 
 pub(super) fn write_nodes(cluster: &Cluster, world: &mut World<Ctdb>, who: Target, lines: &[NodesLine]) {

@@ -23,11 +23,11 @@ use crate::world::ids::HostId;
 pub(super) fn act(cluster: &Cluster, world: &mut World<Ctdb>, action: &Action) {
     match action {
         Action::Stop(who) => hosts(world, *who).into_iter().for_each(|host| world.order(host, Order::Stop)),
-        Action::Reload(who) => configure::reload(cluster, world, *who),
+        Action::Reload(who) => configure::reload(world, *who),
         Action::WriteNodes(who, lines) => configure::write_nodes(cluster, world, *who, lines),
         Action::Renodes(who, lines) => {
             configure::write_nodes(cluster, world, *who, lines);
-            configure::reload(cluster, world, *who);
+            configure::reload(world, *who);
         }
         Action::Operator(whom, operator) => operator::operate(cluster, world, *whom, operator),
         Action::MoveIp { address, to, on } => operator::move_ip(cluster, world, *address, *to, *on),
@@ -178,6 +178,6 @@ pub(super) fn heal(cluster: &Cluster, world: &mut World<Ctdb>) {
             world.inject(&Fault::Restart(Target::One(host)));
         }
     }
-    configure::reload(cluster, world, Target::All);
+    configure::reload(world, Target::All);
     operator::restore(cluster, world);
 }

@@ -141,10 +141,6 @@ impl Checker<Ctdb> for Bans {
     name_and_promise!("bans", "Nodes are banned for the documented reasons only, and for the time given.");
 
     fn news(&mut self, world: &World<Ctdb>, news: &News<Ctdb>) -> Result<(), Violation> {
-        // Failure detection is not checked there, which would have done it.
-        if self.cluster.config.leases_only() {
-            self.truth.borrow_mut().follow(world, news);
-        }
         if let News::Started(host) | News::Exited(host, _) | News::Notice(host, Notice::Stopping(_)) = news {
             self.banned.remove(host);
         }

@@ -102,10 +102,6 @@ impl Checker<Ctdb> for OneHost {
             return Ok(());
         }
         self.watch_clocks(world);
-        let is_pair = |host| world.host(host).machine().is_some_and(Ctdb::is_one_of_a_pair);
-        if world.members().any(is_pair) {
-            self.excused_until = world.now() + AFTERMATH;
-        }
         for address in world.watched() {
             self.looked += 1;
             let by_hand = |host: &HostId| world.is_added_by_hand(*host, *address);

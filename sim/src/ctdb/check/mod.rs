@@ -52,23 +52,11 @@ const DRIFT_MAX_PERCENT: u64 = 12;
 const BY_TAKEOVER_RUNS: [&str; 5] =
     ["duplicate-addresses", "takeover-order", "takeover-plans", "address-repair", "unfit-nodes"];
 
-/// Checkers of CTDB's own elections and recoveries, of how long it waits for a silent node, and of its nodes file.
-const BY_RECOVERIES: [&str; 7] = [
-    "failure-detection",
-    "operator-questions",
-    "leadership",
-    "elections",
-    "vnn-maps",
-    "recoveries",
-    "node-numbers",
-];
-
 /// Every checker.
 pub(super) fn all(cluster: &Rc<Cluster>) -> Vec<Box<dyn Checker<Ctdb>>> {
     let truth = Rc::new(RefCell::new(reachability::Truth::new(cluster.clone())));
     // Even two nodes may have a file that names more.
-    let (by_lease, leases_only) = (cluster.config.quorum.is_some(), cluster.config.leases_only());
-    let members = cluster.members;
+    let by_lease = cluster.config.quorum.is_some();
     let (cluster, truth) = (|| cluster.clone(), || truth.clone());
     let mut all: Vec<Box<dyn Checker<Ctdb>>> = vec![
         Box::new(failure_detection::Detection::new(cluster(), truth())),
@@ -93,16 +81,10 @@ pub(super) fn all(cluster: &Rc<Cluster>) -> Vec<Box<dyn Checker<Ctdb>>> {
     if by_lease {
         // What takeover runs promise; leases move addresses without them.
         all.retain(|checker| !BY_TAKEOVER_RUNS.contains(&checker.name()));
-        // Of two hosts both serve while they do not reach each other.
-        if !(leases_only && members == 2) {
-            all.push(Box::new(leases::OneHost::new(cluster())));
-        }
+        all.push(Box::new(leases::OneHost::new(cluster())));
         if !cluster().config.failover_disabled {
             all.push(Box::new(served_while_faults_last::Meanwhile::new(cluster())));
         }
-    }
-    if leases_only {
-        all.retain(|checker| !BY_RECOVERIES.contains(&checker.name()));
     }
     all
 }

@@ -1,7 +1,5 @@
 //! Public addresses and interfaces from their words, by the rules of a public addresses file.
 
-use std::net::IpAddr;
-
 use standin_core::ctdb::files::public_addresses::{PublicAddress, PublicAddresses};
 use standin_core::ctdb::wire::InterfaceName;
 use standin_core::text::{Piece, Problem};
@@ -10,14 +8,6 @@ use super::super::verbs::AddressesLine;
 use crate::scenario::words::Words;
 
 const INTERFACES: &str = "the interfaces it may be served from: `eth1`, `eth1,eth2`";
-
-/// `10.1.0.10`, `fd01::10`.
-pub(super) fn address(words: &mut Words<'_, '_>) -> Result<IpAddr, Problem> {
-    const EXPECTED: &str = "a public address: `10.1.0.10`";
-    let word = words.take(EXPECTED)?;
-    let wrong = || word.problem(format!("{} is not an IP address", word.quoted()), EXPECTED);
-    word.text.parse().map_err(|_| wrong())
-}
 
 /// `eth1`.
 pub(super) fn interface(words: &mut Words<'_, '_>) -> Result<String, Problem> {

@@ -17,7 +17,7 @@ use super::settings::tunable_range;
 use super::verbs::{
     Action, AddressesFile, Forgery, LINKS, NodesLine, OPERATORS, Operator, STARTS, SWITCHED, VERBS, Whom,
 };
-use crate::kit_helpers::{optional, take_rest};
+use crate::kit_helpers::{ip_address, optional, take_rest};
 use crate::scenario::words::{Words, host, one_of, unknown};
 use crate::world::fault::Target;
 use crate::world::ids::HostId;
@@ -47,7 +47,7 @@ fn one_action(words: &[Piece<'_>], hosts: u32) -> Result<Action, Problem> {
         "renodes" => Action::Renodes(words.who()?, nodes_lines(&mut words)?),
         "restart-nodes" => Action::RestartNodes(words.who()?, nodes_lines(&mut words)?),
         "moveip" => {
-            let (address, to) = (addresses::address(&mut words)?, words.host()?);
+            let (address, to) = (ip_address(&mut words)?, words.host()?);
             Action::MoveIp { address, to, on: optional(&mut words, on)? }
         }
         "write-addresses" => Action::WriteAddresses(words.who()?, addresses_file(&mut words)?),
@@ -88,8 +88,8 @@ fn operator(verb: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Action, Proble
     let operator = match verb.text {
         "ban" => Operator::Ban(whole_seconds(words)?),
         "addip" => Operator::AddIp(addresses::two_words(words)?),
-        "delip" => Operator::DelIp(addresses::address(words)?),
-        "gratarp" => Operator::GratArp(addresses::address(words)?, addresses::interface(words)?),
+        "delip" => Operator::DelIp(ip_address(words)?),
+        "gratarp" => Operator::GratArp(ip_address(words)?, addresses::interface(words)?),
         "setifacelink" => {
             let interface = addresses::interface(words)?;
             Operator::SetIfaceLink(interface, words.one_of("a link's state", &LINKS)?)
@@ -131,7 +131,7 @@ pub(super) fn fact(words: &[Piece<'_>], hosts: u32) -> Result<Fact, Problem> {
         "no-leader" => Fact::NoLeader,
         "generation-agreed" => Fact::GenerationAgreed,
         "address" => {
-            let address = addresses::address(&mut words)?;
+            let address = ip_address(&mut words)?;
             if words.take_if("on") {
                 Fact::Address(address, Served::On(words.host()?))
             } else {
@@ -142,13 +142,13 @@ pub(super) fn fact(words: &[Piece<'_>], hosts: u32) -> Result<Fact, Problem> {
         "balanced" => Fact::Balanced,
         "holds" => Fact::Holds(words.host()?, number(&mut words)?),
         "holder" => {
-            let (at, address) = (words.host()?, addresses::address(&mut words)?);
+            let (at, address) = (words.host()?, ip_address(&mut words)?);
             let holder = if words.take_if("nobody") { None } else { Some(words.host()?) };
             Fact::Holder(at, address, holder)
         }
         "source" => {
-            let (host, to) = (words.host()?, addresses::address(&mut words)?);
-            Fact::Source(host, to, addresses::address(&mut words)?)
+            let (host, to) = (words.host()?, ip_address(&mut words)?);
+            Fact::Source(host, to, ip_address(&mut words)?)
         }
         "noticed" => Fact::Noticed(words.host()?, words.notice_kind(Notice::KINDS)?),
         _ => return Err(unknown(first, "a fact", FACTS)),

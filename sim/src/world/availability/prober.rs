@@ -88,7 +88,7 @@ impl<M: Machine> World<M> {
         for ((number, there), told) in self.hosts.iter().enumerate().zip(told) {
             let host = HostId(number as u32);
             if let Some(client_at) = stands {
-                let there = self.network.open(Net::Public, client_at, host);
+                let there = self.network.open(Net::Public, client_at, host) && !there.service_down;
                 let path = Path { there, back: self.network.open(Net::Public, host, client_at) };
                 if path != told.path {
                     told.path = path;
@@ -101,6 +101,7 @@ impl<M: Machine> World<M> {
             }
             told.kernel = kernel;
             let answers = there.kernel.answers_on(Net::Public).filter(|address| client.watches(*address));
+            let answers = answers.filter(|address| !there.drops_packets_of(*address));
             let mut held: Vec<IpAddr> = if there.awake() { answers.collect() } else { Vec::new() };
             held.sort_unstable();
             held.dedup();

@@ -1,0 +1,175 @@
+//! Carries out actions, and undoes them all.
+
+use std::rc::Rc;
+
+use standin_core::cluster::{Cluster, Fact, Maintenance, Order, Probe, Request, RequestId};
+
+use super::host::{self, Faults, NODE_LIST};
+use super::options;
+use super::settings::Layout;
+use super::verbs::{Action, Edit, Verb, Whom};
+use crate::kit_helpers::{able, hosts};
+use crate::world::World;
+use crate::world::fault::{Fault, Target};
+use crate::world::ids::HostId;
+
+pub(super) fn act(layout: &Layout, world: &mut World<Cluster>, action: &Action) {
+    for verb in &action.0 {
+        for host in targets(world, verb) {
+            act_on(layout, world, host, verb);
+        }
+    }
+}
+
+/// The hosts that a verb is done to.
+fn targets(world: &World<Cluster>, verb: &Verb) -> Vec<HostId> {
+    match verb {
+        Verb::Drain { whom, .. }
+        | Verb::Undrain { whom, .. }
+        | Verb::Stop(whom)
+        | Verb::RestartGracefully(whom) => match whom {
+            Whom::Leader => host::leaders(world).take(1).collect(),
+            Whom::Hosts(who) => hosts(world, *who),
+        },
+        Verb::Move { to: host, .. } | Verb::Connection(host, ..) | Verb::ListConnections(host, _) => {
+            vec![*host]
+        }
+        Verb::Restart(who)
+        | Verb::StartDrained(who, _)
+        | Verb::Edit(who, _)
+        | Verb::Reconfigure(who, _)
+        | Verb::Reload(who)
+        | Verb::Sighup(who)
+        | Verb::DeleteNodeList(who)
+        | Verb::Status(who)
+        | Verb::Check(who, ..)
+        | Verb::Hook(who, ..)
+        | Verb::Service(who, ..)
+        | Verb::Routes(who, _)
+        | Verb::FlushRoutes(who)
+        | Verb::KillGuard(who)
+        | Verb::Udp(who, _) => hosts(world, *who),
+    }
+}
+
+fn act_on(layout: &Layout, world: &mut World<Cluster>, host: HostId, verb: &Verb) {
+    // A request names the host by its number at the daemon that is asked.
+    let about = |world: &mut World<Cluster>, on: HostId, request: &dyn Fn(u32) -> Request| {
+        if let Some(node) = host::number_at(world, on, layout.address(host)) {
+            ask(world, on, request(node));
+        }
+    };
+    match verb {
+        &Verb::Drain { state, seconds, force, on, .. } => {
+            about(world, on.unwrap_or(host), &|node| Request::Drain { node, state, seconds, force });
+        }
+        &Verb::Undrain { state, on, .. } => {
+            about(world, on.unwrap_or(host), &|node| Request::Undrain { node, state })
+        }
+        &Verb::Move { address, on, .. } => {
+            let on = on.or_else(|| world.members().find(|host| able(world, *host))).unwrap_or(host);
+            about(world, on, &|node| Request::Move { address, node });
+        }
+        Verb::Stop(_) => world.order(host, Order::Stop),
+        Verb::RestartGracefully(_) => world.restart_by(host, Order::Stop),
+        Verb::Restart(_) => world.inject(&Fault::Restart(Target::One(host))),
+        Verb::StartDrained(_, drained) => host::files_mut(world, host).drained = *drained,
+        Verb::Edit(_, change) => edit(layout, world, host, change),
+        Verb::Reconfigure(_, change) => {
+            edit(layout, world, host, change);
+            ask(world, host, Request::Reload);
+        }
+        Verb::Reload(_) => ask(world, host, Request::Reload),
+        Verb::Sighup(_) => world.order(host, Order::Reload),
+        Verb::DeleteNodeList(_) => drop(world.disk(host).remove(NODE_LIST)),
+        Verb::Status(_) => ask(world, host, Request::Status),
+        Verb::Connection(_, connection, true) => ask(world, host, Request::AddConnection(*connection)),
+        Verb::Connection(_, connection, false) => ask(world, host, Request::RemoveConnection(*connection)),
+        &Verb::ListConnections(_, address) => ask(world, host, Request::Connections { address }),
+        Verb::Check(_, name, fault) | Verb::Hook(_, name, fault) => {
+            let Faults { checks, hooks, .. } = host::faults_mut(world, host);
+            let all = if matches!(verb, Verb::Check(..)) { checks } else { hooks };
+            all.remove(name);
+            all.extend(fault.map(|fault| (name.clone(), fault)));
+        }
+        Verb::Service(_, name, runs) => service(world, host, name, *runs),
+        Verb::Routes(_, accepts) => host::faults_mut(world, host).refuses_routes = !accepts,
+        Verb::FlushRoutes(_) => {
+            host::activity_mut(world, host).routes.clear();
+            world.report(host, Fact::RoutesChanged);
+        }
+        Verb::KillGuard(_) => world.set_guard_killed(host, true),
+        Verb::Udp(_, passes) => world.drop_datagrams(Target::One(host), !passes),
+    }
+}
+
+/// Sends a request of the control protocol to a host's daemon, if it runs.
+fn ask(world: &mut World<Cluster>, host: HostId, request: Request) {
+    if able(world, host) {
+        let activity = host::activity_mut(world, host);
+        (activity.last_request, activity.response) = (activity.last_request + 1, None);
+        let id = RequestId(activity.last_request);
+        activity.unanswered.insert(id);
+        world.order(host, Order::Request(id, request));
+    }
+}
+
+fn edit(layout: &Layout, world: &mut World<Cluster>, host: HostId, edit: &Edit) {
+    let (files, original) = (host::files_mut(world, host), &layout.files[host.index()]);
+    files.broken = false;
+    match edit {
+        Edit::Broken => files.broken = true,
+        Edit::Original => files.config = original.clone(),
+        Edit::Set(option, value) => {
+            let config = Rc::make_mut(&mut files.config);
+            if (*option, value.as_str()) == ("vips", "original") {
+                config.addresses.clone_from(&original.addresses);
+            } else {
+                // The value was read without knowing the hosts' own addresses, with which it may collide.
+                files.broken = options::apply(config, layout.scope(host), option, value).is_none();
+            }
+            options::digest_sections(config);
+            let addresses: Vec<_> = config.addresses.iter().map(|one| one.address).collect();
+            addresses.into_iter().for_each(|address| world.watch(address));
+        }
+    }
+}
+
+fn service(world: &mut World<Cluster>, host: HostId, check: &str, runs: bool) {
+    let stopped = &mut host::faults_mut(world, host).stopped;
+    let changed = if runs { stopped.remove(check) } else { stopped.insert(check.to_owned()) };
+    let is_down = !stopped.is_empty();
+    world.set_service_down(host, is_down);
+    let mut checks = host::active_config(world, host).checks.iter();
+    if changed && !runs && checks.any(|one| one.name == check && matches!(one.probe, Probe::Process(_))) {
+        world.report(host, Fact::ProcessExited(check.to_owned()));
+    }
+}
+
+/// Restores every file and undoes every fault; then all daemons reload, and are undrained.
+pub(super) fn heal(layout: &Layout, world: &mut World<Cluster>) {
+    for host in world.members() {
+        edit(layout, world, host, &Edit::Original);
+        host::files_mut(world, host).drained = false;
+        *host::faults_mut(world, host) = Faults::default();
+        world.set_service_down(host, false);
+        world.set_guard_killed(host, false);
+    }
+    world.drop_datagrams(Target::All, false);
+    world.inject(&Fault::Heal);
+    for host in world.members() {
+        let original = &layout.files[host.index()];
+        if host::status(world, host).is_some_and(|status| status.configured_fence != original.fence) {
+            world.inject(&Fault::Restart(Target::One(host)));
+        }
+        world.order(host, Order::Reload);
+        for state in [Maintenance::Drained, Maintenance::Stopped, Maintenance::Banned] {
+            act_on(
+                layout,
+                world,
+                host,
+                &Verb::Undrain { whom: Whom::Hosts(Target::One(host)), state, on: None },
+            );
+        }
+    }
+}

@@ -1,0 +1,338 @@
+//! What a simulated host does for its daemon: its files, health checks, hooks, routes and fence.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::IpAddr;
+use std::rc::Rc;
+
+use standin_core::cluster::{
+    Cluster, CommandEnd, Config, Done, Fact, Fence, Job, Probe, RequestId, Response, RouteSet, Startup,
+    Status,
+};
+use standin_core::host;
+use standin_core::machine::JobId;
+use standin_core::time::Duration;
+
+use super::settings::Layout;
+use crate::compat::leases_only;
+use crate::kit_helpers::{STRANGER, daemon, second_address, usual_address};
+use crate::world::disk::{Disk, DiskJob};
+use crate::world::fault::interface_name;
+use crate::world::host_model::{Fencing, HostModel};
+use crate::world::ids::{HostId, Net};
+use crate::world::kernel::Kernel;
+use crate::world::scripts::ScriptFault;
+use crate::world::{News, Translator, World};
+
+/// The stored node list, on the world's disk.
+pub(super) const NODE_LIST: &str = "nodes";
+/// The exit status of a daemon whose file has an error.
+const BAD_CONFIG: u8 = 78;
+/// How many hooks a host remembers.
+const HOOKS_KEPT: usize = 256;
+
+/// How long a command takes, and how long a file, the kernel or the list of processes.
+const COMMAND: (Duration, Duration) = (Duration::from_millis(3), Duration::from_millis(15));
+const QUICK: (Duration, Duration) = (Duration(100), Duration(900));
+
+/// The files of a host, apart from the node list.
+#[derive(Clone, Debug)]
+pub(super) struct Files {
+    /// `standin.toml`.
+    pub(super) config: Rc<Config>,
+    /// It has a syntax error.
+    pub(super) broken: bool,
+    /// The marker that makes a daemon start drained.
+    pub(super) drained: bool,
+    /// Where each address went last, according to the history of moves.
+    last_holders: BTreeMap<IpAddr, Option<u32>>,
+}
+
+/// What is wrong with a host; it survives a reboot.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Faults {
+    /// By the name of the check.
+    pub(super) checks: BTreeMap<String, ScriptFault>,
+    pub(super) hooks: BTreeMap<String, ScriptFault>,
+    /// The checks whose service has stopped.
+    pub(super) stopped: BTreeSet<String>,
+    pub(super) refuses_routes: bool,
+}
+
+/// What a host's daemon has done.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Activity {
+    /// The hooks that it has started, the latest last.
+    pub(super) hooks: VecDeque<String>,
+    pub(super) routes: Vec<RouteSet>,
+    /// How many connections it has reset.
+    pub(super) resets: u32,
+    pub(super) last_request: u64,
+    pub(super) unanswered: BTreeSet<RequestId>,
+    /// The response to the last request.
+    pub(super) response: Option<Response>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct State {
+    faults: Faults,
+    activity: Activity,
+    /// The start of the daemon that `activity` belongs to.
+    life: u32,
+}
+
+pub(super) fn files(world: &World<Cluster>, host: HostId) -> &Files {
+    world.host(host).disk.typed.get()
+}
+
+pub(super) fn files_mut(world: &mut World<Cluster>, host: HostId) -> &mut Files {
+    world.disk(host).typed.get_mut()
+}
+
+pub(super) fn faults(world: &World<Cluster>, host: HostId) -> &Faults {
+    &world.host(host).attachment.get::<State>().faults
+}
+
+pub(super) fn faults_mut(world: &mut World<Cluster>, host: HostId) -> &mut Faults {
+    &mut world.attachment(host).get_mut::<State>().faults
+}
+
+/// What the daemon that was started last has done; none if it has done nothing.
+pub(super) fn activity(world: &World<Cluster>, host: HostId) -> Option<&Activity> {
+    let state: &State = world.host(host).attachment.get();
+    (state.life == world.host(host).lives).then_some(&state.activity)
+}
+
+pub(super) fn activity_mut(world: &mut World<Cluster>, host: HostId) -> &mut Activity {
+    let life = world.host(host).lives;
+    let state: &mut State = world.attachment(host).get_mut();
+    if std::mem::replace(&mut state.life, life) != life {
+        state.activity = Activity::default();
+    }
+    &mut state.activity
+}
+
+/// The configuration that a host's daemon has loaded; without a daemon, its file.
+pub(super) fn active_config(world: &World<Cluster>, host: HostId) -> &Config {
+    world.host(host).machine().map_or_else(|| &*files(world, host).config, Cluster::config)
+}
+
+/// What `standin status` would show on a host whose daemon has joined the cluster.
+pub(super) fn status(world: &World<Cluster>, host: HostId) -> Option<Status> {
+    let (machine, now) = daemon(world, host).filter(|(machine, _)| machine.node_list().is_some())?;
+    Some(machine.status(now))
+}
+
+/// The number that the daemon on `at` has for a node.
+pub(super) fn number_at(world: &World<Cluster>, at: HostId, node: IpAddr) -> Option<u32> {
+    Some(world.host(at).machine()?.node_list()?.find(node)?.0)
+}
+
+/// The hosts whose daemon thinks that it leads.
+pub(super) fn leaders(world: &World<Cluster>) -> impl Iterator<Item = HostId> {
+    world.members().filter(|host| world.host(*host).machine().is_some_and(Cluster::is_leader))
+}
+
+/// Whether the routes and rules of an address are in a host's kernel. They go with the address.
+pub(super) fn has_routes(world: &World<Cluster>, host: HostId, address: IpAddr) -> bool {
+    let installed =
+        activity(world, host).is_some_and(|it| it.routes.iter().any(|set| set.address == address));
+    installed && world.host(host).powered && world.host(host).kernel.holds(address)
+}
+
+/// The hosts on their networks, with their files.
+pub(super) fn world(seed: u64, layout: &Rc<Layout>) -> World<Cluster> {
+    let mut world = World::new(seed, layout.clone());
+    world.set_host_model(layout.clone());
+    for (number, (address, config)) in (0..).zip(layout.hosts.iter().zip(&layout.files)) {
+        let mut kernel = kernel(layout, *address, number);
+        if let Some(second) = layout.interfaces.get(1) {
+            kernel = kernel.plugged(second, Net::Public, second_address(number), 16);
+        }
+        let host = world.add_member(kernel);
+        let files =
+            Files { config: config.clone(), broken: false, drained: false, last_holders: BTreeMap::new() };
+        world.disk(host).typed.set(files);
+        world.attachment(host).set(State::default());
+    }
+    let stranger = usual_address(Net::Private, layout.hosts[0].is_ipv6(), STRANGER);
+    world.add_stranger(kernel(layout, stranger, STRANGER));
+    layout.vips().into_iter().for_each(|address| world.watch(address));
+    world
+}
+
+fn kernel(layout: &Layout, own: IpAddr, host: u32) -> Kernel {
+    let mut kernel = Kernel::new()
+        .plugged(interface_name(Net::Private), Net::Private, own, if own.is_ipv4() { 16 } else { 64 })
+        .plugged(interface_name(Net::Public), Net::Public, usual_address(Net::Public, false, host), 16);
+    kernel.promote_secondaries = true;
+    kernel.nonlocal_bind = layout.nonlocal_bind;
+    kernel.duplicate_detection = layout.duplicate_detection;
+    kernel
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "the host model takes the other jobs")]
+impl Translator<Cluster> for Layout {
+    fn boot(&self, host: HostId, disk: &Disk, _: u64) -> Cluster {
+        let files: &Files = disk.typed.get();
+        let mut startup = Startup::new(self.address(host), Config::clone(&files.config));
+        (startup.drained, startup.plants) = (files.drained, self.plants);
+        startup.last_holders.clone_from(&files.last_holders);
+        Cluster::new(startup)
+    }
+
+    fn disk_job(&self, job: &Job) -> Option<DiskJob> {
+        match job {
+            Job::ReadNodeList => Some(DiskJob::Read(NODE_LIST.to_owned())),
+            Job::WriteNodeList(text) => {
+                Some(DiskJob::Replace(NODE_LIST.to_owned(), text.clone().into_bytes()))
+            }
+            _ => None,
+        }
+    }
+
+    fn job(&self, job: Job) -> host::Job {
+        match job {
+            Job::AddAddress(placed) => host::Job::AddAddress(placed),
+            Job::RemoveAddress(placed) => host::Job::DropAddress(placed),
+            Job::Announce { interface, address } => host::Job::Announce { interface, address },
+            other => unreachable!("no simulated host can do {other:?}"),
+        }
+    }
+
+    fn done(&self, done: host::Done) -> Done {
+        match done {
+            host::Done::Read(result) => Done::Read(result),
+            host::Done::Wrote(result) => Done::Written(result),
+            host::Done::Address(result) => Done::Address(result),
+            _ => Done::Finished,
+        }
+    }
+
+    fn fact(&self, fact: host::Fact) -> Option<Fact> {
+        Some(Fact::Host(fact))
+    }
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "the world does the other jobs")]
+impl HostModel<Cluster> for Layout {
+    fn refuses_start(&self, disk: &Disk) -> Option<u8> {
+        disk.typed.get::<Files>().broken.then_some(BAD_CONFIG)
+    }
+
+    fn start_job(&self, world: &mut World<Cluster>, host: HostId, job: JobId, what: Job) -> Option<Job> {
+        let result = match what {
+            Job::Check { name, probe, timeout } => Some(run_check(world, host, &name, &probe, timeout)),
+            Job::Hook { name, timeout, .. } => Some(run_hook(world, host, name, timeout)),
+            Job::AttachPacketFence { .. } => {
+                let refused =
+                    self.no_packet_fence.contains(&host).then(|| "the kernel has no CLS_BPF".to_owned());
+                Some((world.draw_effort(QUICK), Done::PacketFence(refused.map_or(Ok(()), Err))))
+            }
+            Job::LoadConfig => Some((world.draw_effort(QUICK), load_config(files(world, host)))),
+            Job::SyncRoutes(sets) => Some((world.draw_effort(QUICK), sync_routes(world, host, sets))),
+            Job::AddAddress(_) => {
+                let Some(after) = leases_only::refuses_addresses(&world.host(host).scripts) else {
+                    return Some(what);
+                };
+                Some((after + world.draw_effort(QUICK), Done::Address(Err(host::AddressError::Other))))
+            }
+            Job::RecordMoves(moves) => {
+                files_mut(world, host).last_holders.extend(moves.iter().map(|one| (one.address, one.to)));
+                None
+            }
+            Job::Tickle(_) => {
+                activity_mut(world, host).resets += 1;
+                None
+            }
+            Job::Respond(id, response) => {
+                let activity = activity_mut(world, host);
+                assert!(activity.unanswered.remove(&id), "{host} has answered {id:?} twice, or unasked");
+                if id.0 == activity.last_request {
+                    activity.response = Some(response);
+                }
+                world.news.push(News::Changed);
+                None
+            }
+            Job::ActivateConfig => None,
+            other => return Some(other),
+        };
+        if let Some((takes, done)) = result {
+            world.finish_after(host, job, takes, done);
+        }
+        None
+    }
+
+    fn fence<'m>(&self, machine: &'m Cluster) -> Fencing<'m> {
+        match machine.fence() {
+            Some(Fence::Packets) => Fencing::Packets(machine.blocked_addresses()),
+            Some(Fence::Kernel) => Fencing::Lifetimes,
+            _ => Fencing::Guard,
+        }
+    }
+}
+
+fn load_config(files: &Files) -> Done {
+    Done::Config(match files.broken {
+        true => Err(vec![format!("{}:1:1: this is not TOML", files.config.file)]),
+        false => Ok(Box::new(Config::clone(&files.config))),
+    })
+}
+
+fn run_check(
+    world: &mut World<Cluster>,
+    host: HostId,
+    name: &str,
+    probe: &Probe,
+    timeout: Duration,
+) -> (Duration, Done) {
+    let is_process = matches!(probe, Probe::Process(_));
+    let takes = world.draw_effort(if is_process { QUICK } else { COMMAND });
+    let faults = faults(world, host);
+    if faults.stopped.contains(name) {
+        let end = if is_process { CommandEnd::NoProcess } else { CommandEnd::Exited(1) };
+        return (takes, Done::Command(end, String::new()));
+    }
+    let fault = faults.checks.get(name).copied();
+    command(
+        takes,
+        fault.or_else(|| {
+            leases_only::check_fault(&world.host(host).scripts, &active_config(world, host).checks, name)
+        }),
+        timeout,
+    )
+}
+
+fn run_hook(world: &mut World<Cluster>, host: HostId, name: String, timeout: Duration) -> (Duration, Done) {
+    let fault = faults(world, host).hooks.get(&name).copied();
+    let fault = fault.or_else(|| leases_only::hook_fault(&world.host(host).scripts, &name));
+    let hooks = &mut activity_mut(world, host).hooks;
+    hooks.drain(..(hooks.len() + 1).saturating_sub(HOOKS_KEPT));
+    hooks.push_back(name);
+    world.news.push(News::Changed);
+    command(world.draw_effort(COMMAND), fault, timeout)
+}
+
+/// When and how a command ends. That is decided when it starts.
+fn command(takes: Duration, fault: Option<ScriptFault>, timeout: Duration) -> (Duration, Done) {
+    let (takes, status) = match fault {
+        None => (takes, 0),
+        Some(ScriptFault::Slow(longer)) => (takes + longer, 0),
+        Some(ScriptFault::Fails(status) | ScriptFault::FailsLate(status)) => (takes, status),
+        Some(ScriptFault::Hangs) => (timeout, 0),
+    };
+    let end = if takes < timeout { CommandEnd::Exited(status) } else { CommandEnd::TimedOut };
+    (takes.min(timeout), Done::Command(end, String::new()))
+}
+
+/// Routes that are installed stay. New ones fail on an interface that is down, and while the kernel refuses them.
+fn sync_routes(world: &mut World<Cluster>, host: HostId, sets: Vec<RouteSet>) -> Done {
+    let before = std::mem::take(&mut activity_mut(world, host).routes);
+    let (kernel, refuses) = (&world.host(host).kernel, faults(world, host).refuses_routes);
+    let is_up = |name: &str| kernel.interface(name).is_some_and(|interface| interface.admin_up);
+    let (installed, failed): (Vec<_>, Vec<_>) =
+        sets.into_iter().partition(|set| before.contains(set) || !refuses && is_up(&set.interface));
+    activity_mut(world, host).routes = installed;
+    world.news.push(News::Changed);
+    let lines = failed.iter().flat_map(|set| set.routes.iter().chain(&set.rules));
+    Done::Routes(lines.map(|line| format!("`{line}`: Network is unreachable")).collect())
+}

@@ -1,0 +1,135 @@
+//! The kit of a cluster that `standin.toml` configures; its protocol is called `cluster`.
+//!
+//! `settings` builds the hosts and their files from a run's settings, and `options` edits one file. `host` is what a host
+//! does for its daemon. `verbs` is what operators and hosts can do, and `act` does it; `facts` is what a scenario can
+//! expect. `check` holds the invariants, and `rehearsal` what `standin rehearse` needs to know.
+
+mod act;
+mod check;
+pub(crate) mod facts;
+mod first_leader;
+mod host;
+pub(crate) mod options;
+mod rehearsal;
+pub(crate) mod settings;
+#[cfg(test)]
+mod tests;
+pub(crate) mod verbs;
+
+use std::rc::Rc;
+
+use standin_core::cluster::{Cluster, Fence};
+use standin_core::leases::Plant;
+use standin_core::text::{Piece, Problem};
+use standin_core::time::Duration;
+
+pub use self::facts::Fact;
+use self::settings::Layout;
+pub use self::verbs::Action;
+use crate::check::{Checker, Promise};
+use crate::compat::leases_only;
+use crate::kit::{ColumnMeaning, Duty, Kit, WrongSetting};
+use crate::plan::Setup;
+use crate::world::World;
+use crate::world::ids::HostId;
+
+/// The kit for [`Cluster`].
+#[derive(Debug)]
+pub struct ClusterKit {
+    layout: Rc<Layout>,
+}
+
+impl Kit for ClusterKit {
+    type Machine = Cluster;
+    type Action = Action;
+    type Fact = Fact;
+
+    const NAME: &'static str = "cluster";
+    const VERBS: &'static [&'static str] = verbs::VERBS;
+    const FACTS: &'static [&'static str] = facts::FACTS;
+    const FORMER_VERBS: &'static [&'static str] = leases_only::VERBS;
+    const FORMER_FACTS: &'static [&'static str] = leases_only::FACTS;
+    const FORMERLY: Option<(&'static str, (&'static str, &'static str))> =
+        Some(("ctdb", leases_only::SETTING));
+    const IN_EVERY_CAMPAIGN: bool = false;
+    const EVENTS: &'static [&'static str] = leases_only::EVENTS;
+    const SPARED: &'static [&'static str] = &["lock-lost", "lock-stall", "lock-reach"];
+    const PROMISES: &'static [Promise] = check::PROMISES;
+    const LEGEND: &'static [ColumnMeaning] = &[
+        ColumnMeaning { shown: '.', means: "has a lease", well: true },
+        ColumnMeaning { shown: '!', means: "a check is down", well: false },
+        ColumnMeaning { shown: 'o', means: "has no lease", well: false },
+        ColumnMeaning { shown: '?', means: "starting", well: false },
+    ];
+    const PLANTS: &'static [(&'static str, u64)] =
+        &[(Plant::NoMargin.name(), 50), (Plant::LivingMajority.name(), 50), (Plant::GivesUnheard.name(), 50)];
+
+    fn new(setup: &Setup) -> Result<Self, WrongSetting> {
+        Ok(Self { layout: Rc::new(Layout::new(setup)?) })
+    }
+
+    fn build(&self, setup: &Setup) -> World<Cluster> {
+        let world = host::world(setup.seed, &self.layout);
+        match self.layout.first_leader {
+            Some(leader) => first_leader::arrange(world, setup.seed, leader),
+            None => world,
+        }
+    }
+
+    fn checkers(&self, _: &Setup) -> Vec<Box<dyn Checker<Cluster>>> {
+        check::all(&self.layout)
+    }
+
+    fn act(&mut self, world: &mut World<Cluster>, action: &Action) {
+        act::act(&self.layout, world, action);
+    }
+
+    fn heal(&mut self, world: &mut World<Cluster>) {
+        act::heal(&self.layout, world);
+    }
+
+    fn undo(&self, action: &Action) -> Option<Action> {
+        action.undo()
+    }
+
+    fn holds(&self, world: &World<Cluster>, fact: &Fact, seen: &dyn Fn(HostId, &str) -> bool) -> bool {
+        fact.holds(&self.layout, world, seen)
+    }
+
+    fn parse_action(words: &[Piece<'_>], hosts: u32) -> Result<Action, Problem> {
+        verbs::parse(words, hosts, leases_only::action)
+    }
+
+    fn parse_fact(words: &[Piece<'_>], hosts: u32) -> Result<Fact, Problem> {
+        facts::parse(words, hosts, leases_only::fact)
+    }
+
+    /// One after the other: streams reconnect and a leader is elected, nodes get their votes back one by one, the slowest
+    /// check is up again, and addresses fail back.
+    fn settles_within(&self) -> Duration {
+        let config = &self.layout.files[0];
+        let recoveries = config
+            .checks
+            .iter()
+            .map(|check| check.timeout + check.every.times(u64::from(check.up_after) + 1));
+        let base = Duration::from_secs(if config.fence == Some(Fence::Kernel) { 45 } else { 30 });
+        let failback = if config.return_home { config.return_home_after } else { Duration::ZERO };
+        base + Duration::from_secs(2).times(self.layout.hosts.len() as u64)
+            + recoveries.max().unwrap_or_default()
+            + failback
+    }
+
+    fn column(&self, world: &World<Cluster>, host: HostId) -> char {
+        let Some(machine) = world.host(host).machine() else { return '-' };
+        match machine.lease_end() {
+            _ if machine.node_list().is_none() || machine.checks().any(|check| check.up.is_none()) => '?',
+            None => 'o',
+            Some(_) if machine.checks().any(|check| check.up == Some(false)) => '!',
+            Some(_) => '.',
+        }
+    }
+
+    fn duties(&self, world: &World<Cluster>) -> Vec<Duty> {
+        vec![Duty { name: "leader".to_owned(), for_clients: false, hosts: host::leaders(world).collect() }]
+    }
+}

@@ -1,0 +1,383 @@
+//! What operators and hosts can do to a cluster, beyond the world's faults: the actions, their words and what undoes them.
+
+use std::fmt;
+use std::net::{IpAddr, SocketAddr};
+
+use standin_core::cluster::{Config, Connection, Maintenance};
+use standin_core::text::{Piece, Problem};
+use standin_core::time::Duration;
+
+use super::options::{self, HOOKS, OPTIONS, Scope};
+use crate::kit_helpers::{ip_address, optional, take_rest, usual_address};
+use crate::scenario::words::{Words, unknown, word_of};
+use crate::world::fault::Target;
+use crate::world::ids::{HostId, Net};
+use crate::world::scripts::ScriptFault;
+
+/// The first words of actions.
+pub(super) const VERBS: &[&str] = &[
+    "stop",
+    "restart-gracefully",
+    "start-as",
+    "edit",
+    "reconfigure",
+    "reload",
+    "sighup",
+    "delete-node-list",
+    "status",
+    "drain",
+    "undrain",
+    "move",
+    "add-connection",
+    "remove-connection",
+    "list-connections",
+    "check-fail",
+    "check-hang",
+    "check-slow",
+    "check-fine",
+    "hook-fail",
+    "hook-hang",
+    "hook-slow",
+    "hook-fine",
+    "service-stop",
+    "service-start",
+    "routes-refuse",
+    "routes-accept",
+    "routes-flush",
+    "kill-guard",
+    "udp",
+];
+
+const STATES: [(Maintenance, &str); 3] =
+    [(Maintenance::Drained, "drained"), (Maintenance::Stopped, "stopped"), (Maintenance::Banned, "banned")];
+const SWITCH: [(bool, &str); 2] = [(true, "on"), (false, "off")];
+
+/// Something that is done to a cluster. It prints as its words, which `scenarios/README.md` explains.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Action(pub(crate) Vec<Verb>);
+
+/// One part of an action; the parts happen at the same moment.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Verb {
+    /// SIGTERM.
+    Stop(Whom),
+    RestartGracefully(Whom),
+    /// The world's `restart`, as a part of an action.
+    Restart(Target),
+    /// Whether the next daemons start drained.
+    StartDrained(Target, bool),
+    Edit(Target, Edit),
+    /// An edit and a reload.
+    Reconfigure(Target, Edit),
+    Reload(Target),
+    Sighup(Target),
+    DeleteNodeList(Target),
+    Status(Target),
+    Drain {
+        whom: Whom,
+        state: Maintenance,
+        seconds: Option<u32>,
+        force: bool,
+        on: Option<HostId>,
+    },
+    Undrain {
+        whom: Whom,
+        state: Maintenance,
+        on: Option<HostId>,
+    },
+    Move {
+        address: IpAddr,
+        to: HostId,
+        on: Option<HostId>,
+    },
+    /// Registers a connection (true), or forgets it.
+    Connection(HostId, Connection, bool),
+    ListConnections(HostId, IpAddr),
+    Check(Target, String, Option<ScriptFault>),
+    Hook(Target, String, Option<ScriptFault>),
+    /// Whether the service behind a check runs.
+    Service(Target, String, bool),
+    /// Whether the kernel accepts routes.
+    Routes(Target, bool),
+    FlushRoutes(Target),
+    KillGuard(Target),
+    Udp(Target, bool),
+}
+
+/// The nodes that a request is about.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Whom {
+    Hosts(Target),
+    /// The first host that thinks it leads, at that moment.
+    Leader,
+}
+
+/// A change to a host's `standin.toml`.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Edit {
+    /// One of [`OPTIONS`] gets a value. For `vips` that may be `original`.
+    Set(&'static str, String),
+    /// A syntax error, until the next edit.
+    Broken,
+    /// As the run began.
+    Original,
+}
+
+/// Reads a verb of another name; the verb itself has been taken.
+pub(super) type Alias = fn(Piece<'_>, &mut Words<'_, '_>) -> Result<Vec<Verb>, Problem>;
+
+/// Reads an action: verbs with `and` between them.
+pub(super) fn parse(words: &[Piece<'_>], hosts: u32, alias: Alias) -> Result<Action, Problem> {
+    let (mut all, mut from) = (Vec::new(), 0);
+    for part in words.split(|word| word.text == "and") {
+        if part.is_empty() {
+            return Err(words[from.min(words.len() - 1)].problem("a verb is missing beside `and`", "a verb"));
+        }
+        from += part.len() + 1;
+        let mut words = Words::new(part, hosts);
+        let first = words.take("a verb")?;
+        match VERBS.contains(&first.text) {
+            true => all.push(verb(first, &mut words)?),
+            false => all.extend(alias(first, &mut words)?),
+        }
+        words.end()?;
+    }
+    Ok(Action(all))
+}
+
+/// That a word is no verb of this kit.
+pub(crate) fn not_a_verb(word: Piece<'_>) -> Problem {
+    unknown(word, "a verb", VERBS)
+}
+
+fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
+    Ok(match first.text {
+        "stop" => Verb::Stop(whom(words)?),
+        "restart-gracefully" => Verb::RestartGracefully(whom(words)?),
+        "start-as" => {
+            let ways = [(true, "drained"), (false, "normal"), (true, "disabled"), (true, "stopped")];
+            Verb::StartDrained(words.who()?, words.one_of("a way to start", &ways)?)
+        }
+        "edit" => Verb::Edit(words.who()?, edit(words)?),
+        "reconfigure" => Verb::Reconfigure(words.who()?, edit(words)?),
+        "reload" => Verb::Reload(words.who()?),
+        "sighup" => Verb::Sighup(words.who()?),
+        "delete-node-list" => Verb::DeleteNodeList(words.who()?),
+        "status" => Verb::Status(words.who()?),
+        "drain" => {
+            let (whom, state) = (whom(words)?, state(words)?);
+            let seconds = words.take_if("for").then(|| whole_seconds(words)).transpose()?;
+            Verb::Drain { whom, state, seconds, force: words.take_if("force"), on: on(words)? }
+        }
+        "undrain" => Verb::Undrain { whom: whom(words)?, state: state(words)?, on: on(words)? },
+        "move" => Verb::Move { address: ip_address(words)?, to: words.host()?, on: on(words)? },
+        "add-connection" | "remove-connection" => {
+            let (host, server) = (words.host()?, socket(words)?);
+            Verb::Connection(host, Connection::new(server, socket(words)?), first.text == "add-connection")
+        }
+        "list-connections" => Verb::ListConnections(words.host()?, ip_address(words)?),
+        "check-fail" | "check-hang" | "check-slow" | "check-fine" => {
+            Verb::Check(words.who()?, check_name(words)?, command_fault(first, words)?)
+        }
+        "hook-fail" | "hook-hang" | "hook-slow" | "hook-fine" => {
+            Verb::Hook(words.who()?, hook_name(words)?, command_fault(first, words)?)
+        }
+        "service-stop" | "service-start" => {
+            Verb::Service(words.who()?, check_name(words)?, first.text == "service-start")
+        }
+        "routes-refuse" | "routes-accept" => Verb::Routes(words.who()?, first.text == "routes-accept"),
+        "routes-flush" => Verb::FlushRoutes(words.who()?),
+        "kill-guard" => Verb::KillGuard(words.who()?),
+        "udp" => Verb::Udp(words.who()?, words.one_of("on or off", &SWITCH)?),
+        _ => return Err(not_a_verb(first)),
+    })
+}
+
+fn edit(words: &mut Words<'_, '_>) -> Result<Edit, Problem> {
+    if words.take_if("broken") {
+        return Ok(Edit::Broken);
+    }
+    if words.take_if("original") {
+        return Ok(Edit::Original);
+    }
+    let names: Vec<_> = OPTIONS.iter().map(|option| (*option, option.0)).collect();
+    let (option, expected) = words.one_of("`original`, `broken` or an option", &names)?;
+    let first = words.peek().ok_or_else(|| words.missing(expected))?;
+    let value = take_rest(words).iter().map(|word| word.text).collect::<Vec<_>>().join(" ");
+    if !is_valid(option, &value, words.hosts()) {
+        return Err(first.problem(format!("`{option}` cannot be `{value}`"), expected));
+    }
+    Ok(Edit::Set(option, value))
+}
+
+/// Whether an option can have a value in a cluster of so many hosts.
+pub(crate) fn is_valid(option: &str, value: &str, hosts: u32) -> bool {
+    let hosts: Vec<_> = (0..hosts).map(|host| usual_address(Net::Private, false, host)).collect();
+    let scope = Scope { host: HostId(0), hosts: &hosts, interfaces: &[] };
+    (option, value) == ("vips", "original")
+        || options::apply(&mut Config::default(), scope, option, value).is_some()
+}
+
+pub(crate) fn whom(words: &mut Words<'_, '_>) -> Result<Whom, Problem> {
+    Ok(if words.take_if("leader") { Whom::Leader } else { Whom::Hosts(words.who()?) })
+}
+
+/// `as banned`, or nothing.
+fn state(words: &mut Words<'_, '_>) -> Result<Maintenance, Problem> {
+    if words.take_if("as") { words.one_of("a maintenance state", &STATES) } else { Ok(Maintenance::Drained) }
+}
+
+/// `on n0`, or the end of the line.
+pub(crate) fn on(words: &mut Words<'_, '_>) -> Result<Option<HostId>, Problem> {
+    optional(words, |words| words.literal("on").and_then(|()| words.host()))
+}
+
+pub(crate) fn whole_seconds(words: &mut Words<'_, '_>) -> Result<u32, Problem> {
+    let (rest, span) = (words.rest(), words.span()?);
+    let seconds = u32::try_from(span.0 / 1_000_000).ok();
+    let whole = seconds.filter(|&seconds| seconds > 0 && Duration::from_secs(seconds.into()) == span);
+    whole.ok_or_else(|| {
+        rest[0].problem(format!("{} is not in whole seconds", rest[0].quoted()), "a time: `60s`")
+    })
+}
+
+fn socket(words: &mut Words<'_, '_>) -> Result<SocketAddr, Problem> {
+    const EXPECTED: &str = "an address with a port: `10.1.0.10:445`";
+    let word = words.take(EXPECTED)?;
+    word.text
+        .parse()
+        .map_err(|_| word.problem(format!("{} is not an address with a port", word.quoted()), EXPECTED))
+}
+
+pub(super) fn check_name(words: &mut Words<'_, '_>) -> Result<String, Problem> {
+    Ok(words.take("the name of a check")?.text.to_owned())
+}
+
+pub(super) fn hook_name(words: &mut Words<'_, '_>) -> Result<String, Problem> {
+    words.one_of("a hook", &HOOKS.map(|name| (name, name))).map(str::to_owned)
+}
+
+fn command_fault(verb: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Option<ScriptFault>, Problem> {
+    Ok(match verb.text.split_once('-') {
+        Some((_, "fail")) => Some(ScriptFault::Fails(1)),
+        Some((_, "hang")) => Some(ScriptFault::Hangs),
+        Some((_, "slow")) => Some(ScriptFault::Slow(words.span()?)),
+        _ => None,
+    })
+}
+
+impl Action {
+    /// What undoes it, if anything has to.
+    pub(super) fn undo(&self) -> Option<Self> {
+        let all: Vec<_> = self.0.iter().rev().filter_map(Verb::undo).collect();
+        (!all.is_empty()).then_some(Self(all))
+    }
+}
+
+impl Verb {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the others leave nothing to undo")]
+    fn undo(&self) -> Option<Self> {
+        Some(match self.clone() {
+            Self::StartDrained(who, true) => Self::StartDrained(who, false),
+            Self::Edit(_, Edit::Original) | Self::Reconfigure(_, Edit::Original) => return None,
+            Self::Edit(who, _) | Self::Reconfigure(who, _) => Self::Reconfigure(who, Edit::Original),
+            // By then another node may lead.
+            Self::Drain { whom: Whom::Leader, state, .. } => {
+                Self::Undrain { whom: Whom::Hosts(Target::All), state, on: None }
+            }
+            Self::Drain { whom, state, on, .. } => Self::Undrain { whom, state, on },
+            Self::Connection(host, connection, true) => Self::Connection(host, connection, false),
+            Self::Check(who, name, Some(_)) => Self::Check(who, name, None),
+            Self::Hook(who, name, Some(_)) => Self::Hook(who, name, None),
+            Self::Service(who, name, false) => Self::Service(who, name, true),
+            Self::Routes(who, false) => Self::Routes(who, true),
+            Self::Udp(who, false) => Self::Udp(who, true),
+            _ => return None,
+        })
+    }
+}
+
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0.iter().map(Verb::to_string).collect::<Vec<_>>().join(" and "))
+    }
+}
+
+impl fmt::Display for Verb {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let on = |on: &Option<HostId>| on.map(|host| format!(" on {host}")).unwrap_or_default();
+        let named = |state: &Maintenance| match *state == Maintenance::Drained {
+            true => String::new(),
+            false => format!(" as {}", word_of(&STATES, state)),
+        };
+        match self {
+            Self::Stop(who) => write!(f, "stop {who}"),
+            Self::RestartGracefully(who) => write!(f, "restart-gracefully {who}"),
+            Self::Restart(who) => write!(f, "restart {who}"),
+            Self::StartDrained(who, drained) => {
+                write!(f, "start-as {who} {}", if *drained { "drained" } else { "normal" })
+            }
+            Self::Edit(who, edit) => write!(f, "edit {who} {edit}"),
+            Self::Reconfigure(who, edit) => write!(f, "reconfigure {who} {edit}"),
+            Self::Reload(who) => write!(f, "reload {who}"),
+            Self::Sighup(who) => write!(f, "sighup {who}"),
+            Self::DeleteNodeList(who) => write!(f, "delete-node-list {who}"),
+            Self::Status(who) => write!(f, "status {who}"),
+            Self::Drain { whom, state, seconds, force, on: at } => {
+                let time = seconds.map(|seconds| format!(" for {seconds}s")).unwrap_or_default();
+                write!(
+                    f,
+                    "drain {whom}{}{time}{}{}",
+                    named(state),
+                    if *force { " force" } else { "" },
+                    on(at)
+                )
+            }
+            Self::Undrain { whom, state, on: at } => write!(f, "undrain {whom}{}{}", named(state), on(at)),
+            Self::Move { address, to, on: at } => write!(f, "move {address} {to}{}", on(at)),
+            Self::Connection(host, Connection { server, client, .. }, add) => {
+                write!(f, "{}-connection {host} {server} {client}", if *add { "add" } else { "remove" })
+            }
+            Self::ListConnections(host, address) => write!(f, "list-connections {host} {address}"),
+            Self::Check(who, name, fault) | Self::Hook(who, name, fault) => {
+                let kind = if matches!(self, Self::Check(..)) { "check" } else { "hook" };
+                match fault {
+                    None => write!(f, "{kind}-fine {who} {name}"),
+                    Some(ScriptFault::Fails(_) | ScriptFault::FailsLate(_)) => {
+                        write!(f, "{kind}-fail {who} {name}")
+                    }
+                    Some(ScriptFault::Hangs) => write!(f, "{kind}-hang {who} {name}"),
+                    Some(ScriptFault::Slow(longer)) => write!(f, "{kind}-slow {who} {name} {longer}"),
+                }
+            }
+            Self::Service(who, name, runs) => {
+                write!(f, "service-{} {who} {name}", if *runs { "start" } else { "stop" })
+            }
+            Self::Routes(who, accepts) => {
+                write!(f, "routes-{} {who}", if *accepts { "accept" } else { "refuse" })
+            }
+            Self::FlushRoutes(who) => write!(f, "routes-flush {who}"),
+            Self::KillGuard(who) => write!(f, "kill-guard {who}"),
+            Self::Udp(who, passes) => write!(f, "udp {who} {}", word_of(&SWITCH, passes)),
+        }
+    }
+}
+
+impl fmt::Display for Whom {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Hosts(who) => who.fmt(f),
+            Self::Leader => f.write_str("leader"),
+        }
+    }
+}
+
+impl fmt::Display for Edit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Set(option, value) => write!(f, "{option} {value}"),
+            Self::Broken => f.write_str("broken"),
+            Self::Original => f.write_str("original"),
+        }
+    }
+}

@@ -1,0 +1,289 @@
+//! What clients of one cluster meet when something breaks there, and what would help.
+//!
+//! Nothing is drawn but the faults that are sampled: [`troubles`] lists what can break, [`advice`] the changes of the
+//! cluster that are tried, [`report`] puts it into words. A kit takes part as [`Rehearsable`].
+
+pub mod advice;
+pub mod report;
+pub mod troubles;
+
+use std::marker::PhantomData;
+use std::net::IpAddr;
+
+use serde_json::Value;
+use standin_core::text::Problems;
+use standin_core::time::Duration;
+
+use self::advice::{Change, Suggestion};
+use self::report::Report;
+use self::troubles::{Service, Times, Trouble};
+use crate::kit::Kit;
+use crate::outcome::Outcome;
+use crate::plan::{Setup, StepAction};
+use crate::run::Run;
+use crate::scenario::command::prepare;
+use crate::scenario::parse::{protocol, sets};
+use crate::scenario::run::play_in;
+use crate::world::availability::history::Sighting;
+use crate::world::time::Moment;
+
+/// A cluster, as the head of a scenario describes it.
+#[derive(Clone, Debug)]
+pub struct Cluster {
+    /// Its hosts and settings.
+    pub setup: Setup,
+    /// The hosts' own addresses, which people know them by.
+    pub hosts: Vec<IpAddr>,
+    /// The addresses that the cluster serves.
+    pub public: Vec<IpAddr>,
+    /// Hosts that serve nothing.
+    pub witnesses: Vec<u32>,
+    /// What was out of order before anything else breaks, as lines of a scenario.
+    pub before: String,
+}
+
+/// How long clients of an address got no answer, the least first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Outage {
+    /// So long, until another host served the address.
+    For(Duration),
+    /// Until the fault was mended.
+    UntilMended,
+    /// Still, long after everything was mended.
+    ForGood,
+}
+
+/// What clients saw of an address after something had broken.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Seen {
+    /// The address.
+    pub address: IpAddr,
+    /// The worst time without an answer.
+    pub out: Outage,
+    /// How long two hosts answered.
+    pub twice: Duration,
+    /// Two hosts answered until the fault was mended.
+    pub twice_until_mended: bool,
+    /// How often the address went to another host.
+    pub moves: usize,
+}
+
+/// What came of something that broke.
+#[derive(Clone, Debug)]
+pub struct Rehearsed {
+    /// What each address did.
+    pub seen: Vec<Seen>,
+    /// The run, with its recording.
+    pub outcome: Outcome,
+}
+
+/// A kit whose clusters can be rehearsed.
+pub trait Rehearsable: Kit {
+    /// What a rehearsal needs to know of the cluster.
+    fn profile(&self) -> Profile;
+}
+
+/// What a rehearsal needs to know of a cluster, in its kit's words.
+#[derive(Clone, Debug)]
+pub struct Profile {
+    /// Lines that select the kit in a scenario.
+    pub(crate) header: &'static str,
+    pub(crate) hosts: Vec<IpAddr>,
+    pub(crate) addresses: Vec<IpAddr>,
+    pub(crate) witnesses: Vec<u32>,
+    pub(crate) times: Times,
+    /// The verb that restarts a daemon gracefully.
+    pub(crate) restart: &'static str,
+    /// The service whose end takes the cluster's checks longest to notice.
+    pub(crate) service: Option<Service>,
+    /// The settings for the hosts' own addresses, and for the witnesses.
+    pub(crate) settings: (&'static str, &'static str),
+    /// Changes that may help, beside more hosts.
+    pub(crate) suggestions: Vec<Suggestion>,
+}
+
+/// A cluster, and the kit that it runs on.
+#[derive(Debug)]
+pub struct Rehearsal<K> {
+    cluster: Cluster,
+    profile: Profile,
+    kit: PhantomData<fn() -> K>,
+}
+
+impl<K: Rehearsable> Rehearsal<K> {
+    /// Reads the head of a scenario, and what it says of the first minute. If something happens later, it says when, and
+    /// the scenario is to be [played](play) as it is.
+    ///
+    /// # Errors
+    /// Everything that is wrong with it.
+    pub fn read(text: &str) -> Result<(Self, Option<Moment>), Problems> {
+        // Nothing needs to happen in it.
+        let calm = || prepare(&format!("{text}\nat {}s look\n", troubles::AT - 1)).ok();
+        let (kit, scenario) = prepare::<K>(text).or_else(|why| calm().ok_or(why))?;
+        let begin = Moment(troubles::AT * 1_000_000);
+        let asked = scenario.steps.iter().map(|step| step.at).find(|at| *at >= begin);
+        let before = scenario.steps.iter().filter(|step| step.at < begin && step.deed != StepAction::Look);
+        let before = before.map(|step| format!("at {} {}\n", Duration(step.at.0), step.deed)).collect();
+        let profile = kit.profile();
+        let Profile { hosts, addresses: public, witnesses, .. } = profile.clone();
+        let cluster = Cluster { setup: scenario.setup, hosts, public, witnesses, before };
+        Ok((Self { cluster, profile, kit: PhantomData }, asked))
+    }
+
+    /// The rehearsal of a cluster that was changed.
+    ///
+    /// # Errors
+    /// If the kit cannot simulate it.
+    pub fn of(cluster: Cluster) -> Result<Self, Problems> {
+        let (Self { profile, kit, .. }, _) = Self::read(&cluster.head())?;
+        Ok(Self { cluster, profile, kit })
+    }
+
+    /// The cluster.
+    #[must_use]
+    pub const fn cluster(&self) -> &Cluster {
+        &self.cluster
+    }
+
+    /// Whether the cluster has health checks of its own that notice a stopped service.
+    #[must_use]
+    pub const fn has_checks(&self) -> bool {
+        self.profile.service.is_some()
+    }
+
+    /// Everything that is tried, and whether some of it is only sampled. With `monitor` the event of that name fails in
+    /// place of a service.
+    #[must_use]
+    pub fn troubles(&self, monitor: bool) -> (Vec<Trouble>, bool) {
+        troubles::list(&self.cluster, &self.profile, monitor)
+    }
+
+    /// The changes that this cluster can have; `noticed_after` is the time that is added to a failure of `monitor`.
+    #[must_use]
+    pub fn changes(&self, noticed_after: Option<Duration>) -> Vec<Change> {
+        let mut all = advice::list(&self.cluster, &self.profile, noticed_after);
+        // There is a limit to nodes.
+        all.retain(|change| Self::read(&change.cluster.head()).is_ok());
+        all
+    }
+
+    /// The scenario in which something breaks.
+    #[must_use]
+    pub fn scenario(&self, trouble: &Trouble) -> String {
+        self.cluster.scenario_with(self.profile.header, trouble)
+    }
+
+    /// Plays what breaks.
+    ///
+    /// # Errors
+    /// If the cluster cannot be simulated.
+    pub fn rehearse(&self, trouble: &Trouble) -> Result<Rehearsed, Problems> {
+        let outcome = play::<K>(&self.scenario(trouble))?;
+        Ok(Rehearsed { seen: seen(&outcome, trouble.since, trouble.mended), outcome })
+    }
+
+    /// A report for other programs.
+    #[must_use]
+    pub fn json(&self, report: &Report) -> Value {
+        report.json_with(&self.cluster, self.profile.header)
+    }
+}
+
+/// Whether a scenario is for this kit rather than for the one that it came from, or the default.
+#[must_use]
+pub fn is_for<K: Kit>(text: &str) -> bool {
+    protocol(text) == Some(K::NAME) || K::FORMERLY.is_some_and(|(_, setting)| sets(text, setting))
+}
+
+impl Cluster {
+    /// A setting's value.
+    #[must_use]
+    pub fn setting(&self, name: &str) -> Option<&str> {
+        let found = self.setup.settings.iter().find(|(known, _)| known == name);
+        found.map(|(_, value)| value.as_str())
+    }
+
+    /// The hosts that have power before anything breaks.
+    fn running(&self) -> Vec<u32> {
+        (0..self.setup.nodes).filter(|host| !self.before.contains(&format!("power-off n{host}\n"))).collect()
+    }
+
+    /// Its head in a scenario.
+    #[must_use]
+    pub fn head(&self) -> String {
+        let settings = self.setup.settings.iter().map(|(name, value)| format!("set {name} {value}\n"));
+        format!("nodes {}\n{}", self.setup.nodes, settings.collect::<String>())
+    }
+
+    pub(crate) fn scenario_with(&self, header: &str, trouble: &Trouble) -> String {
+        let title = self.name_hosts(&trouble.what);
+        format!("# {title}\n{header}{}{}{}", self.head(), self.before, trouble.steps)
+    }
+
+    /// A text with each `n2` as people know that host.
+    #[must_use]
+    pub fn name_hosts(&self, text: &str) -> String {
+        let named = text.split(' ').map(|word| {
+            let (host, rest) = word.split_at(word.find([',', ':']).unwrap_or(word.len()));
+            let number = host.strip_prefix('n').and_then(|number| number.parse::<usize>().ok());
+            match number.and_then(|number| self.hosts.get(number)) {
+                Some(address) => format!("{address}{rest}"),
+                None => word.to_owned(),
+            }
+        });
+        named.collect::<Vec<_>>().join(" ")
+    }
+}
+
+/// Plays a whole scenario, with all that a page shows of it.
+///
+/// # Errors
+/// Everything that is wrong with it.
+pub fn play<K: Kit>(text: &str) -> Result<Outcome, Problems> {
+    let (kit, scenario) = prepare::<K>(text)?;
+    Ok(play_in(Run::recorded(kit, &scenario.setup), &scenario).outcome)
+}
+
+/// The stretches of a history from `from` on, each with its end.
+fn stretches(
+    history: &[Sighting],
+    from: Moment,
+    end: Moment,
+) -> impl Iterator<Item = (Moment, Moment, &Sighting)> {
+    let ends = history.iter().skip(1).map(|next| next.at).chain([end]);
+    let all = history.iter().zip(ends).map(move |(one, until)| (one.at.max(from), until, one));
+    all.filter(|(since, until, _)| since < until)
+}
+
+/// What clients saw of each address from `since` on, if what broke was mended then.
+#[must_use]
+pub fn seen(outcome: &Outcome, since: Moment, mended: Option<Moment>) -> Vec<Seen> {
+    let end = Moment(outcome.simulated.0);
+    let of_one = |(address, history): &(IpAddr, Vec<Sighting>)| {
+        let (mut worst, mut twice, mut out_since) = (Outage::For(Duration::ZERO), Duration::ZERO, None);
+        let mut twice_until_mended = false;
+        for (begun, until, seen) in stretches(history, since, end) {
+            if seen.answering.len() > 1 {
+                twice = twice + until.since(begun);
+                twice_until_mended |= mended.is_some_and(|mended| begun < mended && until >= mended);
+            }
+            if seen.by.is_some() {
+                out_since = None;
+                continue;
+            }
+            let begun = *out_since.get_or_insert(begun);
+            let out = match mended {
+                _ if until == end => Outage::ForGood,
+                Some(mended) if begun < mended && until >= mended => Outage::UntilMended,
+                _ => Outage::For(until.since(begun)),
+            };
+            worst = worst.max(out);
+        }
+        let before = Moment(since.0.saturating_sub(1));
+        let mut hosts: Vec<_> = stretches(history, before, end).filter_map(|(.., seen)| seen.by).collect();
+        hosts.dedup();
+        let moves = hosts.len().saturating_sub(1);
+        Seen { address: *address, out: worst, twice, twice_until_mended, moves }
+    };
+    outcome.recording.iter().flat_map(|recording| &recording.addresses).map(of_one).collect()
+}

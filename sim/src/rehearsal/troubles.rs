@@ -1,0 +1,304 @@
+//! What can break in a cluster.
+
+use super::{Cluster, Profile};
+pub use crate::compat::rehearsal::former::all;
+use crate::world::time::Moment;
+
+/// From this second on a scenario asks one question; before, it says what is out of order already.
+pub(crate) const AT: u64 = 60;
+
+/// Up to so many hosts, every pair of faults and every partition is tried.
+pub const ALL_HOSTS: u32 = 4;
+/// Above, so many of each.
+const SAMPLED: usize = 12;
+/// A fault that only silence tells of is tried at so many moments between two heartbeats.
+const PHASES: u64 = 8;
+
+/// One thing, or several, that breaks.
+#[derive(Clone, Debug)]
+pub struct Trouble {
+    /// The kind that this trouble is an example of.
+    pub kind: Kind,
+    /// What happens, with hosts as `n2`.
+    pub what: String,
+    /// The steps of a scenario.
+    pub steps: String,
+    /// From when on clients are watched.
+    pub since: Moment,
+    /// When the fault is mended, if it lasts.
+    pub mended: Option<Moment>,
+}
+
+/// What a trouble is an example of.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Kind {
+    /// In words.
+    pub name: &'static str,
+    /// Whether it is a single fault.
+    pub single: bool,
+}
+
+/// The one kind of trouble that only a check of a service finds.
+pub const SERVICE: &str = "a service stops";
+pub(crate) const POWER: &str = "a host loses power";
+pub(super) const CABLE: &str = "a cable to the clients is pulled";
+pub(crate) const LOOSE_CABLE: &str = "a cable to the clients is loose";
+pub(crate) const SPLIT: &str = "the nodes' network splits";
+const KILLED: &str = "a daemon is killed";
+const NETWORK: &str = "a host loses its network";
+
+/// A service that a health check watches.
+#[derive(Clone, Debug)]
+pub(crate) struct Service {
+    /// The name of the check.
+    pub(crate) check: String,
+    /// The time between two of its runs, in milliseconds.
+    pub(crate) every: u64,
+    /// How long it takes at most to go down, or up again.
+    pub(crate) takes: u64,
+}
+
+/// What may happen to a host, which steps call `n#`.
+struct OfOne {
+    name: &'static str,
+    does: String,
+    undo: String,
+    /// Seconds until systemd undoes it; else it lasts.
+    soon: Option<u64>,
+    /// The fault means something to a host that serves nothing.
+    to_witnesses: bool,
+    /// The first three kinds also come in pairs.
+    in_pairs: bool,
+    times: Times,
+}
+
+fn faults_of_one(profile: &Profile, times: Times, monitor: bool) -> Vec<OfOne> {
+    let of_any = |name, does: &str, undo: &str, soon| {
+        let (does, undo, in_pairs) =
+            (does.to_owned(), undo.to_owned(), matches!(name, POWER | NETWORK | SERVICE));
+        OfOne { name, does, undo, soon, to_witnesses: true, in_pairs, times }
+    };
+    let of_servers =
+        |name, does: &str, undo: &str| OfOne { to_witnesses: false, ..of_any(name, does, undo, None) };
+    let service = match &profile.service {
+        // The time to notice is added afterwards, so it fails just before a run.
+        _ if monitor => {
+            let at = times.monitor_every.map_or(times.at, |every| times.at.next_multiple_of(every) - 4);
+            let fault = of_servers(SERVICE, "script-fail n# monitor 1", "script-fine n# monitor");
+            Some(OfOne { times: Times { at, ..times }, ..fault })
+        }
+        // At worst it stops just after a run has begun.
+        Some(Service { check, every, takes }) => {
+            let times =
+                Times { at: times.at.next_multiple_of(*every), settles: times.settles + takes, ..times };
+            let [stop, start] = ["stop", "start"].map(|verb| format!("service-{verb} n# {check}"));
+            Some(OfOne { times, ..of_servers(SERVICE, &stop, &start) })
+        }
+        None => None,
+    };
+    let [pull, plug] = ["pull", "plug"].map(|verb| format!("cable-{verb} n# private;cable-{verb} n# public"));
+    let all = [
+        Some(of_any(POWER, "power-off n#", "power-on n#", None)),
+        Some(of_any(NETWORK, &pull, &plug, None)),
+        service,
+        Some(of_servers(CABLE, "cable-pull n# public", "cable-plug n# public")),
+        Some(of_any(KILLED, "crash n#", "start n#", Some(1))),
+        Some(of_any("a daemon hangs", "hang n#", "restart n#", Some(10))),
+        Some(of_any("a daemon is restarted", &format!("{} n#", profile.restart), "look", Some(2))),
+        Some(of_servers(
+            "a kernel refuses addresses",
+            "addresses-refuse n#;network-restart n# public 10ms",
+            "addresses-accept n#",
+        )),
+    ];
+    all.into_iter().flatten().collect()
+}
+
+/// Steps at one moment, which is in milliseconds.
+fn step(at: u64, does: &str, host: u32) -> String {
+    does.split(';').map(|one| format!("at {at}ms {}\n", one.replace('#', &host.to_string()))).collect()
+}
+
+/// How long things take in a cluster, in milliseconds.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Times {
+    /// When something breaks: all is served and calm by then.
+    pub(crate) at: u64,
+    /// The cluster has done what it can about a fault, or about its end, after so long.
+    pub(crate) settles: u64,
+    /// Between two heartbeats.
+    pub(crate) heartbeat: u64,
+    /// Until addresses go home.
+    pub(crate) home: u64,
+    /// Between two runs of `monitor`, if those keep to a schedule that begins with the run.
+    pub(crate) monitor_every: Option<u64>,
+}
+
+impl Times {
+    /// The same so many steps later between two heartbeats, and without a wait for addresses that go home.
+    const fn shifted(self, phase: u64) -> Self {
+        Self { at: self.at + self.heartbeat * (phase % PHASES) / PHASES + 2, home: 0, ..self }
+    }
+
+    /// Steps after the last of which, at `over`, all could be well.
+    fn passing(self, kind: Kind, what: String, steps: &str, over: u64) -> Trouble {
+        let steps = format!("{steps}end {}ms\n", over + self.settles + self.home);
+        Trouble { kind, what, steps, since: Moment(self.at * 1_000), mended: None }
+    }
+
+    /// Faults that follow each other, and last until all are mended: what happens, what undoes it, and to which host.
+    fn lasting(self, kind: Kind, what: String, faults: &[(&str, &str, u32)]) -> Trouble {
+        let at = |place: usize| self.at + place as u64 * self.settles / 5;
+        let mended = at(faults.len() - 1) + self.settles;
+        let breaks = faults.iter().enumerate().map(|(place, (does, _, host))| step(at(place), does, *host));
+        let steps: String =
+            breaks.chain(faults.iter().map(|(_, undo, host)| step(mended, undo, *host))).collect();
+        Trouble { mended: Some(Moment(mended * 1_000)), ..self.passing(kind, what, &steps, mended) }
+    }
+}
+
+const fn single(name: &'static str) -> Kind {
+    Kind { name, single: true }
+}
+
+impl OfOne {
+    fn meets(&self, cluster: &Cluster, host: u32) -> bool {
+        self.to_witnesses || !cluster.witnesses.contains(&host)
+    }
+
+    fn on(&self, host: u32) -> String {
+        format!("n{host} {}", self.name.replacen("a host ", "", 1)).replacen(" a ", ": its ", 1)
+    }
+
+    fn trouble(&self, cluster: &Cluster, times: Times, host: u32) -> Trouble {
+        let (kind, what) = (single(self.name), self.on(host));
+        let Some(soon) = self.soon else {
+            return times.lasting(kind, what, &[(&self.does, &self.undo, host)]);
+        };
+        // The guard process does so at once; the simulated one waits as long as it may.
+        let gone = cluster.public.iter().filter(|_| self.name == KILLED);
+        let guard: String =
+            gone.map(|address| step(times.at, &format!("address-del n# {address}"), host)).collect();
+        let over = times.at + soon * 1_000;
+        let steps = step(times.at, &self.does, host) + &guard + &step(over, &self.undo, host);
+        times.passing(kind, what, &steps, over)
+    }
+}
+
+/// Everything that is tried, and whether some of it is only sampled.
+pub(super) fn list(cluster: &Cluster, profile: &Profile, monitor: bool) -> (Vec<Trouble>, bool) {
+    let at = if cluster.before.is_empty() { profile.times.at } else { AT * 1_000 };
+    let (hosts, times) = (cluster.running(), Times { at, ..profile.times });
+    let of_one = faults_of_one(profile, times, monitor);
+    let few = cluster.setup.nodes <= ALL_HOSTS;
+    let mut all = Vec::new();
+    for one in &of_one {
+        for (place, host) in hosts.iter().filter(|host| one.meets(cluster, **host)).enumerate() {
+            let by_silence = matches!(one.name, POWER | NETWORK | KILLED);
+            let phase = if one.name == SERVICE && times.monitor_every.is_some() { 0 } else { place as u64 };
+            let phases = if by_silence && few { 0..PHASES } else { phase..phase + 1 };
+            all.extend(phases.map(|phase| one.trouble(cluster, one.times.shifted(phase), *host)));
+            if one.name == POWER && times.home > 0 {
+                all.push(one.trouble(cluster, times, *host));
+            }
+        }
+    }
+    let servers = hosts.iter().filter(|host| !cluster.witnesses.contains(host));
+    all.extend(servers.map(|host| loose_cable(times.shifted(0), *host)));
+    let several = [one_way(times, &hosts), partitions(times, &hosts, few), pairs(times, cluster, &of_one)];
+    let sampled = several.iter().any(|some| !few && some.len() > SAMPLED);
+    all.extend(several.into_iter().flat_map(|some| if few { some } else { sample(&some) }));
+    if hosts.len() > 1 {
+        all.extend([restarts(times, &hosts, profile.restart), blackout(times.shifted(0), &hosts)]);
+    }
+    (all, sampled)
+}
+
+/// Evenly spread, so that the same file always gives the same answer.
+fn sample(all: &[Trouble]) -> Vec<Trouble> {
+    let count = SAMPLED.min(all.len());
+    (0..count).map(|place| all[place * all.len() / count].clone()).collect()
+}
+
+fn two_of(hosts: &[u32]) -> impl Iterator<Item = (u32, u32)> {
+    let some = &hosts[..hosts.len().min(16)];
+    some.iter()
+        .flat_map(move |one| some.iter().map(move |other| (*one, *other)))
+        .filter(|(one, other)| one != other)
+}
+
+fn loose_cable(times: Times, host: u32) -> Trouble {
+    let turn = |turn: u64| {
+        let at = times.at + turn * 5_000;
+        step(at, "cable-pull n# public", host) + &step(at + 1_000, "cable-plug n# public", host)
+    };
+    let what = format!("n{host}: no link for a second, four times");
+    times.passing(single(LOOSE_CABLE), what, &(0..4).map(turn).collect::<String>(), times.at + 16_000)
+}
+
+fn one_way(times: Times, hosts: &[u32]) -> Vec<Trouble> {
+    let cut = |((from, to), phase)| {
+        let [does, undo] = ["cut", "mend"].map(|verb| format!("{verb} private n# -> n{to}"));
+        let what = format!("nothing gets from n{from} to n{to}");
+        times.shifted(phase).lasting(single("a link passes one way only"), what, &[(&does, &undo, from)])
+    };
+    two_of(hosts).zip(0..).map(cut).collect()
+}
+
+/// Every way to split the hosts in two.
+fn partitions(times: Times, hosts: &[u32], few: bool) -> Vec<Trouble> {
+    let count = hosts.len() as u32;
+    let split = |(is_here, phase): (Vec<bool>, u64)| {
+        let [one, other] = [true, false].map(|side| {
+            let of_side = hosts.iter().zip(&is_here).filter(|(_, here)| **here == side);
+            of_side.map(|(host, _)| format!("n{host}")).collect::<Vec<_>>().join(" ")
+        });
+        let [does, undo] = ["partition", "rejoin"].map(|verb| format!("{verb} private {one} | {other}"));
+        times.shifted(phase).lasting(single(SPLIT), format!("{one} cut off"), &[(&does, &undo, 0)])
+    };
+    if few {
+        // The last host is always on the other side: else each split would come twice.
+        let shapes = (1..1_u32 << count.saturating_sub(1))
+            .flat_map(|side| (0..PHASES).map(move |phase| (side, phase)));
+        return shapes
+            .map(|(side, phase)| split(((0..count).map(|at| side >> at & 1 == 1).collect(), phase)))
+            .collect();
+    }
+    // Halves come first, so that every sample has them: they leave no majority.
+    let shapes = (1..=count / 2).rev().flat_map(|size| (0..count.min(8)).map(move |first| (size, first)));
+    let sides = shapes.map(|(size, first)| (0..count).map(|at| (at + first) % count < size).collect());
+    sides.zip(0..).map(split).collect()
+}
+
+/// Two faults soon after each other, each of which lasts.
+fn pairs(times: Times, cluster: &Cluster, of_one: &[OfOne]) -> Vec<Trouble> {
+    let kind = Kind { name: "two hosts fail together", single: false };
+    let of = |host| of_one.iter().filter(move |one| one.in_pairs && one.meets(cluster, host));
+    let mut all = Vec::new();
+    for (first, second) in two_of(&cluster.running()) {
+        for (one, other) in of(first).flat_map(|one| of(second).map(move |other| (one, other))) {
+            let faults = [(&*one.does, &*one.undo, first), (&*other.does, &*other.undo, second)];
+            let times = Times { settles: one.times.settles.max(other.times.settles), ..times };
+            let what = format!("{}, {}", one.on(first), other.on(second));
+            all.push(times.shifted(0).lasting(kind, what, &faults));
+        }
+    }
+    all
+}
+
+/// As in an upgrade.
+fn restarts(times: Times, hosts: &[u32], verb: &str) -> Trouble {
+    let at = |place: usize| times.at + place as u64 * times.settles;
+    let steps: String =
+        hosts.iter().enumerate().map(|(place, host)| step(at(place), &format!("{verb} n#"), *host)).collect();
+    let kind = single("all daemons are restarted in turn");
+    times.passing(kind, "an upgrade, host by host".into(), &steps, at(hosts.len() - 1))
+}
+
+/// What counts is how soon addresses answer once there is power again.
+fn blackout(times: Times, hosts: &[u32]) -> Trouble {
+    let kind = Kind { name: "all hosts lose power: once it is back", single: false };
+    let back = Times { at: times.at + times.settles, ..times };
+    let on: String = hosts.iter().map(|host| step(back.at, "power-on n#", *host)).collect();
+    back.passing(kind, "all hosts lose power".into(), &(step(times.at, "power-off all", 0) + &on), back.at)
+}

@@ -1,0 +1,114 @@
+//! For kits whose machine has jobs, results and facts that [`standin_core::host`] cannot express.
+
+use std::any::Any;
+use std::collections::BTreeSet;
+use std::fmt::Debug;
+use std::net::IpAddr;
+use std::rc::Rc;
+
+use standin_core::machine::{JobId, Machine};
+use standin_core::time::Duration;
+
+use super::World;
+use super::disk::Disk;
+use super::host::QueuedInput;
+use super::ids::HostId;
+use super::jobs::Work;
+
+/// What a kit's hosts do beyond what its [`Translator`](super::Translator) maps to the world's own jobs. Its state
+/// belongs in an [`Attachment`], so that a copy of the world has it.
+pub(crate) trait HostModel<M: Machine>: Debug {
+    /// The exit status of a daemon that gives up before it has built its machine.
+    fn refuses_start(&self, disk: &Disk) -> Option<u8>;
+
+    /// Starts a job, or returns it to be translated. It must not deliver an input itself.
+    fn start_job(&self, world: &mut World<M>, host: HostId, job: JobId, what: M::Job) -> Option<M::Job>;
+
+    /// The fence that a machine has chosen.
+    fn fence<'m>(&self, machine: &'m M) -> Fencing<'m>;
+}
+
+/// What keeps addresses off the network after their lease has ended. There is always a guard process.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Fencing<'m> {
+    /// Only the guard.
+    Guard,
+    /// The kernel drops their packets; those of these addresses even during a lease.
+    Packets(&'m BTreeSet<IpAddr>),
+    /// They have a lifetime in the kernel.
+    Lifetimes,
+}
+
+/// A value of a kit's own type. It is copied when it is changed after the world was cloned.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Attachment(Option<Rc<dyn Any>>);
+
+impl Attachment {
+    pub(crate) fn set<T: Any>(&mut self, value: T) {
+        self.0 = Some(Rc::new(value));
+    }
+
+    /// # Panics
+    /// If no value of this type was set.
+    pub(crate) fn get<T: Any>(&self) -> &T {
+        self.0.as_ref().and_then(|value| value.downcast_ref()).expect("the kit has attached this type")
+    }
+
+    /// # Panics
+    /// If no value of this type was set.
+    pub(crate) fn get_mut<T: Any + Clone>(&mut self) -> &mut T {
+        if self.0.as_mut().and_then(Rc::get_mut).is_none() {
+            self.set(self.get::<T>().clone());
+        }
+        let unshared = self.0.as_mut().and_then(Rc::get_mut);
+        unshared.and_then(|value| value.downcast_mut()).expect("the kit has attached this type")
+    }
+}
+
+impl<M: Machine> World<M> {
+    pub(crate) fn set_host_model(&mut self, model: Rc<dyn HostModel<M>>) {
+        self.model = Some(model);
+    }
+
+    /// What the kit keeps of a host, apart from its files.
+    pub(crate) fn attachment(&mut self, host: HostId) -> &mut Attachment {
+        &mut self.hosts[host.index()].attachment
+    }
+
+    /// Draws how long a job takes.
+    pub(crate) fn draw_effort(&mut self, (low, high): (Duration, Duration)) -> Duration {
+        self.effort.span(low, high)
+    }
+
+    /// Ends a job with this result after a time, unless it is cancelled or its daemon ends first.
+    pub(crate) fn finish_after(&mut self, host: HostId, job: JobId, takes: Duration, done: M::Done) {
+        let Some(process) = &mut self.hosts[host.index()].process else { return };
+        process.results.insert(job, done);
+        self.schedule_job(host, job, takes, Work::Modelled);
+    }
+
+    /// Reports a fact to a host's daemon, if it runs.
+    pub(crate) fn report(&mut self, host: HostId, fact: M::Fact) {
+        self.deliver(host, QueuedInput::OwnFact(Box::new(fact)));
+    }
+
+    /// The client gets no answers from a host although it has the address, because its service has stopped.
+    pub(crate) fn set_service_down(&mut self, host: HostId, down: bool) {
+        self.hosts[host.index()].service_down = down;
+        self.changed();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_clone_keeps_its_value_when_the_original_changes() {
+        let mut original = Attachment::default();
+        original.set(1_u32);
+        let clone = original.clone();
+        *original.get_mut::<u32>() += 1;
+        assert_eq!((*original.get::<u32>(), *clone.get::<u32>()), (2, 1));
+    }
+}

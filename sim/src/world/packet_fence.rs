@@ -1,0 +1,79 @@
+//! The packet fence: a host's kernel drops the packets of watched addresses once their lease has ended.
+
+use std::net::IpAddr;
+
+use standin_core::machine::Machine;
+
+use super::World;
+use super::host::Host;
+use super::host_model::Fencing;
+use super::ids::{HostId, Net};
+
+/// An attached packet fence. It outlives a daemon that is killed.
+#[derive(Clone, Debug, Default)]
+pub(super) struct PacketFence {
+    open: bool,
+    /// Dropped even while the fence is open.
+    blocked: Vec<IpAddr>,
+}
+
+impl<M: Machine> Host<M> {
+    /// Whether the packet fence drops the packets of a watched address.
+    pub(super) fn drops_packets_of(&self, address: IpAddr) -> bool {
+        self.packet_fence.as_ref().is_some_and(|fence| !fence.open || fence.blocked.contains(&address))
+    }
+
+    pub(crate) const fn has_packet_fence(&self) -> bool {
+        self.packet_fence.is_some()
+    }
+
+    /// Whether the kernel keeps addresses off the network without the help of any process.
+    pub(crate) const fn has_kernel_fencing(&self) -> bool {
+        self.packet_fence.is_some() || self.expires
+    }
+
+    /// Whether a watched address answers on the public network.
+    pub(crate) fn answers_for(&self, address: IpAddr) -> bool {
+        let is_public = self.kernel.net_of(address) == Some(Net::Public);
+        self.awake() && is_public && self.kernel.usable(address) && !self.drops_packets_of(address)
+    }
+}
+
+impl<M: Machine> World<M> {
+    /// Sets the host up for the fence that its machine has chosen; called after every input.
+    pub(super) fn follow_fence(&mut self, host: HostId, has_lease: bool) {
+        let there = &mut self.hosts[host.index()];
+        let (Some(model), Some(process)) = (&self.model, &there.process) else { return };
+        match model.fence(&process.machine) {
+            Fencing::Guard => {}
+            Fencing::Lifetimes => self.start_lifetimes(host),
+            Fencing::Packets(blocked) => {
+                let fence = there.packet_fence.get_or_insert_default();
+                // It closes by itself, with the lag that the lease allows for.
+                if has_lease && !fence.open || !fence.blocked.iter().eq(blocked) {
+                    fence.open |= has_lease;
+                    fence.blocked = blocked.iter().copied().collect();
+                    self.packet_fence_changed(host);
+                }
+            }
+        }
+    }
+
+    pub(super) fn close_packet_fence(&mut self, host: HostId) {
+        if let Some(fence) = self.hosts[host.index()].packet_fence.as_mut().filter(|fence| fence.open) {
+            fence.open = false;
+            self.packet_fence_changed(host);
+        }
+    }
+
+    pub(super) fn detach_packet_fence(&mut self, host: HostId) {
+        if self.hosts[host.index()].packet_fence.take().is_some() {
+            self.packet_fence_changed(host);
+        }
+    }
+
+    fn packet_fence_changed(&mut self, host: HostId) {
+        self.hosts[host.index()].kernel.touch();
+        self.changed();
+    }
+}
