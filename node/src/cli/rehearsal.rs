@@ -9,12 +9,14 @@ use standin_core::ctdb::files::public_addresses::{PublicAddress, PublicAddresses
 use standin_core::ctdb::files::{ctdb_conf, nodes::Nodes, tunables};
 use standin_core::text::decode;
 
-use crate::cluster::{Check, ClusterFile, IfDown, Profile};
+use crate::cluster::{Check, ClusterFile, Commands, IfDown, Profile, Test};
 use crate::config::words::joined;
 use crate::runtime::jobs::files::{parsed, parsed_if_there, read_if_there, tunables_files};
 
 /// So many addresses tell what all do; with thousands a rehearsal would take hours.
 const ADDRESSES_MAX: usize = 50;
+/// Checks that take longer to go down or up are not simulated run by run.
+const CHECK_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// A cluster to rehearse, and what was assumed of it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -25,14 +27,19 @@ pub struct Rehearsal {
     pub nodes: Vec<(u32, IpAddr)>,
     /// How long each check takes to find out that its service has stopped.
     pub checks: Vec<(String, Duration)>,
+    /// Whether the head has those checks; else one check, `monitor`, stands for all, and their time is added.
+    pub simulates_checks: bool,
     /// What is not known, and was assumed.
     pub assumed: Vec<String>,
 }
 
 impl Rehearsal {
-    fn new(nodes: Vec<(u32, IpAddr)>, public: &[PublicAddress]) -> Self {
-        let mut new = Self { head: format!("nodes {}\n", nodes.len()), nodes, ..Self::default() };
-        new.set("addresses", joined(new.nodes.iter().map(|(_, address)| address), ","));
+    /// `names` are the protocol's settings for the nodes' addresses, for the floating ones, for none of those, and for the
+    /// number of interfaces.
+    fn new(header: &str, names: [&str; 4], nodes: Vec<(u32, IpAddr)>, public: &[PublicAddress]) -> Self {
+        let [own, floating, none, interfaces] = names;
+        let mut new = Self { head: format!("{header}nodes {}\n", nodes.len()), nodes, ..Self::default() };
+        new.set(own, joined(new.nodes.iter().map(|(_, address)| address), ","));
         let some = &public[..public.len().min(ADDRESSES_MAX)];
         if some.len() < public.len() {
             let others = public.len() - some.len();
@@ -40,14 +47,20 @@ impl Rehearsal {
         }
         let listed: Vec<_> = some.iter().map(|one| format!("{}/{}", one.address, one.bits)).collect();
         match &listed[..] {
-            [] => new.set("public", 0),
-            listed => new.set("public-addresses", listed.join(",")),
+            [] => new.set(none, 0),
+            listed => new.set(floating, listed.join(",")),
         }
         if !some.is_empty() && some.iter().all(|one| one.interfaces.len() > 1) {
-            new.set("public-interfaces", 2);
+            new.set(interfaces, 2);
         }
         if some.iter().any(|one| one.interfaces != some[0].interfaces) {
             new.assume("a host's cables to the clients' networks fail together");
+        }
+        if some.iter().any(|one| new.nodes.iter().any(|(_, node)| is_in_network(*node, one))) {
+            new.assume(
+                "the nodes reach each other over another cable than the clients do; with one cable, pulling it costs as \
+                 much as a host that loses its network",
+            );
         }
         new
     }
@@ -64,27 +77,26 @@ impl Rehearsal {
     #[must_use]
     pub fn of(file: &ClusterFile) -> Self {
         let public: Vec<_> = file.addresses.iter().map(|one| one.public.clone()).collect();
-        let mut new = Self::new((0..).zip(file.nodes.iter().copied()).collect(), &public);
+        let mut new = Self::new(
+            "protocol cluster\n",
+            ["node-addresses", "vips", "vips", "interfaces"],
+            (0..).zip(file.nodes.iter().copied()).collect(),
+            &public,
+        );
         let numbers = |nodes: &[IpAddr]| -> Vec<_> {
             nodes.iter().filter_map(|node| file.nodes.iter().position(|known| known == node)).collect()
         };
-        new.set("leases-only", 1);
-        new.set("quorum", if file.timing == Profile::Fast { "fast" } else { "1" });
-        new.set("scripts", "builtin");
-        new.set("MonitorInterval", 1);
-        new.set("NoIPFailback", u8::from(!file.return_home));
-        new.set("return-home-after", file.return_home_after.as_secs().min(3_600));
+        new.set("timing", if file.timing == Profile::Fast { "fast" } else { "normal" });
+        new.set("return-home", file.return_home);
+        new.set("return-home-after", file.return_home_after);
         match file.fence {
             Some(fence) => new.set("fence", fence.name()),
             None => {
                 new.assume("the hosts' kernels can drop packets when a lease ends (`standin check` says)");
             }
         }
-        if file.checks.iter().any(|check| check.if_down == IfDown::ServeLast) {
-            new.assume("an address is out while its service is, also with `serve-last`");
-        }
         if !file.witnesses.is_empty() {
-            new.set("publicless", joined(numbers(&file.witnesses), ","));
+            new.set("witnesses", joined(numbers(&file.witnesses), ","));
         }
         let some = &file.addresses[..file.addresses.len().min(ADDRESSES_MAX)];
         let preferring = some.iter().filter(|one| !one.prefer.is_empty());
@@ -102,9 +114,38 @@ impl Rehearsal {
         if !groups.is_empty() {
             new.set("groups", joined(groups.iter().map(members), ","));
         }
-        let noticed = |check: &Check| Duration::from_micros(check.every.as_micros()) * check.down_after;
-        new.checks = file.checks.iter().map(|check| (check.name.clone(), noticed(check))).collect();
+        new.set_checks(&file.checks);
+        let Commands { address_up, address_down, start, fit, unfit, timeout } = &file.commands;
+        let hooks = [
+            ("address-up", address_up),
+            ("address-down", address_down),
+            ("start", start),
+            ("fit", fit),
+            ("unfit", unfit),
+        ];
+        let hooks: Vec<_> =
+            hooks.into_iter().filter_map(|(name, command)| command.as_ref().map(|_| name)).collect();
+        if !hooks.is_empty() {
+            new.set("hooks", hooks.join(","));
+            new.set("hook-timeout", timeout);
+        }
         new
+    }
+
+    fn set_checks(&mut self, checks: &[Check]) {
+        let time = |check: &Check, runs: u32| Duration::from_micros(check.every.as_micros()) * runs;
+        self.checks =
+            checks.iter().map(|check| (check.name.clone(), time(check, check.down_after))).collect();
+        let is_slow = |check: &Check| time(check, check.down_after.max(check.up_after)) > CHECK_TIME_MAX;
+        if checks.iter().any(is_slow) {
+            self.set("checks", "monitor down-after=1 up-after=1");
+            self.assume(
+                "a check that takes over a minute notices a stopped service after `every` times `down-after`",
+            );
+        } else if !checks.is_empty() {
+            self.simulates_checks = true;
+            self.set("checks", joined(checks.iter().map(check_in_words), ", "));
+        }
     }
 
     /// What a cluster by CTDB's own files does, if its daemons run with `--quorum` or without.
@@ -119,7 +160,8 @@ impl Rehearsal {
         let nodes = parsed(&folder.join(nodes), Nodes::parse)?;
         let nodes = nodes.iter().filter_map(|(number, address)| Some((number, address?))).collect();
         let public = parsed_if_there(&folder.join("public_addresses"), PublicAddresses::parse)?;
-        let mut new = Self::new(nodes, public.unwrap_or_default().entries());
+        let names = ["addresses", "public-addresses", "public", "public-interfaces"];
+        let mut new = Self::new("", names, nodes, public.unwrap_or_default().entries());
         let files = tunables_files(folder).into_iter().filter_map(|path| read_if_there(&path).ok()?);
         let all: Vec<String> = files.map(|bytes| decode(&bytes).into_owned()).collect();
         let (tuned, _) = tunables::parse_lenient(all.join("\n").as_bytes());
@@ -148,6 +190,24 @@ impl Rehearsal {
     }
 }
 
+fn check_in_words(check: &Check) -> String {
+    let Check { name, test, if_down, every, timeout, down_after, up_after } = check;
+    let process = if matches!(test, Test::Process(_)) { " process" } else { "" };
+    let last = if *if_down == IfDown::ServeLast { " if-down=serve-last" } else { "" };
+    format!(
+        "{name}{process}{last} every={every} timeout={timeout} down-after={down_after} up-after={up_after}"
+    )
+}
+
+fn is_in_network(node: IpAddr, of: &PublicAddress) -> bool {
+    let common = match (node, of.address) {
+        (IpAddr::V4(node), IpAddr::V4(address)) => (node.to_bits() ^ address.to_bits()).leading_zeros(),
+        (IpAddr::V6(node), IpAddr::V6(address)) => (node.to_bits() ^ address.to_bits()).leading_zeros(),
+        _ => return false,
+    };
+    common >= of.bits.into()
+}
+
 #[cfg(test)]
 mod tests {
     use std::fs;
@@ -163,14 +223,16 @@ mod tests {
                     group = \"web\"\n[[address]]\naddress = \"10.1.0.2/24\"\ninterface = \"eth0\"\ngroup = \"web\"\n\
                     [[check]]\nname = \"web\"\ncommand = \"true\"\nevery = \"2s\"\n";
         let file = cluster::parse(file).unwrap();
-        let Rehearsal { head, nodes, checks, assumed } = Rehearsal::of(&file);
+        let Rehearsal { head, nodes, checks, assumed, .. } = Rehearsal::of(&file);
         for line in [
+            "protocol cluster",
             "nodes 3",
-            "set addresses 10.0.0.1,10.0.0.2,10.0.0.3",
-            "set public-addresses 10.1.0.1/24,10.1.0.2/24",
-            "set quorum fast",
+            "set node-addresses 10.0.0.1,10.0.0.2,10.0.0.3",
+            "set vips 10.1.0.1/24,10.1.0.2/24",
+            "set timing fast",
             "set fence guard",
-            "set publicless 2",
+            "set witnesses 2",
+            "set checks web every=2s timeout=3s down-after=2 up-after=2",
             "set prefer 10.1.0.1@1+0",
             "set groups 10.1.0.1+10.1.0.2",
         ] {
@@ -179,6 +241,19 @@ mod tests {
         assert_eq!(nodes[2], (2, file.nodes[2]));
         assert_eq!(checks, vec![("web".to_owned(), Duration::from_secs(4))]);
         assert_eq!(assumed, [""; 0]);
+    }
+
+    #[test]
+    fn a_shared_network_and_a_slow_check_are_named_as_assumptions() {
+        let file = "nodes = [\"192.0.2.1\", \"192.0.2.2\"]\nfence = \"guard\"\n\
+                    [[address]]\naddress = \"192.0.2.10/24\"\ninterface = \"eth0\"\n\
+                    [[check]]\nname = \"web\"\ncommand = \"true\"\nevery = \"1h\"\n";
+        let Rehearsal { assumed, simulates_checks, .. } = Rehearsal::of(&cluster::parse(file).unwrap());
+        assert!(
+            matches!(&assumed[..], [cable, check] if cable.contains("cable") && check.contains("minute")),
+            "{assumed:?}"
+        );
+        assert!(!simulates_checks);
     }
 
     #[test]

@@ -81,7 +81,8 @@ pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) ->
     let asked = question(args, &cluster)?;
     let mut options: Vec<OsString> = Vec::new();
     let mut option = |name: &str, value: OsString| options.extend([name.into(), value]);
-    if let Some(slowest) = cluster.checks.iter().map(|(_, noticed)| *noticed).max() {
+    let slowest = cluster.checks.iter().map(|(_, noticed)| *noticed).max();
+    if let Some(slowest) = slowest.filter(|_| !cluster.simulates_checks) {
         option("--service-noticed-after", format!("{}ms", slowest.as_millis()).into());
     }
     if let Some(most) = &args.at_most {
@@ -146,9 +147,14 @@ fn question(args: &Rehearse, cluster: &Rehearsal) -> Outcome<String> {
             let all = if all.is_empty() { "there is none".into() } else { format!("there are {all}") };
             return Err(Failure::usage(format!("no check is called {check}; {all}")));
         };
-        // Clients wait from when it stops on.
-        steps.push((at, "look".into()));
-        steps.push((at + *noticed, format!("script-fail n{node} monitor 1")));
+        if cluster.simulates_checks {
+            steps.push((at, format!("service-stop n{node} {check}")));
+            steps.push((at + *noticed, "look".into()));
+        } else {
+            // Clients wait from when it stops on.
+            steps.push((at, "look".into()));
+            steps.push((at + *noticed, format!("script-fail n{node} monitor 1")));
+        }
     }
     steps.sort();
     let Some((last, _)) = steps.last() else { return Ok(String::new()) };
