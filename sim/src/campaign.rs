@@ -17,17 +17,29 @@ use crate::check::Violation;
 pub use crate::compat::campaign::*;
 use crate::kit::{Kit, WrongSetting};
 use crate::outcome::{Outcome, Verdict};
-use crate::plan::{Generator, Overrides, Plan, expand};
-use crate::run::play;
+use crate::plan::aim::Aim;
+use crate::plan::{Generator, Overrides, Plan, dense, expand};
+use crate::run::{Run, play, play_aimed};
 use crate::trace::diff::first_difference;
 use crate::world::Counts;
 use crate::world::time::Moment;
 
-/// The plan of a seed, and the kit that runs it.
+/// The plan of a seed, and the kit that runs it. A dense seed with aimed faults is run once to find their moments.
 ///
 /// # Errors
 /// What is wrong with a setting.
 pub fn prepare<K: Kit>(seed: u64, overrides: &Overrides) -> Result<(K, Plan<K::Action>), WrongSetting> {
+    let (kit, mut plan, aims) = draw::<K>(seed, overrides)?;
+    if !aims.is_empty() {
+        play_aimed(Run::new(K::new(&plan.setup)?, &plan.setup, false), &mut plan, aims);
+    }
+    Ok((kit, plan))
+}
+
+/// What a seed draws without running: its kit, its plan, and the faults that wait for their moment.
+type Drawn<K> = (K, Plan<<K as Kit>::Action>, Vec<Aim>);
+
+fn draw<K: Kit>(seed: u64, overrides: &Overrides) -> Result<Drawn<K>, WrongSetting> {
     // The setup comes first and alone, because only a kit made for it knows how to undo its actions.
     let calm = Overrides { families: Some(Vec::new()), ..overrides.clone() };
     let mut generator = Generator {
@@ -42,9 +54,13 @@ pub fn prepare<K: Kit>(seed: u64, overrides: &Overrides) -> Result<(K, Plan<K::A
     };
     let setup = expand::<K::Action>(seed, &calm, &generator, |_| None).setup;
     let kit = K::new(&setup)?;
+    if overrides.dense || K::ALWAYS_DENSE {
+        let (plan, aims) = dense::expand(&kit, setup, overrides);
+        return Ok((kit, plan, aims));
+    }
     (generator.own, generator.opening) = (K::families(), kit.opening());
     let plan = expand(seed, overrides, &generator, |action| kit.undo(action));
-    Ok((kit, plan))
+    Ok((kit, plan, Vec::new()))
 }
 
 /// Runs a plan, drawn or written.
@@ -60,8 +76,8 @@ pub fn run_plan<K: Kit>(plan: &Plan<K::Action>, keep_trace: bool) -> Result<Outc
 /// # Errors
 /// What is wrong with a setting.
 pub fn run_seed<K: Kit>(seed: u64, overrides: &Overrides, keep_trace: bool) -> Result<Outcome, WrongSetting> {
-    let (kit, plan) = prepare::<K>(seed, overrides)?;
-    Ok(play(kit, &plan, keep_trace))
+    let (kit, mut plan, aims) = draw::<K>(seed, overrides)?;
+    Ok(play_aimed(Run::new(kit, &plan.setup, keep_trace), &mut plan, aims))
 }
 
 /// Two runs of one seed that were not the same.
@@ -393,7 +409,6 @@ mod tests {
     use crate::ctdb::CtdbKit;
     use crate::gossip::GossipKit;
     use crate::plan::{Setup, StepAction};
-    use crate::run::Run;
     use crate::test_protocol::TickerKit;
     use crate::world::fault::{AddressRef, Fault, Target};
     use crate::world::ids::Net;

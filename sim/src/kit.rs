@@ -2,6 +2,7 @@
 //! scenarios, its own fault families, its checkers and its trace column.
 
 use std::fmt::{self, Debug, Display};
+use std::ops::Range;
 
 use standin_core::machine::Machine;
 use standin_core::rng::Rng;
@@ -9,10 +10,11 @@ use standin_core::text::{Piece, Problem, Problems, nearest};
 use standin_core::time::Duration;
 
 use crate::check::{Checker, Promise};
-use crate::plan::{Family, Setup, Tuning};
+use crate::plan::{Family, Setup, Step, Tuning};
 use crate::world::World;
 use crate::world::fault::Fault;
 use crate::world::ids::HostId;
+use crate::world::time::Moment;
 
 /// A protocol's side of a simulated run.
 ///
@@ -43,8 +45,6 @@ pub trait Kit: Sized {
     /// The protocol and the setting (name, value) by which earlier releases selected this one. Scenarios and command lines
     /// that name both run on this kit.
     const FORMERLY: Option<(&'static str, (&'static str, &'static str))> = None;
-    /// Whether it takes part in a campaign that names no single protocol.
-    const IN_EVERY_CAMPAIGN: bool = true;
     /// What its scripts are run for; none, if it runs none.
     const EVENTS: &'static [&'static str] = &[];
     /// The numbers of nodes a seed may draw, each as likely as the others.
@@ -61,6 +61,12 @@ pub trait Kit: Sized {
     const LEGEND: &'static [ColumnMeaning] = &[];
     /// The world's fault families that do not concern it; a seed draws from all others.
     const SPARED: &'static [&'static str] = &[];
+    /// Whether its seeds are [dense](crate::plan::Overrides::dense) without being asked to.
+    const ALWAYS_DENSE: bool = false;
+    /// For how long a dense seed has faults, at least and at most. They begin after a quarter of the shorter time.
+    const DENSE_LENGTH: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(240));
+    /// The families of [`draw_sequences`](Self::draw_sequences).
+    const SEQUENCES: &'static [&'static str] = &[];
 
     /// A kit for one run.
     ///
@@ -130,6 +136,17 @@ pub trait Kit: Sized {
     #[must_use]
     fn families() -> &'static [Family<Self::Action>] {
         &[]
+    }
+
+    /// For a dense seed: procedures of several steps that depend on each other, of the `wanted` ones of
+    /// [`SEQUENCES`](Self::SEQUENCES). They begin within `time`, and the run lasts until their last step.
+    fn draw_sequences(&self, rng: &mut Rng, wanted: &[&str], time: Range<Moment>) -> Vec<Step<Self::Action>> {
+        Vec::new()
+    }
+
+    /// How many of the hosts are nodes at the beginning.
+    fn cluster_size(&self, setup: &Setup) -> u32 {
+        setup.nodes
     }
 
     /// Settings a seed may draw: (name, value).

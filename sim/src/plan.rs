@@ -1,6 +1,8 @@
 //! How a seed becomes a cluster, its settings and its faults: a plan. A person writes one as a
 //! scenario, and each prints as the other's text.
 
+pub(crate) mod aim;
+pub(crate) mod dense;
 pub(crate) mod fault_families;
 
 use std::fmt::{self, Debug, Display};
@@ -112,6 +114,15 @@ pub struct Overrides {
     pub tuned: bool,
     /// This planted bug.
     pub plant: Option<String>,
+    /// A short run with many faults, some of them aimed at events and at writes to disks.
+    pub dense: bool,
+}
+
+impl Overrides {
+    /// Whether a family is on: as it was drawn, unless the families are given.
+    fn is_on(&self, family: &str, drawn: bool) -> bool {
+        self.families.as_ref().map_or(drawn, |names| names.iter().any(|name| name == family))
+    }
 }
 
 /// Settings and what values of each may be drawn.
@@ -201,20 +212,11 @@ pub fn expand<A: Clone + PartialEq + 'static>(
     let mut steps: Vec<_> = opening.map(step).collect();
     let mut families = Vec::new();
     let all = general::<A>();
-    let known = |name: &&str| all.iter().any(|family| family.name == *name);
-    assert!(
-        generator.spared.iter().all(known),
-        "a family is spared that there is not: {:?}",
-        generator.spared
-    );
-    let general =
-        (FAMILY..FAMILY_OWN).zip(&all).filter(|(_, family)| !generator.spared.contains(&family.name));
-    for (stream, family) in general.chain((FAMILY_OWN..).zip(generator.own)) {
+    for (stream, family) in with_streams(&all, generator.spared, generator.own) {
         let mut rng = Rng::new(seed, stream);
         let on = rng.chance(350_000);
         let busy = rng.between(60, 600);
-        let chosen = |names: &Vec<String>| names.iter().any(|name| name == family.name);
-        if !overrides.families.as_ref().map_or(on, chosen) {
+        if !overrides.is_on(family.name, on) {
             continue;
         }
         families.push(family.name);
@@ -222,22 +224,8 @@ pub fn expand<A: Clone + PartialEq + 'static>(
         while at < until {
             let (begun, lasts) = (at, rng.span(family.lasts.0, family.lasts.1));
             if let Some(drawn) = (family.draw)(&mut rng, &setup) {
-                let mut follows = match &drawn {
-                    StepAction::Fault(fault) => fault.undo().map(StepAction::Fault),
-                    StepAction::Protocol(action) => undo(action).map(StepAction::Protocol),
-                    StepAction::Look => None,
-                };
-                let mut done = vec![drawn.clone()];
-                steps.push(Step { at, deed: drawn, family: Some(family.name) });
-                while let Some(undoing) = follows.take_if(|_| at + lasts < until) {
-                    at += lasts;
-                    // What is undone by something new goes on: a rolling restart by the next node.
-                    if let StepAction::Protocol(action) = &undoing {
-                        done.push(undoing.clone());
-                        follows = undo(action).map(StepAction::Protocol).filter(|next| !done.contains(next));
-                    }
-                    steps.push(Step { at, deed: undoing, family: None });
-                }
+                let step = Step { at, deed: drawn, family: Some(family.name) };
+                at = push_with_undoing(&mut steps, step, lasts, until, &undo);
             }
             at = at.max(begun + lasts) + Duration::from_millis(rng.between(1_000, busy * 2_000));
         }
@@ -247,6 +235,46 @@ pub fn expand<A: Clone + PartialEq + 'static>(
         keep_first(&mut steps, faults as usize);
     }
     Plan { setup, steps, families, heal_at: until }
+}
+
+/// The families that a protocol meets, each with its random stream.
+fn with_streams<'f, A>(
+    general: &'f [Family<A>],
+    spared: &'f [&str],
+    own: &'f [Family<A>],
+) -> impl Iterator<Item = (u64, &'f Family<A>)> {
+    let known = |name: &&str| general.iter().any(|family| family.name == *name);
+    assert!(spared.iter().all(known), "a family is spared that there is not: {spared:?}");
+    let general = (FAMILY..FAMILY_OWN).zip(general).filter(|(_, family)| !spared.contains(&family.name));
+    general.chain((FAMILY_OWN..).zip(own))
+}
+
+/// Adds a fault, and what undoes it before `until`. Returns the time of the last of these steps.
+fn push_with_undoing<A: Clone + PartialEq>(
+    steps: &mut Vec<Step<A>>,
+    step: Step<A>,
+    lasts: Duration,
+    until: Moment,
+    undo: impl Fn(&A) -> Option<A>,
+) -> Moment {
+    let mut follows = match &step.deed {
+        StepAction::Fault(fault) => fault.undo().map(StepAction::Fault),
+        StepAction::Protocol(action) => undo(action).map(StepAction::Protocol),
+        StepAction::Look => None,
+    };
+    let mut done = vec![step.deed.clone()];
+    let mut at = step.at;
+    steps.push(step);
+    while let Some(undoing) = follows.take_if(|_| at + lasts < until) {
+        at += lasts;
+        // What is undone by something new goes on: a rolling restart by the next node.
+        if let StepAction::Protocol(action) = &undoing {
+            done.push(undoing.clone());
+            follows = undo(action).map(StepAction::Protocol).filter(|next| !done.contains(next));
+        }
+        steps.push(Step { at, deed: undoing, family: None });
+    }
+    at
 }
 
 /// Drops all but the first `faults` faults. Undoings stay: undoing nothing changes nothing.

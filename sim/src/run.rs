@@ -1,14 +1,18 @@
 //! One run: a world with its checkers and its trace.
 
+mod aiming;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use standin_core::machine::{Level, Noticed};
 use standin_core::time::Duration;
 
+use self::aiming::Aims;
 use crate::check::{BoundedWork, Checker, Violation};
 pub use crate::compat::run::*;
 use crate::kit::Kit;
 use crate::outcome::{AddressOutcome, Exit, Outcome, Verdict};
+use crate::plan::aim::Aim;
 use crate::plan::{Plan, Setup, StepAction};
 use crate::recording::Recorder;
 use crate::trace::Trace;
@@ -51,6 +55,8 @@ pub struct Run<K: Kit> {
     kinds: Vec<u64>,
     /// Which host noticed what since the last step of a scenario.
     recent: BTreeSet<(HostId, usize)>,
+    /// Which host noticed what, in order, while a fault waits for an event.
+    pub(crate) events: Option<Vec<(HostId, usize)>>,
     faults: BTreeMap<String, u64>,
     setup: Setup,
     /// Writes down what a page about the run shows.
@@ -83,6 +89,7 @@ impl<K: Kit> Run<K> {
             broken: None,
             kinds: vec![0; NoticeOf::<K>::KINDS.len()],
             recent: BTreeSet::new(),
+            events: None,
             faults: BTreeMap::new(),
             setup: setup.clone(),
             recorder: None,
@@ -144,7 +151,7 @@ impl<K: Kit> Run<K> {
                 if next == until {
                     return;
                 }
-            } else if self.world.news.is_empty() {
+            } else if self.world.news.is_empty() && self.world.write_begun.is_none() {
                 self.check_work();
             } else {
                 self.digest();
@@ -214,6 +221,9 @@ impl<K: Kit> Run<K> {
             News::Notice(host, notice) => {
                 self.kinds[notice.kind()] += 1;
                 self.recent.insert((*host, notice.kind()));
+                if let Some(events) = &mut self.events {
+                    events.push((*host, notice.kind()));
+                }
                 self.trace.noticed(at, *host, notice, columns);
                 if notice.level() == Level::Error {
                     let violation = Violation::safety("error-notice", format!("{host}: {notice}"));
@@ -348,21 +358,24 @@ pub fn play_in<K: Kit>(mut run: Run<K>, plan: &Plan<K::Action>, log_from: Moment
     if log_from != Moment::NEVER {
         run.world.log_inputs_from(log_from);
     }
+    play_aimed(run, &mut plan.clone(), Vec::new())
+}
+
+/// Runs a plan and faults that wait for their moment. Those become steps of the plan, which then repeats the run.
+pub(crate) fn play_aimed<K: Kit>(mut run: Run<K>, plan: &mut Plan<K::Action>, aims: Vec<Aim>) -> Outcome {
+    let mut aims = Aims::new(aims);
     let mut faults = BTreeMap::new();
     let moved = guarded(|| {
         run.start();
-        for step in &plan.steps {
-            run.until(step.at, |_| true);
-            if run.broken().is_some() {
-                break;
-            }
+        for next in 0.. {
+            aims.run_to_step(&mut run, plan, next);
+            let Some(step) = plan.steps.get(next).filter(|_| run.broken().is_none()) else { break };
             let is_idle = matches!(&step.deed, StepAction::Fault(fault) if run.world.is_idle(fault));
             if let Some(family) = step.family.filter(|_| !is_idle) {
                 *faults.entry(family.to_owned()).or_default() += 1;
             }
             run.apply(&step.deed);
         }
-        run.until(plan.heal_at, |_| true);
         if run.broken().is_none() {
             run.apply(&StepAction::Fault(Fault::Heal));
         }

@@ -8,7 +8,7 @@ use std::time::Duration as Wall;
 use indicatif::{ProgressBar, ProgressStyle};
 use standin_core::time::Duration;
 
-use super::campaign_file::{CampaignFile, ProtocolResult, Runs, Seeds, turn};
+use super::campaign_file::{CampaignFile, ClusterSize, ProtocolResult, Runs, Seeds, turn};
 use super::checks::{self, Check};
 use super::option_values::Part;
 use super::options::Sim;
@@ -35,13 +35,21 @@ pub(super) struct Participant {
     checks: Vec<Check>,
     overrides: Overrides,
     run: fn(u64, &Overrides) -> Result<Outcome, WrongSetting>,
+    size: fn(u64, &Overrides) -> Result<u32, WrongSetting>,
+}
+
+/// The number of nodes that a seed's cluster begins with.
+fn cluster_size<K: Kit>(seed: u64, overrides: &Overrides) -> Result<u32, WrongSetting> {
+    let (kit, plan) = prepare::<K>(seed, &Overrides { families: Some(Vec::new()), ..overrides.clone() })?;
+    Ok(kit.cluster_size(&plan.setup))
 }
 
 impl Participant {
     /// A kit's protocol, if the options fit the kit.
     pub(super) fn of<K: Kit>(args: &Sim) -> Result<Self, Refusal> {
         let overrides = args.overrides::<K>()?;
-        prepare::<K>(args.from, &Overrides { families: Some(Vec::new()), ..overrides.clone() })?;
+        let size = cluster_size::<K>;
+        size(args.from, &overrides)?;
         let run: fn(_, &_) -> _ = if args.check_determinism {
             |seed, overrides| {
                 Ok(Outcome { lines: Vec::new(), ..run_twice::<K>(&prepare::<K>(seed, overrides)?.1)? })
@@ -49,7 +57,7 @@ impl Participant {
         } else {
             |seed, overrides| run_seed::<K>(seed, overrides, false)
         };
-        Ok(Self { name: K::NAME, plants: K::PLANTS, checks: checks::of::<K>()?, overrides, run })
+        Ok(Self { name: K::NAME, plants: K::PLANTS, checks: checks::of::<K>()?, overrides, run, size })
     }
 }
 
@@ -79,19 +87,22 @@ pub(super) fn run(
     let names: Vec<_> = participants.iter().map(|participant| participant.name).collect();
     print(&header(paint, &names, ours, &crowd));
 
-    let runs: Vec<_> = participants.iter().map(|it| (it.run, it.overrides.clone())).collect();
+    let runs: Vec<_> = participants.iter().map(|it| (it.run, it.size, it.overrides.clone())).collect();
     let run = move |seed: u64| {
         let at = turn(seed, runs.len());
-        (at, runs[at].0(seed, &runs[at].1))
+        let (run, size, overrides) = &runs[at];
+        (at, run(seed, overrides).and_then(|outcome| Ok((outcome, size(seed, overrides)?))))
     };
     let watch = Stopwatch::start();
     let until = args.minutes.as_ref().map(|minutes| Wall::from_micros(minutes.span.as_micros()));
     let mut totals = vec![Totals::new(); participants.len()];
     let mut hashes = vec![Vec::new(); participants.len()];
+    let mut sizes = vec![Vec::new(); participants.len()];
     let mut wrong = None;
     let mut progress = Progress::new(ours.seeds, watch);
     let interrupted = run_seeds(ours, jobs, until, run, |(at, ended)| match ended {
-        Ok(outcome) => {
+        Ok((outcome, nodes)) => {
+            ClusterSize { nodes, seeds: 1 }.add_to(&mut sizes[at]);
             let before = totals[at].failures.len();
             if args.shard.is_some() {
                 hashes[at].push(outcome.hash);
@@ -120,6 +131,7 @@ pub(super) fn run(
         let runs = Runs { program, args, protocol, checks, overrides };
         ProtocolResult::new(&runs, ours.from, totals, args.shard.is_some().then_some(&hashes[..]))
     });
+    let results = results.zip(sizes).map(|(result, sizes)| ProtocolResult { sizes, ..result });
     let mut file = CampaignFile::new(campaign, args.shard, results.collect());
     let ran = file.ran();
     file.interrupted = interrupted && ran < ours.seeds;
@@ -148,17 +160,23 @@ pub(super) fn write_single<K: Kit>(
     file: AtomicFile,
 ) -> Result<(), Refusal> {
     let from = outcome.seed;
+    let sizes = vec![ClusterSize { nodes: cluster_size::<K>(from, overrides)?, seeds: 1 }];
     let mut totals = Totals::new();
     totals.add(outcome);
     let runs = Runs { program, args, protocol: K::NAME, checks: &checks::of::<K>()?, overrides };
-    let result = ProtocolResult::new(&runs, from, &totals, None);
+    let result = ProtocolResult { sizes, ..ProtocolResult::new(&runs, from, &totals, None) };
     let single = CampaignFile::new(Seeds::new(from, 1)?, None, vec![result]);
     file.finish(|out| single.write(out))
 }
 
 /// A campaign's first line.
 pub(super) fn header(paint: Paint, protocols: &[&str], seeds: Seeds, how: &str) -> String {
-    let what = format!("{} seeds {} to {}", protocols.join(" and "), seeds.from, seeds.last());
+    let what = format!(
+        "{} seeds {} to {}",
+        protocols.join(" and ").replacen(" and ", ", ", protocols.len().saturating_sub(2)),
+        seeds.from,
+        seeds.last()
+    );
     format!("{}, {how}\n", paint.bold(&what))
 }
 
@@ -243,6 +261,8 @@ fn time_taken(
         let runs = if args.check_determinism { 2 } else { 1 };
         let speed = grouped(rate(result.counts.events * runs, watch.cpu().as_nanos()));
         rows.push(("speed", format!("{speed} events/s per core")));
+        let seeds = grouped(rate(result.seeds * runs * 60, watch.cpu().as_nanos()));
+        rows.push(("", format!("{seeds} seeds per CPU minute")));
     }
     rows
 }
@@ -276,10 +296,13 @@ pub(super) fn result_text(
     text += &section(paint, "checks", &tally(checks));
     let faults = result.faults.iter().map(|(name, times)| (name.as_str(), *times));
     text += &section(paint, "faults", &tally(faults));
+    let size = |size: &ClusterSize| vec![format!("{:<10}", size.nodes), report::seeds(size.seeds)];
+    text += &section(paint, "nodes", &report::columns(&result.sizes.iter().map(size).collect::<Vec<_>>()));
     let never: Vec<_> = result.never_noticed.iter().map(String::as_str).collect();
     text += &section(paint, "never noticed", &wrapped(&never));
     let rows = [
         ("simulated", long(Duration::from_micros(result.simulated_us))),
+        ("per seed", long(Duration::from_micros(result.simulated_us / result.seeds.max(1)))),
         ("events", grouped(result.counts.events)),
         ("notices", grouped(result.notices)),
     ];

@@ -82,6 +82,9 @@ pub(super) struct ProtocolResult {
     pub(super) status: u8,
     pub(super) hash: String,
     pub(super) simulated_us: u64,
+    /// How many clusters began with how many nodes.
+    #[serde(default)]
+    pub(super) sizes: Vec<ClusterSize>,
     pub(super) counts: Counts,
     pub(super) notices: u64,
     pub(super) kinds: BTreeMap<String, u64>,
@@ -96,6 +99,23 @@ pub(super) struct ProtocolResult {
     /// The checks' present names, in the order of reports.
     #[serde(skip)]
     pub(super) check_order: Vec<String>,
+}
+
+/// How many seeds have a cluster of one size.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct ClusterSize {
+    pub(super) nodes: u32,
+    pub(super) seeds: u64,
+}
+
+impl ClusterSize {
+    /// Adds to a list that is in order of size.
+    pub(super) fn add_to(self, all: &mut Vec<Self>) {
+        match all.binary_search_by_key(&self.nodes, |size| size.nodes) {
+            Ok(at) => all[at].seeds = all[at].seeds.saturating_add(self.seeds),
+            Err(at) => all.insert(at, self),
+        }
+    }
 }
 
 /// A failure with its commands.
@@ -171,6 +191,7 @@ impl ProtocolResult {
             status: totals.exit_status(),
             hash: format!("{:016x}", totals.hash()),
             simulated_us: totals.simulated.as_micros(),
+            sizes: Vec::new(),
             counts: totals.counts,
             notices: totals.notices,
             kinds: named(&totals.kinds),
@@ -190,7 +211,7 @@ impl ProtocolResult {
 
 /// What was fixed of every seed, whether an option said so or a file that it named.
 fn options(overrides: &Overrides, check_determinism: bool) -> Value {
-    let Overrides { nodes, hours, families, faults, settings, tuned, plant } = overrides;
+    let Overrides { nodes, hours, families, faults, settings, tuned, plant, dense } = overrides;
     let settings: Vec<_> = settings.iter().map(|(name, value)| format!("{name}={value}")).collect();
     json!({
         "nodes": nodes,
@@ -199,6 +220,7 @@ fn options(overrides: &Overrides, check_determinism: bool) -> Value {
         "faults_max": faults,
         "settings": settings,
         "tuned": tuned,
+        "dense": dense,
         "plant": plant,
         "check_determinism": check_determinism,
     })

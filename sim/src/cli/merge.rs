@@ -229,6 +229,7 @@ fn join(results: &[&ProtocolResult]) -> ProtocolResult {
         all.passed = all.passed.saturating_add(later.passed);
         all.simulated_us = all.simulated_us.saturating_add(later.simulated_us);
         all.notices = all.notices.saturating_add(later.notices);
+        later.sizes.iter().for_each(|size| size.add_to(&mut all.sizes));
         add_counts(&mut all.counts, later.counts);
         add_up(&mut all.kinds, later.kinds.clone());
         add_up(&mut all.faults, later.faults.clone());

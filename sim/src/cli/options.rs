@@ -11,6 +11,7 @@ use super::option_values::{
 use super::trace_view::TraceView;
 use super::{BAD_FILE, EXIT_STATUS, Program, Refusal};
 use crate::kit::{ConfigFile, Configured, Kit};
+use crate::plan::aim::Trigger;
 use crate::plan::{NODES_MAX, Overrides, general_names};
 
 /// What is done with what `sim` has written.
@@ -68,7 +69,7 @@ pub struct Sim {
     #[arg(long, value_name = "NAME", help_heading = "The cluster")]
     pub(crate) plant: Option<String>,
     /// Simulated hours until everything is healed, up to 10000, fractions allowed; else the seed
-    /// draws 10 to 40 minutes, and now and then hours.
+    /// draws 10 to 40 minutes, and now and then hours; a dense one a few minutes at most.
     #[arg(long, value_name = "H", value_parser = hours, help_heading = "Faults")]
     pub(crate) hours: Option<Span>,
     /// `none`, `all`, family names with commas between them (`list` prints them), or a number: at
@@ -76,7 +77,11 @@ pub struct Sim {
     #[arg(long, value_name = "FAULTS", value_parser = faults, help_heading = "Faults",
           allow_hyphen_values = true)]
     pub(crate) faults: Option<Faults>,
-    /// Print the plan as a scenario and run nothing.
+    /// Short runs with many faults, some of them right after an event or during a write to a disk. A seed
+    /// keeps its cluster and gets other faults. Some protocols have no other seeds.
+    #[arg(long, help_heading = "Faults")]
+    pub(crate) dense: bool,
+    /// Print the plan as a scenario.
     #[arg(long, conflicts_with_all = ["seeds", "trace", "trace_json", "check_determinism"],
           help_heading = "What is shown")]
     pub(crate) plan: bool,
@@ -140,11 +145,8 @@ pub(super) fn told(sim: Command, program: Program<'_>, reads: impl Fn(ConfigFile
     let [first, others @ ..] = &names[..] else { return sim };
     let all = program.all_protocols();
     let one_of: String = names.iter().map(|name| format!("`{name}`, ")).collect();
-    let in_turn = program.protocols.iter().filter(|protocol| protocol.in_every_campaign);
-    let in_turn: Vec<_> = in_turn.map(|protocol| format!("`{}`", protocol.name)).collect();
-    let they = if in_turn.len() == names.len() { "they".to_owned() } else { in_turn.join(" and ") };
     let help = format!(
-        "The protocol to simulate: {one_of}or `{all}` for a campaign in which {they} take turns. Without it a \
+        "The protocol to simulate: {one_of}or `{all}` for a campaign in which they take turns. Without it a \
          single seed is of `{first}`, and a campaign of each that its other options fit"
     );
     sim.mut_arg("protocol", |arg| arg.help(help).hide(others.is_empty()))
@@ -162,6 +164,7 @@ Examples:
   PROGRAM sim --seeds 1_000 --shard 3/8 --json part3.json
   PROGRAM sim merge part*.json                what eight machines ran, in one report
   PROGRAM sim --seeds 1_000 --tuned           with tunables as others have set them
+  PROGRAM sim --seeds 1_000 --dense           short runs with many faults
   PROGRAM sim --seeds 200 --plant NAME        is the planted bug found?
 
 With --plant a campaign stops at the first seed that fails.";
@@ -188,7 +191,7 @@ impl Sim {
         if let Some(plant) = self.plant.as_deref().filter(|plant| !plants.contains(plant)) {
             return Err(Refusal::unknown("--plant", plant, "planted bug", &plants));
         }
-        let known = families::<K>();
+        let known = families::<K>(self.dense);
         let (mut families, mut count) = (None, None);
         match self.faults.as_ref().map(|faults| &faults.choice) {
             None => {}
@@ -213,6 +216,7 @@ impl Sim {
             settings,
             tuned: self.tuned,
             plant: self.plant.clone(),
+            dense: self.dense,
         })
     }
 
@@ -268,6 +272,7 @@ impl Sim {
         say("--faults", self.faults.as_ref().map(|faults| faults.text.clone()));
         say("--trace-json", self.trace_json.as_ref().map(|file| file.display().to_string()));
         words.extend(self.tuned.then(|| "--tuned".to_owned()));
+        words.extend(self.dense.then(|| "--dense".to_owned()));
         words.extend(self.view.words());
         words.extend(self.check_determinism.then(|| "--check-determinism".to_owned()));
         words.join(" ")
@@ -275,9 +280,11 @@ impl Sim {
 }
 
 /// Every family of faults a run of this protocol may meet.
-pub(crate) fn families<K: Kit>() -> Vec<&'static str> {
+pub(crate) fn families<K: Kit>(is_dense: bool) -> Vec<&'static str> {
     let general = general_names().into_iter().filter(|name| !K::SPARED.contains(name));
-    general.chain(K::families().iter().map(|family| family.name)).collect()
+    let dense = K::SEQUENCES.iter().copied().chain(Trigger::ALL.map(Trigger::family));
+    let dense = dense.filter(|_| is_dense || K::ALWAYS_DENSE);
+    general.chain(K::families().iter().map(|family| family.name)).chain(dense).collect()
 }
 
 /// A word as a shell takes it.

@@ -119,12 +119,16 @@ impl<'p> Program<'p> {
 
     /// As `--protocol` takes it: a campaign of all of them.
     pub(super) const fn all_protocols(self) -> &'p str {
-        let (mut count, mut place) = (0, 0);
-        while place < self.protocols.len() {
-            count += self.protocols[place].in_every_campaign as usize;
-            place += 1;
+        if self.protocols.len() == 2 { "both" } else { "all" }
+    }
+
+    /// The protocols that a word of `--protocol` stands for, if it names no single one. `both` remains the first two
+    /// when a program gets more.
+    pub(super) fn several(self, word: &str) -> Option<&'p [Protocol]> {
+        match word {
+            "both" => self.protocols.get(..2),
+            _ => (word == self.all_protocols()).then_some(self.protocols),
         }
-        if count == 2 { "both" } else { "all" }
     }
 
     /// The protocol that has replaced the one that is asked for, or the default, with these settings.
@@ -153,7 +157,6 @@ impl<'p> Program<'p> {
 #[derive(Clone, Copy, Debug)]
 pub struct Protocol {
     pub(super) name: &'static str,
-    pub(super) in_every_campaign: bool,
     played: command::Protocol,
     reads: fn(ConfigFile) -> bool,
     /// `scenario run` of one file, looked at closely.
@@ -171,7 +174,6 @@ impl Protocol {
     pub const fn of<K: Kit>() -> Self {
         Self {
             name: K::NAME,
-            in_every_campaign: K::IN_EVERY_CAMPAIGN,
             played: command::Protocol::of::<K>(),
             reads: |file| K::read_config(file, b"").is_some(),
             closely: scenario::closely::<K>,

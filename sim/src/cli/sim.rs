@@ -14,11 +14,12 @@ pub(super) fn run(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
     let mut args = args.clone();
     args.protocol = replacement.or(args.protocol);
     let args = &args;
-    let (all, asked) = (program.all_protocols(), args.protocol.as_deref());
+    let asked = args.protocol.as_deref();
+    let several = asked.map_or(Some(program.protocols), |word| program.several(word));
     if args.checks.is_some() || args.plant.as_deref() == Some("list") {
-        let protocols = match asked {
-            Some(name) if name != all => &[program.protocol(name)?][..],
-            _ => program.protocols,
+        let protocols = match several {
+            Some(several) => several,
+            None => &[program.protocol(asked.unwrap_or_default())?][..],
         };
         print(&match &args.checks {
             Some(names) => checks::told(protocols, names)?,
@@ -29,14 +30,14 @@ pub(super) fn run(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
     let Some(first) = program.protocols.first() else {
         return Err(Refusal::usage("there is no protocol to simulate".to_owned()));
     };
-    match (args.seeds, asked) {
-        (Some(seeds), _) if !args.lists_families() && asked.is_none_or(|asked| asked == all) => {
-            campaign::run(program, args, seeds, &participants(program, args)?)
+    match (args.seeds.zip(several), asked) {
+        (Some((seeds, protocols)), _) if !args.lists_families() => {
+            campaign::run(program, args, seeds, &participants(protocols, args)?)
         }
-        (_, Some(asked)) if asked == all && args.lists_families() => {
+        (_, Some(all)) if several.is_some() && args.lists_families() => {
             Err(Refusal::usage(format!("--faults list: name one protocol, not `{all}`")))
         }
-        (_, Some(asked)) if asked == all => {
+        (_, Some(all)) if several.is_some() => {
             Err(Refusal::usage(format!("--protocol: `{all}` is a campaign's: it goes with --seeds")))
         }
         (_, Some(asked)) => (program.protocol(asked)?.alone)(program, args),
@@ -57,9 +58,8 @@ fn plants(protocols: &[Protocol]) -> String {
 
 /// The protocols that can do what is asked. An error if none can, or if all were asked for by name and
 /// one cannot.
-fn participants(program: Program<'_>, args: &Sim) -> Result<Vec<Participant>, Refusal> {
-    let protocols = program.protocols.iter().filter(|protocol| protocol.in_every_campaign);
-    let all: Vec<_> = protocols.map(|protocol| (protocol.participant)(args)).collect();
+fn participants(protocols: &[Protocol], args: &Sim) -> Result<Vec<Participant>, Refusal> {
+    let all: Vec<_> = protocols.iter().map(|protocol| (protocol.participant)(args)).collect();
     if args.protocol.is_some() || all.iter().all(Result::is_err) {
         return all.into_iter().collect();
     }
@@ -69,7 +69,7 @@ fn participants(program: Program<'_>, args: &Sim) -> Result<Vec<Participant>, Re
 /// Does what `sim` was asked for, with one protocol.
 pub(super) fn alone<K: Kit>(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
     if args.lists_families() {
-        print(&families::<K>().iter().map(|name| format!("{name}\n")).collect::<String>());
+        print(&families::<K>(args.dense).iter().map(|name| format!("{name}\n")).collect::<String>());
         return Ok(0);
     }
     let campaign_only = [("--jobs", args.jobs.is_some()), ("--minutes", args.minutes.is_some())];

@@ -50,7 +50,7 @@ pub(super) fn run<K: Kit>(
     let html = args.html.as_deref().map(AtomicFile::begin).transpose()?;
     let result = args.json.as_deref().map(AtomicFile::begin).transpose()?;
     let paint = Paint::stdout();
-    print(&drew::<K>(paint, &plan));
+    print(&drew::<K>(paint, &plan, args.dense));
     let keep = args.view.trace.is_some() || json.is_some();
     let spinner = spinner(format!("seed {seed} runs"));
     let (outcome, cpu) = wall_clock::cpu_of(|| {
@@ -127,7 +127,7 @@ fn shrunk<K: Kit>(program: Program<'_>, args: &Sim, plan: Plan<K::Action>) -> Re
 }
 
 /// What the seed expanded to.
-fn drew<K: Kit>(paint: Paint, plan: &Plan<K::Action>) -> String {
+fn drew<K: Kit>(paint: Paint, plan: &Plan<K::Action>, is_dense: bool) -> String {
     let setup = &plan.setup;
     let settings: Vec<_> = setup.settings.iter().map(|(name, value)| format!("{name}={value}")).collect();
     let faults = plan.steps.iter().filter(|step| step.family.is_some()).count();
@@ -137,7 +137,7 @@ fn drew<K: Kit>(paint: Paint, plan: &Plan<K::Action>) -> String {
         ("nodes", setup.nodes.to_string()),
         ("settings", or(settings.join(" "), "defaults")),
         ("families", or(plan.families.join(" "), "none")),
-        ("", format!("{} of {} are on", plan.families.len(), families::<K>().len())),
+        ("", format!("{} of {} are on", plan.families.len(), families::<K>(is_dense).len())),
         ("faults", grouped(faults as u64)),
         ("length", format!("{} until everything is healed", long(Duration(plan.heal_at.0)))),
     ];

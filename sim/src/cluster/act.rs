@@ -9,9 +9,9 @@ use super::options;
 use super::settings::Layout;
 use super::verbs::{Action, Edit, Verb, Whom};
 use crate::kit_helpers::{able, hosts};
-use crate::world::World;
 use crate::world::fault::{Fault, Target};
 use crate::world::ids::HostId;
+use crate::world::{News, World};
 
 pub(super) fn act(layout: &Layout, world: &mut World<Cluster>, action: &Action) {
     for verb in &action.0 {
@@ -31,7 +31,10 @@ fn targets(world: &World<Cluster>, verb: &Verb) -> Vec<HostId> {
             Whom::Leader => host::leaders(world).take(1).collect(),
             Whom::Hosts(who) => hosts(world, *who),
         },
-        Verb::Move { to: host, .. } | Verb::Connection(host, ..) | Verb::ListConnections(host, _) => {
+        Verb::Move { to: host, .. }
+        | Verb::Connection(host, ..)
+        | Verb::ListConnections(host, _)
+        | Verb::CopyNodeList(_, host) => {
             vec![*host]
         }
         Verb::Restart(who)
@@ -41,6 +44,8 @@ fn targets(world: &World<Cluster>, verb: &Verb) -> Vec<HostId> {
         | Verb::Reload(who)
         | Verb::Sighup(who)
         | Verb::DeleteNodeList(who)
+        | Verb::SaveNodeList(who)
+        | Verb::RestoreNodeList(who)
         | Verb::Status(who)
         | Verb::Check(who, ..)
         | Verb::Hook(who, ..)
@@ -81,7 +86,12 @@ fn act_on(layout: &Layout, world: &mut World<Cluster>, host: HostId, verb: &Verb
         }
         Verb::Reload(_) => ask(world, host, Request::Reload),
         Verb::Sighup(_) => world.order(host, Order::Reload),
-        Verb::DeleteNodeList(_) => drop(world.disk(host).remove(NODE_LIST)),
+        Verb::DeleteNodeList(_) => replace_node_list(world, host, None),
+        Verb::CopyNodeList(from, _) => replace_node_list(world, host, node_list(world, *from)),
+        Verb::SaveNodeList(_) => host::files_mut(world, host).saved_list = node_list(world, host),
+        Verb::RestoreNodeList(_) => {
+            replace_node_list(world, host, host::files(world, host).saved_list.clone())
+        }
         Verb::Status(_) => ask(world, host, Request::Status),
         Verb::Connection(_, connection, true) => ask(world, host, Request::AddConnection(*connection)),
         Verb::Connection(_, connection, false) => ask(world, host, Request::RemoveConnection(*connection)),
@@ -101,6 +111,19 @@ fn act_on(layout: &Layout, world: &mut World<Cluster>, host: HostId, verb: &Verb
         Verb::KillGuard(_) => world.set_guard_killed(host, true),
         Verb::Udp(_, passes) => world.drop_datagrams(Target::One(host), !passes),
     }
+}
+
+fn node_list(world: &World<Cluster>, host: HostId) -> Option<Vec<u8>> {
+    world.host(host).disk.read(NODE_LIST).ok().map(<[u8]>::to_vec)
+}
+
+fn replace_node_list(world: &mut World<Cluster>, host: HostId, list: Option<Vec<u8>>) {
+    match list {
+        Some(list) => world.disk(host).edit(NODE_LIST, &list),
+        None => drop(world.disk(host).remove(NODE_LIST)),
+    }
+    host::files_mut(world, host).list_replacements += 1;
+    world.news.push(News::Changed);
 }
 
 /// Sends a request of the control protocol to a host's daemon, if it runs.

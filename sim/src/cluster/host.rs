@@ -35,7 +35,7 @@ const COMMAND: (Duration, Duration) = (Duration::from_millis(3), Duration::from_
 const QUICK: (Duration, Duration) = (Duration(100), Duration(900));
 
 /// The files of a host, apart from the node list.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Files {
     /// `standin.toml`.
     pub(super) config: Rc<Config>,
@@ -43,6 +43,10 @@ pub(super) struct Files {
     pub(super) broken: bool,
     /// The marker that makes a daemon start drained.
     pub(super) drained: bool,
+    /// The node list in the host's backup.
+    pub(super) saved_list: Option<Vec<u8>>,
+    /// How often the stored node list was deleted or replaced by hand.
+    pub(super) list_replacements: u32,
     /// Where each address went last, according to the history of moves.
     last_holders: BTreeMap<IpAddr, Option<u32>>,
 }
@@ -149,8 +153,7 @@ pub(super) fn world(seed: u64, layout: &Rc<Layout>) -> World<Cluster> {
             kernel = kernel.plugged(second, Net::Public, second_address(number), 16);
         }
         let host = world.add_member(kernel);
-        let files =
-            Files { config: config.clone(), broken: false, drained: false, last_holders: BTreeMap::new() };
+        let files = Files { config: config.clone(), ..Files::default() };
         world.disk(host).typed.set(files);
         world.attachment(host).set(State::default());
     }

@@ -2,7 +2,8 @@
 //!
 //! `settings` builds the hosts and their files from a run's settings, and `options` edits one file. `host` is what a host
 //! does for its daemon. `verbs` is what operators and hosts can do, and `act` does it; `facts` is what a scenario can
-//! expect. `check` holds the invariants, and `rehearsal` what `standin rehearse` needs to know.
+//! expect. `check` holds the invariants, and `rehearsal` what `standin rehearse` needs to know. `seeds` draws
+//! random clusters and what is done to them.
 
 mod act;
 mod check;
@@ -11,15 +12,18 @@ mod first_leader;
 mod host;
 pub(crate) mod options;
 mod rehearsal;
+mod seeds;
 pub(crate) mod settings;
 #[cfg(test)]
 mod tests;
 pub(crate) mod verbs;
 
+use std::ops::Range;
 use std::rc::Rc;
 
 use standin_core::cluster::{Cluster, Fence};
 use standin_core::leases::Plant;
+use standin_core::rng::Rng;
 use standin_core::text::{Piece, Problem};
 use standin_core::time::Duration;
 
@@ -29,9 +33,10 @@ pub use self::verbs::Action;
 use crate::check::{Checker, Promise};
 use crate::compat::leases_only;
 use crate::kit::{ColumnMeaning, Duty, Kit, WrongSetting};
-use crate::plan::Setup;
+use crate::plan::{Family, Setup, Step};
 use crate::world::World;
 use crate::world::ids::HostId;
+use crate::world::time::Moment;
 
 /// The kit for [`Cluster`].
 #[derive(Debug)]
@@ -51,9 +56,12 @@ impl Kit for ClusterKit {
     const FORMER_FACTS: &'static [&'static str] = leases_only::FACTS;
     const FORMERLY: Option<(&'static str, (&'static str, &'static str))> =
         Some(("ctdb", leases_only::SETTING));
-    const IN_EVERY_CAMPAIGN: bool = false;
     const EVENTS: &'static [&'static str] = leases_only::EVENTS;
-    const SPARED: &'static [&'static str] = &["lock-lost", "lock-stall", "lock-reach"];
+    const SPARED: &'static [&'static str] = &["scripts", "lock-lost", "lock-stall", "lock-reach"];
+    const SIZES: [u32; 8] = seeds::HOSTS;
+    const ALWAYS_DENSE: bool = true;
+    const DENSE_LENGTH: (Duration, Duration) = (Duration::from_secs(12), Duration::from_secs(40));
+    const SEQUENCES: &'static [&'static str] = &seeds::SEQUENCE_NAMES;
     const PROMISES: &'static [Promise] = check::PROMISES;
     const LEGEND: &'static [ColumnMeaning] = &[
         ColumnMeaning { shown: '.', means: "has a lease", well: true },
@@ -102,6 +110,22 @@ impl Kit for ClusterKit {
 
     fn parse_fact(words: &[Piece<'_>], hosts: u32) -> Result<Fact, Problem> {
         facts::parse(words, hosts, leases_only::fact)
+    }
+
+    fn families() -> &'static [Family<Action>] {
+        seeds::FAMILIES
+    }
+
+    fn draw_sequences(&self, rng: &mut Rng, wanted: &[&str], time: Range<Moment>) -> Vec<Step<Action>> {
+        seeds::draw_sequences(&self.layout, rng, wanted, time)
+    }
+
+    fn cluster_size(&self, _: &Setup) -> u32 {
+        self.layout.files[0].nodes.len() as u32
+    }
+
+    fn draw_dependent_settings(rng: &mut Rng, setup: &Setup) -> Vec<(String, String)> {
+        seeds::draw_settings(rng, setup)
     }
 
     /// One after the other: streams reconnect and a leader is elected, nodes get their votes back one by one, the slowest

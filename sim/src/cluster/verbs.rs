@@ -24,6 +24,9 @@ pub(super) const VERBS: &[&str] = &[
     "reload",
     "sighup",
     "delete-node-list",
+    "copy-node-list",
+    "save-node-list",
+    "restore-node-list",
     "status",
     "drain",
     "undrain",
@@ -72,6 +75,11 @@ pub(crate) enum Verb {
     Reload(Target),
     Sighup(Target),
     DeleteNodeList(Target),
+    /// The second host gets the stored node list of the first, as from a cloned disk.
+    CopyNodeList(HostId, HostId),
+    /// A backup, and its return.
+    SaveNodeList(Target),
+    RestoreNodeList(Target),
     Status(Target),
     Drain {
         whom: Whom,
@@ -163,6 +171,9 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         "reload" => Verb::Reload(words.who()?),
         "sighup" => Verb::Sighup(words.who()?),
         "delete-node-list" => Verb::DeleteNodeList(words.who()?),
+        "copy-node-list" => Verb::CopyNodeList(words.host()?, words.host()?),
+        "save-node-list" => Verb::SaveNodeList(words.who()?),
+        "restore-node-list" => Verb::RestoreNodeList(words.who()?),
         "status" => Verb::Status(words.who()?),
         "drain" => {
             let (whom, state) = (whom(words)?, state(words)?);
@@ -322,6 +333,9 @@ impl fmt::Display for Verb {
             Self::Reload(who) => write!(f, "reload {who}"),
             Self::Sighup(who) => write!(f, "sighup {who}"),
             Self::DeleteNodeList(who) => write!(f, "delete-node-list {who}"),
+            Self::CopyNodeList(from, to) => write!(f, "copy-node-list {from} {to}"),
+            Self::SaveNodeList(who) => write!(f, "save-node-list {who}"),
+            Self::RestoreNodeList(who) => write!(f, "restore-node-list {who}"),
             Self::Status(who) => write!(f, "status {who}"),
             Self::Drain { whom, state, seconds, force, on: at } => {
                 let time = seconds.map(|seconds| format!(" for {seconds}s")).unwrap_or_default();

@@ -16,6 +16,24 @@ pub(crate) const fn s(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
+/// A time of whole milliseconds between two others. Each doubling is equally likely, so short times are frequent.
+pub(crate) fn spread(rng: &mut Rng, shortest: Duration, longest: Duration) -> Duration {
+    let high = longest.0 / 1_000;
+    let low = (shortest.0 / 1_000).max(1).min(high);
+    let doublings = high.checked_div(low).map_or(0, u64::ilog2).max(1);
+    let doubling = rng.below(doublings.into()) as u32;
+    let to = if doubling + 1 == doublings { high } else { low << (doubling + 1) };
+    Duration::from_millis(rng.between(low << doubling, to))
+}
+
+/// One of some values.
+///
+/// # Panics
+/// If there are none.
+pub(crate) fn pick<T: Copy>(rng: &mut Rng, all: &[T]) -> T {
+    all[rng.below(all.len() as u64) as usize]
+}
+
 /// A host of the cluster.
 pub(crate) fn host(rng: &mut Rng, setup: &Setup) -> HostId {
     HostId(rng.below(u64::from(setup.nodes)) as u32)
@@ -95,6 +113,10 @@ impl<A> Family<A> {
     /// A block is damaged.
     pub const DISK_DAMAGE: Self =
         Self::optional("disk-damage", |rng, setup| fault(Fault::DiskDamage(one(rng, setup))));
+    /// The time of day is set back, by a second up to a year.
+    pub const CLOCK_BACK: Self = Self::optional("clock-back", |rng, setup| {
+        fault(Fault::ClockBack(one(rng, setup), spread(rng, s(1), s(31_536_000))))
+    });
 
     const fn optional(name: &'static str, draw: fn(&mut Rng, &Setup) -> Option<StepAction<A>>) -> Self {
         Self::new(name, (s(5), s(120)), draw)

@@ -152,6 +152,8 @@ pub enum Fault {
     Disk(Target, Option<DiskFault>),
     /// A block of one file becomes random bytes.
     DiskDamage(Target),
+    /// The time of day is this far behind, also after a reboot; zero ends it. The monotonic clock is not affected.
+    ClockBack(Target, Duration),
 }
 
 /// The interface of a host on each network, as the kits here name them: any name will do.
@@ -190,6 +192,8 @@ macro_rules! fault_table {
             "clock-rate {who} {rate:+}ppm" (who, rate) [ClockRate(who, rate)]
                 undone by [ClockRate(who, 0)] in "clocks";
             "clock-jump {who} {span}" (who, span) [ClockJump(who, span)] in "clocks";
+            "clock-back {who} {span}" (who, span) [ClockBack(who, span)]
+                undone by [ClockBack(who, Duration::ZERO)] in "clocks";
             "network-restart {who} {net} {span}" (who, net, span)
                 [NetworkRestart(who, net, span)] in "interfaces";
             "interface-down {who} {net}" (who, net) [InterfaceDown(who, net)]

@@ -50,6 +50,7 @@ impl<M: Machine> World<M> {
                 world.hosts[host.index()].clock.jump(world.now, *ahead);
                 world.clock_changed(host, *ahead);
             }),
+            Fault::ClockBack(who, behind) => self.each(*who, |world, host| world.set_back(host, *behind)),
             Fault::NetworkRestart(who, net, gap) => self.each(*who, |world, host| {
                 // Addresses go first, one by one, and only then the link: so it is reported.
                 let there = &mut world.hosts[host.index()];
@@ -250,6 +251,12 @@ impl<M: Machine> World<M> {
         self.changed();
     }
 
+    fn set_back(&mut self, host: HostId, behind: Duration) {
+        if std::mem::replace(&mut self.hosts[host.index()].set_back, behind) != behind {
+            self.tell_time(host);
+        }
+    }
+
     fn admin(&mut self, host: HostId, net: Net, up: bool) {
         let there = &mut self.hosts[host.index()];
         if let Some(name) = there.plug(net)
@@ -378,6 +385,7 @@ impl<M: Machine> World<M> {
                 there.clock.set_drift(self.now, 0);
                 self.clock_changed(host, Duration::ZERO);
             }
+            self.set_back(host, Duration::ZERO);
             self.wake_up(host);
             match self.hosts[host.index()].process.as_ref().map(|process| process.pace) {
                 Some(Pace::Running) => {}

@@ -38,6 +38,8 @@ pub struct Host<M: Machine> {
     pub clock: Clock,
     /// How far ahead its time of day is, in microseconds; negative is behind.
     pub(super) skew: i64,
+    /// How far a fault has set its time of day back.
+    pub(super) set_back: Duration,
     /// The daemon, while it runs.
     pub process: Option<Process<M>>,
     /// How often the daemon was started; numbers its lives.
@@ -76,6 +78,7 @@ impl<M: Machine> Host<M> {
             scripts: Scripts::default(),
             clock: Clock::default(),
             skew,
+            set_back: Duration::ZERO,
             process: None,
             lives: 0,
             returns: false,
@@ -103,7 +106,10 @@ impl<M: Machine> Host<M> {
     /// move it: NTP keeps it right, but for a skew of its own.
     #[must_use]
     pub const fn time_of_day(&self, now: Moment) -> i64 {
-        EPOCH.saturating_add_unsigned(now.0).saturating_add(self.skew)
+        EPOCH
+            .saturating_add_unsigned(now.0)
+            .saturating_add(self.skew)
+            .saturating_sub_unsigned(self.set_back.0)
     }
 
     /// What its process adds to its own time to get the time of day; nothing if none runs.

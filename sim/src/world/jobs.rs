@@ -38,6 +38,9 @@ impl<M: Machine> World<M> {
             }
         };
         let takes = self.effort.span(low, high);
+        if self.stops_at_writes && matches!(what, Job::WriteFile { .. }) {
+            self.write_begun = Some((host, takes));
+        }
         self.schedule_job(host, job, takes, Work::Do(what));
     }
 
@@ -46,6 +49,9 @@ impl<M: Machine> World<M> {
         let there = &mut self.hosts[host.index()];
         let takes = there.disk.busy_until.since(self.now) + self.effort.span(low, high);
         (there.uses_disk, there.disk.busy_until) = (true, self.now + takes);
+        if self.stops_at_writes && !matches!(what, DiskJob::Read(_)) {
+            self.write_begun = Some((host, takes));
+        }
         let Some(process) = &mut there.process else { return };
         process.disk_jobs.push_back((job, what));
         self.schedule_job(host, job, takes, Work::Disk);

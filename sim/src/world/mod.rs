@@ -244,6 +244,10 @@ pub struct World<M: Machine> {
     guards: Rng,
     /// From when on inputs and effects are written down.
     log_from: Moment,
+    /// Whether `advance` returns when a write to a disk begins.
+    pub(crate) stops_at_writes: bool,
+    /// The write that it has stopped at: its host, and how long it takes. The caller takes it.
+    pub(crate) write_begun: Option<(HostId, Duration)>,
     log: Vec<input_log::LoggedStep>,
     /// Takes the place of the log while a page is made.
     messages: Option<Rc<std::cell::RefCell<messages::Messages>>>,
@@ -284,6 +288,8 @@ impl<M: Machine> World<M> {
             datagrams: stream(Stream::Datagrams),
             guards: stream(Stream::Guards),
             log_from: Moment::NEVER,
+            stops_at_writes: false,
+            write_begun: None,
             log: Vec::new(),
             messages: None,
         }
@@ -399,7 +405,7 @@ impl<M: Machine> World<M> {
 
     /// [`advance`](Self::advance), which also returns true once the run has had so many inputs.
     pub(crate) fn advance_within(&mut self, until: Moment, inputs: u64) -> bool {
-        while self.news.is_empty() && self.counts.events < inputs {
+        while self.news.is_empty() && self.counts.events < inputs && self.write_begun.is_none() {
             let Some((at, event)) = self.schedule.pop_until(until) else {
                 self.now = until;
                 return false;

@@ -1,0 +1,108 @@
+//! What a seed draws for a cluster: its hosts and files (`settings`), single faults (`families`), and the sequences of steps
+//! that operators go through (`membership`, `operations`), which are written in a `script`.
+//!
+//! All of it is drawn as the text of a scenario, so whatever a seed does, a scenario can do.
+
+mod families;
+mod membership;
+mod operations;
+mod script;
+mod settings;
+#[cfg(test)]
+mod tests;
+
+use std::ops::Range;
+
+use standin_core::rng::Rng;
+
+pub(super) use self::families::FAMILIES;
+use self::script::Script;
+pub(super) use self::settings::{HOSTS, draw_settings};
+use super::Action;
+use super::settings::Layout;
+use crate::plan::Step;
+use crate::world::time::Moment;
+
+/// A procedure of several steps.
+struct Sequence {
+    name: &'static str,
+    /// How likely it is for a cluster as it is now, against the others; 0 if it is impossible there.
+    weight: fn(&Script<'_>) -> u64,
+    write: fn(&mut Script<'_>),
+}
+
+const fn sequence(
+    name: &'static str,
+    weight: fn(&Script<'_>) -> u64,
+    write: fn(&mut Script<'_>),
+) -> Sequence {
+    Sequence { name, weight, write }
+}
+
+const fn when(is_possible: bool, weight: u64) -> u64 {
+    if is_possible { weight } else { 0 }
+}
+
+const SEQUENCES: [Sequence; 15] = [
+    sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
+    sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
+    sequence(
+        "replace-nodes",
+        |it| when(it.nodes.len() > 1 && !it.spares().is_empty(), 10),
+        membership::replace,
+    ),
+    sequence("wrong-file", |it| when(it.nodes.len() > 1, 6), membership::wrong_file),
+    sequence(
+        "dead-nodes-file",
+        |it| when(it.nodes.len() > 2, it.nodes.len() as u64),
+        membership::dead_nodes_file,
+    ),
+    sequence("start-anew", |it| when(it.nodes.len() > 2, 5), membership::start_anew),
+    sequence("replace-disk", |_| 4, membership::replace_disk),
+    sequence("change-timing", |_| 4, operations::change_timing),
+    sequence("change-option", |_| 5, operations::change_option),
+    sequence("boot-deaf", |it| if it.nodes.len() == 2 { 8 } else { 1 }, operations::boot_deaf),
+    sequence("boot-in-the-past", |it| if it.nodes.len() == 2 { 8 } else { 1 }, operations::boot_in_the_past),
+    sequence(
+        "drop-fragments",
+        |it| if it.config().addresses.len() > 40 { 80 } else { 1 },
+        operations::drop_fragments,
+    ),
+    sequence("restart-last-host", |_| 3, operations::restart_last_host),
+    sequence("rolling-restart", |_| 2, operations::rolling_restart),
+    sequence(
+        "move-group",
+        |it| when(!it.group().is_empty() && it.nodes.len() > 1, 8),
+        operations::move_group,
+    ),
+];
+
+pub(super) const SEQUENCE_NAMES: [&str; SEQUENCES.len()] = {
+    let (mut names, mut at) = ([""; SEQUENCES.len()], 0);
+    while at < names.len() {
+        names[at] = SEQUENCES[at].name;
+        at += 1;
+    }
+    names
+};
+
+/// One sequence after the other, each with a random stream of its own.
+pub(super) fn draw_sequences(
+    layout: &Layout,
+    rng: &mut Rng,
+    wanted: &[&str],
+    time: Range<Moment>,
+) -> Vec<Step<Action>> {
+    let mut script = Script::new(layout, time.start);
+    while script.now < time.end {
+        let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));
+        let mut left = rng.below(weights.clone().sum());
+        let is_drawn =
+            |(_, weight): &(&Sequence, u64)| left.checked_sub(*weight).map(|rest| left = rest).is_none();
+        let Some((drawn, _)) = SEQUENCES.iter().zip(weights).find(is_drawn) else { break };
+        script.begin(drawn.name, Rng::new(rng.bits(), 0));
+        (drawn.write)(&mut script);
+        script.end();
+    }
+    script.steps
+}

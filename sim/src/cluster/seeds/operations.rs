@@ -1,0 +1,117 @@
+//! Sequences that leave the nodes as they are: reloads, restarts, moves, and boots in bad conditions.
+
+use standin_core::time::Duration;
+
+use super::script::{Script, sample, without};
+use super::settings::draw_edit;
+use crate::plan::fault_families::{s, spread};
+
+/// The timing changes, and a host is lost before its old lease has ended.
+pub(super) fn change_timing(it: &mut Script<'_>) {
+    for _ in 0..it.rng.between(1, 4) {
+        it.is_fast = !it.is_fast;
+        let edit = format!("timing {}", if it.is_fast { "fast" } else { "normal" });
+        if it.chance(70) {
+            it.say(&format!("reconfigure all {edit}"));
+        } else {
+            it.roll_out(&it.nodes.clone(), &[edit]);
+        }
+        it.now += Duration::from_millis(it.rng.below(150));
+        let host = it.node();
+        match it.rng.below(3) {
+            0 => it.during(&format!("pause {host}"), |it| it.wait(600, 2_000)),
+            _ => it.apart(&[host], |it| it.wait(600, 2_000)),
+        }
+        it.wait(1_500, 3_000);
+    }
+}
+
+/// Any other option changes. Some hosts may be forgotten for a while.
+pub(super) fn change_option(it: &mut Script<'_>) {
+    let nodes = it.nodes.clone();
+    let edit = [draw_edit(&mut it.rng, it.layout, &nodes)];
+    let forgotten = if it.chance(35) { it.some(&nodes, 1, nodes.len() - 1) } else { Vec::new() };
+    it.roll_out(&without(&nodes, &forgotten), &edit);
+    if !forgotten.is_empty() {
+        it.wait(1_000, 10_000);
+        it.roll_out(&forgotten, &edit);
+    }
+    it.spares().into_iter().for_each(|host| it.edit(host, &edit, None));
+    if edit[0].starts_with("fence") {
+        rolling_restart(it);
+    }
+}
+
+/// A host boots while its switch port forwards nothing yet.
+pub(super) fn boot_deaf(it: &mut Script<'_>) {
+    let host = it.node();
+    it.say(&format!("power-off {host}"));
+    it.wait(1_500, 5_000);
+    it.apart(&[host], |it| {
+        it.say(&format!("power-on {host}"));
+        it.wait(1_500, 6_000);
+    });
+    it.wait(1_000, 3_000);
+}
+
+/// A host boots with an earlier time of day than last time, and then has to take over.
+pub(super) fn boot_in_the_past(it: &mut Script<'_>) {
+    let host = it.node();
+    let behind = spread(&mut it.rng, s(30), s(31_536_000));
+    it.during(&format!("clock-back {host} {behind}"), |it| {
+        it.during(&format!("power-off {host}"), |it| it.wait(100, 4_000));
+        it.wait(2_000, 5_000);
+        let others = without(&it.servers(), &[host]);
+        let drains: Vec<_> = others.iter().map(|other| format!("drain {other} force")).collect();
+        if !drains.is_empty() {
+            it.during(&drains.join(" and "), Script::rest);
+        }
+    });
+}
+
+/// The nodes' network drops large datagrams, and hosts are lost in turn, so that the leader is likely among them.
+pub(super) fn drop_fragments(it: &mut Script<'_>) {
+    let size = it.pick(&[548, 548, 1_232, 1_472]);
+    it.during(&format!("datagrams-limit all {size}"), |it| {
+        for host in it.some(&it.nodes.clone(), 2, 3) {
+            it.wait(1_500, 3_000);
+            it.during(&format!("power-off {host}"), Script::rest);
+        }
+    });
+}
+
+/// The daemon of the only host that can serve is restarted.
+pub(super) fn restart_last_host(it: &mut Script<'_>) {
+    let host = it.pick(&it.servers());
+    let drains: Vec<_> =
+        without(&it.servers(), &[host]).iter().map(|other| format!("drain {other}")).collect();
+    let restart = |it: &mut Script<'_>| {
+        it.wait(1_000, 3_000);
+        it.say(&format!("restart-gracefully {host}"));
+        it.wait(11_000, 14_000);
+    };
+    if drains.is_empty() { restart(it) } else { it.during(&drains.join(" and "), restart) }
+}
+
+/// All daemons restart in turn; an impatient operator does not wait for each.
+pub(super) fn rolling_restart(it: &mut Script<'_>) {
+    let (least, most) = it.pick(&[(2_000, 4_000), (2_000, 4_000), (10, 1_500)]);
+    let drains = it.chance(30);
+    for host in sample(&mut it.rng, &it.nodes, usize::MAX) {
+        let restart = |it: &mut Script<'_>| {
+            it.wait(1, 500);
+            it.say(&format!("restart-gracefully {host}"));
+            it.wait(least, most);
+        };
+        if drains { it.during(&format!("drain {host}"), restart) } else { restart(it) }
+    }
+}
+
+/// A group is moved several times, by any of its addresses.
+pub(super) fn move_group(it: &mut Script<'_>) {
+    for _ in 0..it.rng.between(2, 4) {
+        let (address, to, on) = (it.pick(&it.group()), it.pick(&it.servers()), it.node());
+        it.say(&format!("move {address} {to} on {on}"));
+        if it.chance(80) { it.wait(2_000, 7_000) } else { it.wait(1, 500) }
+    }
+}

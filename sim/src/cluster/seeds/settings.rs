@@ -1,0 +1,194 @@
+//! The hosts of a seed and the options of their files.
+
+use std::net::IpAddr;
+
+use standin_core::rng::Rng;
+
+use super::super::options::{HOOKS, OPTIONS};
+use super::super::settings::{HOST_SETTINGS, Layout};
+use super::script::{first_nodes, joined, sample, without};
+use crate::plan::Setup;
+use crate::plan::fault_families::pick;
+use crate::world::ids::HostId;
+
+/// The numbers of hosts. Those that are no nodes are spares; they cost nothing until they are added.
+pub(in crate::cluster) const HOSTS: [u32; 8] = [2, 3, 3, 4, 4, 5, 5, 7];
+
+/// What a value is drawn for: the cluster with the settings before it.
+struct Cluster<'l> {
+    layout: &'l Layout,
+    nodes: &'l [HostId],
+}
+
+/// A setting, in how many of a hundred seeds it is drawn, and its value, unless it makes no sense for the cluster.
+type Row = (&'static str, u32, fn(&mut Rng, &Cluster<'_>) -> Option<String>);
+
+/// Later stages refer to what earlier ones have drawn.
+const STAGES: [&[Row]; 3] = [
+    &[
+        ("ipv6", 15, |_, _| word("1")),
+        ("interfaces", 15, |_, _| word("2")),
+        ("accept_dad", 10, |_, _| word("1")),
+        ("ip_nonlocal_bind", 10, |_, _| word("1")),
+        ("nodes", 100, nodes),
+        ("vips", 100, vips),
+        ("timing", 12, |_, _| word("fast")),
+        ("fence", 40, |rng, _| word(pick(rng, &["packets", "guard", "guard", "kernel"]))),
+        ("return-home", 35, |_, _| word("true")),
+        ("return-home-after", 92, |rng, _| word(pick(rng, &["0s", "1s", "3s", "8s"]))),
+        ("checks", 50, checks),
+        ("hooks", 30, |rng, _| {
+            let count = rng.between(1, 7) as usize;
+            Some(joined(sample(rng, &HOOKS, count), ","))
+        }),
+        ("hook-timeout", 25, |rng, _| word(pick(rng, &["100ms", "1s", "5s"]))),
+    ],
+    &[
+        ("no-packet-fence", 15, |rng, it| {
+            it.layout.files[0].fence.is_none().then(|| pick(rng, it.nodes).to_string())
+        }),
+        ("witnesses", 25, |rng, it| {
+            let count = rng.between(1, (it.nodes.len() as u64 / 2).max(1)) as usize;
+            (it.nodes.len() > 2).then(|| joined(sample(rng, it.nodes, count), ","))
+        }),
+        ("groups", 35, groups),
+        ("routes", 15, |rng, it| {
+            let address = it.address(rng)?;
+            Some(format!(
+                "{address} default via {} table 100",
+                if address.is_ipv4() { "10.1.0.1" } else { "fd01::1" }
+            ))
+        }),
+        ("rules", 10, |rng, it| it.address(rng).map(|address| format!("{address} from {address} table 100"))),
+    ],
+    &[("prefer", 30, preferences)],
+];
+
+/// The options that an operator changes in a running cluster, apart from `nodes` and `timing`.
+const EDITED: [&str; 10] = [
+    "vips",
+    "fence",
+    "witnesses",
+    "groups",
+    "prefer",
+    "routes",
+    "checks",
+    "hooks",
+    "return-home",
+    "return-home-after",
+];
+
+/// The settings that `setup` does not have yet. Nothing is drawn beside a setting of an earlier release, which implies others.
+pub(in crate::cluster) fn draw_settings(rng: &mut Rng, setup: &Setup) -> Vec<(String, String)> {
+    let is_present = |name: &str| HOST_SETTINGS.iter().chain(OPTIONS).any(|(known, _)| *known == name);
+    if !setup.settings.iter().all(|(name, _)| is_present(name)) {
+        return Vec::new();
+    }
+    let (mut whole, seed) = (setup.clone(), rng.bits());
+    for (stage, rows) in (0..).zip(STAGES) {
+        let Ok(layout) = Layout::new(&whole) else { break };
+        let cluster = Cluster { layout: &layout, nodes: &first_nodes(&layout) };
+        for (stream, (name, percent, draw)) in (stage * 100..).zip(rows) {
+            let mut rng = Rng::new(seed, stream);
+            if rng.chance(percent * 10_000) && setup.settings.iter().all(|(given, _)| given != name) {
+                whole.settings.extend(draw(&mut rng, &cluster).map(|value| ((*name).to_owned(), value)));
+            }
+        }
+    }
+    whole.settings.split_off(setup.settings.len())
+}
+
+/// An option with a new value, as the verb `edit` takes it.
+pub(super) fn draw_edit(rng: &mut Rng, layout: &Layout, nodes: &[HostId]) -> String {
+    let cluster = Cluster { layout, nodes };
+    match pick(rng, &EDITED) {
+        "vips" => match cluster.address(rng) {
+            Some(address) if rng.chance(500_000) => format!("remove-vip {address}"),
+            _ => format!("add-vip 10.1.250.{}/16", rng.between(1, 3)),
+        },
+        "return-home" => format!("return-home {}", !layout.files[0].return_home),
+        option => {
+            let row = STAGES.into_iter().flatten().find(|(name, ..)| *name == option);
+            let value = row.and_then(|(_, _, draw)| draw(rng, &cluster));
+            format!("{option} {}", value.as_deref().unwrap_or("none"))
+        }
+    }
+}
+
+impl Cluster<'_> {
+    fn address(&self, rng: &mut Rng) -> Option<IpAddr> {
+        let all = &self.layout.files[0].addresses;
+        Some(all[rng.index(all.len())?].address)
+    }
+}
+
+fn word(value: &str) -> Option<String> {
+    Some(value.to_owned())
+}
+
+/// Mostly three nodes: the cost of a run grows with the square of their number.
+fn nodes(rng: &mut Rng, it: &Cluster<'_>) -> Option<String> {
+    let hosts = it.nodes.len();
+    let sizes: &[usize] = match hosts {
+        2 => &[1, 2, 2, 2, 2, 2, 2, 2, 2, 2],
+        3 => &[2, 3, 3, 3, 3],
+        4 => &[2, 3, 3, 3, 3, 3, 3, 4, 4],
+        5 => &[3, 3, 3, 3, 4, 5, 5, 5],
+        6 | 7 => &[3, 3, 3, 4, 5, 5, 5, 6, 7],
+        _ => &[hosts, hosts.saturating_sub(2).max(1)],
+    };
+    let count = pick(rng, sizes);
+    (count < hosts).then(|| joined(&it.nodes[..count], " "))
+}
+
+/// A few addresses; now and then so many, each in another network, that lists of them do not fit into a datagram.
+fn vips(rng: &mut Rng, _: &Cluster<'_>) -> Option<String> {
+    Some(match rng.below(100) {
+        0 | 1 => joined((0..rng.between(70, 200)).map(|network| format!("10.20.{network}.5/24")), ","),
+        2 => joined((0..rng.between(50, 90)).map(|network| format!("fd20:{network:x}::5/64")), ","),
+        3..20 => format!("{}+{}", rng.below(4), rng.between(1, 3)),
+        _ => rng.between(1, 7).to_string(),
+    })
+}
+
+fn checks(rng: &mut Rng, _: &Cluster<'_>) -> Option<String> {
+    const WORDS: [&[&str]; 6] = [
+        &["", "", " process"],
+        &["", "", " if-down=serve-last"],
+        &["", " every=200ms", " every=500ms", " every=2s"],
+        &["", " timeout=100ms", " timeout=1s"],
+        &["", " down-after=1", " down-after=3"],
+        &["", " up-after=1", " up-after=3"],
+    ];
+    let names = &["web", "db"][..pick(rng, &[1, 1, 2])];
+    Some(joined(
+        names.iter().map(|name| format!("{name}{}", WORDS.map(|words| pick(rng, words)).concat())),
+        ", ",
+    ))
+}
+
+fn groups(rng: &mut Rng, it: &Cluster<'_>) -> Option<String> {
+    let (count, size) = (rng.between(2, 6) as usize, rng.between(2, 3) as usize);
+    let members = sample(rng, &it.layout.vips(), count);
+    let groups = members.chunks(size).filter(|group| group.len() > 1);
+    (members.len() > 1).then(|| joined(groups.map(|group| joined(group, "+")), ","))
+}
+
+/// The addresses of a group prefer the same nodes.
+fn preferences(rng: &mut Rng, it: &Cluster<'_>) -> Option<String> {
+    let config = &it.layout.files[0];
+    let witnesses: Vec<_> = config.witnesses.iter().filter_map(|node| it.layout.host_at(*node)).collect();
+    let servers = Some(without(it.nodes, &witnesses)).filter(|servers| !servers.is_empty())?;
+    let mut all = std::collections::BTreeMap::new();
+    for _ in 0..rng.between(1, 4) {
+        let (one, count) =
+            (&config.addresses[rng.index(config.addresses.len())?], rng.between(1, 3) as usize);
+        let hosts = joined(sample(rng, &servers, count), "+");
+        let alike = config
+            .addresses
+            .iter()
+            .filter(|other| *other == one || one.group.is_some() && other.group == one.group);
+        all.extend(alike.map(|other| (other.address, hosts.clone())));
+    }
+    Some(joined(all.iter().map(|(address, hosts)| format!("{address}@{hosts}")), ","))
+}

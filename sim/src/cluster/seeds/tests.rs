@@ -1,0 +1,54 @@
+use std::collections::BTreeSet;
+
+use standin_core::time::Duration;
+
+use super::super::{ClusterKit, verbs};
+use super::*;
+use crate::campaign::prepare;
+use crate::plan::{Overrides, Plan};
+use crate::scenario::parse::parse;
+
+/// A seed's plan with all of this kit's families, which needs no run.
+fn plan(seed: u64, nodes: Option<u32>) -> Plan<Action> {
+    let families =
+        FAMILIES.iter().map(|family| family.name).chain(SEQUENCE_NAMES).map(str::to_owned).collect();
+    let overrides = Overrides { nodes, families: Some(families), ..Overrides::default() };
+    prepare::<ClusterKit>(seed, &overrides).unwrap_or_else(|wrong| panic!("seed {seed}: {wrong}")).1
+}
+
+#[test]
+fn every_family_and_verb_is_drawn_and_reads_back_as_a_scenario() {
+    let (mut families, mut words) = (BTreeSet::new(), BTreeSet::new());
+    for seed in 0..150 {
+        let plan = plan(seed, [None, None, None, Some(1), Some(9)][seed as usize % 5]);
+        let text = plan.to_string();
+        let read = parse::<ClusterKit>(&text).unwrap_or_else(|why| panic!("{}", why.render("plan", &text)));
+        assert!(
+            plan.steps
+                .iter()
+                .zip(&read.steps)
+                .all(|(one, other)| (one.at, &one.deed) == (other.at, &other.deed))
+        );
+        families.extend(plan.steps.iter().filter_map(|step| step.family));
+        words.extend(text.split_whitespace().map(str::to_owned));
+    }
+    assert_eq!(families.len(), FAMILIES.len() + SEQUENCES.len(), "{families:?}");
+    let missing: Vec<_> = verbs::VERBS.iter().filter(|verb| !words.contains(**verb)).collect();
+    assert_eq!(missing, [&"list-connections"]);
+}
+
+#[test]
+fn what_is_given_is_not_drawn() {
+    let given = [("nodes", "n0 n1 n2"), ("vips", "2"), ("timing", "normal")];
+    let settings = given.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
+    let hours = Some(Duration::from_secs(20));
+    let overrides = Overrides { nodes: Some(4), settings, hours, faults: Some(0), ..Overrides::default() };
+    for seed in 0..50 {
+        let (_, plan) = prepare::<ClusterKit>(seed, &overrides).expect("it can be set");
+        let of_given =
+            plan.setup.settings.iter().filter(|(name, _)| given.iter().any(|(one, _)| one == name));
+        assert!(of_given.eq(&overrides.settings), "{plan}");
+        assert_eq!(plan.heal_at, Moment(20_000_000));
+        assert!(plan.steps.iter().all(|step| step.family.is_none()), "{plan}");
+    }
+}
