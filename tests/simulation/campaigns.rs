@@ -3,6 +3,7 @@
 use super::parallel;
 use standin_core::time::Duration;
 use standin_sim::campaign::{check_determinism, run_seed};
+use standin_sim::cluster::ClusterKit;
 use standin_sim::ctdb::CtdbKit;
 use standin_sim::gossip::GossipKit;
 use standin_sim::kit::Kit;
@@ -31,6 +32,31 @@ fn ctdb_seeds_pass_and_repeat() {
 #[test]
 fn gossip_seeds_pass_and_repeat() {
     passes_and_repeats::<GossipKit>(20, &[]);
+}
+
+#[test]
+fn cluster_seeds_pass() {
+    parallel::for_each(&(1..=1_500).collect::<Vec<_>>(), |&seed| {
+        passed(seed, &run_seed::<ClusterKit>(seed, &Overrides::default(), false).expect("nothing is set"));
+    });
+}
+
+#[test]
+fn cluster_seeds_pass_and_repeat() {
+    passes_and_repeats::<ClusterKit>(30, &[]);
+}
+
+fn passes_when_dense<K: Kit>(seeds: u64) {
+    let dense = Overrides { dense: true, ..Overrides::default() };
+    parallel::for_each(&(1..=seeds).collect::<Vec<_>>(), |&seed| {
+        passed(seed, &run_seed::<K>(seed, &dense, false).expect("nothing is set"));
+    });
+}
+
+#[test]
+fn dense_ctdb_and_gossip_seeds_pass() {
+    passes_when_dense::<CtdbKit>(40);
+    passes_when_dense::<GossipKit>(20);
 }
 
 /// Each with a few tunables as operators set them.

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use standin_sim::campaign::{Totals, prepare, run_seed};
+use standin_sim::campaign::{Totals, prepare, run_plan, run_seed};
+use standin_sim::cluster::ClusterKit;
 use standin_sim::ctdb::CtdbKit;
 use standin_sim::gossip::GossipKit;
 use standin_sim::kit::Kit;
@@ -61,6 +62,28 @@ fn read_back<K: Kit>(seeds: u64) {
 fn a_seed_read_back_from_its_own_text_leaves_the_same_trace() {
     read_back::<CtdbKit>(12);
     read_back::<GossipKit>(4);
+    read_back::<ClusterKit>(40);
+}
+
+/// A campaign aims faults while it runs; `--plan` and `--shrink` have them as steps.
+fn aimed_faults_become_steps<K: Kit>(family: &str) {
+    let aimed = Overrides { dense: true, families: Some(vec![family.to_owned()]), ..Overrides::default() };
+    let mut struck = 0;
+    for seed in 1..=12 {
+        let outcome = run_seed::<K>(seed, &aimed, false).expect("nothing is set");
+        let (_, plan) = prepare::<K>(seed, &aimed).expect("as before");
+        assert_eq!(run_plan::<K>(&plan, false).expect("as before").hash, outcome.hash, "seed {seed}");
+        struck += outcome.faults.get(family).copied().unwrap_or_default();
+    }
+    assert!(struck > 0, "{family} never struck {}", K::NAME);
+}
+
+#[test]
+fn the_plan_of_a_dense_seed_repeats_its_aimed_faults() {
+    aimed_faults_become_steps::<CtdbKit>("after-event");
+    aimed_faults_become_steps::<GossipKit>("during-write");
+    aimed_faults_become_steps::<ClusterKit>("after-event");
+    aimed_faults_become_steps::<ClusterKit>("during-write");
 }
 
 fn campaign<K: Kit>(seeds: u64) -> u64 {

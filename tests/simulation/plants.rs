@@ -2,6 +2,7 @@
 
 use super::parallel;
 use standin_sim::campaign::run_seed;
+use standin_sim::cluster::ClusterKit;
 use standin_sim::ctdb::CtdbKit;
 use standin_sim::gossip::GossipKit;
 use standin_sim::kit::Kit;
@@ -54,6 +55,23 @@ fn every_planted_bug_is_found_within_its_seeds() {
 fn every_bug_planted_in_gossip_is_found_within_its_seeds() {
     assert_eq!(GossipKit::PLANTS.len(), 19);
     every_plant_is_found::<GossipKit>();
+}
+
+/// For each bug, the first seed that finds it, or one shortly before: the search begins there to save time.
+const CLUSTER_HINTS: &[(&str, u64)] = &[];
+
+#[test]
+fn every_bug_planted_in_a_cluster_is_found_by_a_seed_that_passes_without_it() {
+    assert_eq!(ClusterKit::PLANTS.len(), 15);
+    parallel::for_each(ClusterKit::PLANTS, |&(plant, within)| {
+        let status = |seed, plant: Option<&str>| {
+            let overrides = Overrides { plant: plant.map(str::to_owned), ..Overrides::default() };
+            run_seed::<ClusterKit>(seed, &overrides, false).expect("it can be planted").verdict.exit_status()
+        };
+        let first = CLUSTER_HINTS.iter().find(|(name, _)| *name == plant).map_or(1, |(_, first)| *first);
+        let finds = |seed: &u64| matches!(status(*seed, Some(plant)), 1 | 2) && status(*seed, None) == 0;
+        assert!((first..=within).chain(1..first).any(|seed| finds(&seed)), "{plant} was not found within {within} seeds");
+    });
 }
 
 #[test]

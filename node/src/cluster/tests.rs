@@ -235,3 +235,22 @@ proptest! {
         }
     }
 }
+
+/// The simulator's own tests check that seeds draw what this table says.
+#[test]
+fn every_option_is_drawn_by_seeds_or_listed_with_a_reason() {
+    let (_, manual) = include_str!("../../../docs/simulator.md")
+        .split_once("| options of `standin.toml` |")
+        .expect("the manual has the table");
+    let rows = manual.lines().skip(2).take_while(|line| line.starts_with('|'));
+    let mut listed: Vec<_> =
+        rows.filter_map(|row| row.split('|').nth(1)).flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect();
+    let names = |section: options::Section| {
+        options::of(section).map(move |option| format!("{}.{}", section.name(), option.name))
+    };
+    let all: Vec<_> = options::Section::ALL.into_iter().flat_map(names).collect();
+    let mut all: Vec<_> = all.iter().map(|name| name.trim_start_matches('.')).collect();
+    all.sort_unstable();
+    listed.sort_unstable();
+    assert_eq!(listed, all, "draw a new option in sim/src/cluster/seeds, and list it in docs/simulator.md");
+}

@@ -52,3 +52,24 @@ fn what_is_given_is_not_drawn() {
         assert!(plan.steps.iter().all(|step| step.family.is_none()), "{plan}");
     }
 }
+
+/// A test of the daemon checks that this table has every option.
+#[test]
+fn seeds_draw_the_options_that_the_manual_lists() {
+    let calm = Overrides { families: Some(Vec::new()), ..Overrides::default() };
+    let plan = |seed| prepare::<ClusterKit>(seed, &calm).expect("a seed's settings are valid").1.to_string();
+    let drawn: String = (0..300).map(plan).collect();
+    let (_, manual) = include_str!("../../../../docs/simulator.md")
+        .split_once("| options of `standin.toml` |")
+        .expect("the manual has the table");
+    let rows: Vec<_> = manual.lines().skip(2).take_while(|line| line.starts_with('|')).collect();
+    assert!(!rows.is_empty());
+    for row in rows.into_iter().filter(|row| !row.contains("| not drawn: ")) {
+        let cells = row.split('|').skip(1).take(2);
+        let cells: Vec<Vec<_>> = cells.map(|cell| cell.split('`').skip(1).step_by(2).collect()).collect();
+        assert_eq!(cells[0].len(), cells[1].len(), "{row}");
+        for (option, words) in cells[0].iter().zip(&cells[1]) {
+            assert!(drawn.contains(words), "no seed draws `{option}` as `{words}`");
+        }
+    }
+}
