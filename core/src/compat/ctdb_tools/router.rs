@@ -1,6 +1,8 @@
 //! Where CTDB's packets go: controls to the node that they name, replies back to their requester. Messages are answered
 //! on the spot, because this cluster has no takeover runs or recoveries that they could start or stop.
 
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -9,18 +11,14 @@ use super::clients::Socket;
 use super::{Out, WithCtdbTools};
 use crate::bytes::{Wire as _, Writer};
 use crate::cluster::Status;
-use crate::ctdb::types::{Generation, Pnn, RequestId, SrvId};
-use crate::ctdb::wire::{
-    Body, ControlReply, ControlRequest, Header, Message, MessageData, Pdu, ReplyData, RequestData,
-};
+use crate::ctdb::types::{Generation, Opcode, Pnn, RequestId, SrvId};
+use crate::ctdb::wire::{Body, ControlReply, ControlRequest, Header, Message, MessageData, Pdu, ReplyData};
 use crate::leases::Member;
 use crate::machine::LinkId;
 use crate::time::{Duration, Instant};
 
 /// How long `ctdb ipreallocate` waits for addresses to arrive.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
-/// The most requesters that wait for that, or for a leader. More are answered at once.
-const WAITING_MAX: usize = 1024;
 
 /// Who has sent a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,13 +47,13 @@ impl Reply {
     }
 }
 
-/// Requesters that wait for a message.
+/// Clients that wait for a message.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Waiting {
     /// For the leader's number.
-    leader: Vec<LinkId>,
+    leader: BTreeSet<LinkId>,
     /// For addresses to settle: where the message goes, and when at the latest.
-    settled: Vec<(Sender, SrvId, Instant)>,
+    settled: BTreeMap<LinkId, (SrvId, Instant)>,
 }
 
 impl WithCtdbTools {
@@ -71,7 +69,7 @@ impl WithCtdbTools {
         if let Body::ControlRequest(request) = body {
             self.client_control(now, (link, header.reqid), to, request, out);
         } else if let (Body::Message(message), Socket::Control) = (body, socket) {
-            self.message(now, Sender::Client(link), to, message, out);
+            self.message(now, link, to, message, out);
         }
     }
 
@@ -84,11 +82,11 @@ impl WithCtdbTools {
         out: Out<'_>,
     ) {
         let reply_to = (!request.wants_no_reply()).then_some((Sender::Client(link), id));
-        if let Ok(data @ (RequestData::RegisterSrvId | RequestData::DeregisterSrvId)) = request.decode_data()
-        {
-            // Messages only ever go to the client that asked for them, so there is nothing else to register.
-            let is_new = data == RequestData::RegisterSrvId && !self.waiting.leader.contains(&link);
-            self.waiting.leader.extend((is_new && request.srvid == SrvId::LEADER).then_some(link));
+        if matches!(request.opcode, Opcode::REGISTER_SRVID | Opcode::DEREGISTER_SRVID) {
+            // Other messages are replies, which reach their client without a registration.
+            if (request.opcode, request.srvid) == (Opcode::REGISTER_SRVID, SrvId::LEADER) {
+                self.waiting.leader.insert(link);
+            }
             return self.reply(now, reply_to, Reply::OK, out);
         }
         if self.clients.socket(link) == Some(Socket::ReadOnly) && !request.opcode.only_asks() {
@@ -120,20 +118,13 @@ impl WithCtdbTools {
         let Ok(Pdu { header, body }) = Pdu::decode(frame) else { return };
         match body {
             Body::Message(Message { srvid: SrvId::LEASES, data }) => self.leases_received(now, peer, data),
-            Body::Keepalive(_) | Body::Tunnel(_) | Body::Other { .. } => {}
+            Body::Message(_) | Body::Keepalive(_) | Body::Tunnel(_) | Body::Other { .. } => {}
             // Node numbers mean something else to a peer with another node list, and a peer of an obsolete release would
             // send the orders of CTDB's takeover runs.
             _ if !self.status(now).nodes.iter().any(|node| node.address == peer && node.up) => {}
-            Body::Message(message) => {
-                self.message(now, Sender::Node(peer), self.number_of(self.cluster.address()), message, out);
-            }
             Body::ControlRequest(request) => {
-                self.control(
-                    now,
-                    (!request.wants_no_reply()).then_some((Sender::Node(peer), header.reqid)),
-                    request,
-                    out,
-                );
+                let reply_to = (!request.wants_no_reply()).then_some((Sender::Node(peer), header.reqid));
+                self.control(now, reply_to, request, out);
             }
             Body::ControlReply(_) => {
                 if let Some((link, id)) = self.clients.take_forwarded(peer, header.reqid) {
@@ -149,38 +140,29 @@ impl WithCtdbTools {
             Ok(data) => {
                 self.report(now, &data, request.flags).or_else(|| self.command(now, reply_to, data, out))
             }
-            Err(error) => Some(Reply::Failed(alloc::format!("control {}: {error}", request.opcode))),
+            Err(error) => Some(Reply::Failed(format!("control {}: {error}", request.opcode))),
         };
         if let Some(reply) = reply {
             self.reply(now, reply_to, reply, out);
         }
     }
 
-    /// A message for the node `to`.
-    fn message(&mut self, now: Instant, sender: Sender, to: Pnn, message: Message<'_>, out: Out<'_>) {
+    /// A client's message for the node `to`.
+    fn message(&mut self, now: Instant, link: LinkId, to: Pnn, message: Message<'_>, out: Out<'_>) {
         match message.decode_data() {
             Ok(MessageData::TakeoverRun(asked)) if asked.srvid != SrvId(0) => {
-                // The previous release sends this to all nodes, and expects the leader to answer.
-                let status = self.status(now);
-                if matches!(sender, Sender::Client(_)) || status.leader == Some(status.this_node) {
-                    let has_room = self.waiting.settled.len() < WAITING_MAX;
-                    self.waiting.settled.push((
-                        sender,
-                        asked.srvid,
-                        if has_room { now + SETTLE_TIMEOUT } else { now },
-                    ));
-                }
+                self.waiting.settled.insert(link, (asked.srvid, now + SETTLE_TIMEOUT));
             }
             Ok(MessageData::DisableTakeoverRuns(asked) | MessageData::DisableRecoveries(asked))
                 if asked.answer_to.srvid != SrvId(0) =>
             {
-                self.send_number(now, sender, asked.answer_to.srvid, to.0, out);
+                self.send_number(now, link, asked.answer_to.srvid, to.0, out);
             }
             Ok(_) | Err(_) => {}
         }
     }
 
-    /// Sends the messages that requesters wait for, if their time has come.
+    /// Sends the messages that clients wait for, if their time has come.
     pub(super) fn poll_waiting(&mut self, now: Instant, out: Out<'_>) {
         self.waiting.leader.retain(|link| self.clients.socket(*link).is_some());
         if self.waiting.leader.is_empty() && self.waiting.settled.is_empty() {
@@ -189,26 +171,21 @@ impl WithCtdbTools {
         let status = self.status(now);
         if let Some(leader) = status.leader {
             for link in core::mem::take(&mut self.waiting.leader) {
-                self.send_number(now, Sender::Client(link), SrvId::LEADER, leader, out);
+                self.send_number(now, link, SrvId::LEADER, leader, out);
             }
         }
         let is_settled = !self.waiting.settled.is_empty() && is_settled(&status);
         let due: Vec<_> =
-            self.waiting.settled.extract_if(.., |(.., until)| is_settled || now >= *until).collect();
-        for (sender, srvid, _) in due {
+            self.waiting.settled.extract_if(.., |_, (_, until)| is_settled || now >= *until).collect();
+        for (link, (srvid, _)) in due {
             // The leader's number, or -1 for a failure.
-            self.send_number(now, sender, srvid, status.leader.unwrap_or(u32::MAX), out);
+            self.send_number(now, link, srvid, status.leader.unwrap_or(u32::MAX), out);
         }
     }
 
-    fn send_number(&mut self, now: Instant, to: Sender, srvid: SrvId, number: u32, out: Out<'_>) {
-        self.send(
-            now,
-            to,
-            RequestId(0),
-            Body::Message(Message { srvid, data: &Pnn(number).to_bytes() }),
-            out,
-        );
+    fn send_number(&mut self, now: Instant, link: LinkId, srvid: SrvId, number: u32, out: Out<'_>) {
+        let message = Message { srvid, data: &Pnn(number).to_bytes() };
+        self.send(now, Sender::Client(link), RequestId(0), Body::Message(message), out);
     }
 
     pub(super) fn reply(&mut self, now: Instant, to: ReplyTo, reply: Reply, out: Out<'_>) {

@@ -33,7 +33,6 @@ fn upgrade_node_by_node(name: &str, count: usize) {
         }
         let logs = || all.iter().map(|node| log(&bed, *node)).collect::<Vec<_>>().join("\n");
         assert_eq!(observer.ever_twice(), [], "two hosts answered for one address:\n{}", logs());
-        println!("{} of {count} upgraded: {:?}", node + 1, client.all());
     }
     served_by_any(&client, &all, LIMIT);
     assert_eq!(observer.ever_twice(), [], "two hosts answered for one address");
