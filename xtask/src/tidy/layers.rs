@@ -93,7 +93,7 @@ const TABLE: &[Row] = &[
     // The tests of events read the machine's outbox.
     Row { module: "ctdb::events", may: &[BELOW, SHARED, &["ctdb::machine"]] },
     // The record of moves looks at the machine from outside.
-    Row { module: "ctdb::moves", may: &[BELOW, SHARED, &["ctdb::machine"]] },
+    Row { module: "ctdb::moves", may: &[BELOW, SHARED, &["ctdb::machine", "addresses", "leases"]] },
     // How an event ended is what the monitor counts.
     Row { module: "ctdb::monitor", may: &[BELOW, SHARED, &["ctdb::events"]] },
     // Controls about databases are answered as any other.

@@ -272,7 +272,7 @@ impl Daemon {
             match refused.and_then(|()| self.addresses.add(entry, &self.kernel)) {
                 Ok(()) => {
                     // This host may have it already.
-                    self.on_this_host.look_at(entry.address);
+                    self.reconciler.mark(entry.address);
                     added += 1;
                 }
                 Err(why) => unfit.push((entry.address, why)),

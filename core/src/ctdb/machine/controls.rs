@@ -206,7 +206,7 @@ impl Daemon {
             }
             RequestData::AddPublicIp(asked) => {
                 // This host may have it already.
-                self.on_this_host.look_at(asked.address.ip());
+                self.reconciler.mark(asked.address.ip());
                 Answer::yes_or_no(self.addresses.add_asked(asked, &self.kernel).is_ok())
             }
             RequestData::DelPublicIp(asked) => {

@@ -33,10 +33,10 @@ use super::event_start::After;
 use super::participation::Standing;
 use super::shutdown::Leaving;
 use super::start::Boot;
-use super::who_serves::on_this_host::OnThisHost;
 use super::who_serves::placement::Placement;
 use super::who_serves::which_rules::{LeaseWords, Rules};
 use crate::addresses::kernel::Kernel;
+use crate::addresses::reconcile::Reconciler;
 use crate::leases::node_list::NodeList;
 use crate::machine::Effect;
 use crate::sorted::SortedMap;
@@ -132,7 +132,7 @@ pub(super) struct Daemon {
     pub(super) lease_words: LeaseWords,
     /// Addresses that go by leases, as this host has them.
     #[cfg_attr(feature = "serde", serde(default))]
-    pub(super) on_this_host: OnThisHost,
+    pub(super) reconciler: Reconciler,
     /// Where addresses want to be that go by leases.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) placement: Placement,
@@ -202,7 +202,7 @@ impl Daemon {
 
     /// Whether this node is changing a public address just now.
     pub(super) fn is_changing(&self, address: IpAddr) -> bool {
-        self.on_this_host.is_changing(address)
+        self.reconciler.is_changing(address)
             || self.addresses.get(address).is_some_and(super::super::public_addresses::Entry::is_changing)
     }
 

@@ -62,7 +62,7 @@ impl Ctdb {
     pub fn is_unwanted(&self, address: IpAddr) -> bool {
         let daemon = &self.daemon;
         daemon.rules.leased(address) == Some(false)
-            && (daemon.kernel.holds(address) || daemon.on_this_host.is_changing(address))
+            && (daemon.kernel.holds(address) || daemon.reconciler.is_changing(address))
     }
 
     /// How long leases last, while they say who serves an address.
@@ -181,7 +181,7 @@ impl Ctdb {
     pub fn could_serve(&self) -> impl Iterator<Item = IpAddr> {
         let daemon = &self.daemon;
         let could = daemon.addresses.could_serve(daemon.offers());
-        could.filter(|address| !daemon.on_this_host.refuses(*address))
+        could.filter(|address| !daemon.reconciler.refuses(*address))
     }
 
     /// Whether a public address is in this node's file.

@@ -1,24 +1,22 @@
-//! Which public address went from which node to which, and why, as one node sees it: by what its machine noticed and
-//! knows of the others.
+//! The history of address moves on a CTDB node: `addresses::history`, fed by the machine's notices and state.
 
 mod causes;
 mod reason;
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use self::causes::Causes;
+use self::causes::{Causes, View};
 pub use self::reason::{Reason, Unfit, Words};
 use super::machine::Ctdb;
 use super::notice::{AddressFault, Notice};
 use super::types::{Pnn, RunState};
+use crate::addresses::history::{self, Evidence as _, History};
+use crate::addresses::reason::{self as shared, Obstacle};
+use crate::leases::Member;
 use crate::time::{Duration, Instant};
-
-/// A move is complete once nothing more has happened to the address for so long: it may be on no node in
-/// between, and why it left may be known later.
-const SETTLED: Duration = Duration::from_secs(2);
 
 /// One move of one address.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,47 +35,34 @@ pub struct Move {
     pub reason: Reason,
 }
 
-/// An address that is on its way.
-#[derive(Clone, Debug)]
-struct Moving {
-    began: Instant,
-    from: Option<Pnn>,
-    /// The address left while this daemon did not run.
-    unseen: bool,
-    last: Instant,
-    /// What kept the node from serving when it left.
-    left: Option<Unfit>,
-    /// The node that an operator wanted it on, if it went there.
-    ordered_to: Option<Pnn>,
-}
-
 /// Follows the addresses of a machine.
 #[derive(Clone, Debug, Default)]
 pub struct MoveLog {
-    /// The node that has each address.
-    holders: BTreeMap<IpAddr, Option<Pnn>>,
-    /// Those of them that are known from an earlier run only.
-    unseen: BTreeSet<IpAddr>,
-    moving: BTreeMap<IpAddr, Moving>,
-    /// Addresses that have vanished from this host, or go to another interface, since when.
+    history: History,
+    /// Addresses that have vanished from this host or are leaving an interface: since when, and which interface.
     repairs: BTreeMap<IpAddr, (Instant, Option<Box<str>>)>,
-    repaired: Vec<Move>,
     causes: Causes,
     changes_seen: u64,
 }
 
 impl MoveLog {
-    /// Goes on after an earlier run, which knew these.
+    /// Continues after an earlier run, which ended with these holders.
     #[must_use]
     pub fn after(holders: BTreeMap<IpAddr, Option<Pnn>>) -> Self {
-        Self { unseen: holders.keys().copied().collect(), holders, ..Self::default() }
+        let holders = holders.into_iter().map(|(address, holder)| (address, holder.map(member)));
+        Self { history: History::resume(holders.collect()), ..Self::default() }
     }
 
-    /// What the machine notices may be why an address moves.
+    /// Takes a notice of the machine, which may explain a move.
     #[expect(clippy::wildcard_enum_match_arm, reason = "most notices move no address")]
     pub fn noticed(&mut self, now: Instant, machine: &Ctdb, notice: &Notice) {
-        self.causes.noticed(now, notice);
+        self.causes.noticed(notice);
         match notice {
+            Notice::FlagsChanged { pnn, to, .. } if to.is_empty() => {
+                self.history.node_eligible(now, member(*pnn))
+            }
+            Notice::NodeConnected { pnn } => self.history.node_eligible(now, member(*pnn)),
+            Notice::AddressesReloaded { .. } => self.history.reloaded(now),
             Notice::AddressWrong { address, fault: AddressFault::Missing } => {
                 self.repairs.insert(*address, (now, None));
             }
@@ -86,14 +71,12 @@ impl MoveLog {
             }
             Notice::Taken { address, interface: to } | Notice::Updated { address, to } => {
                 let Some((began, from)) = self.repairs.remove(address) else { return };
-                let (from, to, here) = (from.filter(|from| from != to), to.clone(), machine.pnn());
-                let reason = match from {
-                    Some(from) => Reason::OtherInterface { from, to },
-                    None => Reason::PutBack { interface: to },
+                let reason = match from.filter(|from| from != to) {
+                    Some(from) => shared::Reason::OtherInterface { from: from.into(), to: (**to).into() },
+                    None => shared::Reason::Restored { interface: (**to).into() },
                 };
-                let unserved = now.since(began);
-                let address = *address;
-                self.repaired.push(Move { began, address, from: here, to: here, unserved, reason });
+                let (address, here, downtime) = (*address, machine.pnn().map(member), now.since(began));
+                self.history.push(history::Move { began, address, from: here, to: here, downtime, reason });
             }
             Notice::Released { address, .. } => drop(self.repairs.remove(address)),
             _ => {}
@@ -102,94 +85,54 @@ impl MoveLog {
 
     /// A health check of this node has failed, in these words.
     pub fn check_failed(&mut self, words: Box<str>) {
-        self.causes.failed_check = Some(words);
+        self.causes.failed_check = Some(words.into());
     }
 
-    /// Why an address comes to this node just now, or leaves it.
+    /// Why this node is acquiring an address right now (`comes`), or releasing it.
     #[must_use]
     pub fn why_now(&self, now: Instant, machine: &Ctdb, address: IpAddr, comes: bool) -> Reason {
-        let here = machine.pnn();
-        let last = self.holders.get(&address).copied().flatten();
-        let ordered_to = machine.ordered_by_hand(address).map(|(to, _)| to);
-        let from = if comes { last.filter(|last| Some(*last) != here) } else { here };
-        let left = from.and_then(|from| self.causes.unfit(now, machine, from, address));
-        let new = Moving { began: now, from, unseen: false, last: now, left, ordered_to };
-        let moving = self.moving.get(&address).filter(|_| comes).unwrap_or(&new);
-        // Where an address goes that leaves is known of an operator's order only.
-        let to = if comes { here } else { ordered_to.filter(|to| Some(*to) != here) };
-        self.causes.reason(now, machine, address, moving, to)
+        let Some(here) = machine.pnn().map(member) else { return Reason::Unseen };
+        let view = View { now, machine, causes: &self.causes };
+        view.translate(self.history.reason_now(now, (here, address), comes, &view))
     }
 
-    /// Why this node may have addresses, or may not any more.
+    /// Why this node has become eligible for addresses (`may`), or ineligible.
     #[must_use]
     pub fn why_it_may_serve(&self, now: Instant, machine: &Ctdb, may: bool) -> Reason {
         let here = machine.pnn().unwrap_or(Pnn(0));
         if may {
             return Reason::Back(here);
         }
-        match machine.public_addresses().next() {
-            Some(any) => {
-                let unfit = self.causes.unfit(now, machine, here, any.address);
-                Reason::Unfit(here, unfit.unwrap_or(Unfit::NoMajority))
-            }
-            None => Reason::Reloaded,
-        }
+        let Some(any) = machine.public_addresses().next() else { return Reason::Reloaded };
+        let view = View { now, machine, causes: &self.causes };
+        let obstacle = view.obstacle(member(here), any.address).unwrap_or(Obstacle::NoQuorum);
+        view.translate(shared::Reason::Ineligible(member(here), obstacle))
     }
 
-    /// Moves that are complete since the last look.
+    /// The moves that have completed since the last call.
     pub fn look(&mut self, now: Instant, machine: &Ctdb) -> Vec<Move> {
         if machine.runstate() != RunState::Running {
             return Vec::new();
         }
-        let mut moves = core::mem::take(&mut self.repaired);
+        let view = View { now, machine, causes: &self.causes };
         let changes = machine.public_address_changes();
         if core::mem::replace(&mut self.changes_seen, changes) != changes {
-            self.compare(now, machine, &mut moves);
-        }
-        if !self.moving.is_empty() {
-            self.settle(now, machine, &mut moves);
-        }
-        moves
-    }
-
-    fn compare(&mut self, now: Instant, machine: &Ctdb, moves: &mut Vec<Move>) {
-        for public in machine.public_addresses() {
-            let (address, holder) = (public.address, public.holder);
-            let before = self.holders.insert(address, holder);
-            // The address has come here since the start.
-            let here = holder.is_some() && holder == machine.pnn();
-            let unseen = self.unseen.remove(&address) && !here;
-            if before == Some(holder) || before.is_none() && holder.is_none() {
-                continue;
+            for public in machine.public_addresses() {
+                let is_local = public.holder.is_some() && public.holder == machine.pnn();
+                self.history.observe(now, (public.address, public.holder.map(member)), is_local, &view);
             }
-            let from = before.flatten();
-            // The address leaves the place that an operator chose: that order is over.
-            self.causes.take_order(machine, address, from);
-            if from.is_some()
-                && let Some(earlier) = self.moving.remove(&address)
-            {
-                // The address had come to rest, and leaves again.
-                moves.extend(self.causes.moved(now, machine, address, earlier, from));
-            }
-            let left = from.and_then(|from| self.causes.unfit(now, machine, from, address));
-            let new = Moving { began: now, from, unseen, last: now, left, ordered_to: None };
-            self.moving.entry(address).or_insert(new).last = now;
         }
+        if !self.history.has_moves() {
+            return Vec::new();
+        }
+        let translate = |history::Move { began, address, from, to, downtime, reason }| {
+            let [from, to] = [from, to].map(|node: Option<Member>| node.map(|node| Pnn(node.0)));
+            Move { began, address, from, to, unserved: downtime, reason: view.translate(reason) }
+        };
+        self.history.take_complete(now, self.causes.stopping, &view).into_iter().map(translate).collect()
     }
+}
 
-    fn settle(&mut self, now: Instant, machine: &Ctdb, moves: &mut Vec<Move>) {
-        let Self { holders, moving, causes, .. } = self;
-        let holder = |address: &IpAddr| holders.get(address).copied().flatten();
-        for (address, one) in moving.iter_mut() {
-            // The order may be heard later than the address has gone.
-            one.ordered_to = causes.take_order(machine, *address, holder(address)).or(one.ordered_to);
-        }
-        let settled = moving.extract_if(.., |address, moving| {
-            // A daemon that ends has no time to wait.
-            now.since(moving.last) >= SETTLED || causes.is_stopping() && holder(address).is_some()
-        });
-        moves.extend(
-            settled.filter_map(|(address, one)| causes.moved(now, machine, address, one, holder(&address))),
-        );
-    }
+const fn member(pnn: Pnn) -> Member {
+    Member(pnn.0)
 }

@@ -1,12 +1,13 @@
 //! The reasons for which addresses move, and how they are told.
 
 use alloc::boxed::Box;
-use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::super::notice::By;
 use super::super::types::Pnn;
+use crate::addresses::reason::{self as shared, Obstacle};
+use crate::leases::Member;
 use crate::time::Instant;
 
 /// Why an address moved.
@@ -95,41 +96,87 @@ impl Reason {
     /// In words for people.
     #[must_use]
     pub fn told(&self, words: &dyn Words) -> String {
-        match self {
-            Self::Unfit(node, unfit) => format!("{} {}", words.node(*node), unfit.told(words)),
-            Self::ByHand => "moved by hand".into(),
-            Self::Reloaded => "the configuration was read again".into(),
-            Self::Back(node) => format!("{} can serve again", words.node(*node)),
-            Self::Spread => "addresses were spread anew".into(),
-            Self::First(node) => format!("{} can serve it", words.node(*node)),
-            Self::NotTaken(node) => format!("{} gave it up, and no other took it", words.node(*node)),
-            Self::PutBack { interface } => format!("vanished from {interface}, and was put back"),
-            Self::OtherInterface { from, to } => format!("went from {from}, which had no link, to {to}"),
-            Self::Unseen => "moved while the daemon on this node did not run".into(),
+        self.to_shared().describe(&|node| words.node(Pnn(node.0)), &|at| words.time(at))
+    }
+
+    /// `drained_by` is who last drained a node, if that is known.
+    pub(super) fn from_shared(reason: shared::Reason, drained_by: impl Fn(Pnn) -> Option<By>) -> Self {
+        let pnn = |node: Member| Pnn(node.0);
+        match reason {
+            shared::Reason::Ineligible(node, obstacle) => {
+                Self::Unfit(pnn(node), Unfit::from_shared(obstacle, drained_by(pnn(node))))
+            }
+            shared::Reason::Manual => Self::ByHand,
+            shared::Reason::Reloaded => Self::Reloaded,
+            shared::Reason::Failback(node) => Self::Back(pnn(node)),
+            shared::Reason::Rebalanced => Self::Spread,
+            shared::Reason::First(node) => Self::First(pnn(node)),
+            shared::Reason::NotTaken(node) => Self::NotTaken(pnn(node)),
+            shared::Reason::Restored { interface } => Self::PutBack { interface: interface.into() },
+            shared::Reason::OtherInterface { from, to } => {
+                Self::OtherInterface { from: from.into(), to: to.into() }
+            }
+            shared::Reason::Unobserved => Self::Unseen,
+        }
+    }
+
+    fn to_shared(&self) -> shared::Reason {
+        match self.clone() {
+            Self::Unfit(Pnn(node), unfit) => shared::Reason::Ineligible(Member(node), unfit.into_shared()),
+            Self::ByHand => shared::Reason::Manual,
+            Self::Reloaded => shared::Reason::Reloaded,
+            Self::Back(Pnn(node)) => shared::Reason::Failback(Member(node)),
+            Self::Spread => shared::Reason::Rebalanced,
+            Self::First(Pnn(node)) => shared::Reason::First(Member(node)),
+            Self::NotTaken(Pnn(node)) => shared::Reason::NotTaken(Member(node)),
+            Self::PutBack { interface } => shared::Reason::Restored { interface: interface.into() },
+            Self::OtherInterface { from, to } => {
+                shared::Reason::OtherInterface { from: from.into(), to: to.into() }
+            }
+            Self::Unseen => shared::Reason::Unobserved,
         }
     }
 }
 
 impl Unfit {
-    fn told(&self, words: &dyn Words) -> String {
-        match self {
-            Self::Removed => "was removed".into(),
-            Self::Lost { heard: None } => "was lost".into(),
-            Self::Lost { heard: Some(heard) } => format!("was lost: last heard at {}", words.time(*heard)),
-            Self::Banned => "was banned after errors".into(),
-            Self::Stopped => "was stopped by hand".into(),
-            Self::Drained { by: Some(By::Node(node)) } => format!("was drained from {}", words.node(*node)),
-            Self::Drained { .. } => "was drained".into(),
-            Self::Stopping => "was told to stop".into(),
-            Self::NoMajority => "had lost the majority".into(),
-            Self::Unhealthy { check: None } => "was unhealthy".into(),
-            Self::Unhealthy { check: Some(check) } => format!("was unhealthy: {check}"),
-            Self::NoLink { interfaces } => {
-                format!("had no link on {}", interfaces.join(", "))
+    fn from_shared(obstacle: Obstacle, drained_by: Option<By>) -> Self {
+        match obstacle {
+            Obstacle::Removed => Self::Removed,
+            Obstacle::Lost { heard } => Self::Lost { heard },
+            Obstacle::Banned => Self::Banned,
+            Obstacle::Stopped => Self::Stopped,
+            Obstacle::Drained { from } => {
+                Self::Drained { by: from.map(|node| By::Node(Pnn(node.0))).or(drained_by) }
             }
-            Self::Refused => "could not put it on an interface: its kernel refused".into(),
-            Self::ScriptFailed => "could not serve it: an event script failed there".into(),
-            Self::Unable => "said that it cannot serve it".into(),
+            Obstacle::ShuttingDown => Self::Stopping,
+            Obstacle::NoQuorum => Self::NoMajority,
+            Obstacle::Unhealthy { check } => Self::Unhealthy { check: check.map(Into::into) },
+            Obstacle::NoLink { interfaces } => {
+                Self::NoLink { interfaces: interfaces.into_iter().map(Into::into).collect() }
+            }
+            Obstacle::KernelRefused => Self::Refused,
+            Obstacle::ScriptFailed => Self::ScriptFailed,
+            Obstacle::Unknown => Self::Unable,
+        }
+    }
+
+    fn into_shared(self) -> Obstacle {
+        match self {
+            Self::Removed => Obstacle::Removed,
+            Self::Lost { heard } => Obstacle::Lost { heard },
+            Self::Banned => Obstacle::Banned,
+            Self::Stopped => Obstacle::Stopped,
+            Self::Drained { by: Some(By::Node(Pnn(node))) } => Obstacle::Drained { from: Some(Member(node)) },
+            Self::Drained { .. } => Obstacle::Drained { from: None },
+            Self::Stopping => Obstacle::ShuttingDown,
+            Self::NoMajority => Obstacle::NoQuorum,
+            Self::Unhealthy { check } => Obstacle::Unhealthy { check: check.map(Into::into) },
+            Self::NoLink { interfaces } => {
+                Obstacle::NoLink { interfaces: interfaces.into_iter().map(Into::into).collect() }
+            }
+            Self::Refused => Obstacle::KernelRefused,
+            Self::ScriptFailed => Obstacle::ScriptFailed,
+            Self::Unable => Obstacle::Unknown,
         }
     }
 }

@@ -11,6 +11,7 @@ use super::super::notice::Notice;
 use super::super::plant::Plant;
 use super::super::wire::{Connection, WireAddr};
 use super::{Addresses, Entry};
+use crate::addresses::announce;
 use crate::host::Job;
 use crate::time::{Duration, Instant};
 
@@ -18,41 +19,11 @@ use crate::time::{Duration, Instant};
 pub(super) const ROUNDS: u8 = 3;
 const APART: Duration = Duration::from_millis(1_100);
 
-/// How long after one another with leases: at once, after 50 and 200 ms, after 1 and 3 s. The address moved a moment
-/// ago, and a late word of its former host may still turn caches back.
-const APART_BY_LEASE: [Duration; 4] = [
-    Duration::from_millis(50),
-    Duration::from_millis(150),
-    Duration::from_millis(800),
-    Duration::from_millis(2_000),
-];
-
-/// And after these again, for as long as it is held: a switch port may forward half a minute late (spanning tree), and
-/// routers may remember the last host for hours. The last interval goes on.
-const LATER: [Duration; 8] = [
-    Duration::from_secs(3),
-    Duration::from_secs(4),
-    Duration::from_secs(5),
-    Duration::from_secs(5),
-    Duration::from_secs(5),
-    Duration::from_secs(10),
-    Duration::from_secs(20),
-    Duration::from_secs(60),
-];
-
 /// A round that is later than this is left out, with [`announce_kept`]: we have stood still, and the
 /// address may be another's.
 ///
 /// [`announce_kept`]: super::super::config::Fixes::announce_kept
 const LATE: Duration = APART;
-
-/// By lease thousands of addresses may come at once: of so many that are announced one after the other, the later rounds
-/// are so much later.
-const TOGETHER: usize = 50;
-const SPREAD: Duration = Duration::from_millis(5);
-
-/// No other host can be reached over it.
-const LOOPBACK: &str = "lo";
 
 /// An announcement with rounds to come.
 #[derive(Clone, Debug)]
@@ -69,19 +40,16 @@ pub(super) struct Announcing {
 
 impl Announcing {
     /// A round is over: how long after it the next one follows, if there is one.
-    fn next_after(&mut self, by_lease: bool) -> Option<Duration> {
-        let done = usize::from(self.done);
+    fn next_after(&mut self, cx: &Cx<'_>) -> Option<Duration> {
+        let round = usize::from(self.done);
         self.done = self.done.saturating_add(1);
-        if !by_lease {
+        if !cx.by_lease {
             return (self.done < ROUNDS).then_some(APART);
         }
-        let first = APART_BY_LEASE.get(done).copied();
-        first.or_else(|| {
-            // Clients of the last host have heard by now.
+        if !announce::is_early(round + 1) {
             self.tickles.clear();
-            let at = (done - APART_BY_LEASE.len()).min(LATER.len() - 1);
-            Some(LATER[at])
-        })
+        }
+        Some(announce::interval(round, cx.timers.added()))
     }
 }
 
@@ -110,8 +78,7 @@ impl Addresses {
     /// another holder. Their connections live, so they are not tickled.
     pub(in super::super) fn announce_all_held(&mut self, cx: &mut Cx<'_>, have: impl Fn(IpAddr) -> bool) {
         for entry in self.list.iter_mut() {
-            let is_new =
-                entry.announcing.as_ref().is_some_and(|it| usize::from(it.done) <= APART_BY_LEASE.len());
+            let is_new = entry.announcing.as_ref().is_some_and(|it| announce::is_early(it.done.into()));
             if !entry.is_changing() && !is_new && have(entry.address) {
                 entry.stop_announcing(cx);
                 entry.announce(cx, Vec::new());
@@ -150,7 +117,7 @@ impl Entry {
 
     /// The interface to be heard on, if there is one.
     fn audience(&self) -> Option<&str> {
-        self.interface().filter(|&name| name != LOOPBACK)
+        self.interface().filter(|name| announce::has_neighbours(name))
     }
 
     fn round(&mut self, cx: &mut Cx<'_>, mut announcing: Announcing) {
@@ -162,9 +129,8 @@ impl Entry {
             let (from, to) = (socket(connection.server), socket(connection.client));
             cx.start(purpose(), Job::Tickle { from, to });
         }
-        let before = if cx.by_lease { cx.timers.added() / TOGETHER } else { 0 };
-        let Some(apart) = announcing.next_after(cx.by_lease) else { return };
-        announcing.next = cx.now + apart + SPREAD.times(before as u64);
+        let Some(apart) = announcing.next_after(cx) else { return };
+        announcing.next = cx.now + apart;
         cx.timers.add(Wake::Announce(address), announcing.next);
         self.announcing = Some(announcing);
     }

@@ -87,7 +87,7 @@ impl Quorum {
         let held = |address: &IpAddr| daemon.kernel.holds(*address);
         let left: Vec<IpAddr> = daemon.addresses.iter().map(Entry::address).filter(held).collect();
         leases.release_leftovers(&left);
-        left.into_iter().for_each(|address| daemon.on_this_host.look_at(address));
+        left.into_iter().for_each(|address| daemon.reconciler.mark(address));
         let mut quorum = Self {
             leases,
             membership,
@@ -242,7 +242,7 @@ impl Ctdb {
             return;
         }
         let waits = daemon.timers.at(Wake::Lease).is_some_and(|at| now < at);
-        let moves = daemon.leaving.is_some() || daemon.on_this_host.has_news();
+        let moves = daemon.leaving.is_some() || daemon.reconciler.has_work();
         // Heartbeats that follow those of others put off the timer each time. In CTDB's place its recovery daemon looks.
         let late = |quorum: &Quorum| pairs && now.since(quorum.tended) >= TENDED_EVERY;
         let is_due = self.quorum.as_ref().is_some_and(|quorum| quorum.leases.is_releasing() || late(quorum));
@@ -258,16 +258,16 @@ impl Ctdb {
         let via = via!(self, now, out);
         quorum.offer(via);
         if quorum.choose_rules(via, self.recovery.is_moving_addresses()) {
-            via.daemon.on_this_host.look_at_none();
+            via.daemon.reconciler.reset();
             // Tools that wait for a move by lease get their answer.
             via.daemon.end_late_moves(now, via.out);
             quorum.input(via, Input::Wake);
             return quorum.look_for_silent(via);
         }
         via.daemon.end_late_moves(now, via.out);
-        via.daemon.end_refusals(now);
-        if !via.daemon.placement.started && quorum.leases.lease_end().is_some() {
-            via.daemon.note_start(now, quorum.leases.all_report(now, has_arrived));
+        via.daemon.reconciler.poll(now);
+        if !via.daemon.placement.failback.has_started() && quorum.leases.lease_end().is_some() {
+            via.daemon.placement.failback.poll_startup(now, quorum.leases.all_report(now, has_arrived));
         }
         quorum.input(via, Input::Wake);
         quorum.attend_addresses(via);
@@ -301,7 +301,7 @@ impl Quorum {
             if was && !by_ctdb {
                 daemon.rules.set_all_leased(self.leases.serving());
                 // What is here and is not to be has to go.
-                daemon.addresses.iter().for_each(|entry| daemon.on_this_host.look_at(entry.address()));
+                daemon.addresses.iter().for_each(|entry| daemon.reconciler.mark(entry.address()));
             }
         }
         by_ctdb
@@ -373,7 +373,7 @@ impl Quorum {
         let now_offered = [
             daemon.addresses.offers_changed(),
             daemon.addresses.link_changes(),
-            daemon.on_this_host.changes(),
+            daemon.reconciler.revision(),
             daemon.placement.changes(),
             u64::from(daemon.offers()),
             u64::from(daemon.offers_last()),
@@ -384,7 +384,7 @@ impl Quorum {
                 && let Some(lease) = daemon.rules.lease()
             {
                 // They leave an interface without a link, if they can be on another.
-                lease.serves.iter().for_each(|address| daemon.on_this_host.look_at(*address));
+                lease.serves.iter().for_each(|address| daemon.reconciler.mark(*address));
             }
             let could = daemon.could_serve();
             daemon.placement.want_only(&could.wants);
@@ -396,7 +396,7 @@ impl Quorum {
 
     /// Brings each address that has changed to what the leases want.
     fn attend_addresses(&mut self, via: &mut Access<'_>) {
-        while let Some(address) = via.daemon.on_this_host.next() {
+        while let Some(address) = via.daemon.reconciler.next() {
             let heard = via.daemon.attend(via.now, via.out, address);
             if let Some(input) = heard.filter(|input| self.leases.is_relevant(input)) {
                 self.input(via, input);
@@ -423,7 +423,7 @@ impl Quorum {
         }
         self.carry_out(via, effects);
         let next = self.leases.next_deadline();
-        let next = via.daemon.on_this_host.next_deadline().map_or(next, |refused| next.min(refused));
+        let next = via.daemon.reconciler.next_deadline().map_or(next, |refused| next.min(refused));
         // Never due again at once.
         via.daemon.timers.set(Wake::Lease, next.max(via.now + Duration::from_millis(1)));
     }
@@ -435,7 +435,7 @@ impl Quorum {
                 Effect::SendAll(message) => self.send(via, &message, |_| true),
                 Effect::PutOn(address) | Effect::TakeOff(address) => {
                     via.daemon.rules.set_leased(address, matches!(effect, Effect::PutOn(_)));
-                    via.daemon.on_this_host.look_at(address);
+                    via.daemon.reconciler.mark(address);
                 }
                 Effect::HoldUntil(_) => {}
                 // Only the membership wants these.
@@ -447,7 +447,8 @@ impl Quorum {
     /// The leader gives addresses out, if what the nodes could serve has changed.
     fn distribute(&mut self, via: &mut Access<'_>, effects: &mut Vec<Effect>) {
         let (now, daemon) = (via.now, &mut *via.daemon);
-        let state = (self.leases.offers_changed(), daemon.placement.changes(), daemon.settled(now));
+        let stable = daemon.placement.failback.stable_nodes(now, daemon.failback_delay());
+        let state = (self.leases.offers_changed(), daemon.placement.changes(), stable);
         if !self.leases.all_use_leases(now) || self.distributed.replace(state) == Some(state) {
             return;
         }

@@ -1,11 +1,9 @@
-//! Public addresses by leases on this host: each is brought from what the kernel has to what the leases want.
+//! Carries out the steps of the [`Reconciler`](crate::addresses::reconcile::Reconciler) on a CTDB node.
 //!
-//! An address is looked at when either changes. It goes on and off by a job of its own and is announced at once; scripts
-//! hear of it afterwards, so that none that hangs is in the way. What the host refuses is not offered for a while.
+//! An address is added or removed by a job of its own, and announced at once. Event scripts run afterwards, so that one
+//! that hangs delays nothing.
 
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
-use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use super::super::super::context::{Cx, cx};
@@ -17,128 +15,11 @@ use super::super::super::public_addresses::{Arrived, Entry};
 use super::super::event_start::After;
 use super::super::{Daemon, Out};
 use crate::addresses::kernel::Change;
+use crate::addresses::reconcile::{Step, Then};
 use crate::host::{AddressError, Fact, Job, Placed};
 use crate::leases::Input;
 use crate::leases::message::Lists;
-use crate::time::{Duration, Instant};
-
-/// For so long an address that could not be put on is not offered; it doubles each time.
-const REFUSED: Duration = Duration::from_secs(10);
-/// After this it is tried again where no other node can have it; it doubles, too.
-const AGAIN: Duration = Duration::from_secs(1);
-const DOUBLED_MAX: u32 = 4;
-/// After this what did not work is tried a second time: an interface may just have come or gone.
-const SECOND_TRY: Duration = Duration::from_millis(10);
-
-/// An address that this host could not have.
-#[derive(Clone, Copy, Debug)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-struct Refusal {
-    /// The address is on, but a script failed.
-    by_script: bool,
-    /// Until when the address is not offered.
-    until: Instant,
-    /// When it is tried again if the leases want it here all the same.
-    again: Instant,
-    times: u32,
-}
-
-impl Refusal {
-    fn due(&self) -> Instant {
-        self.until.min(self.again)
-    }
-}
-
-/// What is being done about the addresses.
-#[derive(Clone, Debug, Default)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(in super::super) struct OnThisHost {
-    /// To be looked at before this input ends.
-    look: BTreeSet<IpAddr>,
-    /// How many jobs change each address just now.
-    under_way: BTreeMap<IpAddr, u32>,
-    refusals: BTreeMap<IpAddr, Refusal>,
-    /// When a refusal is to be looked at, at the earliest.
-    refusal_due: Option<Instant>,
-    /// Addresses that could not be taken off, and when that is tried again.
-    stay: BTreeMap<IpAddr, Instant>,
-    /// Counts changes of `refusals`.
-    changes: u64,
-}
-
-impl OnThisHost {
-    /// Has an address looked at.
-    pub(in super::super) fn look_at(&mut self, address: IpAddr) {
-        self.look.insert(address);
-    }
-
-    /// By CTDB's rules none is looked at here, nor waited for.
-    pub(in super::super) fn look_at_none(&mut self) {
-        self.look.clear();
-        self.stay.clear();
-        self.refusal_due = None;
-        self.changes += u64::from(!core::mem::take(&mut self.refusals).is_empty());
-    }
-
-    /// Whether an address is to be looked at.
-    pub(in super::super) fn has_news(&self) -> bool {
-        !self.look.is_empty()
-    }
-
-    /// The next address to look at.
-    pub(in super::super) fn next(&mut self) -> Option<IpAddr> {
-        self.look.pop_first()
-    }
-
-    /// Whether a job changes an address.
-    pub(in super::super) fn is_changing(&self, address: IpAddr) -> bool {
-        self.under_way.contains_key(&address)
-    }
-
-    pub(in super::super) const fn changes(&self) -> u64 {
-        self.changes
-    }
-
-    /// When something is to be looked at again.
-    pub(in super::super) fn next_deadline(&self) -> Option<Instant> {
-        self.refusal_due.into_iter().chain(self.stay.values().copied()).min()
-    }
-
-    /// Why an address is not offered.
-    fn refusal(&self, address: IpAddr) -> Option<&Refusal> {
-        self.refusals.get(&address).filter(|refusal| refusal.until != Instant::NEVER)
-    }
-
-    /// Whether this host could not have an address lately.
-    pub(in super::super) fn refuses(&self, address: IpAddr) -> bool {
-        self.refusal(address).is_some()
-    }
-
-    /// The kernel or the script that refused an address has accepted it.
-    fn accept(&mut self, address: IpAddr, by_script: bool) {
-        if self.refusals.get(&address).is_some_and(|refusal| refusal.by_script == by_script) {
-            self.refusals.remove(&address);
-            self.changes += 1;
-        }
-    }
-
-    fn refuse(&mut self, now: Instant, address: IpAddr, by_script: bool) {
-        let refusal = match self.refusals.get(&address).map(|refusal| refusal.times) {
-            None if !by_script => {
-                Refusal { by_script, until: Instant::NEVER, again: now + SECOND_TRY, times: 0 }
-            }
-            times => {
-                let times = times.unwrap_or(0);
-                let doubled = 1 << times.min(DOUBLED_MAX);
-                let (until, again) = (now + REFUSED.times(doubled), now + AGAIN.times(doubled));
-                self.changes += 1;
-                Refusal { by_script, until, again, times: times + 1 }
-            }
-        };
-        self.refusal_due = self.refusal_due.into_iter().chain([refusal.due()]).min();
-        self.refusals.insert(address, refusal);
-    }
-}
+use crate::time::Instant;
 
 impl Daemon {
     /// The kernel has changed.
@@ -151,49 +32,14 @@ impl Daemon {
             Change::Nothing => return,
         };
         let known = one.iter().chain(lost).filter(|address| self.addresses.get(**address).is_some());
-        self.on_this_host.look.extend(known);
-    }
-
-    /// Refusals whose time is over: those addresses are offered, or tried, again.
-    pub(in super::super) fn end_refusals(&mut self, now: Instant) {
-        let again = self.on_this_host.stay.extract_if(.., |_, at| now >= *at);
-        self.on_this_host.look.extend(again.map(|(address, _)| address));
-        if self.on_this_host.refusal_due.is_none_or(|due| now < due) {
-            return;
-        }
-        for (address, refusal) in &mut self.on_this_host.refusals {
-            if now >= refusal.again {
-                refusal.again = Instant::NEVER;
-                self.on_this_host.look.insert(*address);
-            }
-            if now >= refusal.until {
-                refusal.until = Instant::NEVER;
-                self.on_this_host.changes += 1;
-            }
-        }
-        let due = self.on_this_host.refusals.values().map(Refusal::due);
-        self.on_this_host.refusal_due = due.filter(|due| *due != Instant::NEVER).min();
+        known.for_each(|address| self.reconciler.mark(*address));
     }
 
     /// What this node could serve, and where operators want addresses that are here.
     pub(in super::super) fn could_serve(&self) -> Lists {
-        let (mut offers, mut refused, mut failed) = (Vec::new(), Vec::new(), Vec::new());
-        let offers_all = self.offers();
-        for address in self.addresses.could_serve(offers_all || self.offers_last()) {
-            match self.on_this_host.refusal(address) {
-                None if offers_all => offers.push(address),
-                None => failed.push(address),
-                Some(Refusal { by_script: true, .. }) => failed.push(address),
-                Some(_) => refused.push(address),
-            }
-        }
-        let sorted = |all: Vec<IpAddr>| all.into_iter().collect();
-        let mut could = Lists {
-            offers: sorted(offers),
-            refused: sorted(refused),
-            failed: sorted(failed),
-            ..Lists::default()
-        };
+        let healthy = self.offers();
+        let available = self.addresses.could_serve(healthy || self.offers_last());
+        let mut could = self.reconciler.offers(available, !healthy);
         could.wants = self.placement.wants().filter(|address| could.offers.contains(address)).collect();
         could
     }
@@ -225,24 +71,24 @@ impl Daemon {
         }
         // Without a link it is not offered, and stays where it is until another has it.
         let to = self.addresses.place_wanted(address)?;
-        let (there, elsewhere): (Vec<_>, Vec<_>) =
-            places.into_iter().partition(|place| place.interface == to.interface);
-        elsewhere.into_iter().for_each(|place| self.change(out, place, false));
-        if there.is_empty() {
-            let waits = |refusal: &Refusal| !refusal.by_script && refusal.again != Instant::NEVER;
-            if self.on_this_host.refusals.get(&address).is_some_and(waits) {
-                return None;
+        let Step { remove, then } = self.reconciler.step(&to, places);
+        remove.into_iter().for_each(|place| self.change(out, place, false));
+        match then {
+            Then::Wait => None,
+            Then::Add => {
+                self.say_what_comes(now, out, address, &to);
+                self.change(out, to, true);
+                None
             }
-            self.say_what_comes(now, out, address, &to);
-            self.change(out, to, true);
-            return None;
+            Then::Present => {
+                self.has_come(now, out, address, &to);
+                Some(Input::IsOn(address))
+            }
         }
-        self.has_come(now, out, address, &to);
-        Some(Input::IsOn(address))
     }
 
     fn change(&mut self, out: Out<'_>, place: Placed, adds: bool) {
-        *self.on_this_host.under_way.entry(place.address).or_default() += 1;
+        self.reconciler.started(place.address);
         let purpose = Purpose::ChangeAddress(place.clone(), adds);
         self.jobs.start(out, purpose, if adds { Job::AddAddress(place) } else { Job::DropAddress(place) });
     }
@@ -272,27 +118,14 @@ impl Daemon {
         out: Out<'_>,
     ) {
         let address = place.address;
-        let under_way = self.on_this_host.under_way.entry(address).or_default();
-        *under_way = under_way.saturating_sub(1);
-        if *under_way == 0 {
-            self.on_this_host.under_way.remove(&address);
-        }
-        let ok = matches!(done, Ok(()) | Err(AddressError::Unchanged));
+        let ok = self.reconciler.finished(now, address, adds, done);
         if ok && self.config.test_mode {
             // There is no kernel that would say so.
             self.kernel.apply(&if adds { Fact::Appeared(place) } else { Fact::Vanished(place) });
         }
-        if !adds && !ok {
-            self.on_this_host.stay.insert(address, now + SECOND_TRY);
-            return;
-        }
         if adds && !ok {
             out.notice(Notice::TakeFailed { address, status: -1 });
-            self.on_this_host.refuse(now, address, false);
-        } else if adds {
-            self.on_this_host.accept(address, false);
         }
-        self.on_this_host.look_at(address);
     }
 
     /// The kernel has an address that is to be here.
@@ -328,26 +161,9 @@ impl Daemon {
     /// Scripts have heard of an address that has come. If one failed another node may do better.
     pub(in super::super) fn scripts_told(&mut self, now: Instant, address: IpAddr, ended: Ended) {
         if ended == Ended::Ok {
-            self.on_this_host.accept(address, true);
+            self.reconciler.accept(address, true);
         } else if ended == Ended::Failed && self.rules.leased(address) == Some(true) {
-            self.on_this_host.refuse(now, address, true);
+            self.reconciler.refuse(now, address, true);
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_address_is_refused_at_the_second_try_and_waits_for_nothing_once_ctdbs_rules_hold() {
-        let (now, address) = (Instant::START, IpAddr::from([10, 0, 0, 1]));
-        let mut host = OnThisHost::default();
-        host.refuse(now, address, false);
-        assert_eq!((host.changes(), host.next_deadline()), (0, Some(now + SECOND_TRY)));
-        host.refuse(now, address, false);
-        assert_eq!((host.changes(), host.refusals[&address].due()), (1, now + AGAIN));
-        host.look_at_none();
-        assert_eq!((host.changes(), host.next_deadline()), (2, None));
     }
 }

@@ -29,7 +29,7 @@ impl Daemon {
     /// What this node says of itself beside its addresses.
     pub(in super::super) fn own_word(&self) -> u64 {
         let only_votes = if self.addresses.iter().next().is_none() { ONLY_VOTES } else { 0 };
-        let started = if self.placement.started { STARTED } else { 0 };
+        let started = if self.placement.failback.has_started() { STARTED } else { 0 };
         let file = self.config.cluster.as_ref().map_or(0, |cluster| u64::from(nodes_digest(&cluster.nodes)));
         u64::from(self.state.own_flags().bits()) | only_votes | started | file << FILE_SHIFT
     }
@@ -48,7 +48,9 @@ impl Daemon {
             }
             self.lease_words.note(from, (report.digest, self.addresses.changes()));
         }
-        self.placement.started |= report.word & STARTED != 0;
+        if report.word & STARTED != 0 {
+            self.placement.failback.set_started();
+        }
         if self.elections_rest && self.state.is_connected(from) {
             let flags = NodeFlags::from_bits_retain(report.word as u32) - NodeFlags::DISCONNECTED;
             self.adopt_flags(now, out, from, flags, FlagsCause::Itself);
