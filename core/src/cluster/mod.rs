@@ -62,6 +62,7 @@ pub use self::status::{
 };
 pub use crate::compat::ctdb_tools::WithCtdbTools;
 use crate::host::Placed;
+use crate::leases::Leases;
 use crate::leases::node_list::NodeList;
 use crate::machine::{AddressLease, Datagram, Deadline, Depth, Input, Machine, Outbox, PortId};
 use crate::time::Instant;
@@ -213,6 +214,16 @@ impl Cluster {
 
 /// For adapters that wrap the machine.
 impl Cluster {
+    /// This node's state in the lease protocol.
+    pub(crate) fn leases(&self) -> Option<&Leases> {
+        self.node().map(|node| &node.quorum().leases)
+    }
+
+    /// Whether the host has, or may have, an address that is not assigned to this node.
+    pub(crate) fn is_unwanted(&self, address: IpAddr) -> bool {
+        self.node().is_some_and(|node| node.is_unwanted(address))
+    }
+
     /// Sends bytes to the adapter on another node. Returns false if there is no stream to it.
     pub(crate) fn send_tunnel(
         &mut self,

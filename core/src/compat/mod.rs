@@ -2,6 +2,7 @@
 
 #![expect(missing_docs, reason = "each note names the type that has the documentation")]
 
+pub(crate) mod ctdb_cluster;
 pub(crate) mod ctdb_tools;
 pub(crate) mod leases;
 #[doc(hidden)]

@@ -1,16 +1,15 @@
 //! What a CTDB machine is told at birth.
 
 use alloc::boxed::Box;
-use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use super::files::ctdb_conf::{CtdbConf, LogLevel};
-use super::files::public_addresses::PublicAddresses;
 use super::plant::Plants;
 use super::tunables::Tunables;
 use super::types::Capabilities;
 use super::wire::DebugLevel;
 pub use crate::addresses::placement::Preference;
+pub use crate::compat::ctdb_cluster::config::ClusterConfig;
 pub use crate::leases::timing::Timing;
 use crate::time::Duration;
 
@@ -64,7 +63,8 @@ pub struct Config {
     /// The name of the file that says where addresses are at home (`home_nodes`); there need be none.
     #[cfg_attr(feature = "serde", serde(default))]
     pub home_nodes_file: Option<Box<str>>,
-    /// Where a node keeps the list of nodes in force, if it does.
+    /// With [`cluster`](Self::cluster): the file in which the node list is stored.
+    #[deprecated(note = "the driver of a `cluster::Cluster` chooses that file")]
     #[cfg_attr(feature = "serde", serde(default))]
     pub node_list_file: Option<Box<str>>,
     /// The tunables file's name; there need be none. It is read again when we are told to: what it
@@ -120,7 +120,8 @@ pub struct Config {
     /// Public addresses are served by leases of a majority, with these intervals; none for CTDB's rules.
     #[cfg_attr(feature = "serde", serde(default))]
     pub quorum: Option<Timing>,
-    /// What another file than ctdbd's says of the cluster.
+    /// Runs the cluster machine in place of CTDB's.
+    #[deprecated(note = "use `cluster::Cluster` with a `cluster::Config`")]
     #[cfg_attr(feature = "serde", serde(default))]
     pub cluster: Option<Box<ClusterConfig>>,
     /// For tests: it speaks of leases as version 0.2.0 does.
@@ -143,6 +144,7 @@ const fn shutdown_failover_timeout() -> Duration {
 }
 
 impl Default for Config {
+    #[expect(deprecated, reason = "released fields")]
     fn default() -> Self {
         Self {
             listen: None,
@@ -184,31 +186,7 @@ impl Default for Config {
     }
 }
 
-/// What `standin.toml` says, as far as a node acts on it. It reads no file of ctdbd's then, and no ctdbd can be in its
-/// cluster: the leases' leader leads, and there are no other elections, and no recoveries. One of two nodes serves without
-/// the other.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub struct ClusterConfig {
-    /// The nodes' private addresses.
-    pub nodes: Vec<IpAddr>,
-    /// What this node may serve: a witness nothing.
-    pub addresses: PublicAddresses,
-    /// Where each address of the cluster wants to be.
-    pub placement: Vec<Preference>,
-    /// Whether an address goes back when a node that it prefers is there again.
-    pub return_home: bool,
-    /// For how long that node has to be well before.
-    pub return_home_after: Duration,
-}
-
 impl Config {
-    /// Whether there are leases, and nothing of CTDB's elections and recoveries.
-    #[must_use]
-    pub const fn leases_only(&self) -> bool {
-        self.cluster.is_some()
-    }
-
     /// Takes over what a `ctdb.conf` says of a machine, and leaves what it does not name. Where the
     /// log goes, directories, debug scripts and scheduling are the driver's.
     pub fn adopt(&mut self, conf: &CtdbConf) {

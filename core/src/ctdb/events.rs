@@ -21,10 +21,6 @@ use crate::time::{Duration, Instant};
 /// Enabled, it sees to addresses, and we do not.
 const ADDRESS_SCRIPT: &str = "10.interface";
 
-/// The exit status by which `monitor` says that this node may serve what no other can; only in clusters without `ctdbd`,
-/// to which it is a failure as any.
-pub const SERVES_LAST: u8 = 2;
-
 /// The file by whose name the host hands out what the script printed that the last monitor event failed at:
 /// its first line, shortened.
 pub const CHECK_OUTPUT: &str = "monitor.output";
@@ -123,8 +119,6 @@ pub(super) enum Ended {
     Ok,
     /// A script did not, and those after it did not run.
     Failed,
-    /// A script of `monitor` failed, and this node may serve what no other can.
-    ServesLast,
     /// `EventScriptTimeout` passed.
     TimedOut,
     /// The event had to make way, or was not begun at all.
@@ -138,7 +132,7 @@ impl Ended {
         match self {
             Self::Ok => 0,
             Self::TimedOut if event.forgives_a_hang() => 0,
-            Self::Failed | Self::ServesLast => 8,
+            Self::Failed => 8,
             Self::TimedOut => 110,
             Self::Cancelled => 125,
         }
@@ -387,10 +381,7 @@ impl<T> Running<T> {
             }
             (Step::Script(script), Done::Script(end)) => {
                 cx.notice(Notice::ScriptFailed { event: name, script: script.as_str().into(), end });
-                let serves_last = self.wanted.event == Event::Monitor
-                    && cx.config.leases_only()
-                    && end == ScriptEnd::Failed(SERVES_LAST);
-                return self.fail(cx, if serves_last { Ended::ServesLast } else { Ended::Failed });
+                return self.fail(cx, Ended::Failed);
             }
             (Step::Place, Done::Address(Ok(()) | Err(AddressError::Unchanged))) => {}
             (Step::Place, _) => return self.fail(cx, Ended::Failed),
@@ -470,7 +461,7 @@ pub fn has_script_place_address(job: &Job) -> bool {
 }
 
 /// `10.interface.script` is `10.interface`; what is named otherwise is no event script.
-fn stem(name: &str) -> Option<&str> {
+pub(crate) fn stem(name: &str) -> Option<&str> {
     let stem = name.strip_suffix(".script")?;
     match stem.as_bytes() {
         [tens, ones, b'.', ..] if tens.is_ascii_digit() && ones.is_ascii_digit() => Some(stem),

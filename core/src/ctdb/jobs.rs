@@ -19,10 +19,6 @@ pub(super) type FileRead = Result<Vec<u8>, FileError>;
 pub(super) enum Purpose {
     /// The nodes file, to find out who we are.
     Boot,
-    /// The list of nodes that was in force when this one last ran.
-    KeptList,
-    /// The list of nodes of that name, which is to be in force.
-    KeepList(u64),
     /// The nodes file, to take over.
     Reload(Reloader),
     /// The nodes file, to show; `None` if no answer is wanted.

@@ -43,5 +43,8 @@ pub mod types;
 mod version_rules;
 pub mod wire;
 
-pub use self::events::{CHECK_OUTPUT, EVENTS, HOST_STATE, MOVES_OF, SERVES_LAST, has_script_place_address};
+pub(crate) use self::events::stem as script_stem;
+pub use self::events::{CHECK_OUTPUT, EVENTS, HOST_STATE, MOVES_OF, has_script_place_address};
 pub use self::machine::{Ctdb, DatabaseView, Order, PublicView, RecordView, plan_by_leases};
+#[expect(deprecated, reason = "a released name")]
+pub use crate::compat::ctdb_cluster::config::SERVES_LAST;

@@ -64,7 +64,7 @@ impl Monitor {
                 self.timeouts = self.timeouts.saturating_add(1);
                 (self.timeouts >= tunables.monitor_timeout_count()).then_some(true)
             }
-            Ended::Ok | Ended::Failed | Ended::ServesLast => {
+            Ended::Ok | Ended::Failed => {
                 self.timeouts = 0;
                 Some(ended != Ended::Ok)
             }

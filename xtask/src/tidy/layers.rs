@@ -69,8 +69,8 @@ const TABLE: &[Row] = &[
     Row { module: "addresses", may: &[BELOW, &["leases"]] },
     Row { module: "cluster", may: &[BELOW, &["leases", "addresses", "compat"]] },
     // The rooms of the machine, where the parts meet: they see the whole folder.
-    Row { module: "ctdb", may: &[BELOW] },
-    Row { module: "ctdb::machine", may: &[BELOW, &["ctdb", "leases", "addresses"]] },
+    Row { module: "ctdb", may: &[BELOW, &["compat"]] },
+    Row { module: "ctdb::machine", may: &[BELOW, &["ctdb", "leases", "addresses", "compat"]] },
     Row { module: "ctdb::types", may: &[BELOW] },
     Row { module: "ctdb::wire", may: &[&["bytes", "ctdb::types"]] },
     // Pure arithmetic over what a leader has gathered.
@@ -81,7 +81,7 @@ const TABLE: &[Row] = &[
         module: "ctdb::files",
         may: &[&["address_syntax", "compat", "kinds", "sorted", "text", "time", "ctdb::tunables", "leases"]],
     },
-    Row { module: "ctdb::config", may: &[BELOW, SHARED, &["leases", "addresses"]] },
+    Row { module: "ctdb::config", may: &[BELOW, SHARED, &["leases", "addresses", "compat"]] },
     Row { module: "ctdb::notice", may: &[BELOW, SHARED] },
     Row { module: "ctdb::state", may: &[BELOW, SHARED] },
     Row { module: "ctdb::pending_requests", may: &[BELOW, SHARED] },

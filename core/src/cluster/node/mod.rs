@@ -306,7 +306,7 @@ impl Node {
         self.quorum.leases.serves(address) && !self.shutdown.is_releasing()
     }
 
-    fn is_unwanted(&self, address: IpAddr) -> bool {
+    pub(super) fn is_unwanted(&self, address: IpAddr) -> bool {
         self.local.may_be_here(address) && !self.quorum.leases.serves(address)
     }
 

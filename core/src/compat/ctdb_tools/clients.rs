@@ -19,6 +19,7 @@ const FORWARDED_MAX: usize = 256;
 
 /// A socket, with its port id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) enum Socket {
     /// Takes all controls.
     Control = 100,
@@ -49,6 +50,7 @@ impl Framing for Frames {
 
 /// A control that was forwarded to another node.
 #[derive(Clone, Copy, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Forwarded {
     to: IpAddr,
     /// Its id between the nodes.
@@ -58,6 +60,7 @@ struct Forwarded {
 }
 
 #[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Client {
     socket: Socket,
     frames: FrameBuffer<Frames>,
@@ -66,6 +69,7 @@ struct Client {
 
 /// The connected programs.
 #[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Clients {
     /// The sockets that are still to be opened.
     unopened: Vec<(Socket, Box<str>)>,

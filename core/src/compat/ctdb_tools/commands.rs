@@ -26,6 +26,7 @@ const PENDING_MAX: usize = 4096;
 
 /// What commands have left behind.
 #[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Commands {
     last_id: u64,
     /// The requests that the machine has yet to answer, each with the address whose connections it asks for.

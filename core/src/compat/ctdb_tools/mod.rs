@@ -36,15 +36,18 @@ type Out<'a> = &'a mut Outbox<WithCtdbTools>;
 /// A [`Cluster`] that also speaks CTDB's protocol: to the stock `ctdb` tool on unix sockets, and to nodes of the previous
 /// release during a rolling upgrade. Its jobs, facts, orders and notices are the cluster's.
 #[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct WithCtdbTools {
     cluster: Cluster,
     /// The cluster's effects; empty between inputs.
+    #[cfg_attr(feature = "serde", serde(skip))]
     effects: Outbox<Cluster>,
     clients: Clients,
     peers: PeerLinks,
     commands: Commands,
     waiting: Waiting,
     /// The last status, with its revision and the second in which it was taken.
+    #[cfg_attr(feature = "serde", serde(skip))]
     status: Option<((u64, u64), Arc<Status>)>,
     pid: u32,
     /// Microseconds from 1970 to the start of the monotonic clock.

@@ -19,6 +19,7 @@ const KEEPALIVE_EVERY: Duration = Duration::from_secs(2);
 
 /// A link that the machine has dialled, and has not written on.
 #[derive(Clone, Copy, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Outgoing {
     peer: IpAddr,
     /// When the next keepalive is due; none until the link is open.
@@ -27,6 +28,7 @@ struct Outgoing {
 
 /// A link that the machine has accepted.
 #[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Incoming {
     peer: IpAddr,
     frames: FrameBuffer<NodeFraming>,
@@ -36,6 +38,7 @@ struct Incoming {
 
 /// The links between nodes that may carry CTDB's protocol. A link is forgotten once it has carried another.
 #[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct PeerLinks {
     outgoing: BTreeMap<LinkId, Outgoing>,
     incoming: BTreeMap<LinkId, Incoming>,

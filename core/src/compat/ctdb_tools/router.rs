@@ -22,6 +22,7 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Who has sent a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) enum Sender {
     Client(LinkId),
     Node(IpAddr),
@@ -49,6 +50,7 @@ impl Reply {
 
 /// Clients that wait for a message.
 #[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Waiting {
     /// For the leader's number.
     leader: BTreeSet<LinkId>,

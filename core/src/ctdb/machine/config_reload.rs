@@ -11,7 +11,6 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use super::super::config::ClusterConfig;
 use super::super::context::{Cx, Wake, cx};
 use super::super::control_answers::Answer;
 use super::super::files::nodes::{Diff, Nodes, Refusal};
@@ -26,7 +25,6 @@ use super::super::self_messages::Heard;
 use super::super::tunables::{TUNABLES, Tunables};
 use super::super::types::{NodeFlags, Pnn};
 use super::super::wire::{MessageData, NodeEntry, NodeMap, ReplyData, RequestData};
-use super::start::Boot;
 use super::{Daemon, Out};
 use crate::host::FileError;
 use crate::time::Instant;
@@ -70,17 +68,6 @@ impl Daemon {
         let addresses = Purpose::ReloadAddresses(Reloader::Beside);
         self.jobs.read_file(out, addresses, &self.config.public_addresses_file);
         self.jobs.read_file(out, Purpose::ReloadTunables, &self.config.tunables_file);
-    }
-
-    /// Goes by what another file says from now on. Its nodes are in force once all agree.
-    pub(super) fn follow(&mut self, out: Out<'_>, cluster: Box<ClusterConfig>) {
-        // A node that is still starting reads them then.
-        if self.boot == Boot::Done {
-            self.adopt_addresses(out, Reloader::Beside, cluster.addresses.clone());
-        }
-        self.placement.prefer(cluster.placement.clone());
-        self.set_tunable(out, "NoIPFailback", u32::from(!cluster.return_home));
-        self.config.cluster = Some(cluster);
     }
 
     /// The nodes file was read again. The stock tool has compared it on all nodes before it asks; after a
@@ -164,13 +151,11 @@ impl Daemon {
     }
 
     /// The nodes are these from now on; this one keeps its number.
-    pub(super) fn follow_nodes(&mut self, now: Instant, out: Out<'_>, file: Nodes) {
+    fn follow_nodes(&mut self, now: Instant, out: Out<'_>, file: Nodes) {
         let Some(held) = &self.state.file else { return };
         let Diff { kept: _, added, deleted, undeleted, changed, removed } = held.diff(&file);
-        // ctdbd counts its deleted lines, too.
-        let counted = file.iter().filter(|(_, address)| address.is_some() || !self.config.leases_only());
         out.notice(Notice::NodesReloaded {
-            count: counted.count() as u32,
+            count: file.count(),
             added: added.len() as u32,
             deleted: deleted.len() as u32,
             undeleted: undeleted.len() as u32,
@@ -192,7 +177,7 @@ impl Daemon {
     }
 
     /// A number's node is no more, or another one: its links close, and questions to it fail.
-    pub(super) fn hang_up(&mut self, now: Instant, out: Out<'_>, pnn: Pnn) {
+    fn hang_up(&mut self, now: Instant, out: Out<'_>, pnn: Pnn) {
         self.links.drop_peer(&mut cx!(self, now, out), pnn);
         self.timers.cancel(Wake::Redial(pnn));
         self.keepalive.forget(pnn);
@@ -202,7 +187,7 @@ impl Daemon {
     }
 
     /// The node map is another one, in which these nodes are new.
-    pub(super) fn dial_new(&mut self, now: Instant, out: Out<'_>, nodes: impl IntoIterator<Item = Pnn>) {
+    fn dial_new(&mut self, now: Instant, out: Out<'_>, nodes: impl IntoIterator<Item = Pnn>) {
         self.links.resize(self.state.nodes.len());
         self.keepalive.resize(self.state.nodes.len());
         for pnn in nodes {

@@ -141,12 +141,6 @@ impl Daemon {
             }
 
             // The nodes file.
-            // Where another file says which nodes there are, a signal has it read.
-            RequestData::ReloadNodesFile if self.config.leases_only() => Answer::OK,
-            RequestData::GetNodesFile if self.config.leases_only() => match &self.state.file {
-                Some(nodes) => control_answers::shown(nodes, self.config.port),
-                None => Answer::REFUSED,
-            },
             RequestData::GetNodesFile => {
                 self.jobs.read_file(out, Purpose::ShowNodes(asker), &self.config.nodes_file);
                 return None;
@@ -211,10 +205,6 @@ impl Daemon {
             }
             RequestData::DelPublicIp(asked) => {
                 Answer::yes_or_no(self.addresses.delete(asked.address.ip()) != Deleted::Unknown)
-            }
-            RequestData::ReloadPublicIps if self.config.leases_only() => {
-                let file = self.config.cluster.as_ref().map(|cluster| cluster.addresses.clone());
-                self.adopt_addresses(out, Reloader::Control(asker), file.unwrap_or_default())
             }
             RequestData::ReloadPublicIps => {
                 let purpose = Purpose::ReloadAddresses(Reloader::Control(asker));

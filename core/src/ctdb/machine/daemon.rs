@@ -37,7 +37,6 @@ use super::who_serves::placement::Placement;
 use super::who_serves::which_rules::{LeaseWords, Rules};
 use crate::addresses::kernel::Kernel;
 use crate::addresses::reconcile::Reconciler;
-use crate::leases::node_list::NodeList;
 use crate::machine::Effect;
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
@@ -77,8 +76,6 @@ pub(super) struct Daemon {
     pub(super) monitor_rerun_at: Option<Instant>,
     /// An interface lost its link, and no monitor event has looked since.
     pub(super) link_lost: bool,
-    /// By the last monitor event this node is unhealthy, and may serve what no other can.
-    pub(super) serves_last: bool,
     /// When we last asked for a run because of a node that we lost.
     pub(super) missed: SortedMap<Pnn, Instant>,
     /// When each address was last put back.
@@ -123,9 +120,6 @@ pub(super) struct Daemon {
     pub(super) could_lead_since: TimeVal,
     pub(super) timers: Timers<Wake>,
     pub(super) jobs: Jobs,
-    /// No node needs CTDB's elections and recoveries.
-    #[cfg_attr(feature = "serde", serde(default))]
-    pub(super) elections_rest: bool,
     /// Which rules say who serves an address.
     pub(super) rules: Rules,
     #[cfg_attr(feature = "serde", serde(default))]
@@ -136,9 +130,6 @@ pub(super) struct Daemon {
     /// Where addresses want to be that go by leases.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) placement: Placement,
-    /// The list of nodes that was in force when this one last ran, until it takes part.
-    #[cfg_attr(feature = "serde", serde(default))]
-    pub(super) kept_list: Option<NodeList>,
     /// The machine has asked to end; nothing is heard any more.
     pub(super) over: bool,
 }
@@ -158,8 +149,8 @@ impl Daemon {
         }
         let kernel = if config.test_mode { Kernel::blind() } else { Kernel::default() };
         let as_read = AsRead::born(config.tunables.clone());
-        let (rules, elections_rest) = (Rules::new(config.quorum), config.leases_only());
-        Self { config, kernel, as_read, rules, elections_rest, ..Self::default() }
+        let rules = Rules::new(config.quorum);
+        Self { config, kernel, as_read, rules, ..Self::default() }
     }
 
     pub(super) fn can_lead(&self) -> bool {
@@ -168,15 +159,7 @@ impl Daemon {
 
     /// Whether this node may be given addresses at all.
     pub(super) fn offers(&self) -> bool {
-        self.offers_unless(self.state.own_flags())
-    }
-
-    /// Whether this node may have the addresses that no other node can serve.
-    pub(super) fn offers_last(&self) -> bool {
-        self.serves_last && self.offers_unless(self.state.own_flags() - NodeFlags::UNHEALTHY)
-    }
-
-    fn offers_unless(&self, mut flags: NodeFlags) -> bool {
+        let mut flags = self.state.own_flags();
         if self.config.plants.has(Plant::UnhealthyOffers) {
             flags.remove(NodeFlags::UNHEALTHY);
         }

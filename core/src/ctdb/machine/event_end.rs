@@ -25,11 +25,7 @@ impl Daemon {
             After::Setup if self.state.runstate == RunState::Shutdown => {}
             After::Init if ended == Ended::Ok => {
                 self.notify("init", now, out);
-                match &self.config.node_list_file {
-                    Some(file) => self.jobs.read_file(out, Purpose::KeptList, file),
-                    None if self.config.leases_only() => self.begin_as_node(out),
-                    None => self.jobs.read_file(out, Purpose::Boot, &self.config.nodes_file),
-                }
+                self.jobs.read_file(out, Purpose::Boot, &self.config.nodes_file);
             }
             After::Setup if ended == Ended::Ok => {
                 self.notify("setup", now, out);

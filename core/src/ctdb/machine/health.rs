@@ -74,7 +74,7 @@ impl Daemon {
             return self.monitored(now, out, ended);
         }
         let (up, down) = self.addresses.adopt_links(&self.kernel);
-        if ended != Ended::Ok || down == 0 || (up > 0 && self.config.leases_only()) {
+        if ended != Ended::Ok || down == 0 {
             self.monitored(now, out, ended);
         } else if up == 0 {
             self.monitored(now, out, Ended::Failed);
@@ -93,9 +93,6 @@ impl Daemon {
     fn monitored(&mut self, now: Instant, out: Out<'_>, ended: Ended) {
         let unhealthy = self.state.own_flags().contains(NodeFlags::UNHEALTHY);
         let health = self.monitor.ended(&self.config.tunables, ended, unhealthy);
-        if !matches!(ended, Ended::Cancelled | Ended::TimedOut) {
-            self.serves_last = ended == Ended::ServesLast;
-        }
         if self.state.runstate != RunState::Running {
             return;
         }

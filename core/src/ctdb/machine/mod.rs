@@ -2,6 +2,15 @@
 //!
 //! Its files are in layers, as ARCHITECTURE.md lists them: no file calls one above it.
 
+/// Returns the adapter's answer, if it runs in place of this machine.
+macro_rules! if_embedded {
+    ($machine:ident.$method:ident($($argument:expr),*)) => {
+        if let Some(embedded) = $machine.embedded() {
+            return embedded.$method($($argument),*);
+        }
+    };
+}
+
 mod arp_and_tickle_controls;
 mod between_daemons;
 mod capabilities;
@@ -52,6 +61,7 @@ use super::files::nodes::Nodes;
 use super::jobs::Purpose;
 use super::notice::{DropCause, FlagsCause, Notice, Stop, Unanswered};
 use super::wire::ReplyData;
+use crate::compat::ctdb_cluster::Embedded;
 use crate::host::{Done, Fact, Job, LockNews};
 use crate::machine::{AddressLease, Datagram, Deadline, Depth, Input, JobId, LinkInput, Machine, Outbox};
 use crate::time::Instant;
@@ -63,6 +73,8 @@ pub struct Ctdb {
     daemon: Daemon,
     recovery: RecoveryDaemon,
     quorum: Option<Quorum>,
+    /// The adapter that takes the place of all the above for a deprecated configuration.
+    embedded: Option<Box<Embedded>>,
 }
 
 /// What the operator's side can say outside the wire.
@@ -74,7 +86,8 @@ pub enum Order {
     /// Read the nodes, the public addresses and the tunables file again, and take over how each
     /// differs from what it was (SIGHUP).
     Reload,
-    /// A reload where `standin.toml` says all, which was read: go by this from now on.
+    /// Replaces [`Config::cluster`], if the machine was built with one.
+    #[deprecated(note = "use `cluster::Order::Configure`")]
     Follow(Box<ClusterConfig>),
     /// Leases last so from now on, the fence being what it was.
     SetLeaseTiming(Timing),
@@ -91,7 +104,12 @@ impl Ctdb {
     /// A node that has not started yet. From the seed it draws the generations of its recoveries.
     #[must_use]
     pub fn new(config: Config, seed: u64) -> Self {
-        Self { daemon: Daemon::new(config), recovery: RecoveryDaemon::new(seed), quorum: None }
+        let embedded = Embedded::for_config(&config);
+        Self { daemon: Daemon::new(config), recovery: RecoveryDaemon::new(seed), quorum: None, embedded }
+    }
+
+    pub(crate) const fn embedded(&self) -> Option<&Embedded> {
+        if let Some(embedded) = &self.embedded { Some(embedded) } else { None }
     }
 
     /// Every input but bytes; apart from them, because they come a hundred times as often.
@@ -108,7 +126,8 @@ impl Ctdb {
             Input::Order(Order::Reload) if self.daemon.boot != Boot::Done => {}
             Input::Order(Order::Reload) => self.daemon.reload(out),
             Input::Order(Order::SetLeaseTiming(timing)) => self.set_lease_timing(now, timing),
-            Input::Order(Order::Follow(cluster)) => self.daemon.follow(out, cluster),
+            #[expect(deprecated, reason = "only the adapter acts on it")]
+            Input::Order(Order::Follow(_)) => {}
             Input::Order(Order::Monitor) => self.daemon.monitor_now(now),
         }
     }
@@ -174,8 +193,6 @@ impl Ctdb {
         }
         match (purpose, done) {
             (Purpose::Boot, Done::Read(read)) => self.daemon.nodes_read(out, read),
-            (Purpose::KeptList, Done::Read(read)) => self.daemon.kept_list_read(out, read),
-            (Purpose::KeepList(name), Done::Wrote(wrote)) => self.list_kept(now, out, name, wrote),
             (Purpose::Reload(reloader), Done::Read(read)) => {
                 self.daemon.nodes_reread(now, out, reloader, read);
             }
@@ -224,6 +241,9 @@ impl Machine for Ctdb {
     type Notice = Notice;
 
     fn handle(&mut self, now: Instant, input: Input<'_, Self>, out: &mut Outbox<Self>) {
+        if let Some(embedded) = &mut self.embedded {
+            return embedded.handle(now, input, out);
+        }
         if self.daemon.over {
             return;
         }
@@ -245,17 +265,19 @@ impl Machine for Ctdb {
         }
         if self.daemon.knows_leases() {
             self.tend_leases(now, out, !is_bytes);
-            self.tend_membership(now, out);
             self.settle(now, out);
         }
     }
 
     fn datagrams_at(&self) -> Option<SocketAddr> {
+        if_embedded!(self.datagrams_at());
         self.heartbeats_at()
     }
 
     fn datagram(&mut self, now: Instant, datagram: &Datagram, out: &mut Outbox<Self>) {
-        if !self.daemon.over {
+        if let Some(embedded) = &mut self.embedded {
+            embedded.datagram(now, datagram, out);
+        } else if !self.daemon.over {
             self.lease_datagram(now, out, datagram);
             self.tend_leases(now, out, false);
             self.settle(now, out);
@@ -263,16 +285,19 @@ impl Machine for Ctdb {
     }
 
     fn address_lease(&self) -> Option<AddressLease> {
+        if_embedded!(self.address_lease());
         let fence = self.daemon.rules.timing()?.fence;
         Some(AddressLease { end: self.lease_end()?, fence })
     }
 
     fn next_deadline(&self) -> Option<Deadline> {
+        if_embedded!(self.next_deadline());
         if self.daemon.over { None } else { self.daemon.timers.next() }
     }
 
     #[inline]
     fn check(&self, depth: Depth) {
+        if_embedded!(self.check(depth));
         if let Some(me) = self.daemon.state.me {
             assert!(self.daemon.state.is_connected(me), "{me} counts itself as disconnected");
         }

@@ -1,12 +1,10 @@
 //! From the first event until the node serves: files, ports, the events `setup` and `startup`.
 
-use alloc::string::String;
 use core::net::{IpAddr, SocketAddr};
 
 use super::super::clients::{SOCKET, STATUS_SOCKET};
 use super::super::context::{Cx, Wake, cx};
 use super::super::events::{Ended, Event};
-use super::super::files::node_list;
 use super::super::files::nodes::Nodes;
 use super::super::files::public_addresses::PublicAddresses;
 use super::super::jobs::{FileRead, Purpose};
@@ -71,37 +69,13 @@ impl Daemon {
         }
     }
 
-    /// The list was read that this node kept when it last ran.
-    pub(super) fn kept_list_read(&mut self, out: Out<'_>, read: FileRead) {
-        let line = match read.as_deref().map(|text| node_list::parse(&String::from_utf8_lossy(text))) {
-            Ok(Ok(list)) => {
-                self.kept_list = Some(list);
-                0
-            }
-            Ok(Err(problem)) => problem.line as u32,
-            Err(FileError::Missing) => 0,
-            Err(_) => 1,
-        };
-        if line > 0 {
-            return self.refuse_start(out, StartRefusal::BadNodeList { line });
-        }
-        self.begin_as_node(out);
-    }
-
-    /// A node by `standin.toml` finds out who it is. What was in force counts, whatever the file says.
-    pub(super) fn begin_as_node(&mut self, out: Out<'_>) {
-        let Some(cluster) = &self.config.cluster else { return };
-        let file = || Nodes::of(cluster.nodes.iter().copied().map(Some));
-        self.nodes_known(out, self.kept_list.as_ref().map_or_else(file, node_list::numbered));
-    }
-
     /// The nodes are known: adopt them, and listen on the configured address or the first one.
     fn nodes_known(&mut self, out: Out<'_>, nodes: Nodes) {
         self.state.adopt(plant::read(self.config.plants, nodes));
         let Some(address) = self.config.listen else { return self.listen_from(out, Pnn(0)) };
         match self.state.find(address) {
             Some(pnn) => self.listen_from(out, pnn),
-            None => self.not_listed(out, StartRefusal::NotANode { address }),
+            None => self.refuse_start(out, StartRefusal::NotANode { address }),
         }
     }
 
@@ -109,18 +83,10 @@ impl Daemon {
     fn listen_from(&mut self, out: Out<'_>, first: Pnn) {
         let mut left = self.state.all().skip(first.0 as usize);
         let Some((pnn, address)) = left.find_map(|pnn| Some((pnn, self.state.address(pnn)?))) else {
-            return self.not_listed(out, StartRefusal::NoOwnAddress);
+            return self.refuse_start(out, StartRefusal::NoOwnAddress);
         };
         self.boot = Boot::Trying(pnn);
         out.push(Effect::Listen { port: BUS, on: Endpoint::Tcp(SocketAddr::new(address, self.config.port)) });
-    }
-
-    /// This host is none of the nodes. If they are those of a kept list, it has another address since.
-    fn not_listed(&mut self, out: Out<'_>, refusal: StartRefusal) {
-        match self.kept_list.take() {
-            Some(_) => self.begin_as_node(out),
-            None => self.refuse_start(out, refusal),
-        }
     }
 
     /// The driver's answer to a wish to listen.
@@ -160,10 +126,7 @@ impl Daemon {
             self.timers.set(Wake::Enable, now + time);
         }
         out.notice(Notice::Listening { pnn, address });
-        match &self.config.cluster {
-            Some(cluster) => self.addresses_known(now, out, cluster.addresses.clone()),
-            None => self.jobs.read_file(out, Purpose::Addresses, &self.config.public_addresses_file),
-        }
+        self.jobs.read_file(out, Purpose::Addresses, &self.config.public_addresses_file);
     }
 
     /// The public addresses file was read; no file means no addresses.
@@ -213,9 +176,7 @@ impl Daemon {
         // By leases a node serves before the first recovery: no database of ours has to wait for it.
         let waits = if self.rules.are_leases() { Duration::ZERO } else { STARTUP_EVERY };
         self.timers.set(Wake::Startup, now + waits);
-        if !self.elections_rest {
-            self.timers.set(Wake::Round, now);
-        }
+        self.timers.set(Wake::Round, now);
     }
 
     /// Once a second until the `startup` event: may it run?

@@ -116,6 +116,6 @@ impl Evidence for View<'_> {
     }
 
     fn failback_delay(&self) -> Duration {
-        self.machine.config().cluster.as_ref().map_or(Duration::ZERO, |cluster| cluster.return_home_after)
+        self.machine.embedded().map_or(Duration::ZERO, |embedded| embedded.failback_delay())
     }
 }

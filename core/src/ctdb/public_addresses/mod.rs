@@ -208,13 +208,6 @@ impl Addresses {
         self.list.iter().filter(|entry| entry.is_held()).count() as u32
     }
 
-    /// Forgets which node holds which address.
-    pub(super) fn forget_holders(&mut self) {
-        for entry in self.list.iter_mut().filter(|entry| !entry.is_held()) {
-            entry.holder = None;
-        }
-    }
-
     /// Another node says that it has these, and no others.
     pub(super) fn heard_of(&mut self, from: Pnn, holds: &SortedSet<IpAddr>) {
         let wrong = |entry: &Entry| {

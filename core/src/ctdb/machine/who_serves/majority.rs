@@ -1,7 +1,6 @@
 //! Public addresses by leases: who serves which is decided by a majority of nodes, ten times a second, not
 //! by takeover runs. See [`crate::leases`].
 
-use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -19,13 +18,11 @@ use super::super::start::Boot;
 use super::super::{Ctdb, Daemon, Out};
 use super::lease_notices::Seen;
 use super::lease_paths::LeasePaths;
-use super::one_leader::has_arrived;
 use super::placement::member;
+use super::reports::has_arrived;
 use super::which_rules::Rules;
 use crate::host::Job;
-use crate::leases::membership::Membership;
-use crate::leases::message::{Addresses, Envelope, Lists, Message, Term, VERSION};
-use crate::leases::node_list::NodeList;
+use crate::leases::message::{Addresses, Envelope, Lists, Message, VERSION};
 use crate::leases::timing::{EXTERNAL_GRANT, LONGEST, Timing};
 use crate::leases::{Config, Effect, Input, Leases, Member};
 use crate::time::{Duration, Instant};
@@ -35,54 +32,29 @@ use crate::time::{Duration, Instant};
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(in super::super) struct Quorum {
     pub(super) leases: Leases,
-    /// Which nodes belong to the cluster, where no nodes file of ctdbd's says so.
-    pub(super) membership: Option<Membership>,
     /// Names the list of voters: what comes by another list does not count.
     pub(super) voters: u64,
-    /// That name for nodes that know version 1 only.
-    pub(super) voters_1: u64,
     /// [`Leases::offers_changed`], [`Placement::changes`] and how many nodes were settled when addresses were last
     /// distributed; none while another leads.
     ///
     /// [`Placement::changes`]: super::placement::Placement::changes
     pub(super) distributed: Option<(u64, u64, usize)>,
     /// What was offered, by all that it depends on.
-    offered: Option<[u64; 6]>,
+    offered: Option<[u64; 5]>,
     pub(in super::super) paths: LeasePaths,
     /// How many nodes the nodes file has.
     count: u32,
     /// Nodes get or lose their vote one after the other.
     in_steps: bool,
-    /// A list of nodes is being written.
-    pub(super) writing: bool,
-    /// The list to write next: two writes at once could end in either order.
-    pub(super) write_next: Option<Box<NodeList>>,
-    /// When this node last looked what follows from its leases.
-    tended: Instant,
 }
-
-/// So often a node looks at least what follows from its leases.
-const TENDED_EVERY: Duration = Duration::from_millis(200);
 
 impl Quorum {
     /// This node begins to take part.
     fn new(daemon: &mut Daemon, now: Instant, timing: Timing) -> Self {
-        if let Some(cluster) = &daemon.config.cluster {
-            daemon.placement.prefer(cluster.placement.clone());
-        }
-        let (me, kept) = (daemon.state.own(), daemon.kept_list.take());
-        let file = daemon.config.cluster.as_ref().map(|cluster| &cluster.nodes);
-        let membership =
-            daemon.state.address(me).zip(file).map(|(own, file)| Membership::new(own, file, kept));
-        let voters = match &membership {
-            // A node that is to come has no vote yet.
-            Some(membership) => membership.list().voters().collect(),
-            None => voters_of(&daemon.state).collect(),
-        };
+        let (me, voters) = (member(daemon.state.own()), voters_of(&daemon.state).collect());
         let life = daemon.state.time_of_day.saturating_add_unsigned(now.0).unsigned_abs();
-        let (pairs, plants) = (daemon.config.leases_only(), daemon.config.lease_plants);
-        let mut leases = Leases::new(Config { me: member(me), voters, timing, life, pairs, plants }, now);
-        leases.skip_to_term(membership.as_ref().map_or_else(Term::default, |it| it.list().made.term));
+        let plants = daemon.config.lease_plants;
+        let mut leases = Leases::new(Config { me, voters, timing, life, pairs: false, plants }, now);
         // What a former run left here goes before this node says that it has nothing.
         let held = |address: &IpAddr| daemon.kernel.holds(*address);
         let left: Vec<IpAddr> = daemon.addresses.iter().map(Entry::address).filter(held).collect();
@@ -90,17 +62,12 @@ impl Quorum {
         left.into_iter().for_each(|address| daemon.reconciler.mark(address));
         let mut quorum = Self {
             leases,
-            membership,
             voters: 0,
-            voters_1: 0,
             distributed: None,
             offered: None,
             paths: LeasePaths::default(),
             count: 0,
             in_steps: false,
-            writing: false,
-            write_next: None,
-            tended: now,
         };
         quorum.name(&daemon.state);
         quorum
@@ -125,13 +92,8 @@ impl Quorum {
     }
 
     /// The list of voters is another one.
-    pub(super) fn name(&mut self, state: &State) {
-        self.voters_1 = name_of(state, self.leases.voters());
-        self.voters = self.membership.as_ref().map_or(self.voters_1, |membership| membership.list().name());
-    }
-
-    pub(in super::super) fn voter_count(&self) -> usize {
-        self.leases.voters().len()
+    fn name(&mut self, state: &State) {
+        self.voters = name_of(state, self.leases.voters());
     }
 
     /// What a node has and could have, as it said last.
@@ -173,6 +135,7 @@ impl Ctdb {
     /// Until when this node may have public addresses on by its lease; for ever while CTDB's rules hold instead.
     #[must_use]
     pub fn lease_end(&self) -> Option<Instant> {
+        if_embedded!(self.lease_end());
         if !self.daemon.rules.are_leases() {
             return self.daemon.rules.timing().map(|_| Instant::NEVER);
         }
@@ -190,7 +153,6 @@ impl Ctdb {
     pub(in super::super) fn check_leased(&self) {
         if let Some(quorum) = &self.quorum {
             quorum.leases.check();
-            quorum.membership.iter().for_each(Membership::check);
         }
         if let (Some(lease), Some(quorum)) = (self.daemon.rules.lease(), &self.quorum) {
             let same = lease.serves.iter().copied().eq(quorum.leases.serving());
@@ -230,11 +192,8 @@ impl Ctdb {
             return;
         }
         // Of two, either would lose all with the other; one has no others to ask. A later nodes file may have more.
-        let (is_new, pairs) = (self.quorum.is_none(), daemon.config.leases_only());
-        if is_new
-            && !pairs
-            && let nodes @ ..3 = voters_of(&daemon.state).count() as u32
-        {
+        let is_new = self.quorum.is_none();
+        if is_new && let nodes @ ..3 = voters_of(&daemon.state).count() as u32 {
             if daemon.rules.are_leases() {
                 daemon.rules = Rules::TakeoverRuns { leases: Some(timing) };
                 out.notice(Notice::NoMajorityPossible { nodes });
@@ -243,18 +202,15 @@ impl Ctdb {
         }
         let waits = daemon.timers.at(Wake::Lease).is_some_and(|at| now < at);
         let moves = daemon.leaving.is_some() || daemon.reconciler.has_work();
-        // Heartbeats that follow those of others put off the timer each time. In CTDB's place its recovery daemon looks.
-        let late = |quorum: &Quorum| pairs && now.since(quorum.tended) >= TENDED_EVERY;
-        let is_due = self.quorum.as_ref().is_some_and(|quorum| quorum.leases.is_releasing() || late(quorum));
+        let is_due = self.quorum.as_ref().is_some_and(|quorum| quorum.leases.is_releasing());
         if waits && !looks && !moves && !is_due {
             return;
         }
         let quorum = self.quorum.get_or_insert_with(|| Quorum::new(daemon, now, timing));
         let wanted = || voters_of(&daemon.state);
-        if quorum.membership.is_none() && (is_new || !quorum.leases.voters().iter().copied().eq(wanted())) {
+        if is_new || !quorum.leases.voters().iter().copied().eq(wanted()) {
             quorum.follow(now, out, &daemon.state, &wanted().collect());
         }
-        quorum.tended = now;
         let via = via!(self, now, out);
         quorum.offer(via);
         if quorum.choose_rules(via, self.recovery.is_moving_addresses()) {
@@ -274,7 +230,6 @@ impl Ctdb {
         via.daemon.answer_once_empty(via.out);
         quorum.hand_over(via);
         quorum.look_for_silent(via);
-        self.lead_by_lease_alone(now, out);
     }
 }
 
@@ -283,9 +238,6 @@ impl Quorum {
     /// node leads a takeover run.
     fn choose_rules(&mut self, via: &mut Access<'_>, in_a_run: bool) -> bool {
         let (now, daemon) = (via.now, &mut *via.daemon);
-        if daemon.config.leases_only() {
-            return false;
-        }
         let was = !daemon.rules.are_leases();
         let leased = self.leases.lease_end().is_some_and(|end| now < end);
         let calm = was
@@ -309,8 +261,7 @@ impl Quorum {
 
     /// Whether a node goes by the same list of voters, and by its own number in it.
     fn counts(&self, from: Pnn, said: &Envelope) -> bool {
-        let voters = if said.version == VERSION { self.voters } else { self.voters_1 };
-        (member(from), voters) == (said.from, said.voters)
+        (member(from), self.voters) == (said.from, said.voters)
     }
 
     /// What such a node says.
@@ -323,7 +274,7 @@ impl Quorum {
         self.input(via, Input::Heard(said.from, said.message));
         // What it has is what the tools are told.
         if let Some(report) = self.leases.report_of(said.from).filter(|_| says) {
-            via.daemon.note_report(via.now, via.out, from, report);
+            via.daemon.note_report(from, report);
         }
     }
 
@@ -376,7 +327,6 @@ impl Quorum {
             daemon.reconciler.revision(),
             daemon.placement.changes(),
             u64::from(daemon.offers()),
-            u64::from(daemon.offers_last()),
         ];
         let before = self.offered.replace(now_offered);
         if before != Some(now_offered) {
@@ -388,7 +338,6 @@ impl Quorum {
             }
             let could = daemon.could_serve();
             daemon.placement.want_only(&could.wants);
-            self.leases.expect_addresses(daemon.placement.addresses_in_file());
             self.leases.offer(now, &could);
         }
         self.leases.set_flags(now, daemon.own_word());
@@ -438,7 +387,7 @@ impl Quorum {
                     via.daemon.reconciler.mark(address);
                 }
                 Effect::HoldUntil(_) => {}
-                // Only the membership wants these.
+                // Only a `Membership` has these, and the nodes file takes its place here.
                 Effect::Tell(..) | Effect::Keep(_) => {}
             }
         }
@@ -447,16 +396,12 @@ impl Quorum {
     /// The leader gives addresses out, if what the nodes could serve has changed.
     fn distribute(&mut self, via: &mut Access<'_>, effects: &mut Vec<Effect>) {
         let (now, daemon) = (via.now, &mut *via.daemon);
-        let stable = daemon.placement.failback.stable_nodes(now, daemon.failback_delay());
+        let stable = daemon.placement.failback.stable_nodes(now, Duration::ZERO);
         let state = (self.leases.offers_changed(), daemon.placement.changes(), stable);
         if !self.leases.all_use_leases(now) || self.distributed.replace(state) == Some(state) {
             return;
         }
-        let mut reports = self.leases.reports(now);
-        let list = self.membership.as_ref().map(Membership::list);
-        let leaves = |member| list.and_then(|list| list.get(member)).is_some_and(|entry| !entry.stays);
-        let leaving = reports.iter_mut().filter(|(member, _)| leaves(*member));
-        leaving.for_each(|(_, report)| report.offer_as_last_resort(|_, _| true));
+        let reports = self.leases.reports(now);
         self.leases.assign(now, daemon.lease_goal(now, reports), effects);
     }
 

@@ -2,16 +2,14 @@
 //!
 //! [`which_rules`] holds the value that says whether CTDB's takeover runs or the leases of a majority place addresses.
 //! By takeover runs an address comes to this node by [`serve`] and leaves it by [`give_up`]; by leases [`on_this_host`]
-//! does both, and nothing else puts an address on or takes it off. [`majority`] drives [`crate::leases`], and by
-//! [`nodes_in_force`] a cluster changes its nodes.
+//! does both, and nothing else puts an address on or takes it off. [`majority`] drives [`crate::leases`].
 
 pub(super) mod give_up;
 pub(super) mod lease_notices;
 pub(super) mod lease_paths;
 pub(super) mod majority;
-pub(super) mod nodes_in_force;
 pub(super) mod on_this_host;
-pub(super) mod one_leader;
 pub(super) mod placement;
+pub(super) mod reports;
 pub(super) mod serve;
 pub(super) mod which_rules;

@@ -37,9 +37,7 @@ impl Daemon {
 
     /// What this node could serve, and where operators want addresses that are here.
     pub(in super::super) fn could_serve(&self) -> Lists {
-        let healthy = self.offers();
-        let available = self.addresses.could_serve(healthy || self.offers_last());
-        let mut could = self.reconciler.offers(available, !healthy);
+        let mut could = self.reconciler.offers(self.addresses.could_serve(self.offers()), false);
         could.wants = self.placement.wants().filter(|address| could.offers.contains(address)).collect();
         could
     }

@@ -35,8 +35,6 @@ pub(in super::super) const fn member(pnn: Pnn) -> Member {
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(in super::super) struct Placement {
-    /// What the file says.
-    preferences: Vec<Preference>,
     /// Addresses that operators have moved to this node. That ends when it cannot serve them.
     wants: BTreeSet<IpAddr>,
     /// Where operators have moved addresses, as far as this node has heard.
@@ -67,16 +65,11 @@ impl Daemon {
             Some(Asker::Own(_)) => false,
             None => return,
         };
-        let (address, Placement { preferences, ordered, .. }) = (ip.address.ip(), &mut self.placement);
+        let (address, ordered) = (ip.address.ip(), &mut self.placement.ordered);
         if !by_operator {
             ordered.remove(&address);
         } else if self.addresses.get(address).is_some() {
             ordered.insert(address, (ip.pnn, now));
-            // Its group comes along.
-            let group =
-                preferences.iter().find(|one| one.address == address).and_then(|one| one.group.as_ref());
-            let others = preferences.iter().filter(|one| group.is_some() && one.group.as_ref() == group);
-            ordered.extend(others.map(|one| (one.address, (ip.pnn, now))));
         }
     }
 
@@ -128,12 +121,11 @@ impl Daemon {
         now: Instant,
         mut reports: Vec<(Member, Report)>,
     ) -> BTreeMap<IpAddr, Member> {
-        let delay = self.failback_delay();
-        self.placement.failback.hold_back(now, delay, &mut reports);
+        self.placement.failback.hold_back(now, Duration::ZERO, &mut reports);
         self.placement.moved = manual_moves(&reports);
         let tunables = &self.config.tunables;
         Policy {
-            preferences: &self.placement.preferences,
+            preferences: &[],
             manual: &self.placement.moved,
             numbers: self.state.nodes.len(),
             number_of: &|node| self.state.find(node).map(member),
@@ -142,11 +134,6 @@ impl Daemon {
             failback: !tunables.no_ip_failback() || !self.placement.failback.has_started(),
         }
         .place(&reports)
-    }
-
-    /// How long a node must be eligible before addresses fail back to it.
-    pub(in super::super) fn failback_delay(&self) -> Duration {
-        self.config.cluster.as_ref().map_or(Duration::ZERO, |cluster| cluster.return_home_after)
     }
 }
 
@@ -195,18 +182,6 @@ impl Placement {
         PublicIpList { ips: moved.into_iter().map(one).collect() }
     }
 
-    /// What the file says.
-    pub(in super::super) fn prefer(&mut self, preferences: Vec<Preference>) {
-        self.preferences = preferences;
-        self.changes += 1;
-    }
-
-    /// Nodes have other numbers.
-    pub(in super::super) fn forget_nodes(&mut self) {
-        self.moved.clear();
-        self.ordered.clear();
-    }
-
     /// Another node leads.
     pub(in super::super) fn forget_moves_of_others(&mut self) {
         self.moved.clear();
@@ -238,11 +213,6 @@ impl Placement {
     pub(in super::super) fn want_only(&mut self, kept: &Addresses) {
         let since = &self.since;
         self.wants.retain(|address| kept.contains(address) || since.contains_key(address));
-    }
-
-    /// How many addresses the file names: all of the cluster's, on a witness too.
-    pub(in super::super) const fn addresses_in_file(&self) -> usize {
-        self.preferences.len()
     }
 
     /// Grows with each change of what is wanted.

@@ -178,11 +178,6 @@ impl LeaseWords {
         self.peers.get(&pnn).is_some_and(|peer| peer.word.is_some())
     }
 
-    /// Since when a node is connected.
-    pub(in super::super) fn connected_since(&self, pnn: Pnn) -> Option<Instant> {
-        self.peers.get(&pnn).and_then(|peer| peer.since)
-    }
-
     /// What was noted last of the addresses of a node.
     pub(in super::super) fn noted(&self, pnn: Pnn) -> Option<(u64, u64)> {
         self.peers.get(&pnn).and_then(|peer| peer.noted)
