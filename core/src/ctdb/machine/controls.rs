@@ -141,12 +141,6 @@ impl Daemon {
             }
 
             // The nodes file.
-            // Where another file says which nodes there are, a signal has it read.
-            RequestData::ReloadNodesFile if self.config.leases_only() => Answer::OK,
-            RequestData::GetNodesFile if self.config.leases_only() => match &self.state.file {
-                Some(nodes) => control_answers::shown(nodes, self.config.port),
-                None => Answer::REFUSED,
-            },
             RequestData::GetNodesFile => {
                 self.jobs.read_file(out, Purpose::ShowNodes(asker), &self.config.nodes_file);
                 return None;
@@ -206,15 +200,11 @@ impl Daemon {
             }
             RequestData::AddPublicIp(asked) => {
                 // This host may have it already.
-                self.on_this_host.look_at(asked.address.ip());
+                self.reconciler.mark(asked.address.ip());
                 Answer::yes_or_no(self.addresses.add_asked(asked, &self.kernel).is_ok())
             }
             RequestData::DelPublicIp(asked) => {
                 Answer::yes_or_no(self.addresses.delete(asked.address.ip()) != Deleted::Unknown)
-            }
-            RequestData::ReloadPublicIps if self.config.leases_only() => {
-                let file = self.config.cluster.as_ref().map(|cluster| cluster.addresses.clone());
-                self.adopt_addresses(out, Reloader::Control(asker), file.unwrap_or_default())
             }
             RequestData::ReloadPublicIps => {
                 let purpose = Purpose::ReloadAddresses(Reloader::Control(asker));
