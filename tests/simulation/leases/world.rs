@@ -286,30 +286,26 @@ impl World {
     fn start(&mut self, node: usize) {
         self.take_all_off(node);
         self.lives += 1_000;
-        let (mut me, mut voters) = (Member(node as u32), self.nodes[node].named.clone());
-        if self.agreeing {
+        let (timing, plants, life) = (self.timing, self.plants, self.lives);
+        let now = Instant(self.clock(node));
+        let part = if self.agreeing {
             let Agrees { kept, file, .. } = &self.nodes[node].agrees;
             if !file.contains(&host(node)) {
                 // The daemon refuses to start.
                 return;
             }
-            let kept = kept.clone().filter(|_| !self.plants.has(Plant::FileCounts));
+            let kept = kept.clone().filter(|_| !plants.has(Plant::FileCounts));
             let members = Membership::new(host(node), file, kept);
-            me = members.list().find(host(node)).expect("a file names its host");
-            voters = members.list().voters().collect();
-            self.nodes[node].agrees.part = Some(members);
-        }
-        let (timing, plants, life) = (self.timing, self.plants, self.lives);
-        let config = Config { me, voters, timing, life, pairs: false, plants };
-        let now = Instant(self.clock(node));
+            let members = self.nodes[node].agrees.part.insert(members);
+            members.start_leases(now, timing, life, plants).expect("a file names its host")
+        } else {
+            let (me, voters) = (Member(node as u32), self.nodes[node].named.clone());
+            Leases::new(Config { me, voters, timing, life, pairs: false, plants }, now)
+        };
         self.nodes[node].run += 1;
         self.nodes[node].paused = false;
         self.nodes[node].guard = None;
         self.nodes[node].wake_at = u64::MAX;
-        let mut part = Leases::new(config, now);
-        if let Some(members) = &self.nodes[node].agrees.part {
-            part.skip_to_term(members.list().made.term);
-        }
         self.nodes[node].part = Some(part);
         self.give(node, Input::Wake);
     }
@@ -360,6 +356,7 @@ impl World {
         if let Agrees { part: Some(members), file, .. } = &mut self.nodes[node].agrees {
             members.set_configured(now, file);
             members.poll(now, &mut part, &mut effects);
+            members.check();
         } else {
             part.step_voters(now, &self.nodes[node].named);
         }
