@@ -28,7 +28,7 @@ use self::changes::Proposal;
 use self::storage::Storage;
 use super::lists::digest;
 use super::message::{Envelope, Message};
-use super::node_list::{ListVersion, NodeList};
+use super::node_list::{ListVersion, NODES_MAX, NodeList};
 use super::timing::Timing;
 use super::{Config, Effect, Leases, Plant, Plants};
 pub use crate::compat::leases::membership::*;
@@ -69,8 +69,8 @@ pub struct Membership {
     informed: BTreeSet<IpAddr>,
     /// Nodes removed since this node started, which may not know it.
     removed_nodes: BTreeSet<IpAddr>,
-    /// Whether a later committed list omits this node.
-    is_removed: bool,
+    /// A later committed list that omits this node.
+    removed_by: Option<NodeList>,
     had_lease: bool,
     /// When the configured nodes last changed.
     configured_at: Instant,
@@ -130,7 +130,7 @@ impl Membership {
             peers: BTreeMap::new(),
             informed: BTreeSet::new(),
             removed_nodes: BTreeSet::new(),
-            is_removed: false,
+            removed_by: None,
             had_lease: false,
             configured_at: Instant::START,
             mismatch_reported: false,
@@ -203,7 +203,7 @@ impl Membership {
     #[must_use]
     pub fn stays(&self) -> bool {
         let own = self.list.find(self.me).and_then(|me| self.list.get(me));
-        !self.is_removed && own.is_some_and(|entry| entry.stays)
+        !self.is_removed() && own.is_some_and(|entry| entry.stays)
     }
 
     /// Whether the list has changed since the last call.
@@ -220,7 +220,7 @@ impl Membership {
     /// Whether a later committed list omits this node.
     #[must_use]
     pub const fn is_removed(&self) -> bool {
-        self.is_removed
+        self.removed_by.is_some()
     }
 
     /// What this node's heartbeats must carry.
@@ -272,10 +272,17 @@ impl Membership {
         out: &mut Vec<Effect>,
     ) -> bool {
         let (name, message) = (envelope.voters, &envelope.message);
-        if let Message::Heartbeat { report, .. } = message {
+        if let Message::Heartbeat { report, term, .. } = message {
             self.record(from, Peer { at: now, list: name, leased: report.leased, says });
+            if name != self.name && says.founded != 0 && says.founded == self.advertisement().founded {
+                // Even to an unknown host: it may be the replaced node of a pair, which serves alone.
+                self.send_list(from, out);
+            } else if name == self.name && leases.leads() && self.is_non_voter(from) {
+                // The leases ignore it, but it accepts no proposal of an earlier term than it has stored.
+                leases.observe_term(*term);
+            }
         }
-        if name != self.name {
+        if name != self.name || self.is_removed() {
             let is_heartbeat = matches!(message, Message::Heartbeat { .. });
             self.handle_foreign_list(now, (from, name), is_heartbeat, leases, out);
         }
@@ -304,6 +311,10 @@ impl Membership {
     /// Whether a host is in the list or in the configuration.
     fn is_known(&self, host: IpAddr) -> bool {
         self.list.find(host).is_some() || self.configured.contains(&host)
+    }
+
+    fn is_non_voter(&self, host: IpAddr) -> bool {
+        self.list.iter().any(|(_, entry)| entry.address == host && !entry.votes)
     }
 
     /// Another node's last heartbeat; `None` if the node is down.
@@ -341,12 +352,19 @@ impl Membership {
         }
     }
 
-    /// Sends the committed list to a host that uses another, at most once per poll.
+    /// Sends the committed list to a host that uses another, unless it has nothing to do with this cluster.
     fn inform(&mut self, to: IpAddr, out: &mut Vec<Effect>) {
         // A node that waits to be added must answer nodes that it has never heard of.
-        let is_due = self.is_known(to) || self.removed_nodes.contains(&to) || self.is_unconfirmed();
-        if is_due && self.informed.insert(to) {
-            out.push(Effect::Tell(to, Message::Nodes { list: Box::new(self.list.clone()), in_use: true }));
+        if self.is_known(to) || self.removed_nodes.contains(&to) || self.is_unconfirmed() {
+            self.send_list(to, out);
+        }
+    }
+
+    /// Sends the latest committed list, at most once per poll. A removed node may be the only one left that knows it.
+    fn send_list(&mut self, to: IpAddr, out: &mut Vec<Effect>) {
+        if self.informed.len() < 2 * NODES_MAX && self.informed.insert(to) {
+            let list = Box::new(self.removed_by.as_ref().unwrap_or(&self.list).clone());
+            out.push(Effect::Tell(to, Message::Nodes { list, in_use: true }));
         }
     }
 
@@ -391,12 +409,16 @@ impl Membership {
         leases: &mut Leases,
         out: &mut Vec<Effect>,
     ) {
-        if self.is_removed || list.made <= self.list.made || list.made < self.promised {
+        if self.is_removed() || list.made <= self.list.made || list.made < self.promised {
             return;
         }
         leases.observe_term(list.made.term);
         if core::mem::replace(&mut self.promised, list.made) != list.made {
             self.storage.invalidate();
+        }
+        if self.is_unconfirmed() {
+            // Should this node lead next, it founds no second cluster: the proposer may have committed this one.
+            self.list.identity = list.identity;
         }
         self.accepted = Some((list.clone(), proposer));
         self.store(now, leases, out);
@@ -430,10 +452,11 @@ impl Membership {
         (self.accepted, self.proposal) = (None, None);
         let Some(me) = list.find(self.me) else { return self.leave(now, &list, leases, out) };
         let same_voters = list.voter_addresses().eq(self.list.voter_addresses());
-        let start_over = adoption != Adoption::Later || self.is_removed || !list.has_same_numbers(&self.list);
+        let start_over =
+            adoption != Adoption::Later || self.is_removed() || !list.has_same_numbers(&self.list);
         if adoption == Adoption::Foreign {
             self.promised = ListVersion::default();
-        } else {
+        } else if !self.is_unconfirmed() {
             // A leader of the previous release drops the identity.
             list.identity = list.identity.or(self.list.identity);
         }
@@ -446,7 +469,7 @@ impl Membership {
             }
         }
         leases.adopt_voters(now, (me, list.voters().collect()), start_over, out);
-        (self.name, self.list, self.is_removed, self.changed) = (list.name(), list, false, true);
+        (self.name, self.list, self.removed_by, self.changed) = (list.name(), list, None, true);
         self.constrain(leases);
         self.informed.clear();
         if self.list.made.max(self.promised) != ListVersion::default() {
@@ -457,7 +480,7 @@ impl Membership {
 
     /// A later list omits this node.
     fn leave(&mut self, now: Instant, list: &NodeList, leases: &mut Leases, out: &mut Vec<Effect>) {
-        if !core::mem::replace(&mut self.is_removed, true) {
+        if self.removed_by.replace(list.clone()).is_none() {
             (self.is_pair, self.changed) = (false, true);
             // This node's number may belong to another node by now.
             let me = leases.me;

@@ -2,10 +2,10 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use standin_core::ctdb::files::node_list::write;
 use standin_core::leases::membership::Membership;
 use standin_core::leases::message::{Envelope, Message, VERSION};
 use standin_core::leases::node_list::NodeList;
+use standin_core::leases::node_list_file::write;
 use standin_core::leases::{Effect, Input, Leases, Member};
 use standin_core::time::Instant;
 

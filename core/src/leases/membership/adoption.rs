@@ -39,7 +39,9 @@ impl Membership {
                 !has_lease && is_configured && list.matches_nodes_of(&self.list) && name < self.name
             } else {
                 // This node may have lost its disk. Its vote must not revive a list that was superseded long ago.
-                is_configured || sender_has_lease || list.made == self.promised || !own?.votes
+                // One from the middle of a change matches the configuration too, but has other majorities.
+                let is_current = is_configured && (is_settled(list) || self.hears_configured_majority(now));
+                is_current || sender_has_lease || list.made == self.promised || !own?.votes
             };
             return own
                 .filter(|_| adopts)
@@ -59,11 +61,16 @@ impl Membership {
         }
         // Versions of different clusters cannot be compared. The configuration decides, then who serves, then age.
         let rank = |list: &NodeList, leased: bool| {
-            let is_settled = list.iter().all(|(_, entry)| entry.votes && entry.stays);
-            (leased, list.matches(&self.configured), is_settled, list.identity.map(Reverse))
+            (leased, list.matches(&self.configured), is_settled(list), list.identity.map(Reverse))
         };
         let joins = own.is_some() && is_configured && name != self.name;
         (joins && rank(list, sender_has_lease) > rank(&self.list, has_lease)).then_some(Adoption::Foreign)
+    }
+
+    /// Whether so many other configured nodes are heard that one of them would know a later list.
+    fn hears_configured_majority(&self, now: Instant) -> bool {
+        let heard = self.configured.iter().filter(|node| self.peer(now, **node).is_some()).count();
+        heard > self.configured.len() / 2 || heard + 1 == self.configured.len()
     }
 
     /// Whether this node keeps an address that it holds together with `other`, which uses the list named `name`. The
@@ -76,4 +83,9 @@ impl Membership {
             None => self.name > name,
         }
     }
+}
+
+/// Whether no node is joining or leaving.
+fn is_settled(list: &NodeList) -> bool {
+    list.iter().all(|(_, entry)| entry.votes && entry.stays)
 }

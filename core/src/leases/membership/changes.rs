@@ -121,7 +121,12 @@ impl Membership {
     fn outvoted_by(&mut self, now: Instant) -> Option<u32> {
         let is_other = |digest: &u32| *digest != 0 && *digest != self.configured_digest;
         let differs = self.peers.values().any(|peer| is_other(&peer.says.configured));
-        let prevailing = differs.then(|| {
+        // A leader that can go on does so. Else it and a majority of leaving nodes would take turns for ever.
+        let can_go_on = || {
+            self.all_configured_agree(now)
+                && (self.list.matches(&self.configured) || self.majority_agrees(now))
+        };
+        let prevailing = (differs && !can_go_on()).then(|| {
             let digests = || self.list.voter_addresses().filter_map(|voter| self.digest_of(now, voter));
             let majority = self.list.voters().count() / 2 + 1;
             let has_majority = |digest: &u32| digests().filter(|other| other == digest).count() >= majority;
@@ -130,11 +135,8 @@ impl Membership {
             let is_shared = |digest: &u32| {
                 staying.iter().filter_map(|node| self.digest_of(now, *node)).all(|other| other == *digest)
             };
-            let of_majority = digests().find(has_majority);
-            of_majority.filter(is_other).or_else(|| {
-                let can_lead = of_majority.is_some() && self.all_configured_agree(now);
-                Some(nodes_digest(&staying)).filter(is_shared).filter(is_other).filter(|_| !can_lead)
-            })
+            let of_staying = Some(nodes_digest(&staying)).filter(is_shared);
+            digests().find(has_majority).filter(is_other).or(of_staying.filter(is_other))
         });
         let digest = prevailing.flatten();
         self.outvoted_since = digest.and(self.outvoted_since.or(Some(now)));
