@@ -84,6 +84,9 @@ pub trait Checker<M: Machine> {
     /// The promise that broke.
     fn news(&mut self, world: &World<M>, news: &News<M>) -> Result<(), Violation>;
 
+    /// A fault or an action was carried out; its [`news`](Self::news), if it makes any, comes next.
+    fn stepped(&mut self, world: &World<M>) {}
+
     /// When the checker wants to look by itself.
     fn due(&self) -> Option<Moment> {
         None

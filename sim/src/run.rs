@@ -260,6 +260,7 @@ impl<K: Kit> Run<K> {
             StepAction::Protocol(action) => self.kit.act(&mut self.world, action),
             StepAction::Look => return,
         }
+        self.checkers.iter_mut().for_each(|checker| checker.stepped(&self.world));
         let (world, kit) = (&self.world, &self.kit);
         self.trace.world_event(world.now(), verb, rest, || columns(kit, world));
         self.trace_inputs();

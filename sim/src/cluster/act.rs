@@ -133,6 +133,7 @@ fn ask(world: &mut World<Cluster>, host: HostId, request: Request) {
         (activity.last_request, activity.response) = (activity.last_request + 1, None);
         let id = RequestId(activity.last_request);
         activity.unanswered.insert(id);
+        activity.requests.push((request.clone(), None));
         world.order(host, Order::Request(id, request));
     }
 }

@@ -5,12 +5,10 @@ use std::net::IpAddr;
 use std::rc::Rc;
 
 use standin_core::cluster::{Cluster, Fence, NodeStatus, Notice, Problem as NodeProblem, Response, Warning};
-use standin_core::leases::node_list::NodeList;
-use standin_core::leases::node_list_file;
 use standin_core::machine::Noticed as _;
 use standin_core::text::{Piece, Problem};
 
-use super::host::{self, NODE_LIST};
+use super::host;
 use super::options::FENCES;
 use super::settings::Layout;
 use super::verbs::{check_name, hook_name};
@@ -283,7 +281,7 @@ impl View<'_> {
             Claim::Hooks(host, names) => activity(host)
                 .is_some_and(|it| it.hooks.iter().rev().take(names.len()).eq(names.iter().rev())),
             Claim::StoredNodes(host, count) => {
-                self.stored_list(*host).is_some_and(|list| list.iter().count() == *count as usize)
+                host::stored_list(world, *host).is_some_and(|list| list.iter().count() == *count as usize)
             }
             Claim::Running(host) => world.host(*host).runs(),
             Claim::Ready(host) => machine(host).is_some_and(Cluster::is_ready),
@@ -366,10 +364,5 @@ impl View<'_> {
 
     fn is_connected(&self, at: HostId, of: HostId) -> bool {
         self.node(at, of).is_some_and(|node| node.up)
-    }
-
-    fn stored_list(&self, host: HostId) -> Option<NodeList> {
-        let bytes = self.world.host(host).disk.read(NODE_LIST).ok()?;
-        node_list_file::parse(std::str::from_utf8(bytes).ok()?).ok()
     }
 }

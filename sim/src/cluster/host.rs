@@ -5,10 +5,12 @@ use std::net::IpAddr;
 use std::rc::Rc;
 
 use standin_core::cluster::{
-    Cluster, CommandEnd, Config, Done, Fact, Fence, Job, Probe, RequestId, Response, RouteSet, Startup,
-    Status,
+    Cluster, CommandEnd, Config, Done, Fact, Fence, Job, Probe, Request, RequestId, Response, RouteSet,
+    Startup, Status,
 };
 use standin_core::host;
+use standin_core::leases::node_list::NodeList;
+use standin_core::leases::node_list_file;
 use standin_core::machine::JobId;
 use standin_core::time::Duration;
 
@@ -71,6 +73,8 @@ pub(super) struct Activity {
     /// How many connections it has reset.
     pub(super) resets: u32,
     pub(super) last_request: u64,
+    /// Its requests in the order of their ids, each with whether it was done, once it is answered.
+    pub(super) requests: Vec<(Request, Option<bool>)>,
     pub(super) unanswered: BTreeSet<RequestId>,
     /// The response to the last request.
     pub(super) response: Option<Response>,
@@ -124,6 +128,12 @@ pub(super) fn active_config(world: &World<Cluster>, host: HostId) -> &Config {
 pub(super) fn status(world: &World<Cluster>, host: HostId) -> Option<Status> {
     let (machine, now) = daemon(world, host).filter(|(machine, _)| machine.node_list().is_some())?;
     Some(machine.status(now))
+}
+
+/// The node list on a host's disk, if there is one that can be read.
+pub(super) fn stored_list(world: &World<Cluster>, host: HostId) -> Option<NodeList> {
+    let bytes = world.host(host).disk.read(NODE_LIST).ok()?;
+    node_list_file::parse(std::str::from_utf8(bytes).ok()?).ok()
 }
 
 /// The number that the daemon on `at` has for a node.
@@ -250,6 +260,9 @@ impl HostModel<Cluster> for Layout {
             Job::Respond(id, response) => {
                 let activity = activity_mut(world, host);
                 assert!(activity.unanswered.remove(&id), "{host} has answered {id:?} twice, or unasked");
+                if let Some((_, done)) = activity.requests.get_mut(id.0 as usize - 1) {
+                    *done = Some(matches!(response, Response::Done));
+                }
                 if id.0 == activity.last_request {
                     activity.response = Some(response);
                 }

@@ -174,6 +174,11 @@ impl Disk {
         }
     }
 
+    /// Whether files can be written.
+    pub(crate) const fn works(&self) -> bool {
+        self.room().is_ok()
+    }
+
     const fn room(&self) -> Result<(), FileError> {
         match self.fault {
             _ if self.full => Err(FileError::Full),

@@ -140,9 +140,14 @@ impl<M: Machine> Host<M> {
         Some(Instant(self.clock.read(now).since(process.born).0))
     }
 
-    /// Whether some of the datagrams that it sends are dropped, delayed or damaged.
-    pub(crate) const fn has_datagram_fault(&self) -> bool {
-        self.drops_datagrams || self.datagram_fault.is_some()
+    /// What happens to the datagrams that it sends.
+    pub(crate) const fn datagram_fault(&self) -> Option<super::datagrams::DatagramFault> {
+        self.datagram_fault
+    }
+
+    /// Whether a firewall drops its datagrams.
+    pub(crate) const fn drops_datagrams(&self) -> bool {
+        self.drops_datagrams
     }
 
     /// Whether its kernel answers the network.

@@ -48,6 +48,7 @@ pub struct Network {
     cuts: [Vec<u16>; 2],
     weather: [Vec<Weather>; 2],
     calm: [bool; 2],
+    revision: u64,
     pub(super) latency: Rng,
     pub(super) loss: Rng,
 }
@@ -57,7 +58,7 @@ impl Network {
     #[must_use]
     pub(super) fn new(latency: Rng, loss: Rng) -> Self {
         let (cuts, weather) = Default::default();
-        Self { hosts: 0, cuts, weather, calm: [true; 2], latency, loss }
+        Self { hosts: 0, cuts, weather, calm: [true; 2], revision: 0, latency, loss }
     }
 
     /// Makes room for one more host; call before any cut.
@@ -79,8 +80,14 @@ impl Network {
         self.cuts[net as usize][self.cell(from, to)] == 0
     }
 
+    /// Grows with every change of cuts or weather.
+    pub(crate) const fn revision(&self) -> u64 {
+        self.revision
+    }
+
     /// Adds a cut in one direction, or takes one away; more mends than cuts change nothing.
     pub(super) fn set_cut(&mut self, net: Net, from: HostId, to: HostId, cut: bool) {
+        self.revision += 1;
         let cell = self.cell(from, to);
         let cuts = &mut self.cuts[net as usize][cell];
         *cuts = if cut { *cuts + 1 } else { cuts.saturating_sub(1) };
@@ -88,6 +95,7 @@ impl Network {
 
     /// Takes every cut away and calms the weather.
     pub(super) fn heal(&mut self) {
+        self.revision += 1;
         for net in 0..2 {
             self.cuts[net].fill(0);
             self.weather[net].fill(Weather::CALM);
@@ -97,6 +105,7 @@ impl Network {
 
     /// Sets the weather at one host's port, or at all.
     pub(super) fn set_weather(&mut self, net: Net, who: Target, weather: Weather) {
+        self.revision += 1;
         match who {
             Target::One(host) => self.weather[net as usize][host.index()] = weather,
             Target::All => self.weather[net as usize].fill(weather),

@@ -1,50 +1,168 @@
-//! The invariants of a cluster. They follow the manual and the hosts' files, and observe kernels and networks; none relies
-//! on a machine's own idea of its leases or voters.
+//! The invariants of a cluster. They follow the manual, and judge by files, faults, requests, kernels and disks; none
+//! relies on a machine's own idea of its leases or voters.
+//!
+//! One [`Observer`] follows the run for all of them, with `eligibility`, `requests` and `membership`. Each of the other
+//! files has one family of promises, as a [`Rule`].
 
+mod eligibility;
+mod history;
+mod host_set;
+mod membership;
+mod observer;
 mod one_holder;
+mod placement;
 mod recovery;
+mod requests;
+mod served;
+mod stability;
 mod status;
+#[cfg(test)]
+mod tests;
+mod timeline;
 
+use std::cell::RefCell;
 use std::rc::Rc;
 
-use standin_core::cluster::Cluster;
+use standin_core::cluster::{Cluster, Notice};
+use standin_core::time::Duration;
 
+use self::observer::Observer;
 use super::settings::Layout;
-use crate::check::{Checker, Promise};
-use crate::world::World;
-use crate::world::ids::{HostId, Net};
-use crate::world::network::Weather;
+use crate::check::{Checker, Promise, Violation};
+use crate::world::ids::HostId;
+use crate::world::time::Moment;
+use crate::world::{News, World};
 
 /// Every invariant: its name, its checker, and where the manual promises it.
 pub(super) const PROMISES: &[Promise] = &[
     ("no-split-brain", "one-holder", "docs/quorum.md, What it promises"),
+    ("served-by-majority", "availability", "docs/quorum.md, What it promises"),
     ("served-after-heal", "recovery", "docs/quorum.md, What it promises"),
-    ("group-on-one-node", "recovery", "docs/cluster-file.md, All options"),
+    ("nodes-follow-files", "recovery", "docs/cluster-file.md, Add, remove and replace nodes"),
     ("routes-follow-address", "recovery", "docs/cluster-file.md, Routes, rules and a label"),
     ("request-is-answered", "recovery", "docs/cluster-file.md, Change the file"),
+    ("lease-is-kept", "stability", "docs/cluster-file.md, Add, remove and replace nodes"),
+    ("served-until-exit", "stability", "docs/quorum.md, What it promises"),
+    ("address-stays", "stability", "docs/cluster-file.md, All options"),
+    ("group-on-one-node", "placement", "docs/cluster-file.md, All options"),
+    ("preferred-node-serves", "placement", "docs/cluster-file.md, All options"),
+    ("ineligible-node-is-idle", "placement", "docs/cluster-file.md, Only hosts whose service works"),
+    ("move-arrives", "placement", "docs/cluster-file.md, All options"),
     ("status-matches-kernels", "status", "docs/cluster-file.md, A first cluster"),
+    ("recorded-move-happened", "history", "docs/cluster-file.md, Files"),
 ];
 
+/// How often rules look at what has lasted for a while.
+const TICK: Duration = Duration::from_millis(250);
+
+type Verdict = Result<(), Violation>;
+
+/// One family of promises.
+#[expect(unused_variables, reason = "defaults name what they are given")]
+trait Rule: Default {
+    const NAME: &'static str;
+    const PROMISE: &'static str;
+
+    /// A host, a kernel or a network has changed.
+    fn changed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+        Ok(())
+    }
+
+    /// A daemon has logged something.
+    fn notice(&mut self, seen: &Observer, world: &World<Cluster>, host: HostId, notice: &Notice) -> Verdict {
+        Ok(())
+    }
+
+    /// Called every [`TICK`].
+    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+        Ok(())
+    }
+
+    /// The run is over, and every fault was healed long ago.
+    fn healed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+        Ok(())
+    }
+
+    /// How often the preconditions of a promise were met.
+    fn looked(&self) -> u64;
+}
+
 pub(super) fn all(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<Cluster>>> {
+    let observer = Rc::new(RefCell::new(Observer::new(layout.clone())));
     vec![
-        Box::new(one_holder::OneHolder::new(layout.clone())),
-        Box::new(recovery::Recovery::new(layout.clone())),
-        Box::new(status::TrueStatus::new(layout.clone())),
+        RuleChecker::<one_holder::OneHolder>::boxed(&observer, true),
+        RuleChecker::<served::Served>::boxed(&observer, false),
+        RuleChecker::<recovery::Recovery>::boxed(&observer, false),
+        RuleChecker::<stability::Stability>::boxed(&observer, false),
+        RuleChecker::<placement::Placement>::boxed(&observer, false),
+        RuleChecker::<status::TrueStatus>::boxed(&observer, false),
+        RuleChecker::<history::History>::boxed(&observer, false),
     ]
 }
 
-/// Whether something keeps the daemons of two hosts from hearing each other in time. A host without a daemon is not cut
-/// off: it has nothing to say.
-fn is_partitioned(layout: &Layout, world: &World<Cluster>, one: HostId, other: HostId) -> bool {
-    let is_impaired = |host: HostId| {
-        let there = world.host(host);
-        let stalls = there.runs() && !there.brisk();
-        there.powered && (stalls || there.has_datagram_fault() || !there.kernel.usable(layout.address(host)))
-    };
-    let network = world.network();
-    is_impaired(one)
-        || is_impaired(other)
-        || !network.open(Net::Private, one, other)
-        || !network.open(Net::Private, other, one)
-        || network.weather(Net::Private, one, other) != Weather::CALM
+struct RuleChecker<R> {
+    rule: R,
+    observer: Rc<RefCell<Observer>>,
+    /// Checkers are called in order, and the first one updates the observer.
+    is_first: bool,
+    due: Moment,
+}
+
+impl<R: Rule + 'static> RuleChecker<R> {
+    fn boxed(observer: &Rc<RefCell<Observer>>, is_first: bool) -> Box<dyn Checker<Cluster>> {
+        Box::new(Self { rule: R::default(), observer: observer.clone(), is_first, due: Moment::START + TICK })
+    }
+
+    fn update(&self, update: impl FnOnce(&mut Observer)) {
+        if self.is_first {
+            update(&mut self.observer.borrow_mut());
+        }
+    }
+}
+
+impl<R: Rule + 'static> Checker<Cluster> for RuleChecker<R> {
+    fn name(&self) -> &'static str {
+        R::NAME
+    }
+
+    fn promise(&self) -> &'static str {
+        R::PROMISE
+    }
+
+    fn news(&mut self, world: &World<Cluster>, news: &News<Cluster>) -> Verdict {
+        match news {
+            News::Changed => {
+                self.update(|observer| observer.refresh(world));
+                self.rule.changed(&self.observer.borrow(), world)
+            }
+            News::Notice(host, notice) => {
+                self.update(|observer| observer.notice(world, *host, notice));
+                self.rule.notice(&self.observer.borrow(), world, *host, notice)
+            }
+            News::Started(_) | News::Exited(..) | News::Spins(..) | News::Meddled(..) => Ok(()),
+        }
+    }
+
+    fn stepped(&mut self, world: &World<Cluster>) {
+        self.update(|observer| observer.stepped(world));
+    }
+
+    fn due(&self) -> Option<Moment> {
+        Some(self.due)
+    }
+
+    fn look(&mut self, world: &World<Cluster>) -> Verdict {
+        self.due = world.now() + TICK;
+        self.update(|observer| observer.tick(world));
+        self.rule.tick(&self.observer.borrow(), world)
+    }
+
+    fn end(&mut self, world: &World<Cluster>, settled: bool) -> Verdict {
+        self.update(|observer| observer.refresh(world));
+        if settled { self.rule.healed(&self.observer.borrow(), world) } else { Ok(()) }
+    }
+
+    fn looked(&self) -> u64 {
+        self.rule.looked()
+    }
 }

@@ -1,139 +1,130 @@
 //! No address is on two hosts.
 //!
-//! The only exception that a network can cause is a pair, as its files name it, that is partitioned. The others are those
-//! of "What it does not promise" in `docs/quorum.md`: wrong clocks, a host that wakes without a packet fence, and a guard
-//! that is killed where the kernel does not fence. What an operator adds by hand is not the cluster's doing.
-
-use std::rc::Rc;
+//! The exceptions are those of the manual: a node of a pair that is cut off; a second cluster, founded by hosts that have no
+//! node list; wrong clocks; a host that wakes without a packet fence; and a guard that is killed where the kernel does not
+//! fence. What an operator adds by hand is not the cluster's doing.
 
 use standin_core::cluster::{Cluster, Fence};
 use standin_core::time::Duration;
 
-use super::super::host::active_config;
-use super::super::settings::Layout;
-use super::is_partitioned;
-use crate::check::{Checker, Violation};
-use crate::kit_helpers::{hosts_in_sentence, name_and_promise};
+use super::observer::{DRIFT_MAX, Daemon, Holders, Link, Observer};
+use super::timeline::Lingering;
+use super::{Rule, Verdict};
+use crate::check::Violation;
+use crate::kit_helpers::hosts_in_sentence;
+use crate::world::World;
 use crate::world::ids::HostId;
-use crate::world::time::Moment;
-use crate::world::{News, World};
 
-/// How wrong a clock may run, in parts per million.
-const DRIFT_MAX: u32 = 10_000;
-/// How long an exception outlasts its cause: grants expire, and one node of a pair releases its addresses.
-const AFTERMATH: Duration = Duration::from_secs(4);
+/// How long a wrong clock has effects: until the grants that it has measured are over.
+const CLOCK_AFTERMATH: Duration = Duration::from_secs(4);
+/// How long two nodes of a pair take to notice that both serve.
+const REUNION: Duration = Duration::from_micros(333_334);
 
-/// An exception to the invariant, which lasts as long as its cause and a while longer.
-#[derive(Clone, Copy, Debug, Default)]
-struct Exception {
-    caused: bool,
-    until: Moment,
-}
-
-impl Exception {
-    fn update(&mut self, now: Moment, caused: bool, aftermath: Duration) {
-        if std::mem::replace(&mut self.caused, caused) && !caused {
-            self.until = now + aftermath;
-        }
-    }
-
-    fn applies(self, now: Moment) -> bool {
-        self.caused || now < self.until
-    }
-}
-
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct HostState {
     clock_jumps: u32,
-    wrong_clock: Exception,
+    wrong_clock: Lingering,
     /// Its addresses may outlast its lease.
-    unfenced: Exception,
-    /// Its file names two nodes, which cannot reach each other.
-    split_pair: Exception,
+    unfenced: Lingering,
+    /// For each other host, whether this one may serve alone and is cut off from it. Empty until it is in a pair.
+    cut_off: Vec<Lingering>,
 }
 
+#[derive(Default)]
 pub(super) struct OneHolder {
-    layout: Rc<Layout>,
     hosts: Vec<HostState>,
-    /// When to look again at duplicates that were excused.
-    due: Option<Moment>,
     looked: u64,
 }
 
 impl OneHolder {
-    pub(super) fn new(layout: Rc<Layout>) -> Self {
-        Self { hosts: vec![HostState::default(); layout.hosts.len()], layout, due: None, looked: 0 }
-    }
-
-    fn update_exceptions(&mut self, world: &World<Cluster>) {
-        let now = world.now();
+    fn update_exceptions(&mut self, seen: &Observer, world: &World<Cluster>) {
+        let (now, count) = (world.now(), seen.layout.hosts.len());
+        self.hosts.resize(count, HostState::default());
         for (host, state) in world.members().zip(&mut self.hosts) {
             let there = world.host(host);
-            state.wrong_clock.caused |=
+            let has_jumped =
                 std::mem::replace(&mut state.clock_jumps, there.clock.jumps()) != there.clock.jumps();
-            state.wrong_clock.update(now, there.clock.drift_ppm().unsigned_abs() > DRIFT_MAX, AFTERMATH);
+            if has_jumped {
+                state.wrong_clock.update(now, true, CLOCK_AFTERMATH);
+            }
+            let drifts = there.powered && there.clock.drift_ppm().unsigned_abs() > DRIFT_MAX;
+            state.wrong_clock.update(now, drifts, CLOCK_AFTERMATH);
 
-            let (own, config) = (self.layout.address(host), active_config(world, host));
             let sleeps = there.suspended.is_some() && !there.has_packet_fence();
             let unguarded = world.is_guard_killed(host) && !there.has_kernel_fencing() && !there.brisk();
-            let late = config
-                .lease_timing(
-                    own,
-                    config.fence.filter(|fence| *fence == Fence::Kernel).unwrap_or(Fence::Guard),
-                )
-                .fence;
-            state.unfenced.update(now, sleeps || unguarded, late + Duration::from_millis(1));
+            if sleeps || unguarded || state.unfenced.applies(now) {
+                let it = seen.hosts.get(host);
+                let fence = if it.has_kernel_fence { Fence::Kernel } else { Fence::Guard };
+                let late = it.file.lease_timing(seen.layout.address(host), fence).fence;
+                state.unfenced.update(now, sleeps || unguarded, late + Duration::from_millis(1));
+            }
 
-            let partner = match config.nodes[..] {
-                [one, other] | [other, one] if one == own => self.layout.host_at(other),
-                _ => None,
-            };
-            let is_split = partner.is_some_and(|partner| is_partitioned(&self.layout, world, host, partner));
-            state.split_pair.update(now, is_split, AFTERMATH);
+            if !seen.membership.pair(host).is_empty() || !state.cut_off.is_empty() {
+                state.cut_off.resize(count, Lingering::default());
+                for (other, cut_off) in world.members().zip(&mut state.cut_off) {
+                    let daemons = [host, other].map(|host| seen.hosts.get(host).daemon.value);
+                    // A daemon that has ended cannot be told to release what it had.
+                    let is_left_over = daemons.contains(&Daemon::Down) && cut_off.applies(now);
+                    let is_apart = seen.hosts.link(host, other).value != Link::Clear
+                        || daemons.contains(&Daemon::Unreliable);
+                    cut_off.update(now, is_apart || is_left_over, REUNION);
+                }
+            }
         }
     }
 
-    fn check(&mut self, world: &World<Cluster>) -> Result<(), Violation> {
-        self.update_exceptions(world);
-        self.due = None;
-        let now = world.now();
-        for &address in world.watched() {
-            self.looked += 1;
-            if world.public_holders(address).nth(1).is_none() {
-                continue;
-            }
-            let state = |host: &HostId| self.hosts[host.index()];
-            let counts =
-                |host: &HostId| !world.is_added_by_hand(*host, address) && !state(host).unfenced.applies(now);
-            let holders: Vec<_> = world.public_holders(address).filter(counts).collect();
-            let is_pair =
-                holders.len() == 2 && holders.iter().all(|host| state(host).split_pair.applies(now));
-            if holders.len() > 1 && !is_pair && !self.hosts.iter().any(|host| host.wrong_clock.applies(now)) {
-                let what = format!("{address} is on {} at the same time", hosts_in_sentence(&holders));
-                return Err(Violation::safety("no-split-brain", what));
-            }
-            let ends = self.hosts.iter().flat_map(|it| [it.wrong_clock, it.unfenced, it.split_pair]);
-            self.due = ends.map(|exception| exception.until).filter(|until| *until > now).min();
-        }
-        Ok(())
+    /// Whether `host` may serve as the survivor of a pair although `other` does.
+    fn serves_alone(&self, seen: &Observer, host: HostId, other: HostId) -> bool {
+        let (pair, now) = (seen.membership.pair(host), seen.hosts.now);
+        let is_cut_off = |from: HostId| {
+            self.hosts[host.index()].cut_off.get(from.index()).is_none_or(|it| it.applies(now))
+        };
+        // A replaced host knows only its former partner.
+        let is_lost = |partner: HostId| {
+            !seen.hosts.running.contains(partner)
+                || is_cut_off(partner)
+                || now.since(seen.hosts.get(partner).started) < seen.hosts.reaction()
+        };
+        !pair.is_empty()
+            && (is_cut_off(other) || !pair.contains(other) && pair.without(host).iter().any(is_lost))
     }
 }
 
-impl Checker<Cluster> for OneHolder {
-    name_and_promise!(
-        "one-holder",
-        "No address is on two hosts, unless the files name a pair and it is partitioned."
-    );
+impl Rule for OneHolder {
+    const NAME: &'static str = "one-holder";
+    const PROMISE: &'static str = "No address is on two hosts, with the exceptions that the manual names.";
 
-    fn news(&mut self, world: &World<Cluster>, news: &News<Cluster>) -> Result<(), Violation> {
-        if matches!(news, News::Changed) { self.check(world) } else { Ok(()) }
+    fn changed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+        self.update_exceptions(seen, world);
+        self.looked += 1;
+        let now = world.now();
+        for (address, _) in seen.addresses(world).filter(|(_, holders)| holders.value == Holders::Several) {
+            if seen.membership.has_rival() || self.hosts.iter().any(|host| host.wrong_clock.applies(now)) {
+                break;
+            }
+            let counts = |host: &HostId| {
+                !world.is_added_by_hand(*host, address) && !self.hosts[host.index()].unfenced.applies(now)
+            };
+            let holders: Vec<_> = world.public_holders(address).filter(counts).collect();
+            for (at, &one) in holders.iter().enumerate() {
+                let conflicts = |other: &&HostId| {
+                    !self.serves_alone(seen, one, **other) && !self.serves_alone(seen, **other, one)
+                };
+                if let Some(&other) = holders[at + 1..].iter().find(conflicts) {
+                    let what =
+                        format!("{address} is on {} at the same time", hosts_in_sentence(&[one, other]));
+                    return Err(Violation::safety("no-split-brain", what));
+                }
+            }
+        }
+        Ok(())
     }
 
-    fn due(&self) -> Option<Moment> {
-        self.due
+    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+        self.changed(seen, world)
     }
 
-    fn look(&mut self, world: &World<Cluster>) -> Result<(), Violation> {
-        self.check(world)
+    fn looked(&self) -> u64 {
+        self.looked
     }
 }

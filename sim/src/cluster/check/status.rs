@@ -1,94 +1,82 @@
-//! Once nothing has happened for a while, `standin status` shows each address where the kernels have it.
+//! Once nothing has happened for a while, `standin status` shows the nodes that run, and each address where the kernels have
+//! it.
 //!
-//! A node is held only to what it can know: the addresses of itself, and of the nodes that it reports as up and is not
-//! partitioned from.
-
-use std::rc::Rc;
+//! While faults last a node is held only to what it can know: the addresses of itself, and of the nodes that it reports as
+//! up and can talk to.
 
 use standin_core::cluster::{Cluster, Status};
-use standin_core::time::Duration;
 
 use super::super::host;
-use super::super::settings::Layout;
-use super::is_partitioned;
-use crate::check::{Checker, Violation};
-use crate::kit_helpers::name_and_promise;
+use super::observer::{Daemon, Observer};
+use super::{Rule, Verdict};
+use crate::check::Violation;
+use crate::world::World;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
-use crate::world::{News, World};
 
-/// After this time without a change every heartbeat has arrived, or its absence has been noticed.
-const QUIET: Duration = Duration::from_secs(3);
-
+#[derive(Default)]
 pub(super) struct TrueStatus {
-    layout: Rc<Layout>,
-    due: Option<Moment>,
+    /// The last change before the last comparison.
+    compared: Moment,
     looked: u64,
 }
 
-impl TrueStatus {
-    pub(super) const fn new(layout: Rc<Layout>) -> Self {
-        Self { layout, due: None, looked: 0 }
-    }
-
-    /// Compares the status of `at` with the kernel of `of`.
-    fn compare(
-        &mut self,
-        world: &World<Cluster>,
-        (at, status): (HostId, &Status),
-        of: HostId,
-    ) -> Result<(), String> {
-        let Some(node) = status.nodes.iter().find(|node| node.address == self.layout.address(of)) else {
-            return Ok(());
+/// Compares the status of `at` with the host `of`.
+fn compare(
+    seen: &Observer,
+    world: &World<Cluster>,
+    (at, status): (HostId, &Status),
+    of: HostId,
+    from: Moment,
+) -> Result<(), String> {
+    let node = status.nodes.iter().find(|node| node.address == seen.layout.address(of));
+    let Some(node) = node.filter(|node| node.up) else {
+        let is_known = seen.agreed(from).is_some_and(|(nodes, _)| nodes.contains(at) && nodes.contains(of));
+        return if is_known {
+            Err(format!("{of} as down, although it runs and is connected"))
+        } else {
+            Ok(())
         };
-        let there = world.host(of);
-        if node.up && !there.runs() {
-            return Err(format!("{of} as up, where no daemon runs"));
-        }
-        if !node.up || at != of && is_partitioned(&self.layout, world, at, of) {
-            return Ok(());
-        }
-        for one in status.addresses.iter().filter(|one| !world.is_added_by_hand(of, one.address)) {
-            self.looked += 1;
-            let (address, is_shown) = (one.address, one.node == Some(node.number));
-            if is_shown && !there.kernel.holds(address) {
-                return Err(format!("{address} on {of}, whose kernel does not have it"));
-            }
-            if !is_shown && world.public_holders(address).eq([of]) {
-                return Err(format!("{address} elsewhere or nowhere, and {of} serves it"));
-            }
-        }
-        Ok(())
+    };
+    match seen.hosts.get(of).daemon.value {
+        Daemon::Down => return Err(format!("{of} as up, where no daemon runs")),
+        Daemon::Running if seen.hosts.are_linked(at, of, from) => {}
+        Daemon::Running | Daemon::Unreliable => return Ok(()),
     }
+    for one in status.addresses.iter().filter(|one| !world.is_added_by_hand(of, one.address)) {
+        let (address, is_shown) = (one.address, one.node == Some(node.number));
+        if is_shown && !world.host(of).kernel.holds(address) {
+            return Err(format!("{address} on {of}, whose kernel does not have it"));
+        }
+        if !is_shown && world.public_holders(address).eq([of]) {
+            return Err(format!("{address} elsewhere or nowhere, and {of} serves it"));
+        }
+    }
+    Ok(())
 }
 
-impl Checker<Cluster> for TrueStatus {
-    name_and_promise!(
-        "status",
-        "When the cluster is quiet, the status shows each address where the kernels have it."
-    );
+impl Rule for TrueStatus {
+    const NAME: &'static str = "status";
+    const PROMISE: &'static str =
+        "When the cluster is quiet, the status shows each address where the kernels have it.";
 
-    fn news(&mut self, world: &World<Cluster>, news: &News<Cluster>) -> Result<(), Violation> {
-        if matches!(news, News::Changed) {
-            self.due = Some(world.now() + QUIET);
-        }
-        Ok(())
-    }
-
-    fn due(&self) -> Option<Moment> {
-        self.due
-    }
-
-    fn look(&mut self, world: &World<Cluster>) -> Result<(), Violation> {
-        self.due = None;
-        for at in world.members().filter(|at| world.host(*at).caught_up()) {
+    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+        let is_quiet = |from: &Moment| self.compared < seen.changed && seen.changed <= *from;
+        let Some(from) = seen.horizon(world.now()).filter(is_quiet) else { return Ok(()) };
+        self.compared = seen.changed;
+        for at in seen.hosts.steady(from).iter() {
             let Some(status) = host::status(world, at) else { continue };
+            self.looked += 1;
             for of in world.members() {
-                self.compare(world, (at, &status), of).map_err(|shown| {
+                compare(seen, world, (at, &status), of, from).map_err(|shown| {
                     Violation::safety("status-matches-kernels", format!("the status on {at} shows {shown}"))
                 })?;
             }
         }
         Ok(())
+    }
+
+    fn looked(&self) -> u64 {
+        self.looked
     }
 }

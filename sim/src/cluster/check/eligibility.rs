@@ -1,0 +1,112 @@
+//! Whether a host can serve addresses, judged by the faults of its services and its kernel. For a while after a fault has
+//! begun or ended, neither that nor the opposite is certain.
+
+use standin_core::cluster::{CheckConfig, Cluster};
+use standin_core::time::Duration;
+
+use super::super::host;
+use super::timeline::{Lingering, Since};
+use crate::compat::leases_only;
+use crate::world::World;
+use crate::world::ids::HostId;
+use crate::world::kernel::Kernel;
+use crate::world::scripts::ScriptFault;
+use crate::world::time::Moment;
+
+/// The longest pause before an address that the kernel has refused is tried again, if no other node can serve it.
+const RETRY_MAX: Duration = Duration::from_secs(16);
+/// The same if another node can.
+const WITHHELD_MAX: Duration = Duration::from_secs(160);
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Eligibility {
+    /// A bit for each interface on the clients' network that has a link.
+    links: Since<u8>,
+    /// A check that keeps it from serving may be down, or a check may lack its first result.
+    may_be_unhealthy: Lingering,
+    /// Any check may be down.
+    may_be_degraded: Lingering,
+    /// The first check that fails and keeps it from serving, and the time until it is surely down.
+    failing: Since<Option<(usize, Duration)>>,
+    /// When its checks have surely all run once.
+    checked: Moment,
+    refuses: Lingering,
+    withholds: Lingering,
+    /// Hooks have been slow at some time, so that some may still wait.
+    pub(super) had_slow_hooks: bool,
+}
+
+impl Eligibility {
+    pub(super) fn follow_kernel(&mut self, now: Moment, kernel: &Kernel, interfaces: &[String]) {
+        let is_up = |name: &String| kernel.interface(name).is_some_and(|interface| interface.is_up());
+        self.links.set(now, interfaces.iter().fold(0, |bits, name| bits << 1 | u8::from(is_up(name))));
+    }
+
+    pub(super) fn follow_faults(&mut self, world: &World<Cluster>, host: HostId, checks: &[CheckConfig]) {
+        let (now, there, faults) = (world.now(), world.host(host), host::faults(world, host));
+        let fault = |check: &CheckConfig| match faults.stopped.contains(&check.name) {
+            true => Some(ScriptFault::Fails(1)),
+            false => (faults.checks.get(&check.name).copied())
+                .or_else(|| leases_only::check_fault(&there.scripts, checks, &check.name)),
+        };
+        let recovery = checks.iter().map(|check| check.timeout + check.every.times(check.up_after.into()));
+        let recovery = recovery.max().unwrap_or_default();
+        let faulty = || checks.iter().filter(|check| fault(check).is_some());
+        self.may_be_unhealthy.update(now, faulty().any(|check| !check.serve_last), recovery);
+        self.may_be_degraded.update(now, faulty().next().is_some(), recovery);
+        let fails = |(_, check): &(usize, &CheckConfig)| {
+            !check.serve_last && fault(check).is_some_and(|fault| !matches!(fault, ScriptFault::Slow(_)))
+        };
+        let delay =
+            |check: &CheckConfig| check.every.max(check.timeout).times(u64::from(check.down_after) + 1);
+        self.failing.set(now, checks.iter().enumerate().find(fails).map(|(at, check)| (at, delay(check))));
+
+        let refuses = there.kernel.refuses_addresses || leases_only::refuses_addresses(&there.scripts);
+        self.refuses.update(now, refuses, RETRY_MAX);
+        self.withholds.update(now, refuses, WITHHELD_MAX);
+        self.had_slow_hooks |= !faults.hooks.is_empty()
+            || ["address-up", "address-down", "start"]
+                .iter()
+                .any(|hook| leases_only::hook_fault(&there.scripts, hook).is_some());
+    }
+
+    /// A daemon has started, or has loaded another file: its checks begin anew.
+    pub(super) fn loaded(&mut self, world: &World<Cluster>, host: HostId, checks: &[CheckConfig]) {
+        let now = world.now();
+        for doubt in [&mut self.may_be_unhealthy, &mut self.may_be_degraded] {
+            doubt.update(now, doubt.applies(now), Duration::ZERO);
+        }
+        self.follow_faults(world, host, checks);
+        self.failing.since = now;
+        if self.may_be_degraded.applies(now) {
+            self.checked = now + checks.iter().map(|check| check.timeout).max().unwrap_or_default();
+        }
+    }
+
+    /// Whether it has surely been able to serve since `from`, at least as a last resort.
+    pub(super) fn can_serve(&self, from: Moment) -> bool {
+        self.links.value != 0
+            && self.links.since.max(self.checked) <= from
+            && !self.may_be_unhealthy.applies(from)
+            && !self.refuses.applies(from)
+    }
+
+    /// Whether all checks have been up since `from`, and no address was withheld.
+    pub(super) fn is_flawless(&self, from: Moment) -> bool {
+        !self.may_be_degraded.applies(from) && !self.withholds.applies(from)
+    }
+
+    /// Why it has surely been unable to serve since `from`.
+    pub(super) fn obstacle(&self, from: Moment) -> Option<&'static str> {
+        match self.failing.value {
+            _ if self.links.was(0, from) => Some("has no link"),
+            Some((_, delay)) if self.failing.since + delay <= from => Some("has a check that is down"),
+            _ => None,
+        }
+    }
+
+    /// Whether its eligibility has surely been the same since `from`.
+    pub(super) fn is_steady(&self, from: Moment) -> bool {
+        self.links.since <= from && self.is_flawless(from) || self.obstacle(from).is_some()
+    }
+}

@@ -1,0 +1,136 @@
+//! Every move that a daemon records has happened: the address was in the kernel of the one node, and then in that of the
+//! other. In a calm cluster that was only moments ago.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use standin_core::cluster::{Cluster, Notice};
+use standin_core::leases::Member;
+use standin_core::time::Duration;
+
+use super::observer::{Holders, Observer};
+use super::timeline::before;
+use super::{Rule, Verdict};
+use crate::check::Violation;
+use crate::world::World;
+use crate::world::ids::HostId;
+use crate::world::time::Moment;
+
+/// The longest time between a move and its record.
+const RECORDED_WITHIN: Duration = Duration::from_secs(3);
+
+/// When an address was in a host's kernel.
+#[derive(Clone, Copy, Debug)]
+struct Stay {
+    first: Moment,
+    /// When it last arrived.
+    arrived: Moment,
+    /// When it last left; never while it is there.
+    left: Moment,
+    /// The kernel's changes when it was last seen there.
+    seen_at: u64,
+}
+
+#[derive(Default)]
+pub(super) struct History {
+    /// For each host: its kernel's changes when it was last looked at, and its addresses.
+    hosts: Vec<(u64, BTreeMap<IpAddr, Stay>)>,
+    looked: u64,
+}
+
+impl History {
+    /// What is wrong with a record, if anything. `recent`: the move cannot have been earlier.
+    fn doubt(
+        &self,
+        address: IpAddr,
+        (from, to): (Option<HostId>, HostId),
+        recent: Option<Moment>,
+    ) -> Option<String> {
+        let stay = |host: HostId| self.hosts[host.index()].1.get(&address);
+        let Some(there) = stay(to) else { return Some(format!("{to} has never had it")) };
+        match from {
+            Some(from) if stay(from).is_none_or(|earlier| earlier.first > there.left) => {
+                Some(format!("{from} did not have it before"))
+            }
+            _ if recent.is_some_and(|recent| there.left < recent) => {
+                Some(format!("it left {to} at {}", there.left))
+            }
+            _ if recent.is_some_and(|recent| there.arrived < recent)
+                && from != Some(to)
+                && there.left == Moment::NEVER =>
+            {
+                Some(format!("it has been on {to} since {}", there.arrived))
+            }
+            _ => None,
+        }
+    }
+}
+
+impl Rule for History {
+    const NAME: &'static str = "history";
+    const PROMISE: &'static str = "Every move that a node records has happened.";
+
+    fn changed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+        let now = world.now();
+        self.hosts.resize(seen.layout.hosts.len(), Default::default());
+        for (host, (known, stays)) in world.members().zip(&mut self.hosts) {
+            let kernel = &world.host(host).kernel;
+            if std::mem::replace(known, kernel.changes()) == kernel.changes() {
+                continue;
+            }
+            for placed in kernel.addresses() {
+                let stay = stays.entry(placed.address).or_insert(Stay {
+                    first: now,
+                    arrived: now,
+                    left: now,
+                    seen_at: 0,
+                });
+                if std::mem::replace(&mut stay.left, Moment::NEVER) != Moment::NEVER {
+                    stay.arrived = now;
+                }
+                stay.seen_at = *known;
+            }
+            stays
+                .values_mut()
+                .filter(|stay| stay.seen_at != *known)
+                .for_each(|stay| stay.left = stay.left.min(now));
+        }
+        Ok(())
+    }
+
+    fn notice(&mut self, seen: &Observer, world: &World<Cluster>, host: HostId, notice: &Notice) -> Verdict {
+        let Notice::Moved { addresses, from, to, text, .. } = notice else { return Ok(()) };
+        let recent = before(world.now(), RECORDED_WITHIN).filter(|recent| {
+            let calm = seen.horizon(*recent).and_then(|from| seen.calm(from));
+            calm.is_some_and(|(nodes, _)| nodes.contains(host))
+        });
+        // Records have node numbers, which a change of `nodes` may give to other hosts.
+        if recent.is_none() && !(seen.membership.has_never_changed() && seen.membership.counts(host)) {
+            return Ok(());
+        }
+        let named = |node: u32| {
+            seen.layout.host_at(world.host(host).machine()?.node_list()?.get(Member(node))?.address)
+        };
+        for &address in addresses {
+            self.looked += 1;
+            let doubt = match to {
+                Some(to) => named(*to).and_then(|to| self.doubt(address, (from.and_then(named), to), recent)),
+                None => recent.and_then(|recent| {
+                    let (_, holders) = seen.addresses(world).find(|(one, _)| *one == address)?;
+                    let Holders::One(holder) = holders.value else { return None };
+                    let is_served = holders.since < recent && !world.is_added_by_hand(holder, address);
+                    is_served.then(|| format!("{holder} has served it since {}", holders.since))
+                }),
+            };
+            if let Some(doubt) = doubt {
+                let what = format!("{host} has recorded \"{text}\", but of {address}: {doubt}");
+                return Err(Violation::safety("recorded-move-happened", what));
+            }
+        }
+        Ok(())
+    }
+
+    fn looked(&self) -> u64 {
+        self.looked
+    }
+}
