@@ -69,22 +69,23 @@ impl Kit for ClusterKit {
         ColumnMeaning { shown: 'o', means: "has no lease", well: false },
         ColumnMeaning { shown: '?', means: "starting", well: false },
     ];
-    const PLANTS: &'static [(&'static str, u64)] = &[(Plant::NoMargin.name(), 200),
-(Plant::LivingMajority.name(), 200),
-(Plant::GivesUnheard.name(), 200),
-(Plant::AnyTwoVotersAreAPair.name(), 2_000),
-(Plant::FailedWriteIsAcknowledged.name(), 2_000),
-(Plant::GrantShrinks.name(), 2_000),
-(Plant::OneFileSuffices.name(), 2_000),
-(Plant::NoClusterIdentity.name(), 2_000),
-(Plant::ProposalCountsAtAStart.name(), 2_000),
-(Plant::PairKeepsItsIncarnation.name(), 2_000),
-(Plant::LongMessagesByUdpOnly.name(), 2_000),
-(Plant::BootingPartnerStays.name(), 2_000),
-(Plant::StopReleasesAtOnce.name(), 2_000),
-(Plant::SilentNodeGetsAVote.name(), 2_000),
-(Plant::FirstMoveOfAGroupWins.name(), 2_000),
-];
+    const PLANTS: &'static [(&'static str, u64)] = &[
+        (Plant::NoMargin.name(), 200),
+        (Plant::LivingMajority.name(), 200),
+        (Plant::GivesUnheard.name(), 200),
+        (Plant::AnyTwoVotersAreAPair.name(), 2_000),
+        (Plant::FailedWriteIsAcknowledged.name(), 2_000),
+        (Plant::GrantShrinks.name(), 2_000),
+        (Plant::OneFileSuffices.name(), 2_000),
+        (Plant::NoClusterIdentity.name(), 2_000),
+        (Plant::ProposalCountsAtAStart.name(), 2_000),
+        (Plant::PairKeepsItsIncarnation.name(), 2_000),
+        (Plant::LongMessagesByUdpOnly.name(), 2_000),
+        (Plant::BootingPartnerStays.name(), 2_000),
+        (Plant::StopReleasesAtOnce.name(), 2_000),
+        (Plant::SilentNodeGetsAVote.name(), 2_000),
+        (Plant::FirstMoveOfAGroupWins.name(), 2_000),
+    ];
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {
         Ok(Self { layout: Rc::new(Layout::new(setup)?) })

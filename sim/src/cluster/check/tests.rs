@@ -1,1 +1,166 @@
+//! Each promise is shown to break: by a planted bug, or by something that is done behind the checkers' back.
 
+use standin_core::cluster::{Maintenance, Order, Request, RequestId};
+use standin_core::text::{Piece, lines};
+
+use super::super::{ClusterKit, host};
+use super::*;
+use crate::kit::Kit;
+use crate::kit_helpers::{pass, setup, usual_vip4};
+use crate::outcome::Verdict as Outcome;
+use crate::plan::StepAction;
+use crate::run::Run;
+use crate::scenario::command::{Show, run_text};
+use crate::world::fault::{Fault, Target};
+
+/// The promise that breaks in a scenario, without its own expectations.
+fn broken_by(text: &str) -> Option<&'static str> {
+    let text = text.lines().filter(|line| !line.starts_with("expect")).collect::<Vec<_>>().join("\n");
+    let played = run_text::<ClusterKit>(&text, Show::Verdict);
+    match played.unwrap_or_else(|why| panic!("{}", why.render("test", &text))).outcome.verdict {
+        Outcome::Passed => None,
+        Outcome::Broken(violation) => Some(violation.checker),
+        other => panic!("{text}: {other:?}"),
+    }
+}
+
+#[test]
+fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
+    let (split, out) = ("no-split-brain", "served-by-majority");
+    let mut missed = Vec::new();
+    for (plant, scenario, promise) in [
+        ("any-two-voters-are-a-pair", "membership/replacing_a_dead_node_makes_no_pair", split),
+        ("failed-write-is-acknowledged", "membership/full_disks_hold_a_change_up", split),
+        ("grant-shrinks", "reload/fast_timing_keeps_running_grants", split),
+        ("one-file-suffices", "membership/file_of_the_leader_alone_removes_no_node", out),
+        ("no-cluster-identity", "membership/repaired_host_brings_an_old_list", "lease-is-kept"),
+        ("proposal-counts-at-a-start", "membership/restart_activates_no_proposal", out),
+        ("pair-keeps-its-incarnation", "pairs/host_boots_with_an_earlier_time", out),
+        ("long-messages-by-udp-only", "network/election_where_fragments_are_dropped", out),
+        ("booting-partner-stays", "pairs/host_that_boots_unheard_yields", "address-stays"),
+        ("stop-releases-at-once", "shutdown/restart_of_the_only_eligible_node", "served-until-exit"),
+        ("silent-node-gets-a-vote", "membership/new_node_votes_after_its_silence", "lease-is-kept"),
+        ("first-move-of-a-group-wins", "placement/group_moved_by_its_second_address", "move-arrives"),
+    ] {
+        let path = format!("{}/../scenarios/cluster/{scenario}.scn", env!("CARGO_MANIFEST_DIR"));
+        let text = std::fs::read_to_string(path).expect(scenario);
+        let found =
+            broken_by(&text.replace("protocol cluster\n", &format!("protocol cluster\nplant {plant}\n")));
+        missed.extend((found != Some(promise)).then_some((plant, found)));
+    }
+    assert_eq!(missed, []);
+}
+
+#[test]
+fn hosts_without_a_list_that_are_cut_off_may_found_a_second_cluster() {
+    let text = "nodes 6\nset nodes n0 n1 n2; set vips 1\nat 4s partition private n0 n1 n2 | n3 n4 n5\n\
+                at 5s edit n3 nodes n2 n3 n4 and edit n4 nodes n2 n3 n4\nat 5s start all\n\
+                expect within 3s address 10.1.0.10 twice\nend 9s";
+    let played = run_text::<ClusterKit>(text, Show::Verdict)
+        .unwrap_or_else(|why| panic!("{}", why.render("test", text)));
+    assert_eq!(played.outcome.verdict, Outcome::Passed);
+}
+
+/// Three nodes that have run for eight seconds. The first address is on n0.
+struct Cluster3(Run<ClusterKit>);
+
+impl Cluster3 {
+    fn new(settings: &[(&str, &str)]) -> Self {
+        let setup =
+            setup(1, 3, &[&[("vips", "2"), ("prefer", "10.1.0.10@0,10.1.0.11@1")], settings].concat());
+        let mut run = Run::new(ClusterKit::new(&setup).expect("valid settings"), &setup, false);
+        run.start();
+        let mut cluster = Self(run);
+        assert_eq!(cluster.broken_within(8), None);
+        cluster
+    }
+
+    fn act(&mut self, text: &str) {
+        let words: Vec<_> = lines(text).flat_map(Piece::words).collect();
+        self.0.apply(&StepAction::Protocol(ClusterKit::parse_action(&words, 3).expect(text)));
+    }
+
+    /// A request to n0 that the checkers do not learn of.
+    fn ask_secretly(&mut self, request: Request) {
+        host::activity_mut(&mut self.0.world, HostId(0)).unanswered.insert(RequestId(1_000));
+        self.0.world.order(HostId(0), Order::Request(RequestId(1_000), request));
+    }
+
+    /// Lets time pass, and withholds the news from the checkers.
+    fn pass_secretly(&mut self) {
+        pass(&mut self.0.world, Duration::from_secs(3));
+    }
+
+    fn broken_within(&mut self, seconds: u64) -> Option<&'static str> {
+        self.0.until(self.0.world.now() + Duration::from_secs(seconds), |_| true);
+        self.0.broken().map(|violation| violation.checker)
+    }
+
+    fn broken_at_the_end(&mut self) -> Option<&'static str> {
+        self.0.finish(true);
+        self.0.broken().map(|violation| violation.checker)
+    }
+}
+
+const DRAIN: Request = Request::Drain { node: 0, state: Maintenance::Drained, seconds: None, force: true };
+
+#[test]
+fn an_address_that_leaves_its_node_without_a_reason_is_found() {
+    for (return_home, promise) in [("false", "address-stays"), ("true", "preferred-node-serves")] {
+        let mut cluster = Cluster3::new(&[("return-home", return_home), ("return-home-after", "1s")]);
+        cluster.ask_secretly(DRAIN);
+        assert_eq!(cluster.broken_within(3), Some(promise));
+    }
+}
+
+#[test]
+fn a_drained_node_that_serves_is_found() {
+    let mut cluster = Cluster3::new(&[("return-home", "true"), ("return-home-after", "0s")]);
+    cluster.act("drain n0");
+    assert_eq!(cluster.broken_within(5), None);
+    cluster.ask_secretly(Request::Undrain { node: 0, state: Maintenance::Drained });
+    assert_eq!(cluster.broken_within(3), Some("ineligible-node-is-idle"));
+}
+
+#[test]
+fn a_split_group_is_found() {
+    let mut cluster = Cluster3::new(&[("groups", "10.1.0.10+10.1.0.11"), ("return-home", "true")]);
+    cluster.act("edit all groups none and sighup all");
+    cluster.pass_secretly();
+    cluster.act("status n0");
+    assert_eq!(cluster.broken_within(3), Some("group-on-one-node"));
+}
+
+#[test]
+fn a_status_that_differs_from_the_hosts_is_found() {
+    let mut cluster = Cluster3::new(&[]);
+    cluster.act("status n0");
+    cluster.0.world.inject(&Fault::PowerOff(Target::One(HostId(2))));
+    cluster.pass_secretly();
+    assert_eq!(cluster.broken_within(1), Some("status-matches-kernels"));
+}
+
+#[test]
+fn a_recorded_move_that_has_not_happened_is_found() {
+    for (from, to) in [(Some(0), Some(2)), (Some(2), Some(0)), (None, Some(0)), (Some(0), None)] {
+        let mut cluster = Cluster3::new(&[]);
+        let (addresses, why, text) = (vec![usual_vip4(0)], String::new(), String::new());
+        let moved = Notice::Moved { addresses, from, to, unserved: Duration::ZERO, why, text };
+        cluster.0.world.news.push(News::Notice(HostId(1), moved));
+        assert_eq!(cluster.broken_within(1), Some("recorded-move-happened"), "{from:?} to {to:?}");
+    }
+}
+
+#[test]
+fn what_healing_has_not_restored_is_found() {
+    for (action, promise) in [
+        ("edit all add-vip 10.1.0.77/16", "served-after-heal"),
+        ("edit all nodes n0 n1", "nodes-follow-files"),
+        ("edit all routes 10.1.0.10 default via 10.1.0.1", "routes-follow-address"),
+        ("reload n0", "request-is-answered"),
+    ] {
+        let mut cluster = Cluster3::new(&[]);
+        cluster.act(action);
+        assert_eq!(cluster.broken_at_the_end(), Some(promise));
+    }
+}
