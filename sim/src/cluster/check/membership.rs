@@ -82,14 +82,20 @@ impl Membership {
     }
 
     /// A daemon has loaded a file with these `nodes`, at its start or later.
-    pub(super) fn loaded(&mut self, now: Moment, host: HostId, previous: HostSet, nodes: HostSet) {
+    pub(super) fn loaded(
+        &mut self,
+        now: Moment,
+        host: HostId,
+        (previous, nodes): (HostSet, HostSet),
+        has_list: bool,
+    ) {
         let it = &mut self.hosts[host.index()];
         it.earlier.retain(|(_, until)| now.since(*until) < HEARSAY);
         it.earlier.extend((previous != nodes && !previous.is_empty()).then_some((previous, now)));
         if nodes.len() == 2 {
             it.pair = it.pair | nodes;
         }
-        if it.is_new && !it.trusts.contains(&nodes) {
+        if it.is_new && (!has_list || it.has_forgotten) && !it.trusts.contains(&nodes) {
             it.trusts.push(nodes);
         }
     }
@@ -128,10 +134,11 @@ impl Membership {
             if !revives && !can_run(founders, nodes) || self.reach_cluster(hosts, founders, nodes) {
                 continue;
             }
-            if self.has_rival
-                || revives
-                || self.possible.iter().any(|voters| can_run(present - founders, *voters))
-            {
+            let still_runs = |voters: &HostSet| {
+                let strangers = founders.filter(|host| !self.hosts[host.index()].trusts.contains(voters));
+                can_run(present - strangers, *voters)
+            };
+            if self.has_rival || revives || self.possible.iter().any(still_runs) {
                 self.add_rival(hosts.now, nodes);
             } else {
                 self.found(hosts.now, nodes, founders);

@@ -256,7 +256,8 @@ impl Observer {
             (it.file, it.loaded, self.changed) = (file, now, now);
             it.eligibility.loaded(world, host, it.file.checks_of(self.layout.address(host)));
         }
-        self.membership.loaded(now, host, it.nodes.value, nodes);
+        let has_list = world.host(host).disk.read(host::NODE_LIST).is_ok();
+        self.membership.loaded(now, host, (it.nodes.value, nodes), has_list);
         it.nodes.set(now, nodes);
     }
 
