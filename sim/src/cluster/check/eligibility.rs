@@ -61,7 +61,8 @@ impl Eligibility {
             |check: &CheckConfig| check.every.max(check.timeout).times(u64::from(check.down_after) + 1);
         self.failing.set(now, checks.iter().enumerate().find(fails).map(|(at, check)| (at, delay(check))));
 
-        let refuses = there.kernel.refuses_addresses || leases_only::refuses_addresses(&there.scripts);
+        let refuses =
+            there.kernel.refuses_addresses || leases_only::refuses_addresses(&there.scripts).is_some();
         self.refuses.update(now, refuses, RETRY_MAX);
         self.withholds.update(now, refuses, WITHHELD_MAX);
         self.had_slow_hooks |= !faults.hooks.is_empty()
