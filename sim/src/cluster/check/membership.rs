@@ -129,6 +129,7 @@ impl Membership {
                 former => former.map(|former| former.followers).unwrap_or_default(),
             };
             let revives = nodes != self.target
+                && !can_run(founders, nodes)
                 && founders.iter().any(|host| self.hosts[host.index()].has_forgotten)
                 && (founders | followers & present).is_majority_of(nodes);
             if !revives && !can_run(founders, nodes) || self.reach_cluster(hosts, founders, nodes) {
