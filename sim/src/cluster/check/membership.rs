@@ -267,7 +267,8 @@ impl Membership {
             let steps =
                 self.possible.iter().map(|voters| ((*voters - nodes) | (nodes - *voters)).len()).max();
             let can_commit = |voters: &HostSet| {
-                (concerned.is_majority_of(*voters) || voters.len() == 2 && nodes.len() > 1)
+                let is_survivor = |host: HostId| voters.len() == 2 && self.pair(host) == *voters;
+                (concerned.is_majority_of(*voters) || (concerned & *voters).iter().any(is_survivor))
                     && (nodes - *voters - concerned).is_empty()
             };
             if !self.possible.iter().all(can_commit)

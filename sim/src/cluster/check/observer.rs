@@ -140,7 +140,7 @@ pub(super) struct Observer {
     pub(super) requests: Requests,
     /// In the order of [`World::watched`].
     pub(super) holders: Vec<Since<Holders>>,
-    /// When anything last happened to a host, a kernel or a network.
+    /// When anything last happened to a host, a kernel, a network or a node list.
     pub(super) changed: Moment,
     /// The nodes that files name and that are no hosts.
     absent: Vec<IpAddr>,
@@ -194,6 +194,8 @@ impl Observer {
         self.hosts.now = world.now();
         if matches!(notice, Notice::Reloaded { .. }) {
             self.load(world, host);
+        } else if matches!(notice, Notice::NodesChanged { .. } | Notice::LeftCluster) {
+            self.changed = world.now();
         } else if matches!(notice, Notice::Stopping) && world.host(host).runs() {
             self.hosts.all[host.index()].stopping.get_or_insert(world.now());
         }
