@@ -75,7 +75,10 @@ fn act_on(layout: &Layout, world: &mut World<Cluster>, host: HostId, verb: &Verb
             let on = on.or_else(|| world.members().find(|host| able(world, *host))).unwrap_or(host);
             about(world, on, &|node| Request::Move { address, node });
         }
-        Verb::Stop(_) => world.order(host, Order::Stop),
+        Verb::Stop(_) => {
+            world.set_returns(host, false);
+            world.order(host, Order::Stop);
+        }
         Verb::RestartGracefully(_) => world.restart_by(host, Order::Stop),
         Verb::Restart(_) => world.inject(&Fault::Restart(Target::One(host))),
         Verb::StartDrained(_, drained) => host::files_mut(world, host).drained = *drained,
@@ -118,6 +121,9 @@ fn node_list(world: &World<Cluster>, host: HostId) -> Option<Vec<u8>> {
 }
 
 fn replace_node_list(world: &mut World<Cluster>, host: HostId, list: Option<Vec<u8>>) {
+    if list == node_list(world, host) {
+        return;
+    }
     match list {
         Some(list) => world.disk(host).edit(NODE_LIST, &list),
         None => drop(world.disk(host).remove(NODE_LIST)),
@@ -178,6 +184,8 @@ pub(super) fn heal(layout: &Layout, world: &mut World<Cluster>) {
         *host::faults_mut(world, host) = Faults::default();
         world.set_service_down(host, false);
         world.set_guard_killed(host, false);
+        // It may be on its way out.
+        world.set_returns(host, true);
     }
     world.drop_datagrams(Target::All, false);
     world.inject(&Fault::Heal);

@@ -28,7 +28,7 @@ fn change(it: &mut Script<'_>, added: &[HostId], removed: &[HostId]) {
     let new = [&stay, added].concat();
     let mut dead = if it.chance(50) { it.some(removed, 1, (old.len() - 1).div_ceil(2)) } else { Vec::new() };
     let absent =
-        if dead.is_empty() && stay.len() > 1 && it.chance(35) { it.some(&stay, 1, 1) } else { Vec::new() };
+        if dead.is_empty() && stay.len() > 1 && it.chance(50) { it.some(&stay, 1, 1) } else { Vec::new() };
     dead.extend(&absent);
     let majority = old.len() / 2 + 1;
     let full = match it.rng.below(10) {
@@ -38,7 +38,11 @@ fn change(it: &mut Script<'_>, added: &[HostId], removed: &[HostId]) {
     };
     it.each("power-off", &dead);
     it.each("disk-full", &full);
-    it.wait(100, 4_000);
+    if dead.is_empty() || it.chance(30) {
+        it.wait(100, 3_000)
+    } else {
+        it.wait(3_000, 5_000)
+    }
 
     let file = it.naming(&new);
     let mut late = Vec::new();
@@ -118,7 +122,7 @@ pub(super) fn wrong_file(it: &mut Script<'_>) {
     it.roll_out(&readers, &it.naming(&nodes));
 }
 
-/// While a minority is dead, the files name those hosts and a live one. That is corrected, and a daemon restarts.
+/// While a minority is dead, the files name those hosts and a live one. A daemon restarts before or after that is corrected.
 pub(super) fn dead_nodes_file(it: &mut Script<'_>) {
     let nodes = it.nodes.clone();
     let minority = (nodes.len() - 1) / 2;
@@ -129,18 +133,43 @@ pub(super) fn dead_nodes_file(it: &mut Script<'_>) {
     it.wait(500, 3_000);
     it.roll_out(&live, &it.naming(&[&dead[..], &[named]].concat()));
     it.wait(2_000, 6_000);
-    it.roll_out(&live, &it.naming(&nodes));
-    it.wait(500, 4_000);
+    let is_corrected_first = it.chance(50);
+    if is_corrected_first {
+        it.roll_out(&live, &it.naming(&nodes));
+        it.wait(1, 4_000);
+    }
     let restarted = if it.chance(60) { named } else { it.pick(&live) };
     it.say(&format!("restart {restarted}"));
     it.rest();
+    if !is_corrected_first {
+        it.roll_out(&live, &it.naming(&nodes));
+        it.wait(1_000, 6_000);
+    }
     it.each("power-on", &dead);
+}
+
+/// Gives the node list a history: elections, then a node with a mistyped address that is taken out again.
+fn age(it: &mut Script<'_>) {
+    for _ in 0..it.rng.between(1, 3) {
+        it.say("restart-gracefully leader");
+        it.wait(1_500, 2_500);
+    }
+    let (nodes, right) = (it.nodes.clone(), it.naming(&it.nodes));
+    let mut wrong = right.clone();
+    wrong[0] += if it.layout.hosts[0].is_ipv4() { " 10.0.250.1" } else { " fd00::fa:1" };
+    for file in [wrong, right] {
+        it.roll_out(&nodes, &file);
+        it.wait(1_500, 4_500);
+    }
 }
 
 /// The manual's recovery after most hosts are lost: the others remove their list and start anew. Later an old host is
 /// repaired, and joins with its old disk.
 pub(super) fn start_anew(it: &mut Script<'_>) {
     let old = it.nodes.clone();
+    if it.chance(60) {
+        age(it);
+    }
     let left = it.some(&old, 1, old.len() / 2);
     let lost = without(&old, &left);
     it.each("power-off", &lost);
@@ -154,7 +183,7 @@ pub(super) fn start_anew(it: &mut Script<'_>) {
         it.boot(host);
         it.wait(1, 500);
     }
-    it.wait(3_000, 6_000);
+    it.wait(3_500, 7_000);
     if it.chance(80) {
         let (running, repaired) = (nodes.clone(), it.pick(&lost));
         nodes.push(repaired);

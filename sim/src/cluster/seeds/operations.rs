@@ -45,8 +45,9 @@ pub(super) fn change_option(it: &mut Script<'_>) {
 /// A host boots while its switch port forwards nothing yet.
 pub(super) fn boot_deaf(it: &mut Script<'_>) {
     let host = it.node();
+    it.wait(2_000, 7_000);
     it.say(&format!("power-off {host}"));
-    it.wait(1_500, 5_000);
+    it.wait(1_500, 7_000);
     it.apart(&[host], |it| {
         it.say(&format!("power-on {host}"));
         it.wait(1_500, 6_000);
@@ -71,7 +72,7 @@ pub(super) fn boot_in_the_past(it: &mut Script<'_>) {
 
 /// The nodes' network drops large datagrams, and hosts are lost in turn, so that the leader is likely among them.
 pub(super) fn drop_fragments(it: &mut Script<'_>) {
-    let size = it.pick(&[548, 548, 1_232, 1_472]);
+    let size = it.pick(&[548, 1_232, 1_232, 1_472]);
     it.during(&format!("datagrams-limit all {size}"), |it| {
         for host in it.some(&it.nodes.clone(), 2, 3) {
             it.wait(1_500, 3_000);

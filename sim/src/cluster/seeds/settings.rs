@@ -144,8 +144,8 @@ fn nodes(rng: &mut Rng, it: &Cluster<'_>) -> Option<String> {
 /// A few addresses; now and then so many, each in another network, that lists of them do not fit into a datagram.
 fn vips(rng: &mut Rng, _: &Cluster<'_>) -> Option<String> {
     Some(match rng.below(100) {
-        0 | 1 => joined((0..rng.between(70, 200)).map(|network| format!("10.20.{network}.5/24")), ","),
-        2 => joined((0..rng.between(50, 90)).map(|network| format!("fd20:{network:x}::5/64")), ","),
+        0 | 1 => joined((0..rng.between(150, 220)).map(|network| format!("10.20.{network}.5/24")), ","),
+        2 => joined((0..rng.between(70, 110)).map(|network| format!("fd20:{network:x}::5/64")), ","),
         3..20 => format!("{}+{}", rng.below(4), rng.between(1, 3)),
         _ => rng.between(1, 7).to_string(),
     })
