@@ -20,7 +20,7 @@ fn broken_by(text: &str) -> Option<&'static str> {
     match played.unwrap_or_else(|why| panic!("{}", why.render("test", &text))).outcome.verdict {
         Outcome::Passed => None,
         Outcome::Broken(violation) => Some(violation.checker),
-        other => panic!("{text}: {other:?}"),
+        Outcome::Crash(crash) => panic!("{text}: {crash:?}"),
     }
 }
 
@@ -65,17 +65,17 @@ fn hosts_without_a_list_that_are_cut_off_may_found_a_second_cluster() {
     assert_eq!(played.outcome.verdict, Outcome::Passed);
 }
 
-/// Three nodes that have run for eight seconds. The first address is on n0.
-struct Cluster3(Run<ClusterKit>);
+/// Three nodes that have run for ten seconds. The first address is on n0.
+struct CalmCluster(Run<ClusterKit>);
 
-impl Cluster3 {
+impl CalmCluster {
     fn new(settings: &[(&str, &str)]) -> Self {
         let setup =
-            setup(1, 3, &[&[("vips", "2"), ("prefer", "10.1.0.10@0,10.1.0.11@1")], settings].concat());
+            setup(1, 3, &[&[("vips", "2"), ("prefer", "10.1.0.10@0,10.1.0.11@1")][..], settings].concat());
         let mut run = Run::new(ClusterKit::new(&setup).expect("valid settings"), &setup, false);
         run.start();
         let mut cluster = Self(run);
-        assert_eq!(cluster.broken_within(8), None);
+        assert_eq!(cluster.broken_within(10), None);
         cluster
     }
 
@@ -111,7 +111,7 @@ const DRAIN: Request = Request::Drain { node: 0, state: Maintenance::Drained, se
 #[test]
 fn an_address_that_leaves_its_node_without_a_reason_is_found() {
     for (return_home, promise) in [("false", "address-stays"), ("true", "preferred-node-serves")] {
-        let mut cluster = Cluster3::new(&[("return-home", return_home), ("return-home-after", "1s")]);
+        let mut cluster = CalmCluster::new(&[("return-home", return_home), ("return-home-after", "1s")]);
         cluster.ask_secretly(DRAIN);
         assert_eq!(cluster.broken_within(3), Some(promise));
     }
@@ -119,7 +119,7 @@ fn an_address_that_leaves_its_node_without_a_reason_is_found() {
 
 #[test]
 fn a_drained_node_that_serves_is_found() {
-    let mut cluster = Cluster3::new(&[("return-home", "true"), ("return-home-after", "0s")]);
+    let mut cluster = CalmCluster::new(&[("return-home", "true"), ("return-home-after", "0s")]);
     cluster.act("drain n0");
     assert_eq!(cluster.broken_within(5), None);
     cluster.ask_secretly(Request::Undrain { node: 0, state: Maintenance::Drained });
@@ -128,7 +128,7 @@ fn a_drained_node_that_serves_is_found() {
 
 #[test]
 fn a_split_group_is_found() {
-    let mut cluster = Cluster3::new(&[("groups", "10.1.0.10+10.1.0.11"), ("return-home", "true")]);
+    let mut cluster = CalmCluster::new(&[("groups", "10.1.0.10+10.1.0.11"), ("return-home", "true")]);
     cluster.act("edit all groups none and sighup all");
     cluster.pass_secretly();
     cluster.act("status n0");
@@ -137,7 +137,7 @@ fn a_split_group_is_found() {
 
 #[test]
 fn a_status_that_differs_from_the_hosts_is_found() {
-    let mut cluster = Cluster3::new(&[]);
+    let mut cluster = CalmCluster::new(&[]);
     cluster.act("status n0");
     cluster.0.world.inject(&Fault::PowerOff(Target::One(HostId(2))));
     cluster.pass_secretly();
@@ -147,7 +147,7 @@ fn a_status_that_differs_from_the_hosts_is_found() {
 #[test]
 fn a_recorded_move_that_has_not_happened_is_found() {
     for (from, to) in [(Some(0), Some(2)), (Some(2), Some(0)), (None, Some(0)), (Some(0), None)] {
-        let mut cluster = Cluster3::new(&[]);
+        let mut cluster = CalmCluster::new(&[]);
         let (addresses, why, text) = (vec![usual_vip4(0)], String::new(), String::new());
         let moved = Notice::Moved { addresses, from, to, unserved: Duration::ZERO, why, text };
         cluster.0.world.news.push(News::Notice(HostId(1), moved));
@@ -163,7 +163,7 @@ fn what_healing_has_not_restored_is_found() {
         ("edit all routes 10.1.0.10 default via 10.1.0.1", "routes-follow-address"),
         ("reload n0", "request-is-answered"),
     ] {
-        let mut cluster = Cluster3::new(&[]);
+        let mut cluster = CalmCluster::new(&[]);
         cluster.act(action);
         assert_eq!(cluster.broken_at_the_end(), Some(promise));
     }
