@@ -76,7 +76,7 @@ impl Hosts {
     fn run(&mut self, seconds: u64) {
         let mut in_flight: Vec<(IpAddr, Datagram)> = Vec::new();
         for _ in 0..seconds * 1_000 {
-            self.now = self.now + Duration::from_millis(1);
+            self.now += Duration::from_millis(1);
             let arriving = std::mem::take(&mut in_flight);
             for (number, host) in self.all.iter_mut().enumerate().filter(|(_, host)| host.powered) {
                 let mut out = Outbox::new();

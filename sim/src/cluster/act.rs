@@ -64,7 +64,7 @@ fn act_on(layout: &Layout, world: &mut World<Cluster>, host: HostId, verb: &Verb
             about(world, on.unwrap_or(host), &|node| Request::Drain { node, state, seconds, force });
         }
         &Verb::Undrain { state, on, .. } => {
-            about(world, on.unwrap_or(host), &|node| Request::Undrain { node, state })
+            about(world, on.unwrap_or(host), &|node| Request::Undrain { node, state });
         }
         &Verb::Move { address, on, .. } => {
             let on = on.or_else(|| world.members().find(|host| able(world, *host))).unwrap_or(host);

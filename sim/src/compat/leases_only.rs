@@ -118,7 +118,7 @@ pub(crate) fn settings(setup: &Setup) -> Result<Vec<Setting>, WrongSetting> {
             ("quorum", "1" | "fast") => set("timing", if value == "1" { "normal" } else { value }),
             ("quorum", _) => return Err(wrong("1 or fast: such a cluster always has leases")),
             ("noipfailback", _) => {
-                set("return-home", if within(0, 1)? == Some(0) { "true" } else { "false" })
+                set("return-home", if within(0, 1)? == Some(0) { "true" } else { "false" });
             }
             // The daemon changes addresses itself, knows its own, and needs only one interface with a link.
             ("scripts", "stock" | "builtin") | ("listen", "auto" | "configured") | ("partial", "0" | "1") => {
@@ -251,7 +251,8 @@ pub(crate) fn fact(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Option
         "pnn" => Claim::Number(words.host()?, count(words)?),
         "banned" => words.host().map(|host| Claim::Problem(host, host, banned))?,
         "flags" => {
-            let flags: [(fn(&NodeProblem) -> bool, &str); 3] = [
+            type Test = fn(&NodeProblem) -> bool;
+            let flags: [(Test, &str); 3] = [
                 (|it| matches!(it, NodeProblem::Drained { .. }), "disabled"),
                 (|it| matches!(it, NodeProblem::Stopped), "stopped"),
                 (banned, "banned"),

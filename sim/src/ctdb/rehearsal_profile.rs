@@ -22,7 +22,7 @@ impl Rehearsable for CtdbKit {
                 });
             }
             Some(timing) if timing.lease != Timing::FAST.lease => {
-                suggestions.push(Suggestion::fast_timing("quorum"))
+                suggestions.push(Suggestion::fast_timing("quorum"));
             }
             Some(_) => {}
         }

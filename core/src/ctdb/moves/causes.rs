@@ -116,6 +116,7 @@ impl Evidence for View<'_> {
     }
 
     fn failback_delay(&self) -> Duration {
-        self.machine.embedded().map_or(Duration::ZERO, |embedded| embedded.failback_delay())
+        let Some(embedded) = self.machine.embedded() else { return Duration::ZERO };
+        embedded.failback_delay()
     }
 }

@@ -59,7 +59,7 @@ impl MoveLog {
         self.causes.noticed(notice);
         match notice {
             Notice::FlagsChanged { pnn, to, .. } if to.is_empty() => {
-                self.history.node_eligible(now, member(*pnn))
+                self.history.node_eligible(now, member(*pnn));
             }
             Notice::NodeConnected { pnn } => self.history.node_eligible(now, member(*pnn)),
             Notice::AddressesReloaded { .. } => self.history.reloaded(now),

@@ -9,12 +9,11 @@ use super::super::super::keepalive::Keepalive;
 use super::super::super::notice::Notice;
 use super::super::super::types::{Pnn, SrvId};
 use super::super::super::wire::MessageData;
+use super::super::Daemon;
 use super::super::between_daemons::Access;
-use super::super::{Ctdb, Daemon, Out};
 use super::majority::Quorum;
 use super::placement::member;
 use crate::leases::message::{Envelope, Message, Report, VERSION};
-use crate::machine::Datagram;
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 
@@ -74,28 +73,6 @@ impl LeasePaths {
         } else {
             self.missed.remove(&from);
         }
-    }
-}
-
-impl Ctdb {
-    /// A lease message has arrived by UDP.
-    pub(in super::super) fn lease_datagram(&mut self, now: Instant, out: Out<'_>, datagram: &Datagram) {
-        let Ok(envelope) = Message::decode(&datagram.bytes) else { return };
-        let from = self.daemon.state.find(datagram.peer.ip());
-        if let (Some(quorum), Some(from)) = (&mut self.quorum, from) {
-            quorum.paths.heard(from);
-        }
-        self.leases_heard(now, out, from, datagram.peer, envelope);
-    }
-
-    /// A lease message has arrived by TCP, after a byte that says whether its sender misses this node's datagrams.
-    pub(in super::super) fn lease_message(&mut self, now: Instant, out: Out<'_>, from: Pnn, data: &[u8]) {
-        let (Some(peer), [misses, datagram @ ..]) = (self.daemon.lease_peer(from), data) else { return };
-        let Ok(envelope) = Message::decode(datagram) else { return };
-        if let Some(quorum) = &mut self.quorum {
-            quorum.paths.told(now, from, *misses != 0);
-        }
-        self.leases_heard(now, out, Some(from), peer, envelope);
     }
 }
 

@@ -25,6 +25,7 @@ use crate::host::Job;
 use crate::leases::message::{Addresses, Envelope, Lists, Message, VERSION};
 use crate::leases::timing::{EXTERNAL_GRANT, LONGEST, Timing};
 use crate::leases::{Config, Effect, Input, Leases, Member};
+use crate::machine::Datagram;
 use crate::time::{Duration, Instant};
 
 /// This node's part in the leases.
@@ -113,6 +114,26 @@ impl Quorum {
 }
 
 impl Ctdb {
+    /// A lease message has arrived by UDP.
+    pub(in super::super) fn lease_datagram(&mut self, now: Instant, out: Out<'_>, datagram: &Datagram) {
+        let Ok(envelope) = Message::decode(&datagram.bytes) else { return };
+        let from = self.daemon.state.find(datagram.peer.ip());
+        if let (Some(quorum), Some(from)) = (&mut self.quorum, from) {
+            quorum.paths.heard(from);
+        }
+        self.leases_heard(now, out, from, datagram.peer, envelope);
+    }
+
+    /// A lease message has arrived by TCP, after a byte that says whether its sender misses this node's datagrams.
+    pub(in super::super) fn lease_message(&mut self, now: Instant, out: Out<'_>, from: Pnn, data: &[u8]) {
+        let (Some(peer), [misses, datagram @ ..]) = (self.daemon.lease_peer(from), data) else { return };
+        let Ok(envelope) = Message::decode(datagram) else { return };
+        if let Some(quorum) = &mut self.quorum {
+            quorum.paths.told(now, from, *misses != 0);
+        }
+        self.leases_heard(now, out, Some(from), peer, envelope);
+    }
+
     /// Where the heartbeats of other nodes come in: beside the port for packets.
     pub(in super::super) fn heartbeats_at(&self) -> Option<SocketAddr> {
         if self.quorum.is_none() && !self.is_of_two() {
