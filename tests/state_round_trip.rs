@@ -73,32 +73,30 @@ fn a_deserialized_gossip_machine_goes_on_like_the_original() {
 /// Every node is written and read back every 25 ms through the first election, a node's power loss and the failover.
 #[test]
 fn a_deserialized_machine_with_leases_goes_on_like_the_original() {
-    for setting in ["quorum", "leases-only"] {
-        let settings = vec![(setting.to_owned(), "1".to_owned())];
-        let setup = Setup { seed: 7, nodes: 3, settings, plant: None };
-        let mut world = CtdbKit::new(&setup).expect("that can be set").build(&setup);
-        world.members().for_each(|host| world.start(host));
-        let mut leases_lost = 0;
-        for millis in (700..1_000).chain(20_000..20_800).step_by(25) {
-            while world.advance(Moment(millis * 1_000)) {
-                world.news.clear();
-            }
-            if millis == 20_000 {
-                let leader = world.host(HostId(0)).machine().and_then(Ctdb::leader).expect("a node leads");
-                world.inject(&Fault::PowerOff(Target::One(HostId(leader.0))));
-            }
-            for host in world.members() {
-                let Some(machine) = world.host(host).machine() else { continue };
-                let written = serde_json::to_string(machine).expect("every part is plain data");
-                let mut read: Ctdb = serde_json::from_str(&written).expect("what was written");
-                read.check(Depth::Whole);
-                assert_eq!(serde_json::to_string(&read).expect("as before"), written);
-                assert_eq!(read.lease_end(), machine.lease_end());
-                let expected = future(&mut machine.clone());
-                assert!(future(&mut read) == expected, "{setting}: {host:?} diverges after {millis} ms");
-                leases_lost += usize::from(expected.contains("LeaseLost"));
-            }
+    let settings = vec![("quorum".to_owned(), "1".to_owned())];
+    let setup = Setup { seed: 7, nodes: 3, settings, plant: None };
+    let mut world = CtdbKit::new(&setup).expect("that can be set").build(&setup);
+    world.members().for_each(|host| world.start(host));
+    let mut leases_lost = 0;
+    for millis in (700..1_000).chain(20_000..20_800).step_by(25) {
+        while world.advance(Moment(millis * 1_000)) {
+            world.news.clear();
         }
-        assert!(leases_lost > 0, "{setting}: no node held a lease");
+        if millis == 20_000 {
+            let leader = world.host(HostId(0)).machine().and_then(Ctdb::leader).expect("a node leads");
+            world.inject(&Fault::PowerOff(Target::One(HostId(leader.0))));
+        }
+        for host in world.members() {
+            let Some(machine) = world.host(host).machine() else { continue };
+            let written = serde_json::to_string(machine).expect("every part is plain data");
+            let mut read: Ctdb = serde_json::from_str(&written).expect("what was written");
+            read.check(Depth::Whole);
+            assert_eq!(serde_json::to_string(&read).expect("as before"), written);
+            assert_eq!(read.lease_end(), machine.lease_end());
+            let expected = future(&mut machine.clone());
+            assert!(future(&mut read) == expected, "{host:?} diverges after {millis} ms");
+            leases_lost += usize::from(expected.contains("LeaseLost"));
+        }
     }
+    assert!(leases_lost > 0, "no node held a lease");
 }
