@@ -101,12 +101,12 @@ fn files_log_metrics_and_systemd_show_the_daemons_state() {
     );
     shows(&bed, modes, "600 root\n600 root\n600 root\n");
 
-    // The last move is stored before the daemon exits, and its sockets are gone.
+    // The history of moves outlives the daemon; its sockets do not.
     shell(&bed, 0, &format!("kill {PID}"));
     shows(&bed, "cat /run/exit", "exit 0");
     systemd_hears("STOPPING=1");
     let last: Value = serde_json::from_str(&shell(&bed, 0, "tail -n 1 /var/lib/standin/moves.json")).unwrap();
-    assert_eq!((&last["address"], &last["from"], &last["to"]), (&json!(address), &json!(0), &Value::Null));
+    assert_eq!((&last["address"], &last["from"], &last["to"]), (&json!(address), &Value::Null, &json!(0)));
     assert_eq!(shell(&bed, 0, "find /run/standin -type s -o -name '*.pid'"), "");
 
     // Starts that are refused.
