@@ -5,10 +5,12 @@ use std::net::IpAddr;
 use std::rc::Rc;
 
 use standin_core::cluster::{
-    Cluster, CommandEnd, Config, Done, Fact, Fence, Job, Probe, RequestId, Response, RouteSet, Startup,
-    Status,
+    Cluster, CommandEnd, Config, Done, Fact, Fence, Job, Probe, Request, RequestId, Response, RouteSet,
+    Startup, Status,
 };
 use standin_core::host;
+use standin_core::leases::node_list::NodeList;
+use standin_core::leases::node_list_file;
 use standin_core::machine::JobId;
 use standin_core::time::Duration;
 
@@ -35,7 +37,7 @@ const COMMAND: (Duration, Duration) = (Duration::from_millis(3), Duration::from_
 const QUICK: (Duration, Duration) = (Duration(100), Duration(900));
 
 /// The files of a host, apart from the node list.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Files {
     /// `standin.toml`.
     pub(super) config: Rc<Config>,
@@ -43,6 +45,10 @@ pub(super) struct Files {
     pub(super) broken: bool,
     /// The marker that makes a daemon start drained.
     pub(super) drained: bool,
+    /// The node list in the host's backup.
+    pub(super) saved_list: Option<Vec<u8>>,
+    /// How often the stored node list was deleted or replaced by hand.
+    pub(super) list_replacements: u32,
     /// Where each address went last, according to the history of moves.
     last_holders: BTreeMap<IpAddr, Option<u32>>,
 }
@@ -67,6 +73,8 @@ pub(super) struct Activity {
     /// How many connections it has reset.
     pub(super) resets: u32,
     pub(super) last_request: u64,
+    /// Its requests in the order of their ids, each with whether it was done, once it is answered.
+    pub(super) requests: Vec<(Request, Option<bool>)>,
     pub(super) unanswered: BTreeSet<RequestId>,
     /// The response to the last request.
     pub(super) response: Option<Response>,
@@ -122,6 +130,12 @@ pub(super) fn status(world: &World<Cluster>, host: HostId) -> Option<Status> {
     Some(machine.status(now))
 }
 
+/// The node list on a host's disk, if there is one that can be read.
+pub(super) fn stored_list(world: &World<Cluster>, host: HostId) -> Option<NodeList> {
+    let bytes = world.host(host).disk.read(NODE_LIST).ok()?;
+    node_list_file::parse(std::str::from_utf8(bytes).ok()?).ok()
+}
+
 /// The number that the daemon on `at` has for a node.
 pub(super) fn number_at(world: &World<Cluster>, at: HostId, node: IpAddr) -> Option<u32> {
     Some(world.host(at).machine()?.node_list()?.find(node)?.0)
@@ -149,8 +163,7 @@ pub(super) fn world(seed: u64, layout: &Rc<Layout>) -> World<Cluster> {
             kernel = kernel.plugged(second, Net::Public, second_address(number), 16);
         }
         let host = world.add_member(kernel);
-        let files =
-            Files { config: config.clone(), broken: false, drained: false, last_holders: BTreeMap::new() };
+        let files = Files { config: config.clone(), ..Files::default() };
         world.disk(host).typed.set(files);
         world.attachment(host).set(State::default());
     }
@@ -247,6 +260,9 @@ impl HostModel<Cluster> for Layout {
             Job::Respond(id, response) => {
                 let activity = activity_mut(world, host);
                 assert!(activity.unanswered.remove(&id), "{host} has answered {id:?} twice, or unasked");
+                if let Some((_, done)) = activity.requests.get_mut(id.0 as usize - 1) {
+                    *done = Some(matches!(response, Response::Done));
+                }
                 if id.0 == activity.last_request {
                     activity.response = Some(response);
                 }
