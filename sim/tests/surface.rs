@@ -7,9 +7,11 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use standin_sim::cluster::ClusterKit;
 use standin_sim::ctdb::CtdbKit;
 use standin_sim::gossip::GossipKit;
 use standin_sim::kit::Kit;
+use standin_sim::rehearsal::is_for;
 use standin_sim::scenario::parse::{parse, protocol};
 use standin_sim::scenario::parse_fault;
 
@@ -125,6 +127,7 @@ fn words<K: Kit>() -> Entries {
 fn the_scenario_language_stays() {
     let problems = |text: &str| match protocol(text) {
         Some(GossipKit::NAME) => problems::<GossipKit>(text),
+        _ if is_for::<ClusterKit>(text) => problems::<ClusterKit>(text),
         _ => problems::<CtdbKit>(text),
     };
     let is_known = |entry: &str| {
@@ -135,7 +138,8 @@ fn the_scenario_language_stays() {
     for statement in ["at 1s no-such-verb", "expect no-such-fact", "set no-such-setting"] {
         assert!(!is_known(statement) && !is_known(&format!("protocol gossip; {statement}")), "{statement}");
     }
-    let found = &words::<CtdbKit>() | &words::<GossipKit>();
+    let found =
+        [words::<ClusterKit>(), words::<CtdbKit>(), words::<GossipKit>()].into_iter().flatten().collect();
     verify([
         List::open("scenario.words").probe(&found, is_known),
         List::open("scenario.statements").probe(&Entries::new(), |entry| problems(entry).is_empty()),

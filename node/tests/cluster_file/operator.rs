@@ -106,11 +106,11 @@ fn an_operator_is_told_what_is_out_while_it_is_and_why() {
     standin(&bed, "undrain 0");
     served_by(&client, &[0]);
 
-    // One sentence a failover, with nodes by their addresses.
+    // One sentence a failover, with nodes by their addresses. Other addresses may have left that node during start-up.
     let node = Network::Private.address(1);
-    let failover = format!("from node {} to node ", node.split('/').next().unwrap());
+    let failover = format!("moved {address} from node {} to node ", node.split('/').next().unwrap());
     let log = log(&bed, 0);
     let line = log.lines().find(|line| line.contains(&failover)).expect("a line for the failover");
-    assert!(line.contains(&format!("moved {address} ")) && line.contains("; out for "), "{line}");
+    assert!(line.contains("; out for "), "{line}");
     assert!(!log.contains("pnn"), "{log}");
 }

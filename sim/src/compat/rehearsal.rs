@@ -149,7 +149,7 @@ mod tests {
 
     #[test]
     fn a_head_that_is_wrong_says_where() {
-        let why = Cluster::read("nodes 2\nset prefer 10.9.0.1\n").unwrap_err();
+        let why = Cluster::read("nodes 2\nset leases-only 1\nset prefer 10.9.0.1\n").unwrap_err();
         assert!(why.render("head", "").contains("prefer"), "{why:?}");
     }
 }
