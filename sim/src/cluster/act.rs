@@ -70,7 +70,10 @@ fn act_on(layout: &Layout, world: &mut World<Cluster>, host: HostId, verb: &Verb
             let on = on.or_else(|| world.members().find(|host| able(world, *host))).unwrap_or(host);
             about(world, on, &|node| Request::Move { address, node });
         }
-        Verb::Stop(_) => world.order(host, Order::Stop),
+        Verb::Stop(_) => {
+            world.restart_after_exit(host, false);
+            world.order(host, Order::Stop);
+        }
         Verb::RestartGracefully(_) => world.restart_by(host, Order::Stop),
         Verb::Restart(_) => world.inject(&Fault::Restart(Target::One(host))),
         Verb::StartDrained(_, drained) => host::files_mut(world, host).drained = *drained,
@@ -162,6 +165,8 @@ pub(super) fn heal(layout: &Layout, world: &mut World<Cluster>) {
         if host::status(world, host).is_some_and(|status| status.configured_fence != original.fence) {
             world.inject(&Fault::Restart(Target::One(host)));
         }
+        // It may be in the middle of a graceful shutdown.
+        world.restart_after_exit(host, true);
         world.order(host, Order::Reload);
         for state in [Maintenance::Drained, Maintenance::Stopped, Maintenance::Banned] {
             act_on(

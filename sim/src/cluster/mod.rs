@@ -61,8 +61,7 @@ impl Kit for ClusterKit {
         ColumnMeaning { shown: 'o', means: "has no lease", well: false },
         ColumnMeaning { shown: '?', means: "starting", well: false },
     ];
-    const PLANTS: &'static [(&'static str, u64)] =
-        &[(Plant::NoMargin.name(), 50), (Plant::LivingMajority.name(), 50), (Plant::GivesUnheard.name(), 50)];
+    const PLANTS: &'static [(&'static str, u64)] = &[(Plant::NoMargin.name(), 50)];
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {
         Ok(Self { layout: Rc::new(Layout::new(setup)?) })

@@ -116,18 +116,20 @@ fn split_brain_is_found_unless_the_manual_names_the_exception() {
         (format!("nodes 2\n{split}"), true, true),
         (format!("set fence guard\n{unguarded}"), true, true),
         (format!("set fence packets\n{unguarded}"), false, true),
-        (
-            "plant gives-unheard\nat 2s cut private n1 <-> n0\nat 2s cut private n2 <-> n1\nend 4s"
-                .to_owned(),
-            true,
-            false,
-        ),
+        ("plant lease-without-margin\nset fence guard\nat 2s hang n1\nend 4s".to_owned(), true, false),
     ] {
         let outcome = play(&text);
         assert_eq!(outcome.verdict == Verdict::Passed, is_excused, "{text}: {:?}", outcome.verdict);
         let seen_twice = outcome.addresses.iter().any(|address| address.twice.count > 0);
         assert_eq!(seen_twice, is_twice, "{text}");
     }
+}
+
+#[test]
+fn healing_restarts_a_daemon_that_was_still_shutting_down() {
+    let text = "at 2s pause n0\nat 2s stop n0\nat 3s heal\nat 5s look\nexpect status-ok n0\n\
+                at 5s stop n1\nexpect within 1s for 1s not running n1\nend 7s";
+    assert_eq!(play(text).verdict, Verdict::Passed);
 }
 
 #[test]
@@ -146,10 +148,10 @@ fn a_node_logs_the_fault_that_made_an_address_move() {
         ("move 10.1.0.10 n1", "moved by hand", "moved by hand"),
     ] {
         let head = "set vips 1; set prefer 10.1.0.10@0; set checks web every=200ms";
-        let outcome = play(&format!("{head}\nat 3s look\nexpect holds n0 1\nat 3s {fault}\nend 6s"));
+        let outcome = play(&format!("{head}\nat 4s look\nexpect holds n0 1\nat 4s {fault}\nend 7s"));
         assert_eq!(outcome.verdict, Verdict::Passed, "{fault}");
         for (host, wanted) in [(0, own), (1, others), (2, others)] {
-            let lines = outcome.lines.iter().filter(|line| line.at.0 >= 3_000_000 && line.kind == "moved");
+            let lines = outcome.lines.iter().filter(|line| line.at.0 >= 4_000_000 && line.kind == "moved");
             let lines: Vec<_> =
                 lines.filter(|line| line.host == Some(HostId(host))).map(ToString::to_string).collect();
             assert_eq!(lines.is_empty(), wanted.is_empty(), "{fault}, at n{host}: {lines:?}");

@@ -75,6 +75,11 @@ impl<M: Machine> World<M> {
         &mut self.hosts[host.index()].attachment
     }
 
+    /// Whether the daemon that runs now is started again as soon as it has exited.
+    pub(crate) fn restart_after_exit(&mut self, host: HostId, restarts: bool) {
+        self.hosts[host.index()].returns = restarts;
+    }
+
     /// Draws how long a job takes.
     pub(crate) fn draw_effort(&mut self, (low, high): (Duration, Duration)) -> Duration {
         self.effort.span(low, high)

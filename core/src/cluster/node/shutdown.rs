@@ -90,7 +90,8 @@ impl Node {
                 {}
                 let is_done = addresses.is_empty();
                 if !is_done && cx.now >= *deadline {
-                    cx.notice(Notice::HandoverTimedOut { held: self.local.held().len() as u32 });
+                    let waiting = addresses.iter().filter(|one| !is_served(**one)).count();
+                    cx.notice(Notice::HandoverTimedOut { held: waiting as u32 });
                 } else if !is_done {
                     return;
                 }
