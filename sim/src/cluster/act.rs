@@ -76,7 +76,7 @@ fn act_on(layout: &Layout, world: &mut World<Cluster>, host: HostId, verb: &Verb
             about(world, on, &|node| Request::Move { address, node });
         }
         Verb::Stop(_) => {
-            world.set_returns(host, false);
+            world.restart_after_exit(host, false);
             world.order(host, Order::Stop);
         }
         Verb::RestartGracefully(_) => world.restart_by(host, Order::Stop),
@@ -194,6 +194,8 @@ pub(super) fn heal(layout: &Layout, world: &mut World<Cluster>) {
         if host::status(world, host).is_some_and(|status| status.configured_fence != original.fence) {
             world.inject(&Fault::Restart(Target::One(host)));
         }
+        // It may be in the middle of a graceful shutdown.
+        world.restart_after_exit(host, true);
         world.order(host, Order::Reload);
         for state in [Maintenance::Drained, Maintenance::Stopped, Maintenance::Banned] {
             act_on(

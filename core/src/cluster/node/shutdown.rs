@@ -90,7 +90,8 @@ impl Node {
                 while addresses.pop_if(|one| !has_lease || is_served(*one) || is_left_here(*one)).is_some() {}
                 let is_done = addresses.is_empty();
                 if !is_done && cx.now >= *deadline {
-                    cx.notice(Notice::HandoverTimedOut { held: self.local.held().len() as u32 });
+                    let waiting = addresses.iter().filter(|one| !is_served(**one)).count();
+                    cx.notice(Notice::HandoverTimedOut { held: waiting as u32 });
                 } else if !is_done {
                     return;
                 }
