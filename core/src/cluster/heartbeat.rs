@@ -1,8 +1,6 @@
 //! What the cluster machine adds to a lease heartbeat: the report's free 64-bit field, and a trailer.
 //!
-//! Earlier releases ignore bytes after a lease message, so the trailer also tells the releases apart.
-
-use alloc::vec::Vec;
+//! Earlier releases send no trailer, so it also tells the releases apart.
 
 use super::control::Maintenance;
 use crate::leases::membership::Advertisement;
@@ -67,9 +65,6 @@ pub(super) struct NodeState {
     pub(super) storage_failed: bool,
 }
 
-/// Ends a trailer.
-const MAGIC: [u8; 4] = *b"STDN";
-
 impl NodeState {
     /// The report's free field.
     pub(super) fn word(&self) -> u64 {
@@ -92,16 +87,14 @@ impl NodeState {
         }
     }
 
-    /// Appends the trailer: u64 clock, u8 bits, u64 `founded`, then u8 length of those fields and the magic. Later
-    /// releases may add fields before the length.
-    pub(super) fn append_trailer(&self, now: Instant, founded: u64, datagram: &mut Vec<u8>) {
-        datagram.extend(now.0.to_le_bytes());
-        datagram.push(
-            u8::from(self.starting) | u8::from(self.stopping) << 1 | u8::from(self.storage_failed) << 2,
-        );
-        datagram.extend(founded.to_le_bytes());
-        datagram.push(17);
-        datagram.extend(MAGIC);
+    /// The trailer: u64 clock, u8 bits, u64 `founded`. Later releases may append fields.
+    pub(super) fn trailer(&self, now: Instant, founded: u64) -> [u8; 17] {
+        let mut fields = [0; 17];
+        fields[..8].copy_from_slice(&now.0.to_le_bytes());
+        fields[8] =
+            u8::from(self.starting) | u8::from(self.stopping) << 1 | u8::from(self.storage_failed) << 2;
+        fields[9..].copy_from_slice(&founded.to_le_bytes());
+        fields
     }
 }
 
@@ -123,10 +116,8 @@ pub(super) struct Trailer {
 }
 
 impl Trailer {
-    /// The trailer of a heartbeat; none if an earlier release sent it.
-    pub(super) fn of(datagram: &[u8]) -> Option<Self> {
-        let (length, rest) = datagram.strip_suffix(&MAGIC)?.split_last()?;
-        let fields = rest.get(rest.len().checked_sub(usize::from(*length))?..)?;
+    /// Decodes the fields after a heartbeat; none if an earlier release sent it.
+    pub(super) fn of(fields: &[u8]) -> Option<Self> {
         let (clock, fields) = fields.split_first_chunk()?;
         let (bits, fields) = fields.split_first()?;
         Some(Self {
@@ -145,21 +136,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_state_survives_the_heartbeat(flags: u32, bits: [bool; 5], file in 0_u32..1 << 30, clock: u64, before: Vec<u8>) {
+        fn a_state_survives_the_heartbeat(flags: u32, bits: [bool; 5], file in 0_u32..1 << 30, clock: u64) {
             let [cluster_started, witness, starting, stopping, storage_failed] = bits;
             let flags = NodeFlags::from_bits_truncate(flags);
             let state = NodeState { flags, cluster_started, witness, file, starting, stopping, storage_failed };
-            let mut datagram = before;
-            state.append_trailer(Instant(clock), !clock, &mut datagram);
-            let trailer = Trailer::of(&datagram);
+            let trailer = Trailer::of(&state.trailer(Instant(clock), !clock));
             prop_assert_eq!(trailer.map(|trailer| (trailer.clock, trailer.founded)), Some((clock, !clock)));
             prop_assert_eq!(NodeState::decode(state.word(), trailer), state);
-        }
-
-        #[test]
-        fn a_trailer_is_only_found_where_its_fields_fit(fields: Vec<u8>, length: u8) {
-            let trailer = Trailer::of(&[&fields[..], &[length], &MAGIC].concat());
-            prop_assert_eq!(trailer.is_some(), (17..=fields.len()).contains(&usize::from(length)));
         }
     }
 }

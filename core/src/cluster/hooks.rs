@@ -125,6 +125,17 @@ impl Hooks {
         }
     }
 
+    /// Logs the hooks that have not ended when the daemon exits.
+    pub(super) fn abandon(&self, cx: &mut Context<'_>) {
+        let queues = self.addresses.iter().map(|(address, queue)| (Some(*address), queue));
+        for (address, queue) in queues.chain([(None, &self.node)]) {
+            for Hook { name, .. } in queue {
+                let failure = "abandoned: the shutdown has taken too long".into();
+                cx.notice(Notice::HookFailed { hook: name.clone(), address, failure });
+            }
+        }
+    }
+
     pub(super) fn is_idle(&self) -> bool {
         self.node.is_empty() && self.addresses.is_empty()
     }

@@ -12,7 +12,7 @@
 //! | `node` | the running node: routes each input to a part, then settles what follows from it |
 //! | `node/*` | what concerns several parts: lease messages, offers, commands, reloads, moves, snapshots, shutdown |
 //! | `quorum` `assignment` | parts: this node's leases and node list; the leader's placement |
-//! | `peers` `heartbeat` `streams` `wire` | parts: what other nodes report, and how it travels |
+//! | `peers` `heartbeat` `datagram` `streams` `wire` | parts: what other nodes report, and how it travels |
 //! | `local` `routes` `connections` | parts: addresses on this host, and what follows them |
 //! | `checks` `hooks` `drains` | parts: health, hooks and maintenance |
 //!
@@ -25,6 +25,7 @@ mod config;
 mod connections;
 mod context;
 mod control;
+mod datagram;
 mod drains;
 mod heartbeat;
 mod hooks;

@@ -18,6 +18,11 @@ const RECENT: Duration = Duration::from_secs(1);
 /// Heartbeats that arrive only by TCP for this long are logged.
 const UDP_BLOCKED_AFTER: Duration = Duration::from_secs(3);
 
+/// A heartbeat that took this much longer than the one before has waited in a queue.
+const LATE: Duration = Duration::from_millis(150);
+/// Queued heartbeats arrive together. If later ones seem late too, the sender's clock has stood still.
+const BURST: Duration = Duration::from_millis(50);
+
 /// Another node of the list.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -29,6 +34,10 @@ pub(super) struct Peer {
     pub(super) heard: Option<Instant>,
     /// The incarnation and number of the newest.
     newest: (u64, u64),
+    /// When it was sent, by the sender's clock.
+    sent: u64,
+    /// When the first late heartbeat arrived since the peer went down.
+    late_since: Option<Instant>,
     pub(super) leased: bool,
     pub(super) state: NodeState,
     /// What it holds and offers; empty while it is down.
@@ -81,6 +90,10 @@ impl Peer {
         if self.up && (report.life, number) <= self.newest {
             return None;
         }
+        if !self.up && report.life == self.newest.0 && self.is_outdated(now, trailer) {
+            return None;
+        }
+        (self.sent, self.late_since) = (trailer.map_or(0, |trailer| trailer.clock), None);
         let returned = !self.up || report.life != self.newest.0;
         // Heartbeats are numbered from the start of the process, whose clock the trailer has.
         if number < self.newest.1 || !self.up {
@@ -93,7 +106,7 @@ impl Peer {
         let is_news = new.is_some() || self.stale_lists && report.digest == self.digest;
         self.stale_lists &= !is_news;
         let lists_before = is_news.then(|| core::mem::replace(&mut self.lists, Arc::clone(&self.sent_lists)));
-        if trailer.is_none() {
+        if trailer.is_none() && returned {
             self.details = None;
         }
         (self.heard, self.newest) = (Some(now), (report.life, number));
@@ -105,6 +118,13 @@ impl Peer {
             lease_changed: core::mem::replace(&mut self.leased, report.leased) != report.leased,
             clock_apart: trailer.and_then(|trailer| self.clock.heard(now, trailer.clock)),
         })
+    }
+
+    /// Whether a heartbeat was held up by TCP or a queue while the peer counted as down: its sender may be gone.
+    fn is_outdated(&mut self, now: Instant, trailer: Option<Trailer>) -> bool {
+        let Some((heard, trailer)) = self.heard.zip(trailer) else { return false };
+        let late = now.since(heard).0.saturating_sub(trailer.clock.saturating_sub(self.sent));
+        late > LATE.0 && now.since(*self.late_since.get_or_insert(now)) < BURST
     }
 
     /// Marks the peer as down, and returns what it held.

@@ -185,7 +185,7 @@ pub(super) fn heal(layout: &Layout, world: &mut World<Cluster>) {
         world.set_service_down(host, false);
         world.set_guard_killed(host, false);
         // It may be on its way out.
-        world.set_returns(host, true);
+        world.restart_after_exit(host, true);
     }
     world.drop_datagrams(Target::All, false);
     world.inject(&Fault::Heal);

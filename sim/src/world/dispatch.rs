@@ -301,13 +301,8 @@ impl<M: Machine> World<M> {
 
     /// Gives an order that ends the host's daemon, and starts it again as soon as it has ended.
     pub fn restart_by(&mut self, host: HostId, order: M::Order) {
-        self.set_returns(host, true);
+        self.restart_after_exit(host, true);
         self.order(host, order);
-    }
-
-    /// Whether the daemon that runs now is started again if it ends by itself.
-    pub(crate) fn set_returns(&mut self, host: HostId, returns: bool) {
-        self.hosts[host.index()].returns = returns && self.hosts[host.index()].process.is_some();
     }
 
     fn listen(&mut self, host: HostId, port: PortId, on: Endpoint) {

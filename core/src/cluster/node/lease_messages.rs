@@ -9,7 +9,7 @@ use crate::cluster::heartbeat::{Trailer, advertisement};
 use crate::cluster::notice::Notice;
 use crate::cluster::peers::Peer;
 use crate::cluster::streams::Release;
-use crate::cluster::wire;
+use crate::cluster::{datagram, wire};
 use crate::leases::membership::Advertisement;
 use crate::leases::message::{Envelope, Lists, Message, Report, VERSION};
 use crate::leases::{Input, Plant};
@@ -19,8 +19,8 @@ use crate::time::Instant;
 /// The list name in a probe for release 0.2.0; no real list has it.
 const PROBE: u64 = 0;
 
-/// A longer datagram may need IP fragments, which some networks drop: IPv6's least MTU, without headers and encryption.
-const UNFRAGMENTED_MAX: usize = 1_100;
+/// A longer datagram may need IP fragments, which some networks drop: IPv4's 576 bytes, without headers and encryption.
+const UNFRAGMENTED_MAX: usize = 460;
 
 impl Node {
     /// Sends a lease message to the peers that `to` selects.
@@ -35,7 +35,8 @@ impl Node {
         let mut whole = None;
         for (address, peer) in self.peers.iter().filter(|(address, peer)| to(*address, peer)) {
             let datagram = match &short {
-                None => self.encode(cx.now, message),
+                None if self.quorum.leases.voters().contains(&peer.member) => self.encode(cx.now, message),
+                None => self.encode(cx.now, &self.with_lists(message)),
                 Some((digest, short)) if self.quorum.leases.knows_lists(cx.now, peer.member, *digest) => {
                     self.encode(cx.now, short)
                 }
@@ -56,6 +57,15 @@ impl Node {
         }
     }
 
+    /// The leases omit a heartbeat's lists once all voters know them. A node without a vote needs them for its status.
+    fn with_lists(&self, message: &Message) -> Message {
+        let mut message = message.clone();
+        if let Message::Heartbeat { report, .. } = &mut message {
+            report.lists = Some(self.quorum.leases.lists());
+        }
+        message
+    }
+
     /// Sends a lease message to a host, whether it is a peer or not.
     pub(super) fn send_lease_to(&self, cx: &mut Context<'_>, to: IpAddr, message: &Message) {
         if self.peers.get(to).is_some() {
@@ -69,7 +79,10 @@ impl Node {
         let mut bytes = Vec::with_capacity(320);
         message.encode(self.quorum.me, self.quorum.list_name, &mut bytes);
         if matches!(message, Message::Heartbeat { .. }) {
-            self.own.state().append_trailer(now, self.quorum.membership.advertisement().founded, &mut bytes);
+            let founded = self.quorum.membership.advertisement().founded;
+            datagram::finish(&mut bytes, &self.own.state().trailer(now, founded));
+        } else {
+            datagram::finish(&mut bytes, &[]);
         }
         bytes
     }
@@ -106,11 +119,11 @@ impl Node {
         cx: &mut Context<'_>,
         Datagram { peer, bytes }: &Datagram,
     ) {
-        let Ok(said) = Message::decode(bytes) else { return };
+        let Some((said, fields)) = datagram::open(bytes) else { return };
         if self.peers.get_mut(peer.ip()).is_some_and(|peer| peer.path.by_udp(cx.now)) {
             self.own.mark();
         }
-        self.lease_received(cx, peer.ip(), said, Trailer::of(bytes));
+        self.lease_received(cx, peer.ip(), said, Trailer::of(fields));
     }
 
     pub(in crate::cluster) fn lease_by_stream(
@@ -120,12 +133,14 @@ impl Node {
         misses_udp: bool,
         bytes: &[u8],
     ) {
-        let (Ok(said), Some(peer)) = (Message::decode(bytes), self.peers.get_mut(from)) else { return };
+        let (Some((said, fields)), Some(peer)) = (datagram::open(bytes), self.peers.get_mut(from)) else {
+            return;
+        };
         if peer.path.by_stream(cx.now, misses_udp) {
             cx.notice(Notice::HeartbeatsMissing { node: peer.member.0, at: self.socket_of(from) });
             self.own.mark();
         }
-        self.lease_received(cx, from, said, Trailer::of(bytes));
+        self.lease_received(cx, from, said, Trailer::of(fields));
     }
 
     fn lease_received(

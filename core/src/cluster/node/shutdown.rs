@@ -11,8 +11,10 @@ use crate::machine::Effect;
 use crate::time::{Duration, Instant};
 
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long releasing may take beyond the timeout of the hooks.
-const RELEASE_MARGIN: Duration = Duration::from_secs(3);
+/// How long removing addresses and routes may take.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long the whole shutdown may take, with its hooks. The service manager kills the daemon after 30 s.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(28);
 /// Datagrams are sent after an input's effects, so the exit needs an input of its own.
 const LINGER: Duration = Duration::from_millis(1);
 
@@ -29,6 +31,8 @@ pub(super) enum Shutdown {
     /// The remaining addresses, their routes and the hooks are being wound up.
     Releasing {
         deadline: Instant,
+        /// Until when hooks are waited for.
+        limit: Instant,
     },
     Lingering {
         until: Instant,
@@ -53,7 +57,7 @@ impl Shutdown {
     pub(super) const fn next_deadline(&self) -> Option<Instant> {
         match self {
             Self::HandingOver { deadline, .. }
-            | Self::Releasing { deadline }
+            | Self::Releasing { deadline, .. }
             | Self::Lingering { until: deadline } => Some(*deadline),
             Self::Running | Self::Exited => None,
         }
@@ -97,10 +101,14 @@ impl Node {
                 }
                 self.release_all(cx);
             }
-            Shutdown::Releasing { deadline } => {
+            Shutdown::Releasing { deadline, limit } => {
+                if !self.hooks.is_idle() {
+                    *deadline = (cx.now + RELEASE_TIMEOUT).min(*limit);
+                }
                 let is_late = cx.now >= *deadline;
                 self.routes.poll(cx, || self.local.routes());
                 if is_late || self.local.is_empty() && self.hooks.is_idle() && self.routes.is_idle() {
+                    self.hooks.abandon(cx);
                     self.record_moves(cx, true);
                     self.resign(cx);
                     self.shutdown = Shutdown::Lingering { until: cx.now + LINGER };
@@ -117,7 +125,9 @@ impl Node {
 
     fn release_all(&mut self, cx: &mut Context<'_>) {
         cx.notice(Notice::RunState { to: "Shutdown" });
-        self.shutdown = Shutdown::Releasing { deadline: cx.now + self.config.hooks.timeout + RELEASE_MARGIN };
+        let handover_ends = self.shutdown.next_deadline().unwrap_or(cx.now);
+        let limit = handover_ends + Duration(SHUTDOWN_TIMEOUT.0 - HANDOVER_TIMEOUT.0);
+        self.shutdown = Shutdown::Releasing { deadline: cx.now + RELEASE_TIMEOUT, limit };
         self.checks.stop(cx);
         self.local.mark_all();
         self.own.mark_offers();

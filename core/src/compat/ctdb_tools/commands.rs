@@ -9,6 +9,7 @@ use core::net::IpAddr;
 
 use super::router::{Reply, ReplyTo};
 use super::{FIRST_ID, Out, WithCtdbTools};
+use crate::address_syntax::is_host;
 use crate::bytes::Wire as _;
 use crate::cluster::{
     AddressConfig, Connection, Fact, Job, Maintenance, Order, Request, RequestId, Response,
@@ -18,7 +19,8 @@ use crate::ctdb::wire::{
     self, AddrInfo, Interface, ReplyData, RequestData, Seconds, Text, TickleList, WireAddr,
 };
 use crate::host;
-use crate::machine::{Effect, Input, JobId};
+use crate::leases::lists::exceeded_limit;
+use crate::machine::{Effect, Input, JobId, LinkId};
 use crate::time::Instant;
 
 /// The most controls that wait for the machine. More are refused.
@@ -31,6 +33,8 @@ pub(super) struct Commands {
     last_id: u64,
     /// The requests that the machine has yet to answer, each with the address whose connections it asks for.
     pending: BTreeMap<RequestId, (ReplyTo, Option<WireAddr>)>,
+    /// The connections that each client has registered as its own. They end with it.
+    owned: BTreeMap<LinkId, BTreeSet<Connection>>,
     /// The addresses of the file, while `ctdb addip` or `delip` has changed them.
     file_addresses: Option<Vec<AddressConfig>>,
     /// The index and link state of each interface, as the kernel reports them.
@@ -171,6 +175,22 @@ impl WithCtdbTools {
         None
     }
 
+    /// Notes that a client has registered a connection by `TCP_CLIENT`.
+    pub(super) fn own_connection(&mut self, client: LinkId, one: &wire::Connection) {
+        let owned = self.commands.owned.entry(client).or_default();
+        if owned.len() < PENDING_MAX {
+            owned.insert(Connection::new(one.server.0, one.client.0));
+        }
+    }
+
+    /// Removes the connections of clients that have gone.
+    pub(super) fn forget_connections(&mut self, now: Instant) {
+        let gone = self.commands.owned.extract_if(.., |client, _| self.clients.socket(*client).is_none());
+        for connection in gone.flat_map(|(_, owned)| owned).collect::<Vec<_>>() {
+            self.submit(now, Request::RemoveConnection(connection), None, None);
+        }
+    }
+
     /// The machine has answered a request of [`submit`](Self::submit).
     pub(super) fn responded(&mut self, now: Instant, id: RequestId, response: Response, out: Out<'_>) {
         let Some((reply_to, listed)) = self.commands.pending.remove(&id) else { return };
@@ -212,6 +232,16 @@ impl WithCtdbTools {
         let address = asked.address.ip();
         if self.configured(address).is_ok() || self.cluster.config().nodes.contains(&address) {
             return Err(format!("{address} is a floating address already, or a node's own"));
+        }
+        if !is_host(address) || address.to_canonical().is_loopback() {
+            return Err(format!("{address}: expected the address of one host, and no loopback address"));
+        }
+        if self.cluster.config().witnesses.contains(&self.cluster.address()) {
+            return Err("this node is a witness, which serves no address".into());
+        }
+        let all = self.own_addresses().iter().map(|one| one.address).chain([address]).collect();
+        if let Some(limit) = exceeded_limit(&all) {
+            return Err(format!("too many addresses: expected {limit}"));
         }
         let longest = if address.is_ipv4() { 32 } else { 128 };
         let prefix = u8::try_from(asked.mask).ok().filter(|prefix| *prefix <= longest);

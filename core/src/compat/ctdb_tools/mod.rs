@@ -92,7 +92,8 @@ impl WithCtdbTools {
 
     fn link_input(&mut self, now: Instant, link: LinkId, input: LinkInput<'_>, out: Out<'_>) {
         if let Some(frames) = self.clients.link_input(link, &input, out) {
-            return frames.iter().for_each(|frame| self.client_frame(now, link, frame, out));
+            frames.iter().for_each(|frame| self.client_frame(now, link, frame, out));
+            return self.forget_connections(now);
         }
         let received = self.peers.link_input(link, &input);
         self.pass(now, Input::Link(link, input));

@@ -12,7 +12,9 @@ use super::{Out, WithCtdbTools};
 use crate::bytes::{Wire as _, Writer};
 use crate::cluster::Status;
 use crate::ctdb::types::{Generation, Opcode, Pnn, RequestId, SrvId};
-use crate::ctdb::wire::{Body, ControlReply, ControlRequest, Header, Message, MessageData, Pdu, ReplyData};
+use crate::ctdb::wire::{
+    Body, ControlReply, ControlRequest, Header, Message, MessageData, Pdu, ReplyData, RequestData,
+};
 use crate::leases::Member;
 use crate::machine::LinkId;
 use crate::time::{Duration, Instant};
@@ -103,6 +105,9 @@ impl WithCtdbTools {
         let mut delivered = false;
         for node in status.nodes.iter().filter(|node| node.up && is_meant(node.number)) {
             if node.number == status.this_node {
+                if let Ok(RequestData::TcpClient(connection)) = request.decode_data() {
+                    self.own_connection(link, &connection);
+                }
                 self.control(now, reply_to, request, out);
                 delivered = true;
             } else {

@@ -1,0 +1,74 @@
+//! The end of every lease datagram: optional fields, their length, a checksum and a magic.
+//!
+//! UDP's own checksum is weak, and offloads and middleboxes may recompute it over damaged bytes. Earlier releases ignore
+//! what follows a lease message, and append nothing.
+
+use alloc::vec::Vec;
+
+use crate::leases::lists::digest;
+use crate::leases::message::{Envelope, Message, VERSION};
+
+const MAGIC: [u8; 4] = *b"STDN";
+
+/// Ends a datagram with these fields, of at most 255 bytes.
+pub(super) fn finish(datagram: &mut Vec<u8>, fields: &[u8]) {
+    datagram.extend(fields);
+    datagram.push(fields.len() as u8);
+    datagram.extend(checksum(datagram));
+    datagram.extend(MAGIC);
+}
+
+/// The message of a datagram and the fields after it; none if it is damaged. An earlier release sends no fields.
+pub(super) fn open(datagram: &[u8]) -> Option<(Envelope, &[u8])> {
+    let checked = datagram.strip_suffix(&MAGIC).and_then(<[u8]>::split_last_chunk);
+    if let Some((covered, _)) = checked.filter(|(covered, sum)| checksum(covered) == **sum) {
+        let (length, rest) = covered.split_last()?;
+        let (message, fields) = rest.split_at(rest.len().checked_sub(usize::from(*length))?);
+        return Some((Message::decode(message).ok()?, fields));
+    }
+    let envelope = Message::decode(datagram).ok()?;
+    if envelope.version == VERSION {
+        // Bytes after the message are what is left of a damaged end.
+        let mut exact = Vec::with_capacity(datagram.len());
+        envelope.message.encode(envelope.from, envelope.voters, &mut exact);
+        return (exact == datagram).then_some((envelope, &[]));
+    }
+    Some((envelope, &[]))
+}
+
+fn checksum(bytes: &[u8]) -> [u8; 4] {
+    let sum = digest(bytes);
+    ((sum >> 32 ^ sum) as u32).to_le_bytes()
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::leases::Member;
+
+    fn message() -> Vec<u8> {
+        let mut bytes = Vec::new();
+        Message::Over { life: 7 }.encode(Member(1), 9, &mut bytes);
+        bytes
+    }
+
+    #[test]
+    fn a_datagram_of_an_earlier_release_has_no_fields() {
+        let bytes = message();
+        assert_eq!(open(&bytes), Some((Message::decode(&bytes).expect("a message"), &[][..])));
+    }
+
+    proptest! {
+        #[test]
+        fn a_damaged_datagram_is_dropped(fields: Vec<u8>, at: usize, flip in 1_u8..) {
+            let mut bytes = message();
+            finish(&mut bytes, &fields);
+            prop_assert_eq!(open(&bytes).map(|(_, fields)| fields), Some(&fields[..]));
+            let at = at % bytes.len();
+            bytes[at] ^= flip;
+            prop_assert_eq!(open(&bytes), None);
+        }
+    }
+}
