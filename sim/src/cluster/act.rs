@@ -69,14 +69,14 @@ fn act_on(layout: &Layout, world: &mut World<Cluster>, host: HostId, verb: &Verb
             about(world, on.unwrap_or(host), &|node| Request::Drain { node, state, seconds, force });
         }
         &Verb::Undrain { state, on, .. } => {
-            about(world, on.unwrap_or(host), &|node| Request::Undrain { node, state })
+            about(world, on.unwrap_or(host), &|node| Request::Undrain { node, state });
         }
         &Verb::Move { address, on, .. } => {
             let on = on.or_else(|| world.members().find(|host| able(world, *host))).unwrap_or(host);
             about(world, on, &|node| Request::Move { address, node });
         }
         Verb::Stop(_) => {
-            world.set_returns(host, false);
+            world.restart_after_exit(host, false);
             world.order(host, Order::Stop);
         }
         Verb::RestartGracefully(_) => world.restart_by(host, Order::Stop),
@@ -185,7 +185,7 @@ pub(super) fn heal(layout: &Layout, world: &mut World<Cluster>) {
         world.set_service_down(host, false);
         world.set_guard_killed(host, false);
         // It may be on its way out.
-        world.set_returns(host, true);
+        world.restart_after_exit(host, true);
     }
     world.drop_datagrams(Target::All, false);
     world.inject(&Fault::Heal);
@@ -194,6 +194,8 @@ pub(super) fn heal(layout: &Layout, world: &mut World<Cluster>) {
         if host::status(world, host).is_some_and(|status| status.configured_fence != original.fence) {
             world.inject(&Fault::Restart(Target::One(host)));
         }
+        // It may be in the middle of a graceful shutdown.
+        world.restart_after_exit(host, true);
         world.order(host, Order::Reload);
         for state in [Maintenance::Drained, Maintenance::Stopped, Maintenance::Banned] {
             act_on(
