@@ -3,6 +3,7 @@
 
 use standin_sim::campaign::run_seed;
 use standin_sim::cli::report;
+use standin_sim::cluster::ClusterKit;
 use standin_sim::ctdb::CtdbKit;
 use standin_sim::gossip::GossipKit;
 use standin_sim::kit::Kit;
@@ -15,6 +16,10 @@ const KNOWN: [(u64, u64); 2] = [(42, 0x9b88_742c_d0f8_a200), (1_000_003, 0xa645_
 
 /// The same of the other protocol.
 const KNOWN_GOSSIP: [(u64, u64); 2] = [(42, 0x4956_e406_7583_3dc8), (1_000_004, 0xdeea_560f_4ad3_6422)];
+
+/// The same of a `standin.toml` cluster.
+const KNOWN_CLUSTER: [(u64, u64); 2] = [//KNOWN
+];
 
 fn hash_of<K: Kit>(seed: u64) -> u64 {
     run_seed::<K>(seed, &Overrides::default(), false).expect("a seed draws settings that can be").hash
@@ -30,6 +35,8 @@ fn known_seeds_leave_known_traces() {
     assert_eq!(found, KNOWN, "\nfound {found:#018x?}\nknown {KNOWN:#018x?}");
     let found = KNOWN_GOSSIP.map(|(seed, _)| (seed, hash_of::<GossipKit>(seed)));
     assert_eq!(found, KNOWN_GOSSIP, "\nfound {found:#018x?}\nknown {KNOWN_GOSSIP:#018x?}");
+    let found = KNOWN_CLUSTER.map(|(seed, _)| (seed, hash_of::<ClusterKit>(seed)));
+    assert_eq!(found, KNOWN_CLUSTER, "\nfound {found:#018x?}\nknown {KNOWN_CLUSTER:#018x?}");
 }
 
 #[test]

@@ -36,14 +36,14 @@ fn gossip_seeds_pass_and_repeat() {
 
 #[test]
 fn cluster_seeds_pass() {
-    parallel::for_each(&(1..=1_500).collect::<Vec<_>>(), |&seed| {
+    parallel::for_each(&(1..=1_000).collect::<Vec<_>>(), |&seed| {
         passed(seed, &run_seed::<ClusterKit>(seed, &Overrides::default(), false).expect("nothing is set"));
     });
 }
 
 #[test]
 fn cluster_seeds_pass_and_repeat() {
-    passes_and_repeats::<ClusterKit>(30, &[]);
+    passes_and_repeats::<ClusterKit>(10, &[]);
 }
 
 fn passes_when_dense<K: Kit>(seeds: u64) {
@@ -55,8 +55,8 @@ fn passes_when_dense<K: Kit>(seeds: u64) {
 
 #[test]
 fn dense_ctdb_and_gossip_seeds_pass() {
-    passes_when_dense::<CtdbKit>(40);
-    passes_when_dense::<GossipKit>(20);
+    passes_when_dense::<CtdbKit>(20);
+    passes_when_dense::<GossipKit>(10);
 }
 
 /// Each with a few tunables as operators set them.

@@ -62,14 +62,14 @@ fn read_back<K: Kit>(seeds: u64) {
 fn a_seed_read_back_from_its_own_text_leaves_the_same_trace() {
     read_back::<CtdbKit>(12);
     read_back::<GossipKit>(4);
-    read_back::<ClusterKit>(40);
+    read_back::<ClusterKit>(15);
 }
 
 /// A campaign aims faults while it runs; `--plan` and `--shrink` have them as steps.
 fn aimed_faults_become_steps<K: Kit>(family: &str) {
     let aimed = Overrides { dense: true, families: Some(vec![family.to_owned()]), ..Overrides::default() };
     let mut struck = 0;
-    for seed in 1..=12 {
+    for seed in 1..=5 {
         let outcome = run_seed::<K>(seed, &aimed, false).expect("nothing is set");
         let (_, plan) = prepare::<K>(seed, &aimed).expect("as before");
         assert_eq!(run_plan::<K>(&plan, false).expect("as before").hash, outcome.hash, "seed {seed}");

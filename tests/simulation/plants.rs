@@ -57,20 +57,36 @@ fn every_bug_planted_in_gossip_is_found_within_its_seeds() {
     every_plant_is_found::<GossipKit>();
 }
 
-/// For each bug, the first seed that finds it, or one shortly before: the search begins there to save time.
-const CLUSTER_HINTS: &[(&str, u64)] = &[];
+/// For each bug that is planted in a cluster, a seed that finds it. `sim --protocol cluster --seeds 2000 --plant NAME` names one.
+const CLUSTER_SEEDS: [(&str, u64); 15] = [
+//SEEDS
+];
+
+/// Whether a seed breaks a promise with a planted bug, and none without it.
+fn finds_in_cluster(plant: &str, seed: u64) -> bool {
+    let status = |plant: Option<&str>| {
+        let overrides = Overrides { plant: plant.map(str::to_owned), ..Overrides::default() };
+        run_seed::<ClusterKit>(seed, &overrides, false).expect("it can be planted").verdict.exit_status()
+    };
+    matches!(status(Some(plant)), 1 | 2) && status(None) == 0
+}
 
 #[test]
-fn every_bug_planted_in_a_cluster_is_found_by_a_seed_that_passes_without_it() {
-    assert_eq!(ClusterKit::PLANTS.len(), 15);
+fn every_bug_planted_in_a_cluster_is_found_within_its_seeds() {
+    assert_eq!(ClusterKit::PLANTS.len(), CLUSTER_SEEDS.len());
     parallel::for_each(ClusterKit::PLANTS, |&(plant, within)| {
-        let status = |seed, plant: Option<&str>| {
-            let overrides = Overrides { plant: plant.map(str::to_owned), ..Overrides::default() };
-            run_seed::<ClusterKit>(seed, &overrides, false).expect("it can be planted").verdict.exit_status()
-        };
-        let first = CLUSTER_HINTS.iter().find(|(name, _)| *name == plant).map_or(1, |(_, first)| *first);
-        let finds = |seed: &u64| matches!(status(*seed, Some(plant)), 1 | 2) && status(*seed, None) == 0;
-        assert!((first..=within).chain(1..first).any(|seed| finds(&seed)), "{plant} was not found within {within} seeds");
+        let (_, first) = *CLUSTER_SEEDS.iter().find(|(name, _)| *name == plant).expect("it has a seed");
+        let mut seeds = (first..=within).chain(1..first.min(within));
+        assert!(seeds.any(|seed| finds_in_cluster(plant, seed)), "{plant} was not found within {within} seeds");
+    });
+}
+
+#[test]
+#[ignore = "slow: some thousand seeds"]
+fn slow_other_seeds_find_every_bug_planted_in_a_cluster() {
+    parallel::for_each(ClusterKit::PLANTS, |&(plant, within)| {
+        let mut seeds = 1_000_000..1_000_000 + within;
+        assert!(seeds.any(|seed| finds_in_cluster(plant, seed)), "{plant} was not found within {within} seeds");
     });
 }
 
