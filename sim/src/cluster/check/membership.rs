@@ -59,6 +59,8 @@ pub(super) struct Membership {
     has_rival: bool,
     /// When a cluster was last founded, or two have merged.
     founded: Moment,
+    /// A change may have begun, even if it has touched no vote yet.
+    is_changing: bool,
     /// When `possible` last grew.
     grown: Moment,
 }
@@ -220,6 +222,7 @@ impl Membership {
                 if !readers.is_majority_of(voters) && !alone {
                     continue;
                 }
+                self.is_changing = true;
                 let added = ((nodes - voters) & present).iter().map(|host| voters.with(host));
                 for step in added.chain((voters - nodes).iter().map(|host| voters.without(host))) {
                     let runs = present.is_majority_of(step) || step == nodes && nodes.len() == 2;
@@ -242,6 +245,7 @@ impl Membership {
         let is_plain =
             |it: &Host| !it.is_new && !it.is_foreign && (it.pair.is_empty() || it.pair == self.target);
         if self.settled().is_some()
+            && !self.is_changing
             && hosts.running.iter().all(|host| is_plain(&self.hosts[host.index()]))
             && self.former.iter().all(|former| (former.followers & hosts.running).is_empty())
         {
@@ -292,6 +296,7 @@ impl Membership {
         {
             return;
         }
+        self.is_changing = false;
         let pair_ends = nodes.len() > 2 && (nodes - concerned).is_empty() && have_agreed(PAIR_ENDS);
         for host in (concerned & nodes).iter() {
             let it = &mut self.hosts[host.index()];
@@ -329,6 +334,11 @@ impl Membership {
         !it.is_foreign
             && it.trusts.iter().all(|nodes| *nodes == self.target)
             && (!it.has_forgotten || self.settled().is_some())
+    }
+
+    /// Whether a host helps to make a majority. One without a list joins an unfinished change only once that has a majority.
+    pub(super) fn adds_to_majority(&self, host: HostId) -> bool {
+        self.counts(host) && !(self.is_changing && self.hosts[host.index()].is_new)
     }
 
     /// Whether a host is a voter, and no change under way removes it.

@@ -58,7 +58,7 @@ impl Rule for Served {
         if unserved().next().is_none() {
             return Ok(());
         }
-        let steady = seen.hosts.steady(from).filter(|host| seen.membership.counts(host));
+        let steady = seen.hosts.steady(from).filter(|host| seen.membership.adds_to_majority(host));
         for server in steady.iter().filter(|host| seen.membership.stays(*host) && seen.can_serve(*host, from))
         {
             let it = seen.hosts.get(server);
