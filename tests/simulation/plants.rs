@@ -59,7 +59,21 @@ fn every_bug_planted_in_gossip_is_found_within_its_seeds() {
 
 /// For each bug that is planted in a cluster, a seed that finds it. `sim --protocol cluster --seeds 2000 --plant NAME` names one.
 const CLUSTER_SEEDS: [(&str, u64); 15] = [
-//SEEDS
+    ("lease-without-margin", 7),
+    ("majority-of-the-living", 18),
+    ("gives-unheard", 14),
+    ("any-two-voters-are-a-pair", 117),
+    ("failed-write-is-acknowledged", 59),
+    ("grant-shrinks", 68),
+    ("one-file-suffices", 74),
+    ("no-cluster-identity", 103),
+    ("proposal-counts-at-a-start", 11),
+    ("pair-keeps-its-incarnation", 73),
+    ("long-messages-by-udp-only", 247),
+    ("booting-partner-stays", 244),
+    ("stop-releases-at-once", 32),
+    ("silent-node-gets-a-vote", 24),
+    ("first-move-of-a-group-wins", 237),
 ];
 
 /// Whether a seed breaks a promise with a planted bug, and none without it.
@@ -77,7 +91,10 @@ fn every_bug_planted_in_a_cluster_is_found_within_its_seeds() {
     parallel::for_each(ClusterKit::PLANTS, |&(plant, within)| {
         let (_, first) = *CLUSTER_SEEDS.iter().find(|(name, _)| *name == plant).expect("it has a seed");
         let mut seeds = (first..=within).chain(1..first.min(within));
-        assert!(seeds.any(|seed| finds_in_cluster(plant, seed)), "{plant} was not found within {within} seeds");
+        assert!(
+            seeds.any(|seed| finds_in_cluster(plant, seed)),
+            "{plant} was not found within {within} seeds"
+        );
     });
 }
 
@@ -86,7 +103,10 @@ fn every_bug_planted_in_a_cluster_is_found_within_its_seeds() {
 fn slow_other_seeds_find_every_bug_planted_in_a_cluster() {
     parallel::for_each(ClusterKit::PLANTS, |&(plant, within)| {
         let mut seeds = 1_000_000..1_000_000 + within;
-        assert!(seeds.any(|seed| finds_in_cluster(plant, seed)), "{plant} was not found within {within} seeds");
+        assert!(
+            seeds.any(|seed| finds_in_cluster(plant, seed)),
+            "{plant} was not found within {within} seeds"
+        );
     });
 }
 

@@ -243,8 +243,10 @@ fn every_option_is_drawn_by_seeds_or_listed_with_a_reason() {
         .split_once("| options of `standin.toml` |")
         .expect("the manual has the table");
     let rows = manual.lines().skip(2).take_while(|line| line.starts_with('|'));
-    let mut listed: Vec<_> =
-        rows.filter_map(|row| row.split('|').nth(1)).flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect();
+    let mut listed: Vec<_> = rows
+        .filter_map(|row| row.split('|').nth(1))
+        .flat_map(|cell| cell.split('`').skip(1).step_by(2))
+        .collect();
     let names = |section: options::Section| {
         options::of(section).map(move |option| format!("{}.{}", section.name(), option.name))
     };
