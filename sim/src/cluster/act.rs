@@ -1,6 +1,6 @@
 //! Carries out actions, and undoes them all.
 
-use std::rc::Rc;
+use std::sync::Arc;
 
 use standin_core::cluster::{Cluster, Fact, Maintenance, Order, Probe, Request, RequestId};
 
@@ -124,7 +124,7 @@ fn edit(layout: &Layout, world: &mut World<Cluster>, host: HostId, edit: &Edit) 
         Edit::Broken => files.broken = true,
         Edit::Original => files.config = original.clone(),
         Edit::Set(option, value) => {
-            let config = Rc::make_mut(&mut files.config);
+            let config = Arc::make_mut(&mut files.config);
             if (*option, value.as_str()) == ("vips", "original") {
                 config.addresses.clone_from(&original.addresses);
             } else {

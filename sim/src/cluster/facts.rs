@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::net::IpAddr;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use standin_core::cluster::{Cluster, Fence, NodeStatus, Notice, Problem as NodeProblem, Response, Warning};
 use standin_core::leases::node_list::NodeList;
@@ -243,7 +243,7 @@ pub(super) fn first_unserved(layout: &Layout, world: &World<Cluster>) -> Option<
     for host in world.members() {
         let config = &host::files(world, host).config;
         let addresses = config.addresses_of(layout.address(host));
-        if addresses.is_empty() || last.replace(config).is_some_and(|last| Rc::ptr_eq(last, config)) {
+        if addresses.is_empty() || last.replace(config).is_some_and(|last| Arc::ptr_eq(last, config)) {
             continue;
         }
         if let Some(one) = addresses.iter().find(|one| world.public_holders(one.address).count() != 1) {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use standin_core::cluster::{
     Cluster, CommandEnd, Config, Done, Fact, Fence, Job, Probe, RequestId, Response, RouteSet, Startup,
@@ -38,7 +39,7 @@ const QUICK: (Duration, Duration) = (Duration(100), Duration(900));
 #[derive(Clone, Debug)]
 pub(super) struct Files {
     /// `standin.toml`.
-    pub(super) config: Rc<Config>,
+    pub(super) config: Arc<Config>,
     /// It has a syntax error.
     pub(super) broken: bool,
     /// The marker that makes a daemon start drained.

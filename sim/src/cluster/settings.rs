@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use standin_core::cluster::Config;
 use standin_core::leases::{Plant, Plants};
@@ -44,7 +44,7 @@ pub(super) struct Layout {
     /// Each host's own address on the nodes' network.
     pub(super) hosts: Vec<IpAddr>,
     /// Each host's `standin.toml`. Equal files are shared.
-    pub(super) files: Vec<Rc<Config>>,
+    pub(super) files: Vec<Arc<Config>>,
     /// The interfaces on the clients' network.
     pub(super) interfaces: Vec<String>,
     /// The hosts whose kernel cannot drop packets.
@@ -91,7 +91,7 @@ impl Layout {
             }
             options::digest_sections(&mut config);
             let shared = layout.files.last().filter(|last| ***last == config).cloned();
-            layout.files.push(shared.unwrap_or_else(|| Rc::new(config)));
+            layout.files.push(shared.unwrap_or_else(|| Arc::new(config)));
         }
         if let Some(name) = &setup.plant {
             let plant = Plant::ALL.iter().find(|plant| plant.name() == name);
@@ -143,7 +143,7 @@ impl Layout {
     /// The floating addresses of all files, in the order in which they first appear.
     pub(super) fn vips(&self) -> Vec<IpAddr> {
         let mut files: Vec<_> = self.files.iter().collect();
-        files.dedup_by(|one, other| Rc::ptr_eq(one, other));
+        files.dedup_by(|one, other| Arc::ptr_eq(one, other));
         let mut seen = BTreeSet::new();
         let all = files.into_iter().flat_map(|file| &file.addresses).map(|one| one.address);
         all.filter(|address| seen.insert(*address)).collect()

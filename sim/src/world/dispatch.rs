@@ -164,8 +164,8 @@ impl<M: Machine> World<M> {
             }
             QueuedInput::Job(job, done) => Some(Input::Job(job, self.translator.done(*done))),
             QueuedInput::Fact(fact) => self.translator.fact(*fact).map(Input::Fact),
-            QueuedInput::OwnJob(job, done) => Some(Input::Job(job, *done)),
-            QueuedInput::OwnFact(fact) => Some(Input::Fact(*fact)),
+            QueuedInput::OwnJob(job, done) => Some(Input::Job(job, done.get::<M::Done>().clone())),
+            QueuedInput::OwnFact(fact) => Some(Input::Fact(fact.get::<M::Fact>().clone())),
             QueuedInput::Order(order) => Some(Input::Order(*order)),
         };
         if self.now >= self.log_from

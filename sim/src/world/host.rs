@@ -208,8 +208,8 @@ pub struct Process<M: Machine> {
     pub(super) deadline: Option<Instant>,
     pub(super) wake_serial: u32,
     pub(super) jobs: SortedMap<JobId, Running>,
-    /// How the jobs that the kit has started will end.
-    pub(super) results: SortedMap<JobId, M::Done>,
+    /// How the jobs that the kit has started will end: each is an `M::Done`.
+    pub(super) results: SortedMap<JobId, Attachment>,
     pub(super) disk_jobs: VecDeque<(JobId, super::disk::DiskJob)>,
     /// Inputs not yet taken, each with the time it is taken at the earliest.
     pub(super) inbox: VecDeque<(Moment, QueuedInput<M>)>,
@@ -299,14 +299,19 @@ impl<M: Machine> Process<M> {
 pub(super) enum QueuedInput<M: Machine> {
     Wake,
     Port(PortId, Result<Endpoint, Why>),
-    Opened { link: LinkId, local: Endpoint },
+    Opened {
+        link: LinkId,
+        local: Endpoint,
+    },
     Accepted(LinkId, Box<LinkInput<'static>>),
     Bytes(LinkId, Vec<u8>),
     Closed(LinkId, Why),
     Job(JobId, Box<Done>),
     Fact(Box<Fact>),
-    OwnJob(JobId, Box<M::Done>),
-    OwnFact(Box<M::Fact>),
+    /// With an `M::Done`.
+    OwnJob(JobId, Attachment),
+    /// An `M::Fact`.
+    OwnFact(Attachment),
     Order(Box<M::Order>),
     Datagram(Box<Datagram>),
 }

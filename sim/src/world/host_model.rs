@@ -4,7 +4,9 @@ use std::any::Any;
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::net::IpAddr;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::rc::Rc;
+use std::sync::Arc;
 
 use standin_core::machine::{JobId, Machine};
 use standin_core::time::Duration;
@@ -40,12 +42,22 @@ pub(crate) enum Fencing<'m> {
 }
 
 /// A value of a kit's own type. It is copied when it is changed after the world was cloned.
+///
+/// Public types contain it, so it must not cost them an auto trait or add a bound to one.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Attachment(Option<Rc<dyn Any>>);
+pub(crate) struct Attachment(Option<Arc<dyn Any + Send + Sync>>);
+
+// A shared value is never changed.
+impl UnwindSafe for Attachment {}
+impl RefUnwindSafe for Attachment {}
 
 impl Attachment {
-    pub(crate) fn set<T: Any>(&mut self, value: T) {
-        self.0 = Some(Rc::new(value));
+    fn of<T: Any + Send + Sync>(value: T) -> Self {
+        Self(Some(Arc::new(value)))
+    }
+
+    pub(crate) fn set<T: Any + Send + Sync>(&mut self, value: T) {
+        *self = Self::of(value);
     }
 
     /// # Panics
@@ -56,11 +68,11 @@ impl Attachment {
 
     /// # Panics
     /// If no value of this type was set.
-    pub(crate) fn get_mut<T: Any + Clone>(&mut self) -> &mut T {
-        if self.0.as_mut().and_then(Rc::get_mut).is_none() {
+    pub(crate) fn get_mut<T: Any + Clone + Send + Sync>(&mut self) -> &mut T {
+        if self.0.as_mut().and_then(Arc::get_mut).is_none() {
             self.set(self.get::<T>().clone());
         }
-        let unshared = self.0.as_mut().and_then(Rc::get_mut);
+        let unshared = self.0.as_mut().and_then(Arc::get_mut);
         unshared.and_then(|value| value.downcast_mut()).expect("the kit has attached this type")
     }
 }
@@ -86,15 +98,21 @@ impl<M: Machine> World<M> {
     }
 
     /// Ends a job with this result after a time, unless it is cancelled or its daemon ends first.
-    pub(crate) fn finish_after(&mut self, host: HostId, job: JobId, takes: Duration, done: M::Done) {
+    pub(crate) fn finish_after(&mut self, host: HostId, job: JobId, takes: Duration, done: M::Done)
+    where
+        M::Done: Send + Sync,
+    {
         let Some(process) = &mut self.hosts[host.index()].process else { return };
-        process.results.insert(job, done);
+        process.results.insert(job, Attachment::of(done));
         self.schedule_job(host, job, takes, Work::Modelled);
     }
 
     /// Reports a fact to a host's daemon, if it runs.
-    pub(crate) fn report(&mut self, host: HostId, fact: M::Fact) {
-        self.deliver(host, QueuedInput::OwnFact(Box::new(fact)));
+    pub(crate) fn report(&mut self, host: HostId, fact: M::Fact)
+    where
+        M::Fact: Send + Sync,
+    {
+        self.deliver(host, QueuedInput::OwnFact(Attachment::of(fact)));
     }
 
     /// The client gets no answers from a host although it has the address, because its service has stopped.

@@ -85,7 +85,7 @@ impl<M: Machine> World<M> {
                 let Some(process) = &mut there.process else { return };
                 process.jobs.remove(&job);
                 let Some(done) = process.results.remove(&job) else { return };
-                return self.deliver(host, QueuedInput::OwnJob(job, Box::new(done)));
+                return self.deliver(host, QueuedInput::OwnJob(job, done));
             }
             Work::Disk => {
                 let Some(process) = &mut there.process else { return };
