@@ -67,7 +67,7 @@ const CLUSTER_SEEDS: [(&str, u64); 15] = [
     ("grant-shrinks", 68),
     ("one-file-suffices", 74),
     ("no-cluster-identity", 103),
-    ("proposal-counts-at-a-start", 11),
+    ("proposal-counts-at-a-start", 179),
     ("pair-keeps-its-incarnation", 73),
     ("long-messages-by-udp-only", 247),
     ("booting-partner-stays", 244),
