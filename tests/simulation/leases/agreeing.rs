@@ -78,6 +78,7 @@ impl World {
         let (mut effects, before) = (Vec::new(), members.list().made);
         act(now, members, part, &mut effects);
         if members.list().made != before {
+            members.check();
             let list = members.list().clone();
             self.say(|| format!("n{node} goes by {}", write(&list).trim_end().replace('\n', ", ")));
         }

@@ -150,7 +150,8 @@ fn play(seed: u64, plants: Plants) -> World {
     world.run(2_500 * MS);
     for _ in 0..10 {
         if world.rng.below(3) == 0 {
-            let count = 2 + world.rng.below(4) as usize;
+            // Never a pair, both of whose nodes serve in a partition.
+            let count = 3 + world.rng.below(3) as usize;
             let first = world.rng.below(6) as usize;
             // One node stays at least: a cluster of new nodes only would not hear of the old one.
             let mut file: Vec<usize> = (first..first + count).map(|node| node % 6).collect();

@@ -356,7 +356,6 @@ impl World {
         if let Agrees { part: Some(members), file, .. } = &mut self.nodes[node].agrees {
             members.set_configured(now, file);
             members.poll(now, &mut part, &mut effects);
-            members.check();
         } else {
             part.step_voters(now, &self.nodes[node].named);
         }
