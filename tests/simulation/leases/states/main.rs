@@ -7,9 +7,12 @@
 //! No search has a time limit: one that returns without a finding has visited every state within its bound. Every CI run
 //! searches one fault, and two lost or late messages; `cargo xtask ci --full` searches one of each together.
 //! `LEASE_STATES=2,0` gives that slow search another bound, here two faults and no lost message.
+//!
+//! Changes of the nodes have a search of their own: [`membership`].
 
 mod actions;
 mod cluster;
+mod membership;
 mod normal_form;
 
 use std::collections::HashSet;

@@ -1,0 +1,343 @@
+//! Hosts with their files, disks and daemons, and the network between them. Nothing is left to chance.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv4Addr};
+
+use standin_core::leases::membership::{Advertisement, Membership};
+use standin_core::leases::message::{Envelope, Message, Term, VERSION};
+use standin_core::leases::node_list::{ListVersion, NodeList};
+use standin_core::leases::timing::Timing;
+use standin_core::leases::{Effect, Input, Leases, Member, Plants, node_list_file};
+use standin_core::time::{Duration, Instant};
+
+/// A set of hosts, one bit for each.
+pub(super) type Set = u8;
+
+/// A node without a lease retries seldom, which makes partitions cheaper to search.
+const TIMING: Timing = Timing { retry: Timing::NORMAL.heartbeat, ..Timing::NORMAL };
+const MESSAGE_TIME: Duration = Duration::from_millis(1);
+const WRITE_TIME: Duration = Duration::from_millis(3);
+const RELEASE_TIME: Duration = Duration::from_millis(39);
+const ADDRESSES: [IpAddr; 3] = [virtual_ip(1), virtual_ip(2), virtual_ip(3)];
+
+const fn virtual_ip(last: u8) -> IpAddr {
+    IpAddr::V4(Ipv4Addr::new(10, 0, 0, last))
+}
+
+pub(super) fn address(host: usize) -> IpAddr {
+    Ipv4Addr::new(10, 1, 0, host as u8).into()
+}
+
+pub(super) fn host_at(address: IpAddr) -> usize {
+    let IpAddr::V4(address) = address else { panic!("{address} is no host") };
+    address.octets()[3].into()
+}
+
+pub(super) const fn has(set: Set, host: usize) -> bool {
+    set >> host & 1 == 1
+}
+
+pub(super) fn members(set: Set) -> impl Iterator<Item = usize> {
+    (0..Set::BITS as usize).filter(move |host| has(set, *host))
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Kind {
+    Proposal,
+    Acknowledgement,
+    Committed,
+}
+
+/// What a message says about which list; `None` if it is about leases.
+pub(super) fn list_message(message: &Message) -> Option<(Kind, ListVersion)> {
+    if let Message::Nodes { list, in_use } = message {
+        return Some((if *in_use { Kind::Committed } else { Kind::Proposal }, list.made));
+    }
+    if let Message::Kept { made } = message { Some((Kind::Acknowledgement, *made)) } else { None }
+}
+
+/// A list as it is on a disk.
+#[derive(Clone, Debug)]
+pub(super) struct Stored {
+    pub(super) list: NodeList,
+    /// The version of the latest proposal that its node has accepted, if that is later.
+    pub(super) promised: ListVersion,
+}
+
+impl Stored {
+    pub(super) fn parse(text: &str) -> Self {
+        let words = text.split_whitespace().skip_while(|word| *word != "promised").skip(1).take(4);
+        let numbers: Vec<u64> = words.map(|word| word.parse().expect("a number")).collect();
+        let promised = match numbers[..] {
+            [number, leader, life, lists] => ListVersion {
+                term: Term { number, leader: Member(leader as u32), life },
+                number: lists as u32,
+            },
+            _ => ListVersion::default(),
+        };
+        Self { list: node_list_file::parse(text).expect("a list as it was written"), promised }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Daemon {
+    pub(super) leases: Leases,
+    pub(super) membership: Membership,
+    /// This node's number and the name of its list.
+    header: (Member, u64),
+    /// When it began to use that list.
+    pub(super) activated_at: Instant,
+    pub(super) writing: Option<Stored>,
+    /// The last proposal or acknowledgement from each host, under the present list.
+    pub(super) received: BTreeMap<usize, ListVersion>,
+    /// The leader's last placement.
+    goal: Option<(Term, BTreeMap<IpAddr, Member>)>,
+    /// Whether its file has named exactly two nodes at some time.
+    pub(super) was_pair: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Host {
+    pub(super) daemon: Option<Box<Daemon>>,
+    pub(super) file: Set,
+    pub(super) disk: Option<Stored>,
+    /// The addresses that it answers for, and when the fence ends that.
+    holds: BTreeSet<IpAddr>,
+    fenced_at: Instant,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum Event {
+    Arrives { from: usize, envelope: Box<Envelope>, says: Advertisement },
+    Written,
+    Released(IpAddr),
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Hosts {
+    pub(super) now: Instant,
+    pub(super) hosts: Vec<Host>,
+    /// What will happen when and where, the next first.
+    pub(super) coming: Vec<(Instant, usize, Event)>,
+    /// These hosts are cut off from the others.
+    pub(super) apart: Set,
+    /// The writes of these hosts fail.
+    pub(super) full: Set,
+    pub(super) plants: Plants,
+    /// Whether an address has been on two hosts, neither of which is a node of a pair.
+    pub(super) twice: bool,
+}
+
+impl Hosts {
+    pub(super) fn daemons(&self) -> impl Iterator<Item = (usize, &Daemon)> {
+        self.hosts.iter().enumerate().filter_map(|(at, host)| Some((at, host.daemon.as_deref()?)))
+    }
+
+    pub(super) fn is_served(&self) -> bool {
+        ADDRESSES.iter().all(|address| self.hosts.iter().any(|host| host.holds.contains(address)))
+    }
+
+    pub(super) fn start(&mut self, at: usize) {
+        let host = &mut self.hosts[at];
+        let file: Vec<IpAddr> = members(host.file).map(address).collect();
+        let membership = Membership::new(address(at), &file, host.disk.clone().map(|stored| stored.list));
+        let leases = membership.start_leases(self.now, TIMING, self.now.0 + 1_000, self.plants);
+        host.holds.clear();
+        host.daemon = Some(Box::new(Daemon {
+            leases: leases.expect("a file names its host"),
+            membership,
+            header: (Member(0), 0),
+            activated_at: self.now,
+            writing: None,
+            received: BTreeMap::new(),
+            goal: None,
+            was_pair: file.len() == 2,
+        }));
+        self.run(at, |_, _, _| {});
+    }
+
+    /// A daemon dies, and its unfinished write is lost. Its addresses stay until they are fenced.
+    pub(super) fn crash(&mut self, at: usize) {
+        self.hosts[at].daemon = None;
+        self.coming.retain(|(_, to, _)| *to != at);
+    }
+
+    pub(super) fn edit(&mut self, at: usize, file: Set) {
+        self.hosts[at].file = file;
+        let nodes: Vec<IpAddr> = members(file).map(address).collect();
+        self.run(at, |now, daemon, _| {
+            daemon.was_pair |= nodes.len() == 2;
+            daemon.membership.set_configured(now, &nodes);
+        });
+    }
+
+    /// Lets time pass until something happens, and all that happens then.
+    pub(super) fn tick(&mut self) {
+        let deadlines = self.daemons().map(|(_, daemon)| daemon.leases.next_deadline());
+        let next = deadlines.chain(self.coming.first().map(|(at, ..)| *at)).min();
+        self.now = next.unwrap_or(self.now + TIMING.heartbeat).max(self.now + MESSAGE_TIME);
+        let now = self.now;
+        self.hosts.iter_mut().filter(|host| now >= host.fenced_at).for_each(|host| host.holds.clear());
+        let due = self.coming.partition_point(|(at, ..)| *at <= now);
+        for (_, at, event) in self.coming.drain(..due).collect::<Vec<_>>() {
+            self.happen(at, event);
+        }
+        for at in 0..self.hosts.len() {
+            let is_due = |daemon: &Daemon| {
+                now >= daemon.leases.next_deadline() || daemon.membership.is_due(now) || daemon.leases.leads()
+            };
+            if self.hosts[at].daemon.as_deref().is_some_and(is_due) {
+                self.run(at, Daemon::poll);
+            }
+        }
+    }
+
+    fn happen(&mut self, at: usize, event: Event) {
+        match event {
+            Event::Arrives { from, .. } if has(self.apart, from) != has(self.apart, at) => {}
+            Event::Arrives { from, envelope, says } => self.receive(at, from, *envelope, says),
+            Event::Written => {
+                let (host, fails) = (&mut self.hosts[at], has(self.full, at));
+                let stored = host.daemon.as_mut().and_then(|daemon| daemon.writing.take()).expect("a write");
+                let name = stored.list.name();
+                if !fails {
+                    host.disk = Some(stored);
+                }
+                let report = if fails { Membership::store_failed } else { Membership::stored };
+                self.run(at, |now, daemon, out| {
+                    report(&mut daemon.membership, now, name, &mut daemon.leases, out);
+                });
+            }
+            Event::Released(address) => {
+                self.hosts[at].holds.remove(&address);
+                self.run(at, |now, daemon, out| daemon.leases.handle(now, Input::TakenOff(address), out));
+            }
+        }
+    }
+
+    /// Passes a message on as the daemon does.
+    fn receive(&mut self, at: usize, from: usize, envelope: Envelope, says: Advertisement) {
+        let (sender, mut is_handled) = (address(from), true);
+        self.run(at, |now, daemon, out| {
+            if let Some((Kind::Proposal | Kind::Acknowledgement, version)) = list_message(&envelope.message) {
+                daemon.received.insert(from, version);
+            }
+            is_handled = daemon.membership.receive(now, (sender, &envelope), says, &mut daemon.leases, out);
+        });
+        if is_handled {
+            return;
+        }
+        self.run(at, |now, Daemon { leases, membership, header, .. }, out| {
+            let member = membership.list().find(sender).filter(|_| !membership.is_removed());
+            if member == Some(envelope.from) && envelope.voters == header.1 {
+                return leases.handle(now, Input::Heard(envelope.from, envelope.message), out);
+            }
+            let wins = membership.prevails_over(now, sender, envelope.voters);
+            let reply = leases.handle_foreign(now, (member, &envelope.message), wins, out);
+            out.extend(reply.map(|reply| Effect::Tell(sender, reply)));
+        });
+    }
+
+    /// Calls a daemon, if it runs, and carries out its effects.
+    fn run(&mut self, at: usize, call: impl FnOnce(Instant, &mut Daemon, &mut Vec<Effect>)) {
+        let Some(daemon) = &mut self.hosts[at].daemon else { return };
+        let mut effects = Vec::new();
+        call(self.now, daemon, &mut effects);
+        if daemon.membership.take_changed() {
+            daemon.membership.check();
+            let list = daemon.membership.list();
+            daemon.header = (list.find(address(at)).expect("a list names its node"), list.name());
+            daemon.activated_at = self.now;
+            daemon.received.clear();
+        }
+        for effect in effects {
+            self.carry_out(at, effect);
+        }
+    }
+
+    fn carry_out(&mut self, at: usize, effect: Effect) {
+        let daemon = self.hosts[at].daemon.as_mut().expect("the daemon runs");
+        let peers = |wanted: &dyn Fn(Member) -> bool| -> Set {
+            let all = daemon.membership.list().iter().filter(|_| !daemon.membership.is_removed());
+            all.filter(|(member, _)| wanted(*member)).map(|(_, entry)| 1 << host_at(entry.address)).sum()
+        };
+        match effect {
+            Effect::Send(to, message) => {
+                let to = peers(&|member| member == to);
+                self.send(at, to, &message);
+            }
+            Effect::SendAll(message) => {
+                let to = peers(&|_| true);
+                self.send(at, to, &message);
+            }
+            Effect::Tell(to, message) => self.send(at, 1 << host_at(to), &message),
+            Effect::Keep(list) => {
+                let earlier = daemon.writing.replace(Stored::parse(&node_list_file::write(&list)));
+                assert!(earlier.is_none(), "one write at a time");
+                self.after(WRITE_TIME, at, Event::Written);
+            }
+            Effect::PutOn(address) => {
+                let is_excused = |host: &Host| host.daemon.as_ref().is_some_and(|daemon| daemon.was_pair);
+                self.hosts[at].holds.insert(address);
+                let holders = self.hosts.iter().filter(|host| host.holds.contains(&address));
+                self.twice |= holders.filter(|host| !is_excused(host)).count() > 1;
+                self.run(at, |now, daemon, out| daemon.leases.handle(now, Input::IsOn(address), out));
+            }
+            Effect::TakeOff(address) => self.after(RELEASE_TIME, at, Event::Released(address)),
+            Effect::HoldUntil(end) => {
+                self.hosts[at].fenced_at = self.hosts[at].fenced_at.max(end + TIMING.fence);
+            }
+        }
+    }
+
+    fn send(&mut self, from: usize, to: Set, message: &Message) {
+        let daemon = self.hosts[from].daemon.as_ref().expect("the daemon runs");
+        let ((member, voters), says) = (daemon.header, daemon.membership.advertisement());
+        let side = if has(self.apart, from) { self.apart } else { !self.apart };
+        for to in members(to & side).filter(|to| *to != from) {
+            if self.hosts.get(to).is_some_and(|host| host.daemon.is_some()) {
+                let envelope = Envelope { version: VERSION, from: member, voters, message: message.clone() };
+                self.after(MESSAGE_TIME, to, Event::Arrives { from, envelope: Box::new(envelope), says });
+            }
+        }
+    }
+
+    fn after(&mut self, span: Duration, at: usize, event: Event) {
+        let place = self.coming.partition_point(|(due, ..)| *due <= self.now + span);
+        self.coming.insert(place, (self.now + span, at, event));
+    }
+}
+
+impl Daemon {
+    fn poll(now: Instant, daemon: &mut Self, out: &mut Vec<Effect>) {
+        let Self { leases, membership, .. } = daemon;
+        if now >= leases.next_deadline() {
+            leases.handle(now, Input::Wake, out);
+        }
+        membership.poll(now, leases, out);
+        if leases.leads() {
+            let goal = place(now, leases, membership.list());
+            let placed = Some((leases.term(), goal.clone()));
+            // The leader of a pair forgets its goal when its partner is back.
+            if std::mem::replace(&mut daemon.goal, placed) != daemon.goal || membership.is_pair() {
+                leases.assign(now, goal, out);
+            }
+        }
+    }
+}
+
+/// Addresses stay where they are, or go to those that have the fewest. Leaving nodes are the last resort.
+fn place(now: Instant, leases: &Leases, list: &NodeList) -> BTreeMap<IpAddr, Member> {
+    let live = || list.iter().filter(|(member, entry)| entry.votes && leases.is_live(now, *member));
+    let any_stays = live().any(|(_, entry)| entry.stays);
+    let able = || live().filter(|(_, entry)| entry.stays == any_stays).map(|(member, _)| member);
+    let mut goal = BTreeMap::new();
+    for address in ADDRESSES {
+        let holder = leases.holders().find(|(_, holds)| holds.contains(&address)).map(|(member, _)| member);
+        let load = |node: &Member| goal.values().filter(|to| *to == node).count();
+        if let Some(to) = able().find(|node| Some(*node) == holder).or_else(|| able().min_by_key(load)) {
+            goal.insert(address, to);
+        }
+    }
+    goal
+}
