@@ -370,6 +370,7 @@ impl Membership {
 
     /// Handles [`Message::Nodes`] and [`Message::Kept`], and returns false for all other messages. `same_list`: their
     /// sender uses this node's list.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "all other messages are for the leases")]
     pub(crate) fn handle_lists(
         &mut self,
         now: Instant,

@@ -93,7 +93,7 @@ fn act_on(layout: &Layout, world: &mut World<Cluster>, host: HostId, verb: &Verb
         Verb::CopyNodeList(from, _) => replace_node_list(world, host, node_list(world, *from)),
         Verb::SaveNodeList(_) => host::files_mut(world, host).saved_list = node_list(world, host),
         Verb::RestoreNodeList(_) => {
-            replace_node_list(world, host, host::files(world, host).saved_list.clone())
+            replace_node_list(world, host, host::files(world, host).saved_list.clone());
         }
         Verb::Status(_) => ask(world, host, Request::Status),
         Verb::Connection(_, connection, true) => ask(world, host, Request::AddConnection(*connection)),

@@ -196,9 +196,9 @@ impl Membership {
         let mut lists = steps.map(|(member, entry)| {
             let mut list = self.list.clone();
             if entry.stays {
-                list.promote(member)
+                list.promote(member);
             } else {
-                list.remove(member)
+                list.remove(member);
             }
             list
         });

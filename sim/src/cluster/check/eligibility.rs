@@ -9,6 +9,7 @@ use super::timeline::{Lingering, Since};
 use crate::compat::leases_only;
 use crate::world::World;
 use crate::world::ids::HostId;
+use crate::world::kernel::Interface;
 use crate::world::kernel::Kernel;
 use crate::world::scripts::ScriptFault;
 use crate::world::time::Moment;
@@ -38,7 +39,7 @@ pub(super) struct Eligibility {
 
 impl Eligibility {
     pub(super) fn follow_kernel(&mut self, now: Moment, kernel: &Kernel, interfaces: &[String]) {
-        let is_up = |name: &String| kernel.interface(name).is_some_and(|interface| interface.is_up());
+        let is_up = |name: &String| kernel.interface(name).is_some_and(Interface::is_up);
         self.links.set(now, interfaces.iter().fold(0, |bits, name| bits << 1 | u8::from(is_up(name))));
     }
 

@@ -133,7 +133,7 @@ impl Rule for Placement {
         while let Some(one) = seen.requests.moves.get(self.judged) {
             match one.answer {
                 Some((at, done)) if !done || at + MOVE <= now => {
-                    self.check_move(seen, world, self.judged, done)?
+                    self.check_move(seen, world, self.judged, done)?;
                 }
                 None if now.since(one.asked) > MOVE_TIMEOUT.times(2) => {}
                 _ => break,

@@ -39,9 +39,9 @@ fn change(it: &mut Script<'_>, added: &[HostId], removed: &[HostId]) {
     it.each("power-off", &dead);
     it.each("disk-full", &full);
     if dead.is_empty() || it.chance(30) {
-        it.wait(100, 3_000)
+        it.wait(100, 3_000);
     } else {
-        it.wait(3_000, 5_000)
+        it.wait(3_000, 5_000);
     }
 
     let file = it.naming(&new);
@@ -66,9 +66,9 @@ fn change(it: &mut Script<'_>, added: &[HostId], removed: &[HostId]) {
     }
     (it.former_nodes, it.nodes) = (old, new);
     if it.chance(75) {
-        it.wait(4_000, 8_000)
+        it.wait(4_000, 8_000);
     } else {
-        it.wait(100, 3_000)
+        it.wait(100, 3_000);
     }
     it.each("stop", &without(removed, &dead));
 

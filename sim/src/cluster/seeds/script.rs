@@ -80,9 +80,9 @@ impl<'l> Script<'l> {
     /// Mostly the cluster gets time to recover before the next sequence.
     pub(super) fn end(&mut self) {
         if self.chance(70) {
-            self.rest()
+            self.rest();
         } else {
-            self.wait(50, 3_000)
+            self.wait(50, 3_000);
         }
         self.steps.push(Step { at: self.now, deed: StepAction::Look, family: None });
     }
