@@ -40,7 +40,9 @@ impl Membership {
             } else {
                 // This node may have lost its disk. Its vote must not revive a list that was superseded long ago.
                 // One from the middle of a change matches the configuration too, but has other majorities.
-                let is_current = is_configured && (is_settled(list) || self.hears_configured_majority(now));
+                let is_current = is_configured && is_settled(list)
+                    || self.hears_configured_majority(now)
+                        && (is_configured || self.can_revive(now, from, list));
                 is_current || sender_has_lease || list.made == self.promised || !own?.votes
             };
             return own
@@ -71,6 +73,17 @@ impl Membership {
     fn hears_configured_majority(&self, now: Instant) -> bool {
         let heard = self.configured.iter().filter(|node| self.peer(now, **node).is_some()).count();
         heard > self.configured.len() / 2 || heard + 1 == self.configured.len()
+    }
+
+    /// Whether a configured node's list would have a majority with this node. If no list names the configured nodes, that
+    /// is the only way to a leader who can change one.
+    fn can_revive(&self, now: Instant, from: IpAddr, list: &NodeList) -> bool {
+        let name = list.name();
+        let uses_it = |voter: &IpAddr| {
+            *voter == self.me || self.peer(now, *voter).is_some_and(|peer| peer.list == name)
+        };
+        self.configured.contains(&from)
+            && list.voter_addresses().filter(uses_it).count() > list.voters().count() / 2
     }
 
     /// Whether this node keeps an address that it holds together with `other`, which uses the list named `name`. The
