@@ -70,7 +70,7 @@ fn programs_read_watch_and_command_a_cluster_through_its_sockets() {
     assert_eq!([&status["this_node"], &status["majority"]], [&json!(0), &json!(true)]);
     assert_eq!((&status["config_file"], &status["warnings"]), (&json!(FILE), &json!([])));
     let expected = json!({
-        "number": 2, "address": "10.77.0.3", "up": true, "witness": false, "healthy": true,
+        "number": 2, "address": "10.77.0.3", "up": true, "witness": false, "votes": true, "healthy": true,
         "problems": [], "checks": [], "interfaces": [{ "name": "eth1", "up": true }],
     });
     assert_eq!(status["nodes"][2], expected);

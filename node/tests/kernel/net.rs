@@ -373,7 +373,7 @@ impl Observer {
         loop {
             let mut frame = [0; 2048];
             let heard = recvfrom::<LinkAddr>(self.socket.as_raw_fd(), &mut frame);
-            let (length, from) = heard.expect("a frame in time");
+            let (length, from) = heard.unwrap_or_else(|why| panic!("{LATE}no frame has arrived: {why}"));
             if from.is_some_and(|from| from.ifindex() == self.index) && wanted(&frame[..length]) {
                 return frame[..length].to_vec();
             }
