@@ -47,6 +47,8 @@ impl Cluster {
         bed.start_all().unwrap();
         let cluster = Self { client, observer, bed, udp_blocked: false };
         cluster.settle();
+        let has_list = |node| cluster.bed.shell(node, "test -s /var/lib/standin/nodes").unwrap().ok();
+        wait(LIMIT, || (0..count).all(has_list), || "no node list is stored".into());
         Some(cluster)
     }
 
@@ -77,7 +79,9 @@ impl Cluster {
             self.bed.set_program(node, daemon.clone()).unwrap();
             self.bed.start(node).unwrap();
             self.settle();
-            assert_eq!(self.stored(node, "nodes"), list, "the node list is kept");
+            // The first line changes once all nodes are upgraded: the cluster gets its identity.
+            let kept = self.stored(node, "nodes");
+            assert!(kept.lines().skip(1).eq(list.lines().skip(1)), "{list}has become\n{kept}");
             self.assert_history_continues(node, &moves);
         }
     }
