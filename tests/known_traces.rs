@@ -40,12 +40,12 @@ fn known_seeds_leave_known_traces() {
 
 #[test]
 fn the_manual_shows_what_seed_42_prints() {
-    let manual = include_str!("../docs/simulator.md");
+    let manual = include_str!("../docs/guides/simulator.md");
     let outcome = run_seed::<CtdbKit>(42, &Overrides::default(), false).expect("nothing is set");
     let hash = format!("trace hash {:016x}\n", outcome.hash);
     for shown in [hash, report::figures(&outcome.figures), report::addresses(&outcome.addresses)] {
         assert!(!shown.trim().is_empty(), "a part of the report is empty");
-        assert!(manual.contains(&shown), "docs/simulator.md does not show this:\n{shown}");
+        assert!(manual.contains(&shown), "docs/guides/simulator.md does not show this:\n{shown}");
     }
     // The README shows the beginning of the same report.
     let readme = include_str!("../README.md");
@@ -54,6 +54,6 @@ fn the_manual_shows_what_seed_42_prints() {
     let first = outcome.addresses.first().expect("the run has addresses").address.to_string();
     assert!(excerpt.contains(&first), "the README's excerpt has no row for {first}:\n{excerpt}");
     for line in excerpt.lines() {
-        assert!(manual.lines().any(|shown| shown == line), "docs/simulator.md does not show `{line}`");
+        assert!(manual.lines().any(|shown| shown == line), "docs/guides/simulator.md does not show `{line}`");
     }
 }

@@ -1,4 +1,4 @@
-//! Hostile members, and hostile hosts that reach the bus: what `docs/hostile-members.md` promises.
+//! Hostile members, and hostile hosts that reach the bus: what `docs/reference/redis-hostile-members.md` promises.
 
 use std::net::{IpAddr, Ipv4Addr};
 

@@ -110,7 +110,7 @@ pub(crate) struct Shape {
     /// With a cluster lock that every node can always reach.
     #[arg(long)]
     lock: bool,
-    /// Let standind move addresses by leases of a majority; see docs/quorum.md.
+    /// Let standind move addresses by leases of a majority; see docs/reference/leases.md.
     #[arg(long, conflicts_with_all = ["program", "strict", "ctdbd"], group = "leases")]
     pub(crate) quorum: bool,
     /// How soon a silent node counts as lost, `normal` or `fast`, where leases move addresses.

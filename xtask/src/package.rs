@@ -158,13 +158,11 @@ fn fill(root: &Path, tree: &Path, programs: &[PathBuf], version: &str, architect
         format!("# The options of standin {version}. Those of the version installed are in /{place}.\n\n");
     put(&[title.into_bytes(), template].concat(), &tree.join(place), 0o644)?;
     let docs = tree.join("usr/share/doc/standin");
-    for page in fs::read_dir(root.join("docs"))? {
-        let page = page?;
-        put(&fs::read(page.path())?, &docs.join("docs").join(page.file_name()), 0o644)?;
-    }
+    put_directory(&root.join("docs"), &docs.join("docs"))?;
     let pages = fs::read_to_string(root.join("scenarios/README.md"))?
-        + &fs::read_to_string(root.join("docs/event-scripts.md"))?;
+        + &fs::read_to_string(root.join("docs/reference/ctdb-event-scripts.md"))?;
     for linked in pages.split(['(', ')']).filter(|part| part.ends_with(".scn")) {
+        let linked = linked.trim_start_matches("../../scenarios/");
         put(&fs::read(root.join("scenarios").join(linked))?, &docs.join("scenarios").join(linked), 0o644)?;
     }
     for name in ["README.md", "CHANGELOG.md", "scenarios/README.md"] {
@@ -186,6 +184,20 @@ fn fill(root: &Path, tree: &Path, programs: &[PathBuf], version: &str, architect
     let mail = "standin: bogus-mail-host\nstandin: bogus-mail-host-in-debian-changelog\n";
     put(mail.as_bytes(), &tree.join("usr/share/lintian/overrides/standin"), 0o644)?;
     put(control(version, architecture, tree)?.as_bytes(), &tree.join("DEBIAN/control"), 0o644)
+}
+
+/// Copies a directory of documents, with its subdirectories.
+fn put_directory(from: &Path, to: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let target = to.join(entry.file_name());
+        if entry.file_type()?.is_dir() {
+            put_directory(&entry.path(), &target)?;
+        } else {
+            put(&fs::read(entry.path())?, &target, 0o644)?;
+        }
+    }
+    Ok(())
 }
 
 fn control(version: &str, architecture: &str, tree: &Path) -> io::Result<String> {

@@ -1,5 +1,5 @@
 //! The requests and responses of the control protocol. With the feature `serde` their JSON form is the one that
-//! `docs/control-protocol.md` documents.
+//! `docs/reference/control-protocol.md` documents.
 
 use alloc::boxed::Box;
 use alloc::string::String;

@@ -177,9 +177,9 @@ fn look_for_programs(file: &ClusterFile, host: &Host, findings: &mut Findings) -
             findings.warnings.push(format!("{name} runs here too, and {serves}"));
         } else {
             findings.wrong.push(format!(
-                "{name} runs here and {serves}: stop it before the daemon starts on this host; docs/{} says how to move \
-                 addresses over without an outage",
-                if name == "keepalived" { "keepalived.md" } else { "pacemaker.md" }
+                "{name} runs here and {serves}: stop it before the daemon starts on this host; \
+                 docs/guides/migrate-from-{}.md says how to move addresses over without an outage",
+                if name == "keepalived" { "keepalived" } else { "pacemaker" }
             ));
         }
         all.extend(here);

@@ -41,7 +41,7 @@ struct Arguments {
     #[arg(long, value_name = "PATH", global = true)]
     socket: Option<PathBuf>,
 
-    /// Print JSON, as docs/standin-command.md describes it
+    /// Print JSON, as docs/reference/standin-command.md describes it
     #[arg(long, global = true)]
     json: bool,
 

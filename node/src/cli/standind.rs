@@ -68,7 +68,7 @@ struct Arguments {
 
     /// Move a lost host's addresses within a second, and never serve one from two hosts: a majority of the
     /// nodes decides who has which. All nodes need this option, and there have to be three or more. See
-    /// docs/quorum.md
+    /// docs/reference/leases.md
     #[arg(long, conflicts_with = "strict")]
     quorum: bool,
 
@@ -87,7 +87,7 @@ struct Arguments {
     ctdb_version: Option<u32>,
 
     /// Lead clusters whose other nodes keep databases, and recover these databases: each is in memory
-    /// while it is recovered, none on disk. This node is no location master then. See docs/databases.md
+    /// while it is recovered, none on disk. This node is no location master then. See docs/reference/ctdb-databases.md
     #[arg(long)]
     recover_databases: bool,
 
@@ -97,12 +97,12 @@ struct Arguments {
     #[arg(value_parser = clap::value_parser!(u32).range(1..=1_048_576))]
     database_mib: u32,
 
-    /// Serve metrics for Prometheus there: `0.0.0.0:4380` or `[::]:4380` for all addresses of this host. See docs/metrics.md
+    /// Serve metrics for Prometheus there: `0.0.0.0:4380` or `[::]:4380` for all addresses of this host. See docs/reference/metrics.md
     #[arg(long, value_name = "ADDRESS:PORT", value_parser = parse_address)]
     metrics: Option<SocketAddr>,
 
     /// Run the cluster that this file describes, in the foreground [default: /etc/standin/standin.toml]. See
-    /// docs/cluster-file.md
+    /// docs/reference/configuration.md
     #[arg(long, value_name = "FILE", num_args = 0..=1, default_missing_value = cluster::PATH)]
     #[arg(conflicts_with_all = ["base", "strict", "quorum", "timing", "fence", "recover_databases", "ctdb_version", "metrics", "gossip"])]
     config: Option<PathBuf>,

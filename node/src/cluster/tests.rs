@@ -76,9 +76,12 @@ fn more_addresses_than_nodes_can_tell_each_other_of_are_refused() {
 
 #[test]
 fn the_manual_has_the_template() {
-    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/cluster-file.md");
+    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/configuration.md");
     let page = std::fs::read_to_string(page).unwrap();
-    assert!(page.contains(&template()), "put the output of `standind --template` into docs/cluster-file.md");
+    assert!(
+        page.contains(&template()),
+        "put the output of `standind --template` into docs/reference/configuration.md"
+    );
     let first = page.split("```toml\n").nth(1).and_then(|text| text.split("```").next()).unwrap();
     // With a key, in one more line.
     let with_key = SMALL.replacen('\n', "\nkey-file = \"/etc/standin/key\"\n", 1);
@@ -239,7 +242,7 @@ proptest! {
 /// The simulator's own tests check that seeds draw what this table says.
 #[test]
 fn every_option_is_drawn_by_seeds_or_listed_with_a_reason() {
-    let (_, manual) = include_str!("../../../docs/simulator.md")
+    let (_, manual) = include_str!("../../../docs/guides/simulator.md")
         .split_once("| options of `standin.toml` |")
         .expect("the manual has the table");
     let rows = manual.lines().skip(2).take_while(|line| line.starts_with('|'));
@@ -254,5 +257,8 @@ fn every_option_is_drawn_by_seeds_or_listed_with_a_reason() {
     let mut all: Vec<_> = all.iter().map(|name| name.trim_start_matches('.')).collect();
     all.sort_unstable();
     listed.sort_unstable();
-    assert_eq!(listed, all, "draw a new option in sim/src/cluster/seeds, and list it in docs/simulator.md");
+    assert_eq!(
+        listed, all,
+        "draw a new option in sim/src/cluster/seeds, and list it in docs/guides/simulator.md"
+    );
 }

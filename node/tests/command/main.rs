@@ -1,5 +1,5 @@
 //! The command `standin` beside daemons in test mode: what people read, and the JSON of
-//! docs/standin-command.md.
+//! docs/reference/standin-command.md.
 
 mod cluster;
 #[path = "../common/mod.rs"]

@@ -1,5 +1,5 @@
-# `promtool test rules`: which alerts of docs/metrics-alerts.yml fire, and when.
-rule_files: [../../../docs/metrics-alerts.yml]
+# `promtool test rules`: which alerts of docs/reference/metrics-alerts.yml fire, and when.
+rule_files: [../../../docs/reference/metrics-alerts.yml]
 evaluation_interval: 15s
 tests:
   # One of three hosts dies at 10:00. Its address is served by another, and one that only it could serve is out.

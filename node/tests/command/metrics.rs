@@ -1,4 +1,4 @@
-//! What Prometheus makes of three daemons' metrics, with the alert rules and the dashboard of docs/metrics.md.
+//! What Prometheus makes of three daemons' metrics, with the alert rules and the dashboard of docs/reference/metrics.md.
 
 use std::fs;
 use std::io::Write as _;
@@ -16,7 +16,7 @@ use crate::common::process::Process;
 const SERVER: &str = "127.0.0.1:9090";
 
 fn manual(page: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(page)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference").join(page)
 }
 
 /// The metrics of a node.

@@ -1,4 +1,4 @@
-//! The manual as a reader follows it: `docs/witness.md` with every command as written and every line it
+//! The manual as a reader follows it: `docs/guides/redis-witness.md` with every command as written and every line it
 //! promises; links that lead somewhere; every log event explained.
 
 use std::fs::{self, File};
@@ -13,9 +13,9 @@ use standin_testbed::comes_true;
 
 use super::cluster::{Cluster, LONG};
 
-const MANUAL: &str = include_str!("../../../docs/witness.md");
+const MANUAL: &str = include_str!("../../../docs/guides/redis-witness.md");
 const README: &str = include_str!("../../../README.md");
-const LOG_EVENTS: &str = include_str!("../../../docs/log-events.md");
+const LOG_EVENTS: &str = include_str!("../../../docs/reference/log-events.md");
 
 /// Commands, and what they are said to print.
 struct Step<'a> {
@@ -106,7 +106,7 @@ fn the_manual_is_followed_to_the_letter() {
 #[test]
 fn readme_and_manual_name_the_same_package() {
     assert!(steps(README)[0].commands.contains("cargo xtask package"), "the README builds the package");
-    assert!(README.contains("(docs/install.md)") && MANUAL.contains("(install.md)"));
+    assert!(README.contains("(docs/guides/install.md)") && MANUAL.contains("(install.md)"));
 }
 
 #[test]
@@ -134,7 +134,10 @@ fn every_log_event_is_explained() {
         LOG_EVENTS.split_once("## Redis Cluster: warnings and errors").expect("a part for each protocol");
     for (part, kinds) in [(of_ctdb, ctdb::notice::Notice::KINDS), (of_redis, gossip::Notice::KINDS)] {
         for kind in kinds {
-            assert!(part.contains(&format!("`{kind}`")), "docs/log-events.md does not explain `{kind}`");
+            assert!(
+                part.contains(&format!("`{kind}`")),
+                "docs/reference/log-events.md does not explain `{kind}`"
+            );
         }
     }
 }

@@ -1,5 +1,5 @@
 //! The same stories with each server that users run. `.ci/servers FOLDER` gets those that Debian does not
-//! have; `STANDIN_SERVERS` names the folder. The table in `docs/witness.md` says what is tried here.
+//! have; `STANDIN_SERVERS` names the folder. The table in `docs/guides/redis-witness.md` says what is tried here.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -334,6 +334,6 @@ fn table() -> String {
 
 #[test]
 fn manual_lists_the_server_versions_tested() {
-    let manual = include_str!("../../../docs/witness.md");
-    assert!(manual.contains(&table()), "docs/witness.md needs this table:\n{}", table());
+    let manual = include_str!("../../../docs/guides/redis-witness.md");
+    assert!(manual.contains(&table()), "docs/guides/redis-witness.md needs this table:\n{}", table());
 }

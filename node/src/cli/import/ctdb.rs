@@ -172,7 +172,7 @@ fn scripts(folder: &Path, taken: &mut Vec<String>, notes: &mut Notes) -> Vec<Sec
         }
         if SERVICES.contains(&script.as_str()) {
             let what = "the service asks CTDB for its state: leave this cluster with CTDB's files, where `standind` can \
-                        take ctdbd's place (docs/ctdb.md), or add a [[check]] of your own";
+                        take ctdbd's place (docs/guides/ctdb.md), or add a [[check]] of your own";
             notes.add(Kind::Missing, place, what);
             continue;
         }

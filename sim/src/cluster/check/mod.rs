@@ -35,21 +35,25 @@ use crate::world::{News, World};
 
 /// Every invariant: its name, its checker, and where the manual promises it.
 pub(super) const PROMISES: &[Promise] = &[
-    ("no-split-brain", "one-holder", "docs/quorum.md, What it promises"),
-    ("served-by-majority", "availability", "docs/quorum.md, What it promises"),
-    ("served-after-heal", "recovery", "docs/quorum.md, What it promises"),
-    ("nodes-follow-files", "recovery", "docs/cluster-file.md, Add, remove and replace nodes"),
-    ("routes-follow-address", "recovery", "docs/cluster-file.md, Routes, rules and a label"),
-    ("request-is-answered", "recovery", "docs/cluster-file.md, Change the file"),
-    ("lease-is-kept", "stability", "docs/cluster-file.md, Add, remove and replace nodes"),
-    ("served-until-exit", "stability", "docs/quorum.md, What it promises"),
-    ("address-stays", "stability", "docs/cluster-file.md, All options"),
-    ("group-on-one-node", "placement", "docs/cluster-file.md, All options"),
-    ("preferred-node-serves", "placement", "docs/cluster-file.md, All options"),
-    ("ineligible-node-is-idle", "placement", "docs/cluster-file.md, Only hosts whose service works"),
-    ("move-arrives", "placement", "docs/cluster-file.md, All options"),
-    ("status-matches-kernels", "status", "docs/cluster-file.md, A first cluster"),
-    ("recorded-move-happened", "history", "docs/cluster-file.md, Files"),
+    ("no-split-brain", "one-holder", "docs/reference/leases.md, What it promises"),
+    ("served-by-majority", "availability", "docs/reference/leases.md, What it promises"),
+    ("served-after-heal", "recovery", "docs/reference/leases.md, What it promises"),
+    ("nodes-follow-files", "recovery", "docs/reference/configuration.md, Add, remove and replace nodes"),
+    ("routes-follow-address", "recovery", "docs/reference/configuration.md, Routes, rules and a label"),
+    ("request-is-answered", "recovery", "docs/reference/configuration.md, Change the file"),
+    ("lease-is-kept", "stability", "docs/reference/configuration.md, Add, remove and replace nodes"),
+    ("served-until-exit", "stability", "docs/reference/leases.md, What it promises"),
+    ("address-stays", "stability", "docs/reference/configuration.md, All options"),
+    ("group-on-one-node", "placement", "docs/reference/configuration.md, All options"),
+    ("preferred-node-serves", "placement", "docs/reference/configuration.md, All options"),
+    (
+        "ineligible-node-is-idle",
+        "placement",
+        "docs/reference/configuration.md, Only hosts whose service works",
+    ),
+    ("move-arrives", "placement", "docs/reference/configuration.md, All options"),
+    ("status-matches-kernels", "status", "docs/reference/configuration.md, A first cluster"),
+    ("recorded-move-happened", "history", "docs/reference/configuration.md, Files"),
 ];
 
 /// How often rules look at what has lasted for a while.

@@ -55,10 +55,10 @@ const FIFO: Meaning = instead(
     "no events are written to a FIFO: `standin watch --json` prints them, and [commands] are run for them",
 );
 const BALANCER: &str = "load balancing by the kernel stays with keepalived: keep these blocks in keepalived.conf, take the \
-                        vrrp_instance blocks out, and see docs/keepalived.md";
+                        vrrp_instance blocks out, and see docs/guides/migrate-from-keepalived.md";
 const STATIC: &str = "static addresses, routes and rules do not move between hosts: put them into the host's own network configuration";
 const VIRTUAL_MAC: &str = "addresses have the MAC address of their host's interface, and announcements tell others when that \
-                           changes: see docs/keepalived.md";
+                           changes: see docs/guides/migrate-from-keepalived.md";
 
 const TOP: &[Row] = &[
     (&["global_defs"], Block(Section::Globals)),

@@ -1,4 +1,4 @@
-# Alert rules of Standin for Prometheus; docs/metrics.md explains them. Each cluster is a job whose name begins with
+# Alert rules of Standin for Prometheus; docs/reference/metrics.md explains them. Each cluster is a job whose name begins with
 # `standin`, as in `job_name: standin-web`.
 groups:
   - name: standin
