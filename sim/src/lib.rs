@@ -1,12 +1,21 @@
-//! The simulator: a discrete-event world that drives any
-//! [`Machine`](standin_core::machine::Machine) through faults, and judges what it does.
+//! The simulator: a deterministic, discrete-event world that runs any
+//! [`Machine`](standin_core::machine::Machine) under faults and checks its invariants.
 //!
-//! Reading order: [`world`] (hosts, networks and their faults; knows no protocol), [`kit`] (what
-//! a protocol brings), [`check`] (what must hold), [`plan`] (what a seed expands to), [`run`]
-//! (one run), [`trace`], [`outcome`], [`scenario`] (a plan written by a person), [`campaign`]
-//! (many seeds), [`shrink`] (what a failure needs), [`snapshots`] (any moment of a run), [`recording`] and [`page`] (a run to
-//! look at), [`cli`] (all of it from a command line), then the
-//! kits: [`cluster`], [`ctdb`], [`gossip`], and [`rehearsal`]. For a protocol of your own: [`peer`], [`replayed`], [`history`], [`test`](mod@test).
+//! | modules, in reading order | job |
+//! |---|---|
+//! | [`world`] | hosts, kernels, TCP, networks, disks, locks and their faults; knows no protocol |
+//! | [`kit`], [`check`] | what a protocol supplies to the simulator, called its *kit*; invariants |
+//! | [`plan`] | expands a seed into a cluster, settings and faults |
+//! | [`run`], [`trace`], [`outcome`] | one run of a plan, its trace and hash, its verdict |
+//! | [`scenario`] | a plan written by hand |
+//! | [`campaign`], [`shrink`] | many seeds; reducing a failure to the faults that it needs |
+//! | [`snapshots`], [`branches`] | any moment of a run; when a failure became certain, and the nearest run that passes |
+//! | [`recording`], [`page`] | a run's states and faults over time; the HTML page that shows them |
+//! | [`cli`] | a command line for any protocol |
+//! | [`cluster`], [`ctdb`], [`gossip`] | the kits of Standin's three machines; `kit_helpers` has what they share |
+//! | [`rehearsal`] | `standin rehearse`: what can break in one cluster, what clients would see, and which changes help |
+//! | [`membership`] | compares ways for nodes to discover each other |
+//! | [`peer`], [`replayed`], [`history`], [`test`](mod@test) | for your own protocol: a simpler interface, machines that are not `Clone`, linearizability, seeds in `cargo test` |
 
 // What only the command line and the built-in protocols use.
 #![cfg_attr(not(all(feature = "cli", feature = "protocols")), allow(dead_code))]

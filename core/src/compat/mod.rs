@@ -1,4 +1,7 @@
 //! Public names of earlier versions: the old name = the new one, by the place that still offers the old name.
+//!
+//! `ctdb_tools` wraps the cluster machine for the stock `ctdb` tool and for peers of the previous release. `ctdb_cluster`
+//! runs it inside a `Ctdb` that is built with `Config::cluster`.
 
 #![expect(missing_docs, reason = "each note names the type that has the documentation")]
 

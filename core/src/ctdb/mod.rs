@@ -1,13 +1,28 @@
-//! The CTDB machine: nodes file, links, keepalive, death and return; leader, recovery, public
-//! addresses.
+//! The CTDB machine: what `ctdbd` decides about node liveness, leadership, recovery and public addresses.
 //!
-//! A packet's way: bytes → `node_links` (whose link is it?) → frame → [`wire`] → `machine::packets` →
-//! `machine::controls` → a part, which answers with a small fact → effects. Parts call no other part, or few
-//! and simpler ones (`cargo xtask tidy` has the list); they meet in `machine/`.
+//! | layer | modules |
+//! |---|---|
+//! | types and formats | [`types`], [`wire`] (one file per packet family), [`tunables`], [`files`], [`config`], [`notice`], `state`, `pending_requests` |
+//! | rules, as pure functions with table tests | `election_rules`, `recovery_triggers`, `ban_credits`, `record_merge`, `version_rules`, [`ipalloc`] (distributes public addresses) |
+//! | parts, each with its own state | `node_links`, `keepalive`, `events` (the script queue), `monitor`, `public_addresses` (this node's view of who holds each), and others |
+//! | the machine | `machine` routes inputs to the parts and acts on their results |
+//! | an observer | `moves` derives the history of address moves from the machine's notices and state |
 //!
-//! Reading order: [`types`], [`wire`] (bytes ↔ packets), [`tunables`] and [`files`] (text ↔ values),
-//! [`config`], [`notice`], then `machine`. The rules are pure functions beside it: `election_rules`,
-//! `recovery_triggers`, `ban_credits`, `record_merge`, `version_rules`, [`ipalloc`].
+//! Parts do not call each other, except as listed in `xtask/src/tidy/layers.rs`. Packets that a node sends to itself are
+//! queued in `self_messages` and handled before the current input ends. `Config::fixes` selects the deliberate
+//! differences from ctdbd: all are on by default, and a scenario's `set strict 1` turns them off.
+//!
+//! # Example: the leader assigns an address with `TAKEOVER_IP`
+//!
+//! 1. The driver passes the received bytes in as `Input::Link`.
+//! 2. `machine/packets.rs` identifies the connection, splits frames, decodes the packet and marks the sender as alive.
+//! 3. The dispatch table in `machine/controls.rs` calls `takeover_asked` in `machine/who_serves/serve.rs`.
+//! 4. `public_addresses/take.rs` decides that this node has to add the address.
+//! 5. `events.rs` queues the `takeip` event, whose job leaves as `Effect::Start`.
+//! 6. The driver runs the scripts, or adds the address over netlink. Its guard process learns of the address first.
+//! 7. The kernel's report and the job's result return as inputs. `machine/event_end.rs` marks the address as held and
+//!    announces it.
+//! 8. The reply leaves as `Effect::Send`. Each notice becomes a line of the log, or of a trace and its hash.
 
 mod ban_credits;
 mod clients;

@@ -1,10 +1,12 @@
 //! The gossip machine: Redis Cluster's discovery, failure detection, epochs, slots and failover,
 //! as Redis 7.0.15 does them. It stores no keys.
 //!
-//! Reading order: [`types`] and [`slots`] (words), [`wire`] (the bus), [`resp`] (the client
-//! side's protocol), [`nodes_conf`] (what survives), [`config`], [`notice`], [`table`] (this
-//! node's picture of the cluster), [`rules`] (decisions that need no state), then [`machine`],
-//! where they meet, and `commands`, what clients ask for.
+//! | layer | modules |
+//! |---|---|
+//! | types and formats | [`types`], [`slots`], [`wire`] (the cluster bus; packets are read without copying), [`resp`] (the client protocol), [`nodes_conf`] (the state file), [`config`], [`notice`], `plant` |
+//! | state | [`table`] (known nodes and slot owners; simulated nodes share one dictionary of names), `bus_links`, `hash_index` (used by both), `traffic` |
+//! | stateless decisions | [`rules`] (whether to vote for a replica, whether the cluster is up), `commands/redirection` (which node has a key) |
+//! | the machine | [`machine`] for the bus, `commands` for clients |
 
 pub(crate) mod bus_links;
 pub(crate) mod commands;

@@ -1,4 +1,7 @@
 //! The command lines of `standind` and `standin`, and what the commands of `standin` do: one command a file.
+//!
+//! `import` converts keepalived and CTDB configurations, `rehearsal` runs the simulator on a configuration, and
+//! `other_programs` detects other address managers on this host.
 
 mod check;
 mod client;

@@ -1,5 +1,14 @@
-//! What runs any machine on a real host: the driver, its clock and timers, streams and datagrams, the cluster key,
-//! jobs and the metrics server.
+//! Runs any machine on a real host, and makes no decisions of its own.
+//!
+//! | module | job |
+//! |---|---|
+//! | `driver` | the main loop: passes inputs in and executes effects |
+//! | `clock`, `timer` | the only clock, and its timers |
+//! | `links`, `datagrams` | numbered streams with bounded queues; UDP |
+//! | `streams` | the kernel's sockets, optionally with TLS or the cluster key, or madsim's |
+//! | `cluster_key` | authenticates traffic between nodes |
+//! | `jobs` | files, scripts and the cluster lock |
+//! | `metrics` | the Prometheus server |
 
 pub mod clock;
 #[cfg(feature = "tokio")]

@@ -1,6 +1,27 @@
-//! The machine itself: routes inputs to parts and decides what their small facts mean.
+//! Routes inputs to the parts and acts on their results. The machine holds two values, the daemon and the recovery
+//! daemon, just as ctdbd is two processes.
 //!
-//! Its files are in layers, as ARCHITECTURE.md lists them: no file calls one above it.
+//! | files, highest layer first | job |
+//! |---|---|
+//! | `mod.rs` `packets.rs` | receive each input and route it |
+//! | `who_serves/` | which node serves a public address, by takeover runs or by leases |
+//! | `graceful_stop.rs` `between_daemons.rs` | what involves both daemons: shutdown without downtime, and passing events between them |
+//! | `recovery_daemon/` | elections, the recovery loop, recoveries and takeover runs; it reaches the daemon through `Access` |
+//! | `client_requests.rs` | packets from local clients |
+//! | `controls.rs` `event_end.rs` | dispatch tables: the handler of each control, and what follows each event |
+//! | `kernel_events.rs` `health.rs` | the local address check, the kernel's reports, the `monitor` event |
+//! | `recovery_controls.rs` | the controls that a leader sends during a recovery |
+//! | `other_version.rs` `participation.rs` `node_liveness.rs` | peers of another version; this node's flags, bans and stops; which nodes are connected |
+//! | `database_controls.rs` `client_registrations.rs` | controls for databases, which are not stored here; what clients have registered |
+//! | `start.rs` `shutdown.rs` `config_reload.rs` `capabilities.rs` | start-up events; shutdown and its time limit; reloading files; this node's roles |
+//! | `arp_and_tickle_controls.rs` | gratuitous ARP and tickle lists |
+//! | `requests.rs` `messages.rs` `event_start.rs` `daemon_info.rs` | sending requests, replies and messages; starting events; counters |
+//! | `daemon.rs` | the daemon's state |
+//! | `inspection.rs` | read-only access for traces and checkers |
+//!
+//! A file calls only files below it in this table. A lower file leaves anything that concerns a higher one in the state,
+//! such as an event that finished immediately, a lost node or the daemon's exit. `between_daemons.rs` acts on it after
+//! each step of an input.
 
 /// Returns the adapter's answer, if it runs in place of this machine.
 macro_rules! if_embedded {

@@ -6,6 +6,9 @@
 //! A client waits, its further requests unread, while a promise of ours is being saved, while a
 //! manual failover holds its write, while an operator has it wait, while the settings it wants kept
 //! are being written, and once it was told more than [`SPENT_MAX`] in one go.
+//!
+//! Each file handles one family of commands. `canned` has the fixed replies, `login` decides who may run what, and
+//! `peer_questions` queries data nodes for information that the bus does not carry.
 
 mod acl;
 mod canned;

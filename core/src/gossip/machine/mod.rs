@@ -1,4 +1,24 @@
-//! The machine itself: all that it holds, and how it is born.
+//! The gossip machine's state and constructor. A file calls only the files listed before it.
+//!
+//! | files, lowest layer first | job |
+//! |---|---|
+//! | `mod.rs` | all of the machine's state |
+//! | `wall_clock.rs` `registers.rs` `failover_attempt.rs` `manual_failover.rs` | self-contained values: the time of day, simulated data, an election attempt, a manual failover |
+//! | `denied.rs` `aux_fields.rs` | Redis' error messages; a node's auxiliary fields in `nodes.conf` |
+//! | `cluster_state.rs` `large_clusters.rs` | whether the cluster is up; fewer and smaller messages in large clusters |
+//! | `persistence.rs` | saves `nodes.conf` before any message that depends on it is sent |
+//! | `connections.rs` | bus connections: connecting, binding to a node, closing, framing |
+//! | `send.rs` `heartbeat.rs` | headers and broadcasts; PING, PONG and MEET with their gossip entries |
+//! | `reachability.rs` `data_files.rs` | proxies and missing hostnames; the data files of a simulated Redis |
+//! | `membership.rs` `startup.rs` | adding, removing and blacklisting nodes; reading `nodes.conf` and opening ports |
+//! | `register_replication.rs` `addresses.rs` `handshake.rs` | replication of simulated data; nodes' addresses; the handshake with a new node |
+//! | `roles.rs` `slot_ownership.rs` | masters and their replicas; slots, epochs and UPDATE |
+//! | `failure_reports.rs` `received_gossip.rs` | failure reports, setting and clearing FAIL; gossip about third nodes |
+//! | `failover.rs` `votes.rs` `replica_migration.rs` | a replica replaces its master; this node's vote; replicas that move to another master |
+//! | `unknown_features.rs` `receive.rs` | what later Redis versions send; handling one packet, in Redis' order |
+//! | `cron.rs` | ten times a second: connect, ping and mark silent nodes as PFAIL, visiting only nodes with work due |
+//! | `admin.rs` `inspection.rs` | operators' changes; read-only access for traces and checkers |
+//! | `inputs.rs` | receives each input and finishes its deferred work (Redis' `beforeSleep`); the only caller of `commands/` |
 
 mod addresses;
 mod admin;
