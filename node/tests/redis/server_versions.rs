@@ -1,5 +1,5 @@
 //! The same stories with each server that users run. `.ci/servers FOLDER` gets those that Debian does not
-//! have; `STANDIN_SERVERS` names the folder. The table in `docs/guides/redis-witness.md` says what is tried here.
+//! have; `STANDIN_SERVERS` names the folder. The table in `docs/reference/redis-mode.md` says what is tried here.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -20,7 +20,7 @@ const STORIES: &[(&str, &str, &str)] = &[
     ("its_vote_decides", "its vote decides who replaces a dead master", ""),
     (
         "all_start_again",
-        "all nodes start again after a power cut, even if a replica had moved to it",
+        "all nodes restart after a power cut, even if a replica had migrated to it",
         "**no**",
     ),
     (
@@ -29,9 +29,9 @@ const STORIES: &[(&str, &str, &str)] = &[
         "**no**",
     ),
     ("forgotten_nodes_stay_away", "`CLUSTER FORGET`: the node does not come back", "**no**"),
-    ("names_are_known", "hostnames, users and the version are taken over", "**no**"),
-    ("commands_are_known", "clients are sent to the right node for every command", ""),
-    ("client_addresses", "clients are sent to addresses of their own (`cluster-announce-client-ipv4`)", "–"),
+    ("names_are_known", "adopts the cluster's hostnames, users and version", "**no**"),
+    ("commands_are_known", "redirects clients to the right node for every command", ""),
+    ("client_addresses", "redirects clients to client-only addresses (`cluster-announce-client-ipv4`)", "–"),
     ("databases", "several databases (`cluster-databases`)", "–"),
     ("atomic_migration", "follows slots that real nodes move with `CLUSTER MIGRATESLOTS`", "–"),
     ("member_over_tls", "`tls-cluster yes`", "not tried"),
@@ -334,6 +334,6 @@ fn table() -> String {
 
 #[test]
 fn manual_lists_the_server_versions_tested() {
-    let manual = include_str!("../../../docs/guides/redis-witness.md");
-    assert!(manual.contains(&table()), "docs/guides/redis-witness.md needs this table:\n{}", table());
+    let manual = include_str!("../../../docs/reference/redis-mode.md");
+    assert!(manual.contains(&table()), "docs/reference/redis-mode.md needs this table:\n{}", table());
 }
