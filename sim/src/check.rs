@@ -55,8 +55,8 @@ pub(crate) const OF_EVERY_RUN: &[Promise] = &[
     ("endless-work", "bounded-work", "docs/guides/simulate-your-protocol.md, Rules for a machine"),
     ("determinism", "determinism", "docs/guides/simulate-your-protocol.md, Rules for a machine"),
     ("error-notice", "error-notice", "docs/guides/simulate-your-protocol.md, Rules for a machine"),
-    ("exits", "exits", "scenarios/README.md, The cluster"),
-    ("expect", "expect", "scenarios/README.md, What must be true"),
+    ("exits", "exits", "scenarios/README.md, Header"),
+    ("expect", "expect", "scenarios/README.md, Expectations"),
 ];
 
 /// One family of promises about machines `M`.

@@ -5,9 +5,13 @@ use crate::check::Promise;
 /// Every promise: its name, its check, its page.
 pub(in crate::gossip) const PROMISES: &[Promise] = &[
     ("unknown-sender-is-ignored", "membership", "docs/internals/redis-cluster-protocol.md, Messages"),
-    ("clusters-stay-apart", "membership", "docs/internals/redis-cluster-protocol.md, Join"),
-    ("handshakes-end", "membership", "docs/internals/redis-cluster-protocol.md, Join"),
-    ("forgotten-node-stays-away", "membership", "docs/internals/redis-cluster-protocol.md, Forget"),
+    ("clusters-stay-apart", "membership", "docs/internals/redis-cluster-protocol.md, Joining"),
+    ("handshakes-end", "membership", "docs/internals/redis-cluster-protocol.md, Joining"),
+    (
+        "forgotten-node-stays-away",
+        "membership",
+        "docs/internals/redis-cluster-protocol.md, Forgetting a node",
+    ),
     ("one-vote-per-epoch", "votes", "docs/internals/redis-cluster-protocol.md, Election"),
     ("vote-is-durable", "votes", "docs/internals/redis-cluster-protocol.md, Election"),
     ("election-delay-follows-rank", "elections", "docs/internals/redis-cluster-protocol.md, Election"),
@@ -28,7 +32,7 @@ pub(in crate::gossip) const PROMISES: &[Promise] = &[
     ),
     ("later-epoch-owns-slot", "slot-ownership", "docs/internals/redis-cluster-protocol.md, Slots"),
     ("stale-owner-gets-update", "slot-updates", "docs/internals/redis-cluster-protocol.md, Slots"),
-    ("minority-stops", "minority-stops", "docs/internals/redis-cluster-protocol.md, Is the cluster served?"),
+    ("minority-stops", "minority-stops", "docs/internals/redis-cluster-protocol.md, Cluster state"),
     ("converged-after-heal", "convergence", "docs/guides/simulator.md, What is checked"),
     ("epochs-unique", "convergence", "docs/internals/redis-cluster-protocol.md, Slots"),
     ("replica-equals-master", "replica-data", "docs/guides/simulator.md, What is checked"),
