@@ -1,4 +1,4 @@
-//! A campaign for other programs, and for `sim merge`, which reads it again. `docs/guides/simulator.md` explains
+//! A campaign for other programs, and for `sim merge`, which reads it again. `docs/reference/simulator.md` explains
 //! every field.
 
 use std::collections::BTreeMap;

@@ -33,14 +33,14 @@ pub(in crate::gossip) const PROMISES: &[Promise] = &[
     ("later-epoch-owns-slot", "slot-ownership", "docs/internals/redis-cluster-protocol.md, Slots"),
     ("stale-owner-gets-update", "slot-updates", "docs/internals/redis-cluster-protocol.md, Slots"),
     ("minority-stops", "minority-stops", "docs/internals/redis-cluster-protocol.md, Cluster state"),
-    ("converged-after-heal", "convergence", "docs/guides/simulator.md, What is checked"),
+    ("converged-after-heal", "convergence", "docs/reference/simulator.md, What is checked"),
     ("epochs-unique", "convergence", "docs/internals/redis-cluster-protocol.md, Slots"),
-    ("replica-equals-master", "replica-data", "docs/guides/simulator.md, What is checked"),
+    ("replica-equals-master", "replica-data", "docs/reference/simulator.md, What is checked"),
     (
         "manual-failover-loses-nothing",
         "replica-data",
         "docs/internals/redis-cluster-protocol.md, Manual failover",
     ),
-    ("acknowledged-write-is-kept", "acknowledged-writes", "docs/guides/simulator.md, What is checked"),
-    ("slot-loss-needs-a-failover", "acknowledged-writes", "docs/guides/simulator.md, What is checked"),
+    ("acknowledged-write-is-kept", "acknowledged-writes", "docs/reference/simulator.md, What is checked"),
+    ("slot-loss-needs-a-failover", "acknowledged-writes", "docs/reference/simulator.md, What is checked"),
 ];
