@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use super::message::Message;
 use super::timing::{EXTERNAL_GRANT, with_drift};
-use super::{Effect, Leases, Member};
+use super::{Effect, Leases, Member, Plant};
 use crate::time::Instant;
 
 impl Leases {
@@ -41,7 +41,8 @@ impl Leases {
                 report.lists.as_ref().map_or(report.leased, |lists| !lists.holds.is_empty())
             }
             Message::Over { life } => {
-                if *life == self.incarnation && self.lease.is_held() && !wins {
+                let obeys = !wins && !self.plants.has(Plant::RivalIgnoresTheVerdict);
+                if *life == self.incarnation && self.lease.is_held() && obeys {
                     self.yield_to_foreign_list(now, out);
                 }
                 return None;

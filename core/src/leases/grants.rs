@@ -85,7 +85,12 @@ impl Grants {
     /// Whether a later heartbeat of this node is known, or its incarnation was revoked.
     pub(super) fn is_superseded(&self, member: Member, (incarnation, number): (u64, u64)) -> bool {
         let known = self.members.get(&member).map_or((0, 0), |grant| (grant.incarnation, grant.number));
-        (incarnation, number) < known || self.revoked.contains(&(member, incarnation))
+        (incarnation, number) < known || self.is_revoked(member, incarnation)
+    }
+
+    /// Whether a majority has confirmed the expiry of this incarnation.
+    pub(super) fn is_revoked(&self, member: Member, incarnation: u64) -> bool {
+        self.revoked.contains(&(member, incarnation))
     }
 
     /// Whether a node that uses external placement has an unexpired grant.

@@ -139,8 +139,7 @@ impl Holdings {
     /// Brings the lists up to date and returns them.
     pub(super) fn publish(&mut self) -> Digested {
         if core::mem::replace(&mut self.published_changes, self.changes) != self.changes {
-            let pending =
-                |address: &IpAddr| self.state(*address).is_none_or(|state| state == State::Acquiring);
+            let pending = |address: &IpAddr| self.state(*address) != Some(State::Held);
             let coming = self.assigned.iter().copied().filter(pending).collect();
             let hosted = self.hosted.iter().map(|(address, _)| address);
             let leaving = hosted.filter(|address| !self.assigned.contains(address)).collect();

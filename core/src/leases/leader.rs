@@ -323,12 +323,15 @@ impl Leader {
                 && assignments
                     .is_some_and(|assignments| assignments.iter().any(|(number, _)| *number > node.accepted))
         };
-        let blocks = !is_expired && (!is_reachable || self.nodes.get(&voter).is_none_or(behind));
+        // The lease of a pair's node needs no grants, so an exclusion does not end it.
+        let is_pair = view.timeout.is_some() && !view.plants.has(Plant::PartnerStaysExcluded);
+        let blocks =
+            !is_expired && if is_reachable { self.nodes.get(&voter).is_none_or(behind) } else { !is_pair };
         let blocked = self.blocked.entry(voter).or_default();
         if let Some(until) = blocked.excluded_until {
             // Sending is not enough: the node may receive everything far too late.
             let answers = view.lease.granted_at(voter).is_some_and(|sent| now.since(sent) < BLOCKED_MAX);
-            if now >= until && is_expired && answers {
+            if now >= until && (is_expired || is_pair) && answers {
                 (blocked.excluded_until, blocked.since) = (None, None);
             }
             return false;

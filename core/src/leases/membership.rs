@@ -16,6 +16,7 @@
 
 mod adoption;
 mod changes;
+mod rivals;
 mod storage;
 
 use alloc::boxed::Box;
@@ -65,6 +66,10 @@ pub struct Membership {
     configured_digest: u32,
     /// The last heartbeat of each running node.
     peers: BTreeMap<IpAddr, Peer>,
+    /// The last heartbeat, if its sender is neither listed nor configured.
+    stranger: Option<(IpAddr, Peer)>,
+    /// When each configured node last sent its committed list, while this node has none.
+    answers: BTreeMap<IpAddr, Instant>,
     /// The nodes that have been sent the committed list since the last poll.
     informed: BTreeSet<IpAddr>,
     /// Nodes removed since this node started, which may not know it.
@@ -128,6 +133,8 @@ impl Membership {
             configured: configured.to_vec(),
             configured_digest: nodes_digest(configured),
             peers: BTreeMap::new(),
+            stranger: None,
+            answers: BTreeMap::new(),
             informed: BTreeSet::new(),
             removed_nodes: BTreeSet::new(),
             removed_by: None,
@@ -272,6 +279,7 @@ impl Membership {
         out: &mut Vec<Effect>,
     ) -> bool {
         let (name, message) = (envelope.voters, &envelope.message);
+        self.stranger = None;
         if let Message::Heartbeat { report, term, .. } = message {
             self.record(from, Peer { at: now, list: name, leased: report.leased, says });
             if name != self.name && says.founded != 0 && says.founded == self.advertisement().founded {
@@ -280,6 +288,8 @@ impl Membership {
             } else if name == self.name && leases.leads() && self.is_non_voter(from) {
                 // The leases ignore it, but it accepts no proposal of an earlier term than it has stored.
                 leases.observe_term(*term);
+            } else if name != self.name && says.upgraded {
+                self.answer_rival(now, (from, name, says.founded), report, leases, out);
             }
         }
         if name != self.name || self.is_removed() {
@@ -303,6 +313,8 @@ impl Membership {
             None => {
                 if self.is_known(from) {
                     self.peers.insert(from, peer);
+                } else {
+                    self.stranger = Some((from, peer));
                 }
             }
         }
@@ -381,6 +393,9 @@ impl Membership {
     ) -> bool {
         match message {
             Message::Nodes { list, in_use: true } => {
+                if self.is_unconfirmed() && self.configured.contains(&from) {
+                    self.answers.insert(from, now);
+                }
                 if let Some(adoption) = self.adoption(now, from, list, leases) {
                     self.activate(now, NodeList::clone(list), adoption, leases, out);
                 } else if list.name() != self.name {
@@ -497,6 +512,7 @@ impl Membership {
         self.polled_at = now;
         self.informed.clear();
         self.peers.retain(|_, peer| now.since(peer.at) < PEER_TIMEOUT);
+        self.answers.retain(|_, at| now.since(*at) < PEER_TIMEOUT);
         self.had_lease |= leases.lease_end().is_some();
         self.constrain(leases);
         self.store(now, leases, out);

@@ -255,6 +255,11 @@ impl Leases {
         self.voters().iter().filter(|voter| self.is_live(now, **voter)).count() >= self.voters.quorum()
     }
 
+    /// Whether a leader has established that this incarnation of a node has no lease any more.
+    pub(crate) fn is_revoked(&self, member: Member, incarnation: u64) -> bool {
+        self.grants.is_revoked(member, incarnation)
+    }
+
     /// Whether this node has ever granted to another.
     #[must_use]
     pub fn has_seen(&self, member: Member) -> bool {

@@ -6,7 +6,7 @@ use alloc::sync::Arc;
 use super::Member;
 use super::lists::Digested;
 use super::members::Members;
-use super::message::Report;
+use super::message::{Addresses, Report};
 use super::relative::{Count, Renumber, Shift};
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
@@ -47,6 +47,13 @@ impl Peers {
     pub(super) fn heard_within(&self, now: Instant, window: Duration) -> Members {
         let recent = |contact: &Contact| contact.heard_at.is_some_and(|at| now.since(at) < window);
         self.contacts.iter().filter(|(_, contact)| recent(contact)).map(|(member, _)| *member).collect()
+    }
+
+    /// Whether a node from which a message arrived within `window` holds any of these addresses.
+    pub(super) fn any_holds(&self, now: Instant, window: Duration, addresses: &Addresses) -> bool {
+        let recent = |contact: &&Contact| contact.heard_at.is_some_and(|at| now.since(at) < window);
+        let mut known = self.contacts.values().filter(recent).filter_map(|contact| contact.lists.as_ref());
+        known.any(|known| known.lists.holds.iter().any(|address| addresses.contains(address)))
     }
 
     /// The time since a node's last message; `None` if there was none.

@@ -58,4 +58,12 @@ plants! {
     SilentNodeGetsAVote "silent-node-gets-a-vote",
     /// A manual move pins only the address that it names, so an earlier move of its group wins.
     FirstMoveOfAGroupWins "first-move-of-a-group-wins",
+    /// The clocks of other nodes are not compared with the own.
+    ClocksAreNotCompared "clocks-are-not-compared",
+    /// A node goes on serving when a node of an older cluster tells it to stop.
+    RivalIgnoresTheVerdict "rival-ignores-the-verdict",
+    /// A node without a list waits for heartbeats of nodes that have been removed, and send none.
+    RemovedNodesAreNotHeard "removed-nodes-are-not-heard",
+    /// The leader of a pair excludes a silent partner until its lease expires, which it never does once that is back.
+    PartnerStaysExcluded "partner-stays-excluded",
 }

@@ -9,6 +9,7 @@ use crate::cluster::heartbeat::Trailer;
 use crate::cluster::notice::Notice;
 use crate::cluster::streams::Event;
 use crate::cluster::wire::Message;
+use crate::leases::Plant;
 use crate::leases::message::{Lists, Report};
 use crate::time::{Duration, Instant};
 
@@ -78,7 +79,8 @@ impl Node {
         if state.cluster_started {
             self.assignment.set_cluster_started();
         }
-        if let Some(millionths) = update.clock_apart {
+        if let Some(millionths) = update.clock_apart.filter(|_| !self.plants.has(Plant::ClocksAreNotCompared))
+        {
             cx.notice(Notice::ClockApart { node, at, millionths });
         }
         if update.returned || update.lease_changed || update.state_before != state || lists.is_some() {

@@ -41,7 +41,7 @@ impl Membership {
                 // This node may have lost its disk. Its vote must not revive a list that was superseded long ago.
                 // One from the middle of a change matches the configuration too, but has other majorities.
                 let is_current = is_configured && is_settled(list)
-                    || self.hears_configured_majority(now)
+                    || self.hears_configured_majority(now, leases)
                         && (is_configured || self.can_revive(now, from, list));
                 is_current || sender_has_lease || list.made == self.promised || !own?.votes
             };
@@ -70,9 +70,15 @@ impl Membership {
     }
 
     /// Whether so many other configured nodes are heard that one of them would know a later list.
-    fn hears_configured_majority(&self, now: Instant) -> bool {
+    fn hears_configured_majority(&self, now: Instant, leases: &Leases) -> bool {
         let heard = self.configured.iter().filter(|node| self.peer(now, **node).is_some()).count();
-        heard > self.configured.len() / 2 || heard + 1 == self.configured.len()
+        // A node whose list omits this one sends it no heartbeats, but it answers them.
+        let is_heard = |node: &IpAddr| {
+            *node == self.me
+                || self.peer(now, *node).is_some()
+                || self.answers.contains_key(node) && !leases.plants.has(Plant::RemovedNodesAreNotHeard)
+        };
+        heard > self.configured.len() / 2 || self.configured.iter().all(is_heard)
     }
 
     /// Whether a configured node's list would have a majority with this node. If no list names the configured nodes, that
@@ -84,17 +90,6 @@ impl Membership {
         };
         self.configured.contains(&from)
             && list.voter_addresses().filter(uses_it).count() > list.voters().count() / 2
-    }
-
-    /// Whether this node keeps an address that it holds together with `other`, which uses the list named `name`. The
-    /// older cluster does, which has the clients.
-    #[must_use]
-    pub fn prevails_over(&self, now: Instant, other: IpAddr, name: u64) -> bool {
-        let rank = |founded: u64, name: u64| (founded != 0, Reverse(founded), name);
-        match self.peer(now, other).filter(|peer| peer.says.upgraded) {
-            Some(peer) => rank(self.advertisement().founded, self.name) > rank(peer.says.founded, name),
-            None => self.name > name,
-        }
     }
 }
 
