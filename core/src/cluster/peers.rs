@@ -127,6 +127,11 @@ impl Peer {
         late > LATE.0 && now.since(*self.late_since.get_or_insert(now)) < BURST
     }
 
+    /// The incarnation that its lists are from.
+    pub(super) const fn incarnation(&self) -> u64 {
+        self.newest.0
+    }
+
     /// Marks the peer as down, and returns what it held.
     pub(super) fn lose(&mut self) -> Arc<Lists> {
         (self.up, self.leased, self.stale_lists) = (false, false, true);

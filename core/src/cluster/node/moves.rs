@@ -13,7 +13,7 @@ use crate::cluster::context::Context;
 use crate::cluster::host::{Job, MoveRecord};
 use crate::cluster::local::Outcome;
 use crate::cluster::notice::Notice;
-use crate::cluster::peers::is_served;
+use crate::cluster::peers::{Peer, is_served};
 use crate::cluster::wire::Message;
 use crate::host::Placed;
 use crate::leases::Member;
@@ -190,8 +190,17 @@ impl Node {
 
     fn observe_holder(&mut self, now: Instant, address: IpAddr) {
         let is_local = self.local.holds(address);
-        let peer = || self.peers.iter().find(|(_, peer)| peer.serves(address)).map(|(_, peer)| peer.member);
-        let holder = if is_local { Some(self.quorum.me) } else { peer() };
+        // Heartbeats that were held up may outlive their sender's lease.
+        let serves = |peer: &&Peer| {
+            peer.serves(address) && !self.quorum.leases.is_revoked(peer.member, peer.incarnation())
+        };
+        let claims = self.peers.iter().map(|(_, peer)| peer).filter(serves);
+        let holder = match claims.max_by_key(|peer| peer.heard) {
+            _ if is_local => Some(self.quorum.me),
+            // It may have lost the address long ago. That shows when it is heard again, or counts as lost.
+            Some(peer) if peer.heard.is_none_or(|heard| now.since(heard) >= self.timing.lease) => return,
+            peer => peer.map(|peer| peer.member),
+        };
         self.with_history(now, |history, evidence| {
             history.observe(now, (address, holder), is_local, evidence);
         });
