@@ -15,10 +15,14 @@ use super::{Cluster, PEER_PORT};
 use crate::host::FileError;
 use crate::leases::node_list::NodeList;
 use crate::leases::node_list_file;
-use crate::machine::{Effect, Endpoint, Input};
+use crate::machine::{Deadline, Effect, Endpoint, Input, Why};
+use crate::time::{Duration, Instant};
 
 /// The exit status of a refused start (`EX_CONFIG`).
 const EXIT_CONFIG: u8 = 78;
+/// An IPv6 address cannot be bound during duplicate address detection: how often that is retried, and how soon.
+const LISTEN_RETRIES: u32 = 20;
+const LISTEN_RETRY: Duration = Duration::from_millis(250);
 
 /// A node that is starting.
 #[derive(Clone, Debug)]
@@ -30,6 +34,8 @@ pub(super) struct Boot {
     list_read: bool,
     stored: Option<NodeList>,
     fence: Option<Fence>,
+    listen_retries: u32,
+    listen_at: Option<Instant>,
     /// What has arrived meanwhile, for the running node.
     facts: Vec<Fact>,
     orders: Vec<Order>,
@@ -44,6 +50,8 @@ impl Boot {
             list_read: false,
             stored: None,
             fence: None,
+            listen_retries: 0,
+            listen_at: None,
             facts: Vec::new(),
             orders: Vec::new(),
         }
@@ -53,11 +61,16 @@ impl Boot {
         &self.startup
     }
 
+    pub(super) fn next_deadline(&self) -> Option<Deadline> {
+        self.listen_at.filter(|_| !self.exited).map(|at| Deadline { at, why: "listen" })
+    }
+
     /// Takes one input, and returns the node once it takes part.
     pub(super) fn handle(&mut self, cx: &mut Context<'_>, input: Input<'_, Cluster>) -> Option<Node> {
         match input {
             _ if self.exited => {}
             Input::Wake if !self.begun => self.begin(cx),
+            Input::Wake if self.listen_at.is_some_and(|at| cx.now >= at) => self.listen(cx),
             Input::Wake | Input::Link(..) => {}
             Input::Fact(fact) => self.facts.push(fact),
             Input::Order(Order::Stop) => {
@@ -77,8 +90,14 @@ impl Boot {
                     _ => return None,
                 }
                 if self.list_read && self.fence.is_some() {
-                    cx.out.push(Effect::Listen { port: PEER_PORT, on: Endpoint::Tcp(self.endpoint()) });
+                    self.listen(cx);
                 }
+            }
+            Input::Port(_, Err(Why::NoAddress))
+                if self.startup.address.is_ipv6() && self.listen_retries < LISTEN_RETRIES =>
+            {
+                self.listen_retries += 1;
+                self.listen_at = Some(cx.now + LISTEN_RETRY);
             }
             Input::Port(_, Err(why)) => {
                 self.refuse(cx, format!("cannot listen on {}: {why}", self.endpoint()));
@@ -103,6 +122,11 @@ impl Boot {
                 );
             }
         }
+    }
+
+    fn listen(&mut self, cx: &mut Context<'_>) {
+        self.listen_at = None;
+        cx.out.push(Effect::Listen { port: PEER_PORT, on: Endpoint::Tcp(self.endpoint()) });
     }
 
     fn use_fence(&mut self, cx: &mut Context<'_>, fence: Fence, packets_failed: Option<String>) {

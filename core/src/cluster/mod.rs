@@ -298,7 +298,10 @@ impl Machine for Cluster {
     }
 
     fn next_deadline(&self) -> Option<Deadline> {
-        self.node()?.next_deadline()
+        match &self.stage {
+            Stage::Booting(boot) => boot.next_deadline(),
+            Stage::Running(node) => node.next_deadline(),
+        }
     }
 
     fn check(&self, depth: Depth) {
