@@ -5,7 +5,6 @@
 
 use alloc::vec::Vec;
 
-use crate::leases::lists::digest;
 use crate::leases::message::{Envelope, Message, VERSION};
 
 const MAGIC: [u8; 4] = *b"STDN";
@@ -36,8 +35,15 @@ pub(super) fn open(datagram: &[u8]) -> Option<(Envelope, &[u8])> {
     Some((envelope, &[]))
 }
 
+/// Eight bytes at a time: every datagram passes through this twice.
 fn checksum(bytes: &[u8]) -> [u8; 4] {
-    let sum = digest(bytes);
+    let add = |sum: u64, word: &[u8; 8]| {
+        (sum ^ u64::from_le_bytes(*word)).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29)
+    };
+    let (words, rest) = bytes.as_chunks();
+    let mut last = [0; 8];
+    last[..rest.len()].copy_from_slice(rest);
+    let sum = add(words.iter().fold(bytes.len() as u64, add), &last);
     ((sum >> 32 ^ sum) as u32).to_le_bytes()
 }
 

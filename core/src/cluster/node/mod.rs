@@ -260,6 +260,7 @@ impl Node {
         // The second pass sends what the first has changed: an assignment, an offer, a finished move.
         for _ in 0..2 {
             self.report_self(cx);
+            let before = self.progress();
             // The lease is checked against the clock before any address is added or announced.
             self.quorum.poll(cx.now);
             self.quorum.poll_membership(cx, &self.config.nodes);
@@ -269,9 +270,21 @@ impl Node {
             self.lease_changes(cx);
             self.reconcile(cx);
             self.poll_shutdown(cx);
+            let is_due = self.own.is_dirty() || cx.now >= self.quorum.leases.next_deadline();
+            if !is_due && self.progress() == before && !self.shutdown.has_begun() {
+                break;
+            }
         }
         self.local.poll_announcements(cx, |address| self.quorum.leases.serves(address));
         self.routes.poll(cx, || self.local.routes());
+    }
+
+    /// Changes whenever one part has something new for another.
+    fn progress(&self) -> ([u64; 4], bool) {
+        let leases = &self.quorum.leases;
+        let revisions =
+            [self.revision, self.local.offers_revision(), leases.changes(), leases.offers_changed()];
+        (revisions, self.assignment.cluster_started())
     }
 
     /// Carries out what the leases and the membership have asked for, and follows a new list of nodes.
