@@ -85,6 +85,10 @@ impl Kit for ClusterKit {
         (Plant::StopReleasesAtOnce.name(), 2_000),
         (Plant::SilentNodeGetsAVote.name(), 2_000),
         (Plant::FirstMoveOfAGroupWins.name(), 2_000),
+        (Plant::ClocksAreNotCompared.name(), 2_000),
+        (Plant::RivalIgnoresTheVerdict.name(), 2_000),
+        (Plant::RemovedNodesAreNotHeard.name(), 2_000),
+        (Plant::PartnerStaysExcluded.name(), 2_000),
     ];
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {
@@ -151,7 +155,7 @@ impl Kit for ClusterKit {
             .checks
             .iter()
             .map(|check| check.timeout + check.every.times(u64::from(check.up_after) + 1));
-        let base = Duration::from_secs(if config.fence == Some(Fence::Kernel) { 45 } else { 30 });
+        let base = Duration::from_secs(if config.fence == Some(Fence::Kernel) { 30 } else { 13 });
         let failback = if config.return_home { config.return_home_after } else { Duration::ZERO };
         base + Duration::from_secs(2).times(self.layout.hosts.len() as u64)
             + recoveries.max().unwrap_or_default()

@@ -160,7 +160,7 @@ impl Membership {
         let members = hosts.steady(from).filter(|host| !self.hosts[host.index()].is_new && self.counts(host));
         let serving = (members & nodes).filter(|host| {
             let clique = hosts.clique(host, members, from);
-            self.possible.iter().any(|voters| clique.is_majority_of(*voters))
+            self.is_majority(clique)
         });
         founders.iter().all(|founder| {
             let it = hosts.get(founder);
@@ -272,7 +272,13 @@ impl Membership {
                 self.possible.iter().map(|voters| ((*voters - nodes) | (nodes - *voters)).len()).max();
             let can_commit = |voters: &HostSet| {
                 let is_survivor = |host: HostId| voters.len() == 2 && self.pair(host) == *voters;
-                (concerned.is_majority_of(*voters) || (concerned & *voters).iter().any(is_survivor))
+                // A host that has lost its list takes one that its file does not match only if it hears all nodes.
+                let votes = concerned.filter(|host| {
+                    !self.hosts[host.index()].has_forgotten
+                        || *voters == nodes
+                        || (nodes - concerned).is_empty()
+                });
+                (votes.is_majority_of(*voters) || (votes & *voters).iter().any(is_survivor))
                     && (nodes - *voters - concerned).is_empty()
             };
             if !self.possible.iter().all(can_commit)

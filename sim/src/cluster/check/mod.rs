@@ -4,6 +4,7 @@
 //! One [`Observer`] follows the run for all of them, with `eligibility`, `requests` and `membership`. Each of the other
 //! files has one family of promises, as a [`Rule`].
 
+mod clocks;
 mod eligibility;
 mod history;
 mod host_set;
@@ -26,6 +27,7 @@ use std::rc::Rc;
 use standin_core::cluster::{Cluster, Notice};
 use standin_core::time::Duration;
 
+pub(super) use self::clocks::COMPARISON;
 use self::observer::Observer;
 use super::settings::Layout;
 use crate::check::{Checker, Promise, Violation};
@@ -54,6 +56,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("move-arrives", "placement", "docs/reference/configuration.md, All options"),
     ("status-matches-kernels", "status", "docs/reference/configuration.md, A first cluster"),
     ("recorded-move-happened", "history", "docs/reference/configuration.md, Files"),
+    ("clock-drift-is-logged", "clocks", "docs/reference/leases.md, Limits"),
 ];
 
 /// How often rules look at what has lasted for a while.
@@ -101,6 +104,7 @@ pub(super) fn all(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<Cluster>>> {
         RuleChecker::<placement::Placement>::boxed(&observer, false),
         RuleChecker::<status::TrueStatus>::boxed(&observer, false),
         RuleChecker::<history::History>::boxed(&observer, false),
+        RuleChecker::<clocks::Clocks>::boxed(&observer, false),
     ]
 }
 

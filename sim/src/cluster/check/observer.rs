@@ -142,6 +142,8 @@ pub(super) struct Observer {
     pub(super) holders: Vec<Since<Holders>>,
     /// When anything last happened to a host, a kernel, a network or a node list.
     pub(super) changed: Moment,
+    /// When a daemon last logged a change of its node list.
+    pub(super) lists_changed: Moment,
     /// The nodes that files name and that are no hosts.
     absent: Vec<IpAddr>,
     network_revision: u64,
@@ -160,6 +162,7 @@ impl Observer {
             layout,
             holders: Vec::new(),
             changed: Moment::START,
+            lists_changed: Moment::START,
             absent: Vec::new(),
             network_revision: 0,
             kernels: Default::default(),
@@ -195,7 +198,7 @@ impl Observer {
         if matches!(notice, Notice::Reloaded { .. }) {
             self.load(world, host);
         } else if matches!(notice, Notice::NodesChanged { .. } | Notice::LeftCluster) {
-            self.changed = world.now();
+            (self.changed, self.lists_changed) = (world.now(), world.now());
         } else if matches!(notice, Notice::Stopping) && world.host(host).runs() {
             self.hosts.all[host.index()].stopping.get_or_insert(world.now());
         }

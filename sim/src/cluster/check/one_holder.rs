@@ -1,12 +1,13 @@
 //! No address is on two hosts.
 //!
 //! The exceptions are those of the manual: a node of a pair that is cut off; a second cluster, founded by hosts that have no
-//! node list; wrong clocks; a host that wakes without a packet fence; and a guard that is killed where the kernel does not
+//! node list (both until one of the two holders can reach the other); wrong clocks; a host that wakes without a packet fence; and a guard that is killed where the kernel does not
 //! fence. What an operator adds by hand is not the cluster's doing.
 
 use standin_core::cluster::{Cluster, Fence};
 use standin_core::time::Duration;
 
+use super::super::host;
 use super::observer::{DRIFT_MAX, Daemon, Holders, Link, Observer};
 use super::timeline::Lingering;
 use super::{Rule, Verdict};
@@ -14,6 +15,7 @@ use crate::check::Violation;
 use crate::kit_helpers::hosts_in_sentence;
 use crate::world::World;
 use crate::world::ids::HostId;
+use crate::world::time::Moment;
 
 /// How long a wrong clock has effects: until the grants that it has measured are over.
 const CLOCK_AFTERMATH: Duration = Duration::from_secs(4);
@@ -90,6 +92,26 @@ impl OneHolder {
     }
 }
 
+/// Whether one of two hosts has been sending heartbeats to the other for a while, during a conflict that began at `since`.
+/// That ends every exception.
+fn have_met(seen: &Observer, world: &World<Cluster>, [one, other]: [HostId; 2], since: Moment) -> bool {
+    let Some(from) = seen.horizon(world.now()).filter(|from| since <= *from) else { return false };
+    let names = |host: HostId, named: HostId| {
+        let nodes = seen.hosts.get(host).nodes;
+        nodes.since <= from
+            && nodes.value.contains(named)
+            && seen.hosts.get(host).disk_fails.was(false, from)
+            && host::stored_list(world, host)
+                .is_none_or(|list| list.find(seen.layout.address(named)).is_some())
+    };
+    let steady = seen.hosts.steady(from);
+    steady.contains(one)
+        && steady.contains(other)
+        && seen.hosts.link(one, other).was(Link::Clear, from)
+        && seen.lists_changed <= from
+        && (names(one, other) || names(other, one))
+}
+
 impl Rule for OneHolder {
     const NAME: &'static str = "one-holder";
     const PROMISE: &'static str = "No address is on two hosts, with the exceptions that the manual names.";
@@ -98,8 +120,9 @@ impl Rule for OneHolder {
         self.update_exceptions(seen, world);
         self.looked += 1;
         let now = world.now();
-        for (address, _) in seen.addresses(world).filter(|(_, holders)| holders.value == Holders::Several) {
-            if seen.membership.has_rival() || self.hosts.iter().any(|host| host.wrong_clock.applies(now)) {
+        for (address, known) in seen.addresses(world).filter(|(_, holders)| holders.value == Holders::Several)
+        {
+            if self.hosts.iter().any(|host| host.wrong_clock.applies(now)) {
                 break;
             }
             let counts = |host: &HostId| {
@@ -108,7 +131,10 @@ impl Rule for OneHolder {
             let holders: Vec<_> = world.public_holders(address).filter(counts).collect();
             for (at, &one) in holders.iter().enumerate() {
                 let conflicts = |other: &&HostId| {
-                    !self.serves_alone(seen, one, **other) && !self.serves_alone(seen, **other, one)
+                    let is_excused = seen.membership.has_rival()
+                        || self.serves_alone(seen, one, **other)
+                        || self.serves_alone(seen, **other, one);
+                    !is_excused || have_met(seen, world, [one, **other], known.since)
                 };
                 if let Some(&other) = holders[at + 1..].iter().find(conflicts) {
                     let what =

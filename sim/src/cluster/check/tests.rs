@@ -45,6 +45,10 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
         ("stop-releases-at-once", "shutdown/restart_of_the_only_eligible_node", "served-until-exit"),
         ("silent-node-gets-a-vote", "membership/new_node_votes_after_its_silence", "lease-is-kept"),
         ("first-move-of-a-group-wins", "placement/group_moved_by_its_second_address", "move-arrives"),
+        ("clocks-are-not-compared", "network/clock_runs_fast", "clock-drift-is-logged"),
+        ("rival-ignores-the-verdict", "membership/second_cluster_yields_to_the_older", split),
+        ("removed-nodes-are-not-heard", "membership/lost_disk_rejoins_beside_a_removed_node", out),
+        ("partner-stays-excluded", "pairs/partner_returns_before_its_lease_expires", out),
     ] {
         let path = format!("{}/../scenarios/cluster/{scenario}.scn", env!("CARGO_MANIFEST_DIR"));
         let text = std::fs::read_to_string(path).expect(scenario);

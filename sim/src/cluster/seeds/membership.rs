@@ -226,3 +226,37 @@ pub(super) fn replace_disk(it: &mut Script<'_>) {
         it.wait(1_000, 4_000);
     });
 }
+
+/// New hosts start with a file that names some of the nodes, while they cannot reach them. Later they can.
+pub(super) fn second_cluster(it: &mut Script<'_>) {
+    let new = it.some(&it.spares(), 1, 2);
+    let named = it.some(&it.nodes.clone(), 1, 1);
+    let file = it.naming(&[&new[..], &named].concat());
+    it.each("crash", &new);
+    it.each("delete-node-list", &new);
+    it.apart(&new, |it| {
+        for &host in &new {
+            it.edit(host, &file, None);
+            it.boot(host);
+        }
+        it.wait(500, 5_000);
+    });
+    it.rest();
+    it.each("stop", &new);
+}
+
+/// Nodes are removed, and all hosts lose power. One comes back with an empty disk, and all with the earlier file.
+pub(super) fn undo_removal(it: &mut Script<'_>) {
+    let nodes = it.nodes.clone();
+    let stay = it.some(&nodes, 1, nodes.len() - 1);
+    it.roll_out(&nodes, &it.naming(&stay));
+    it.wait(500, 6_000);
+    it.each("power-off", &nodes);
+    let (lost, file) = (it.pick(&nodes), it.naming(&nodes));
+    it.say(&format!("delete-node-list {lost}"));
+    for host in nodes {
+        it.edit(host, &file, None);
+        it.wait(1, 500);
+        it.boot(host);
+    }
+}

@@ -13,6 +13,7 @@ mod tests;
 
 use std::ops::Range;
 
+use standin_core::cluster::Fence;
 use standin_core::rng::Rng;
 
 pub(super) use self::families::FAMILIES;
@@ -43,7 +44,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 15] = [
+const SEQUENCES: [Sequence; 19] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -75,6 +76,14 @@ const SEQUENCES: [Sequence; 15] = [
         |it| when(!it.group().is_empty() && it.nodes.len() > 1, 8),
         operations::move_group,
     ),
+    sequence("second-cluster", |it| when(!it.spares().is_empty(), 5), membership::second_cluster),
+    sequence("undo-removal", |it| when(it.nodes.len() > 2, 3), membership::undo_removal),
+    sequence(
+        "hasty-restarts",
+        |it| if it.nodes.len() == 2 && it.config().fence == Some(Fence::Kernel) { 50 } else { 2 },
+        operations::hasty_restarts,
+    ),
+    sequence("wrong-clock-rate", |it| when(it.nodes.len() > 1, 1), operations::wrong_clock_rate),
 ];
 
 pub(super) const SEQUENCE_NAMES: [&str; SEQUENCES.len()] = {

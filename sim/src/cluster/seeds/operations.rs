@@ -1,7 +1,9 @@
 //! Sequences that leave the nodes as they are: reloads, restarts, moves, and boots in bad conditions.
 
+use standin_core::cluster::Fence;
 use standin_core::time::Duration;
 
+use super::super::check::COMPARISON;
 use super::script::{Script, sample, without};
 use super::settings::draw_edit;
 use crate::plan::fault_families::{s, spread};
@@ -115,4 +117,21 @@ pub(super) fn move_group(it: &mut Script<'_>) {
         it.say(&format!("move {address} {to} on {on}"));
         if it.chance(80) { it.wait(2_000, 7_000) } else { it.wait(1, 500) }
     }
+}
+
+/// Daemons are stopped and started in turn. Each stops while the one before is still in its start-up silence.
+pub(super) fn hasty_restarts(it: &mut Script<'_>) {
+    let silence = if it.config().fence == Some(Fence::Kernel) { 3_300 } else { 720 };
+    for host in sample(&mut it.rng, &it.nodes, usize::MAX).repeat(2) {
+        it.say(&format!("stop {host}"));
+        it.now += Duration::from_millis(it.rng.between(silence / 2, silence));
+        it.say(&format!("start {host}"));
+        it.now += Duration::from_millis(it.rng.between(silence / 2, silence));
+    }
+}
+
+/// A clock runs too fast or too slow, for as long as the other nodes may take to notice.
+pub(super) fn wrong_clock_rate(it: &mut Script<'_>) {
+    let (host, percent) = (it.node(), it.pick(&[-5, -3, 3, 5]));
+    it.during(&format!("clock-rate {host} {percent}%"), |it| it.now += COMPARISON + s(5));
 }
