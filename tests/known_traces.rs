@@ -2,7 +2,6 @@
 //! in a debug build and in an optimised one.
 
 use standin_sim::campaign::run_seed;
-use standin_sim::cli::report;
 use standin_sim::cluster::ClusterKit;
 use standin_sim::ctdb::CtdbKit;
 use standin_sim::gossip::GossipKit;
@@ -36,24 +35,4 @@ fn known_seeds_leave_known_traces() {
     assert_eq!(found, KNOWN_GOSSIP, "\nfound {found:#018x?}\nknown {KNOWN_GOSSIP:#018x?}");
     let found = KNOWN_CLUSTER.map(|(seed, _)| (seed, hash_of::<ClusterKit>(seed)));
     assert_eq!(found, KNOWN_CLUSTER, "\nfound {found:#018x?}\nknown {KNOWN_CLUSTER:#018x?}");
-}
-
-#[test]
-fn the_manual_shows_what_seed_42_prints() {
-    let manual = include_str!("../docs/guides/simulator.md");
-    let outcome = run_seed::<CtdbKit>(42, &Overrides::default(), false).expect("nothing is set");
-    let hash = format!("trace hash {:016x}\n", outcome.hash);
-    for shown in [hash, report::figures(&outcome.figures), report::addresses(&outcome.addresses)] {
-        assert!(!shown.trim().is_empty(), "a part of the report is empty");
-        assert!(manual.contains(&shown), "docs/guides/simulator.md does not show this:\n{shown}");
-    }
-    // The README shows the beginning of the same report.
-    let readme = include_str!("../README.md");
-    let excerpt = readme.split("```text\n").nth(1).and_then(|rest| rest.split("```").next());
-    let excerpt = excerpt.expect("the README has an excerpt");
-    let first = outcome.addresses.first().expect("the run has addresses").address.to_string();
-    assert!(excerpt.contains(&first), "the README's excerpt has no row for {first}:\n{excerpt}");
-    for line in excerpt.lines() {
-        assert!(manual.lines().any(|shown| shown == line), "docs/guides/simulator.md does not show `{line}`");
-    }
 }

@@ -140,7 +140,7 @@ impl<M: Machine> Checker<M> for BoundedWork {
     }
 
     fn promise(&self) -> &'static str {
-        "No daemon is due again right after it was woken, and no queue grows without limit."
+        "No daemon spins, and no queue grows without limit."
     }
 
     fn news(&mut self, world: &World<M>, news: &News<M>) -> Result<(), Violation> {

@@ -2,6 +2,7 @@
 //! scenarios, its own fault families, its checkers and its trace column.
 
 use std::fmt::{self, Debug, Display};
+use std::net::IpAddr;
 use std::ops::Range;
 
 use standin_core::machine::Machine;
@@ -67,6 +68,8 @@ pub trait Kit: Sized {
     const DENSE_LENGTH: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(240));
     /// The families of [`draw_sequences`](Self::draw_sequences).
     const SEQUENCES: &'static [&'static str] = &[];
+    /// When the protocol permits split brain, as sentences for reports; none if it never does, or has no such notion.
+    const SPLIT_BRAIN: Option<&'static str> = None;
 
     /// A kit for one run.
     ///
@@ -173,6 +176,16 @@ pub trait Kit: Sized {
     /// What one host at a time should do, and which hosts do it now: lead, or serve a range of slots. A
     /// page about the run shows each over time.
     fn duties(&self, world: &World<Self::Machine>) -> Vec<Duty> {
+        Vec::new()
+    }
+
+    /// Why this cluster permits split brain in an ordinary partition, as sentences for reports; none if it does not.
+    fn permits_split_brain(&self) -> Option<&'static str> {
+        Self::SPLIT_BRAIN
+    }
+
+    /// For each floating address, why it is down if clients get no answer now. Reports add up downtime by these causes.
+    fn downtime_causes(&self, world: &World<Self::Machine>) -> Vec<(IpAddr, &'static str)> {
         Vec::new()
     }
 

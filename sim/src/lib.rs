@@ -6,11 +6,11 @@
 //! | [`world`] | hosts, kernels, TCP, networks, disks, locks and their faults; knows no protocol |
 //! | [`kit`], [`check`] | what a protocol supplies to the simulator, called its *kit*; invariants |
 //! | [`plan`] | expands a seed into a cluster, settings and faults |
-//! | [`run`], [`trace`], [`outcome`] | one run of a plan, its trace and hash, its verdict |
+//! | [`run`], [`trace`], [`outcome`] | one run of a plan, its trace and hash, its verdict; `explanation` adds what reports say about it |
 //! | [`scenario`] | a plan written by hand |
 //! | [`campaign`], [`shrink`] | many seeds; reducing a failure to the faults that it needs |
 //! | [`snapshots`], [`branches`] | any moment of a run; when a failure became certain, and the nearest run that passes |
-//! | [`recording`], [`page`] | a run's states and faults over time; the HTML page that shows them |
+//! | [`recording`], [`page`] | a run's states and faults over time; the HTML page that shows them; `picture` draws them as SVG |
 //! | [`cli`] | a command line for any protocol |
 //! | [`cluster`], [`ctdb`], [`gossip`] | the kits of Standin's three machines; `kit_helpers` has what they share |
 //! | [`rehearsal`] | `standin rehearse`: what can break in one cluster, what clients would see, and which changes help |
@@ -30,6 +30,7 @@ pub mod cluster;
 mod compat;
 #[cfg(feature = "protocols")]
 pub mod ctdb;
+mod explanation;
 #[cfg(feature = "protocols")]
 pub mod gossip;
 pub mod history;
@@ -42,6 +43,7 @@ pub mod outcome;
 pub mod page;
 pub mod panics;
 pub mod peer;
+mod picture;
 pub mod plan;
 pub mod recording;
 #[cfg(feature = "protocols")]

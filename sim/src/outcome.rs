@@ -132,11 +132,11 @@ pub struct Exit {
     pub status: u8,
 }
 
-/// `n1's daemon ended by itself at 60.000000, with status 1`
+/// `n1's daemon exited at 60.000000 with status 1`
 impl fmt::Display for Exit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { at, host, status } = self;
-        write!(f, "{host}'s daemon ended by itself at {at}, with status {status}")
+        write!(f, "{host}'s daemon exited at {at} with status {status}")
     }
 }
 
@@ -165,7 +165,7 @@ impl AddressOutcome {
     }
 }
 
-/// The verdict on an address: `10.0.1.5: first served after 2.1s; out 27.3s, longest 26s at 312s`.
+/// The verdict on an address: `10.0.1.5: first served after 2.1s; downtime 27.3s at 312.000000`.
 impl fmt::Display for AddressOutcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: ", self.address)?;
@@ -178,12 +178,12 @@ impl fmt::Display for AddressOutcome {
             Some(at) if spans.count == 1 => write!(f, "; {what} {} at {at}", spans.total),
             Some(at) => {
                 let Spans { total, longest, count, .. } = spans;
-                write!(f, "; {what} {total} in {count}, longest {longest} at {at}")
+                write!(f, "; {what} {total} in {count} periods, longest {longest} at {at}")
             }
         };
-        spans("out", &self.out)?;
-        spans("of that stale", &self.stale)?;
-        spans("served twice", &self.twice)
+        spans("downtime", &self.out)?;
+        spans("of that, stale neighbour cache", &self.stale)?;
+        spans("split brain", &self.twice)
     }
 }
 
@@ -204,8 +204,8 @@ mod tests {
     #[test]
     fn an_address_outcome_prints_as_one_line() {
         let outcome = outcome();
-        let text = "10.0.1.5: first served after 2.1s; out 27.3s in 2, longest 26s at 312.000000; \
-                    served twice 300ms at 0.000007";
+        let text = "10.0.1.5: first served after 2.1s; downtime 27.3s in 2 periods, longest 26s at 312.000000; \
+                    split brain 300ms at 0.000007";
         assert_eq!(outcome.to_string(), text);
         let none = Spans::default();
         let never = AddressOutcome { served_after: None, out: none, twice: none, ..outcome };

@@ -2,7 +2,9 @@
 
 mod aiming;
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 use standin_core::machine::{Level, Noticed};
 use standin_core::time::Duration;
@@ -10,6 +12,7 @@ use standin_core::time::Duration;
 use self::aiming::Aims;
 use crate::check::{BoundedWork, Checker, Violation};
 pub use crate::compat::run::*;
+use crate::explanation::Explanation;
 use crate::kit::Kit;
 use crate::outcome::{AddressOutcome, Exit, Outcome, Verdict};
 use crate::plan::aim::Aim;
@@ -61,6 +64,7 @@ pub struct Run<K: Kit> {
     setup: Setup,
     /// Writes down what a page about the run shows.
     recorder: Option<Recorder>,
+    explanation: Option<Rc<RefCell<Explanation>>>,
 }
 
 /// A promise that broke.
@@ -93,6 +97,7 @@ impl<K: Kit> Run<K> {
             faults: BTreeMap::new(),
             setup: setup.clone(),
             recorder: None,
+            explanation: None,
         }
     }
 
@@ -102,6 +107,12 @@ impl<K: Kit> Run<K> {
         run.world.keep_client_history();
         run.recorder = Some(Recorder::new::<K>(setup));
         run
+    }
+
+    /// Has the run explain itself. The explanation is complete once [`outcome`](Self::outcome) has been called.
+    pub(crate) fn explain(&mut self) -> Rc<RefCell<Explanation>> {
+        self.world.keep_client_history();
+        self.explanation.get_or_insert_default().clone()
     }
 
     /// Starts every daemon.
@@ -207,6 +218,9 @@ impl<K: Kit> Run<K> {
                 }
             }
         }
+        if let Some(explanation) = &self.explanation {
+            explanation.borrow_mut().observe(&self.kit, &self.world);
+        }
         if let Some(recorder) = &mut self.recorder {
             let (world, kit) = (&self.world, &self.kit);
             recorder.look(world.now(), columns(kit, world), kit.duties(world));
@@ -217,6 +231,17 @@ impl<K: Kit> Run<K> {
         let at = self.world.now();
         let (world, kit) = (&self.world, &self.kit);
         let columns = || columns(kit, world);
+        if let Some(mut explanation) = self.explanation.as_deref().map(RefCell::borrow_mut) {
+            match news {
+                News::Notice(host, notice) if notice.level() >= Level::Warn => {
+                    explanation.warned(*host, notice.to_string());
+                }
+                News::Started(host) => explanation.started(*host),
+                News::Exited(host, 1..) => explanation.exited(*host),
+                News::Notice(..) | News::Exited(..) | News::Changed | News::Meddled(..) | News::Spins(..) => {
+                }
+            }
+        }
         match news {
             News::Notice(host, notice) => {
                 self.kinds[notice.kind()] += 1;
@@ -236,7 +261,7 @@ impl<K: Kit> Run<K> {
                     let exit = Exit { at, host: *host, status: *status };
                     if !self.may_exit {
                         let violation = Violation::safety("exits", exit.to_string());
-                        let promise = "No daemon ends by itself.";
+                        let promise = "No daemon exits with an error.";
                         self.broken.get_or_insert(Broken { at, violation, promise });
                     }
                     self.exits.push(exit);
@@ -293,6 +318,9 @@ impl<K: Kit> Run<K> {
         let mut figures: BTreeMap<&'static str, Vec<u64>> = BTreeMap::new();
         for (what, samples) in self.checkers.iter().flat_map(|checker| checker.figures()) {
             figures.entry(what).or_default().extend(samples);
+        }
+        if let Some(explanation) = &self.explanation {
+            explanation.borrow_mut().finish(&self.kit, &self.world, &self.checkers);
         }
         let crashed = verdict.as_ref().map(|_| self.world.now());
         let failed_at = crashed.or(self.broken.as_ref().map(|broken| broken.at));

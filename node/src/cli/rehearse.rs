@@ -66,12 +66,20 @@ pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) ->
     let now = daemon.as_mut().map(Client::status).transpose()?;
     let quorum = args.quorum || now.as_ref().is_some_and(|now| now.majority.is_some());
     let has_file = now.as_ref().is_some_and(|now| now.config_file.is_some());
-    let of_file = |path: &Path| cluster::read(path).map(|file| Rehearsal::of(&file));
+    // The scenario's title names the cluster on the pages.
+    let titled = |path: &Path, mut cluster: Rehearsal| {
+        cluster
+            .head
+            .insert_str(0, &format!("# {}\n", path.display().to_string().replace(char::is_control, " ")));
+        cluster
+    };
+    let of_file = |path: &Path| cluster::read(path).map(|file| titled(path, Rehearsal::of(&file)));
+    let of_directory = |path: &Path| Rehearsal::of_folder(path, quorum).map(|cluster| titled(path, cluster));
     let cluster = match (&args.base, &args.file, &daemon) {
-        (Some(folder), ..) => Rehearsal::of_folder(folder, quorum),
+        (Some(directory), ..) => of_directory(directory),
         (_, Some(file), _) => of_file(file),
         (.., Some(daemon)) if has_file => of_file(&daemon.socket.with_file_name(IN_FORCE)),
-        (.., Some(_)) => Rehearsal::of_folder(&Paths::find(None).base, quorum),
+        (.., Some(_)) => of_directory(&Paths::find(None).base),
         (.., None) => of_file(Path::new(cluster::PATH)),
     };
     let mut cluster = cluster.map_err(Failure::config)?;

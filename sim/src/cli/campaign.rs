@@ -14,13 +14,15 @@ use super::option_values::Part;
 use super::options::Sim;
 use super::output_file::AtomicFile;
 use super::report::{
-    FIGURES, Paint, facts, grouped, indented, long, percentiles, rate, section, tally, worst, wrapped,
+    FIGURES, Paint, facts, grouped, indented, long, paragraph, percentiles, rate, section, tally, worst,
+    wrapped,
 };
 use super::wall_clock::Stopwatch;
 pub use super::workers::fan_out;
 use super::workers::run_seeds;
 use super::{Program, Refusal, print, report};
 use crate::campaign::{Totals, failure_groups, prepare, run_seed, run_twice};
+use crate::explanation::SplitBrain;
 use crate::kit::{Kit, WrongSetting};
 use crate::outcome::Outcome;
 use crate::plan::Overrides;
@@ -138,9 +140,10 @@ pub(super) fn run(
     if let Some(json) = json {
         json.finish(|out| file.write(out))?;
     }
+    let report = Report { program, paint, file: &file, verbose: args.verbose };
     for (participant, result) in participants.iter().zip(&file.protocols) {
         let took = time_taken(args, result, &watch, participants.len() == 1);
-        print(&result_text(paint, result, participants.len() > 1, &took));
+        print(&report.protocol(result, &took));
         if let Some(plant) = &args.plant {
             print(&found(plant, participant, result));
         }
@@ -148,6 +151,7 @@ pub(super) fn run(
     if args.plant.is_none() {
         print(&stopped_after(ran, ours.seeds));
     }
+    print(&report.total());
     Ok(file.exit_status())
 }
 
@@ -267,17 +271,81 @@ fn time_taken(
     rows
 }
 
-/// What came of a protocol's seeds, under its name if there are others; `more` goes with the totals.
-pub(super) fn result_text(
-    paint: Paint,
-    result: &ProtocolResult,
-    named: bool,
-    more: &[(&str, String)],
-) -> String {
-    let mut text = String::new();
-    if named {
-        text += &format!("\n{}\n", paint.bold(&format!("== {}", result.protocol)));
+/// The text report on a campaign.
+pub(super) struct Report<'a> {
+    pub(super) program: Program<'a>,
+    pub(super) paint: Paint,
+    pub(super) file: &'a CampaignFile,
+    pub(super) verbose: bool,
+}
+
+impl Report<'_> {
+    /// The result of one protocol's seeds, under its name if there are others; `more` goes with the totals.
+    pub(super) fn protocol(&self, result: &ProtocolResult, more: &[(&str, String)]) -> String {
+        let paint = self.paint;
+        let mut text = String::new();
+        if self.file.protocols.len() > 1 {
+            text += &format!("\n{}\n", paint.bold(&format!("== {}", result.protocol)));
+        }
+        text += &failures(paint, result);
+        text += &section(paint, "what clients saw", &worst(&result.addresses));
+        if self.verbose || result.addresses.watched == 0 {
+            text += &section(paint, FIGURES, &percentiles(&result.figures_us));
+        }
+        let checks =
+            result.check_order.iter().filter_map(|name| Some((name.as_str(), *result.checks.get(name)?)));
+        let mut totals = vec![("simulated", long(Duration::from_micros(result.simulated_us)))];
+        if self.verbose {
+            text += &section(paint, "checks", &tally(checks));
+            text += &coverage(paint, result);
+            totals.extend([
+                ("per seed", long(Duration::from_micros(result.simulated_us / result.seeds.max(1)))),
+                ("events", grouped(result.counts.events)),
+                ("notices", grouped(result.notices)),
+            ]);
+        } else if result.failures.is_empty() {
+            let held: Vec<_> = checks.filter(|(_, count)| *count > 0).map(|(name, _)| name).collect();
+            text += &section(paint, "invariants that held", &paragraph(&held.join(", ")));
+        }
+        text += &section(paint, "totals", &facts(&[&totals, more].concat()));
+        text += &section(paint, "split brain", &paragraph(self.exceptions(result).unwrap_or_default()));
+        text + &format!("\ncampaign hash {}\n{}\n", result.hash, self.verdict(std::slice::from_ref(result)))
     }
+
+    /// The verdict on the seeds of all protocols; nothing if there is only one.
+    pub(super) fn total(&self) -> String {
+        match &self.file.protocols[..] {
+            [_] => String::new(),
+            all => format!("\n{}\n{}\n", self.paint.bold("== all protocols"), self.verdict(all)),
+        }
+    }
+
+    /// When a protocol permits split brain.
+    fn exceptions(&self, result: &ProtocolResult) -> Option<&'static str> {
+        self.program.protocol(&result.protocol).ok()?.split_brain
+    }
+
+    fn verdict(&self, results: &[ProtocolResult]) -> String {
+        let seeds = report::seeds(results.iter().map(|result| result.seeds).sum());
+        let split_brain = results.iter().map(|result| match self.exceptions(result) {
+            _ if result.addresses.worst_twice.is_some() => SplitBrain::Happened,
+            Some(_) => SplitBrain::Possible,
+            None => SplitBrain::Excluded,
+        });
+        match results.iter().map(|result| result.failures.len() as u64).sum() {
+            0 => {
+                let passed = grouped(results.iter().map(|result| result.passed).sum());
+                let verdict = self.paint.passed(split_brain.max().unwrap_or(SplitBrain::Excluded));
+                format!("{verdict}  {passed} of {seeds}")
+            }
+            failed => format!("{}  {} of {seeds}", self.paint.bad("FAILED"), grouped(failed)),
+        }
+    }
+}
+
+/// Each group of failures, with the commands for its first seed.
+fn failures(paint: Paint, result: &ProtocolResult) -> String {
+    let mut text = String::new();
     for group in failure_groups(result.failures.iter().map(|entry| &entry.failure)) {
         let first = group.first;
         text += &format!("\n{}  {}\n", paint.bad("FAILED"), first.signature);
@@ -286,34 +354,20 @@ pub(super) fn result_text(
         let more = if group.seeds.len() > SEEDS_SHOWN { " ..." } else { "" };
         text += &format!("  {}: {}{more}\n", report::seeds(group.seeds.len() as u64), shown.join(" "));
         if let Some(entry) = result.failures.iter().find(|entry| entry.failure.seed == first.seed) {
-            text += &format!("  run again: {}\n  cut down:  {}\n", entry.again, entry.cut_down);
+            text += &format!("  run again: {}\n  shrink:    {}\n", entry.again, entry.cut_down);
         }
     }
-    text += &section(paint, FIGURES, &percentiles(&result.figures_us));
-    text += &section(paint, "addresses", &worst(&result.addresses));
-    let checks =
-        result.check_order.iter().filter_map(|name| Some((name.as_str(), *result.checks.get(name)?)));
-    text += &section(paint, "checks", &tally(checks));
-    let faults = result.faults.iter().map(|(name, times)| (name.as_str(), *times));
-    text += &section(paint, "faults", &tally(faults));
-    let size = |size: &ClusterSize| vec![format!("{:<10}", size.nodes), report::seeds(size.seeds)];
-    text += &section(paint, "nodes", &report::columns(&result.sizes.iter().map(size).collect::<Vec<_>>()));
-    let never: Vec<_> = result.never_noticed.iter().map(String::as_str).collect();
-    text += &section(paint, "never noticed", &wrapped(&never));
-    let rows = [
-        ("simulated", long(Duration::from_micros(result.simulated_us))),
-        ("per seed", long(Duration::from_micros(result.simulated_us / result.seeds.max(1)))),
-        ("events", grouped(result.counts.events)),
-        ("notices", grouped(result.notices)),
-    ];
-    text += &section(paint, "totals", &facts(&[&rows, more].concat()));
-    text += &format!("\ncampaign hash {}\n", result.hash);
-    let of = format!("of {}", report::seeds(result.seeds));
-    text += &match result.failures.len() as u64 {
-        0 => format!("{}  {} {of}\n", paint.good("PASSED"), grouped(result.passed)),
-        failed => format!("{}  {} {of}\n", paint.bad("FAILED"), grouped(failed)),
-    };
     text
+}
+
+/// The faults and cluster sizes that the seeds had, and the notices that none produced.
+fn coverage(paint: Paint, result: &ProtocolResult) -> String {
+    let faults = result.faults.iter().map(|(name, times)| (name.as_str(), *times));
+    let size = |size: &ClusterSize| vec![format!("{:<10}", size.nodes), report::seeds(size.seeds)];
+    let never: Vec<_> = result.never_noticed.iter().map(String::as_str).collect();
+    section(paint, "faults", &tally(faults))
+        + &section(paint, "nodes", &report::columns(&result.sizes.iter().map(size).collect::<Vec<_>>()))
+        + &section(paint, "never noticed", &wrapped(&never))
 }
 
 /// Whether and how soon a planted bug was found.

@@ -29,8 +29,8 @@ impl Check {
 const WITHOUT_CHECKER: [(&str, &str); 4] = [
     ("determinism", "With `--check-determinism`: two runs of a seed leave the same trace."),
     ("error-notice", "No daemon reports an error."),
-    ("exits", "In a scenario with `exits none`: no daemon ends by itself."),
-    ("expect", "What a scenario expects comes true in time."),
+    ("exits", "In a scenario with `exits none`: no daemon exits with an error."),
+    ("expect", "A scenario's expectations are met in time."),
 ];
 
 /// The checks of a protocol's runs, in the order of its reports.
@@ -92,11 +92,11 @@ pub(super) fn told(protocols: &[Protocol], asked: &str) -> Result<String, Refusa
 }
 
 fn unknown(name: &str, checks: &BTreeSet<&str>, promises: &BTreeSet<&str>) -> Refusal {
-    let mut said = format!("--checks: there is no check or promise `{name}`");
+    let mut said = format!("--checks: there is no check or invariant `{name}`");
     if let Some(near) = nearest(name, checks.union(promises).copied()) {
         said += &format!("\n  did you mean `{near}`?");
     }
-    for (kind, names) in [("checks", checks), ("promises", promises)] {
+    for (kind, names) in [("checks", checks), ("invariants", promises)] {
         let names: Vec<_> = names.iter().copied().collect();
         said += &format!("\n  {kind}: {}", names.join(", "));
     }
@@ -140,7 +140,7 @@ mod tests {
         }
         let why = told(&BOTH, "vote").unwrap_err();
         assert!(why.said.contains("did you mean `votes`?"), "{why}");
-        assert!(why.said.contains("\n  promises: acknowledged-write-is-kept, "), "{why}");
+        assert!(why.said.contains("\n  invariants: acknowledged-write-is-kept, "), "{why}");
         assert_eq!(
             told(&BOTH, "vote-is-durable,one-host-by-lease"),
             Ok("ctdb\n  leases             By leases (`--set quorum=1`) no address is ever on two hosts.\n  \

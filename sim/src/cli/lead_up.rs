@@ -40,9 +40,9 @@ pub(super) fn told<K: Kit>(
     let closer =
         Sim { check_determinism: false, ..args.bare() }.again_with(program, outcome.protocol, outcome.seed);
     let seconds = from.0 / 1_000_000;
-    text += &format!("\nall of it:  {closer} --trace inputs --trace-from {seconds}s\n");
+    text += &format!("\nfull trace:  {closer} --trace inputs --trace-from {seconds}s\n");
     let host = hosts.first().copied().or_else(|| again.lines.last()?.host).unwrap_or(HostId(0));
-    text += &format!("its state:  {closer} --state {host}@{at}\n");
+    text += &format!("node state:  {closer} --state {host}@{at}\n");
     Ok(text)
 }
 

@@ -8,27 +8,30 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use standin_core::text::decode;
 
-use super::campaign::{header, result_text, stopped_after};
+use super::campaign::{Report, header, stopped_after};
 use super::campaign_file::{CampaignFile, FORMAT, ProtocolResult, Seeds, turn};
 use super::option_values::Part;
 use super::output_file::AtomicFile;
 use super::report::Paint;
-use super::{BAD_FILE, Refusal, print};
+use super::{BAD_FILE, Program, Refusal, print};
 use crate::campaign::{CampaignHash, Percentiles, add_counts, add_up, worst_status};
 
-/// Put the parts of a campaign together: the same report and hash as in one piece.
+/// Merge the shards of a campaign into the report and hash of an unsharded run.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Merge {
-    /// What `sim --seeds N --shard I/N --json FILE` wrote, every part once, in any order.
+    /// The files written by `sim --seeds N --shard I/N --json FILE`: each shard once, in any order.
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
     /// Write the totals and every failure as one JSON object.
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
+    /// Also print measured times, and the counts of checks, faults and events.
+    #[arg(long, short)]
+    verbose: bool,
 }
 
 /// Merges and reports; the answer is the worst failure's exit status.
-pub(super) fn run(args: &Merge) -> Result<u8, Refusal> {
+pub(super) fn run(program: Program<'_>, args: &Merge) -> Result<u8, Refusal> {
     let mut parts = Vec::new();
     for file in &args.files {
         let text = fs::read(file).map_err(|why| Refusal::file(file, &why.to_string()))?;
@@ -42,10 +45,12 @@ pub(super) fn run(args: &Merge) -> Result<u8, Refusal> {
     let paint = Paint::stdout();
     let names: Vec<_> = whole.protocols.iter().map(|protocol| protocol.protocol.as_str()).collect();
     print(&header(paint, &names, whole.campaign, &format!("merged from {count} parts")));
+    let report = Report { program, paint, file: &whole, verbose: args.verbose };
     for protocol in &whole.protocols {
-        print(&result_text(paint, protocol, names.len() > 1, &[]));
+        print(&report.protocol(protocol, &[]));
     }
     print(&stopped_after(whole.ran(), whole.campaign.seeds));
+    print(&report.total());
     Ok(whole.exit_status())
 }
 

@@ -53,14 +53,13 @@ const INTERRUPTED: u8 = 130;
 pub const EXIT_STATUS: &str = "\
 Exit status:
   0   passed
-  1   a safety promise broke: something happened that must never; or a trace is not the one
-      on record
-  2   a liveness promise broke: something did not happen in time
-  3   a machine crashed: its own invariant broke
-  64  this command line is not understood
-  65  a file cannot be read, understood or written
-  130 a campaign was interrupted, and had found nothing
-Of a campaign's failures the worst counts: 3, then 1, then 2; of scenarios the first.";
+  1   a safety invariant was violated, or a run differs from its snapshot
+  2   a liveness invariant was violated: something did not happen in time
+  3   a simulated daemon crashed
+  64  invalid command line
+  65  a file cannot be read, parsed or written
+  130 a campaign was interrupted before it found a failure
+A campaign exits with its worst failure (3, then 1, then 2), scenarios with their first.";
 
 /// Why a command did nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]

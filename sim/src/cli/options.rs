@@ -22,11 +22,11 @@ pub(crate) enum Verb {
 
 /// Run one seed, or a campaign of many.
 ///
-/// A seed expands to a cluster, its settings and faults; what is given here
-/// is not drawn. The same seed and options give the same trace hash on every machine and build.
+/// A seed determines a cluster, its settings and its faults; options override what it would choose.
+/// The same seed and options give the same trace hash on every machine and in every build.
 #[derive(Clone, Debug, clap::Args)]
 #[command(
-    after_help = "--help tells more, with examples and exit statuses.",
+    after_help = "Use --help for details, examples and exit statuses.",
     args_conflicts_with_subcommands = true,
     disable_help_subcommand = true,
     mut_arg("trace", |arg| arg.conflicts_with("seeds")),
@@ -38,73 +38,73 @@ pub(crate) enum Verb {
 pub struct Sim {
     #[command(subcommand)]
     pub(crate) verb: Option<Verb>,
-    /// Run this seed; without --seed and --seeds one is drawn from the clock.
+    /// Run this seed; without --seed and --seeds a random one is used.
     #[arg(long, value_name = "N", value_parser = whole, conflicts_with = "seeds")]
     pub(crate) seed: Option<u64>,
     /// The protocol to simulate.
     #[arg(long, value_name = "NAME")]
     pub(crate) protocol: Option<String>,
-    /// Hosts that run a daemon, 1 to 250; else the seed draws 2 to 8.
-    #[arg(long, value_name = "N", value_parser = small(1, NODES_MAX), help_heading = "The cluster")]
+    /// Number of hosts, 1 to 250; by default the seed chooses 2 to 8.
+    #[arg(long, value_name = "N", value_parser = small(1, NODES_MAX), help_heading = "Cluster")]
     pub(crate) nodes: Option<u32>,
-    /// Simulate the cluster of this nodes file: as many nodes, their addresses, its deleted lines.
-    #[arg(long, value_name = "FILE", conflicts_with = "nodes", help_heading = "The cluster")]
+    /// Take the nodes from this CTDB nodes file, with their addresses and deleted lines.
+    #[arg(long, value_name = "FILE", conflicts_with = "nodes", help_heading = "Cluster")]
     pub(crate) nodes_file: Option<PathBuf>,
-    /// Tune every daemon as this tunables file (`ctdb.tunables`) says; --set goes beyond it.
-    #[arg(long, value_name = "FILE", help_heading = "The cluster")]
+    /// Apply this `ctdb.tunables` file to every daemon; --set overrides it.
+    #[arg(long, value_name = "FILE", help_heading = "Cluster")]
     pub(crate) tunables_file: Option<PathBuf>,
-    /// Serve the addresses of this public addresses file, from every node; its interfaces become the
-    /// simulated ones.
-    #[arg(long, value_name = "FILE", help_heading = "The cluster")]
+    /// Give every node this CTDB public addresses file; its interfaces are mapped to the simulated ones.
+    #[arg(long, value_name = "FILE", help_heading = "Cluster")]
     pub(crate) public_addresses_file: Option<PathBuf>,
-    /// A setting of the protocol; may be given more than once.
-    #[arg(long = "set", value_name = "NAME=VALUE", value_parser = setting, help_heading = "The cluster")]
+    /// Set an option of the protocol; may be repeated.
+    #[arg(long = "set", value_name = "NAME=VALUE", value_parser = setting, help_heading = "Cluster")]
     pub(crate) settings: Vec<(String, String)>,
-    /// Change two to five tunables in each seed, to values that operators choose; all else that the
-    /// seed draws stays.
-    #[arg(long, help_heading = "The cluster")]
+    /// Also set two to five tunables in each seed to values that are common in production.
+    #[arg(long, help_heading = "Cluster")]
     pub(crate) tuned: bool,
-    /// Plant a known bug, to see whether it is found; `list` prints their names,
-    /// protocol by protocol.
-    #[arg(long, value_name = "NAME", help_heading = "The cluster")]
+    /// Inject a known bug, to see whether the checks find it; `list` prints the names.
+    #[arg(long, value_name = "NAME", help_heading = "Cluster")]
     pub(crate) plant: Option<String>,
-    /// Simulated hours until everything is healed, up to 10000, fractions allowed; else the seed
-    /// draws 10 to 40 minutes, and now and then hours; a dense one a few minutes at most.
+    /// Simulated hours with faults, up to 10000, fractions allowed. By default the seed chooses 10 to 40
+    /// minutes, occasionally hours; a dense seed lasts a few minutes at most.
     #[arg(long, value_name = "H", value_parser = hours, help_heading = "Faults")]
     pub(crate) hours: Option<Span>,
-    /// `none`, `all`, family names with commas between them (`list` prints them), or a number: at
-    /// most so many of the faults the seed draws, 0 to 100000.
+    /// `none`, `all`, a comma-separated list of fault families (`list` prints them), or the maximum number
+    /// of faults, 0 to 100000.
     #[arg(long, value_name = "FAULTS", value_parser = faults, help_heading = "Faults",
           allow_hyphen_values = true)]
     pub(crate) faults: Option<Faults>,
     /// Short runs with many faults, some of them right after an event or during a write to a disk. A seed
-    /// keeps its cluster and gets other faults. Some protocols have no other seeds.
+    /// keeps its cluster and gets different faults. Some protocols always run dense seeds.
     #[arg(long, help_heading = "Faults")]
     pub(crate) dense: bool,
-    /// Print the plan as a scenario.
+    /// Also print the settings, all measured times, and the counts of checks, faults and events.
+    #[arg(long, short, help_heading = "Output")]
+    pub(crate) verbose: bool,
+    /// Print the seed's cluster and faults as a scenario, without running it.
     #[arg(long, conflicts_with_all = ["seeds", "trace", "trace_json", "check_determinism"],
-          help_heading = "What is shown")]
+          help_heading = "Output")]
     pub(crate) plan: bool,
-    /// Cut a seed that fails down to the few faults, hosts and settings that the failure needs, and
-    /// print them as a scenario. It takes some hundred runs.
+    /// Reduce a failing seed to the faults, hosts and settings that the failure needs, and print them as
+    /// a scenario. This takes hundreds to thousands of runs.
     #[arg(long, conflicts_with_all = ["seeds", "plan", "trace", "trace_json"],
-          help_heading = "What is shown")]
+          help_heading = "Output")]
     pub(crate) shrink: bool,
     #[command(flatten)]
     pub(crate) view: TraceView,
-    /// Write the trace as JSON, one object a line.
-    #[arg(long, value_name = "FILE", conflicts_with = "seeds", help_heading = "What is shown")]
+    /// Write the trace as JSON, one object per line.
+    #[arg(long, value_name = "FILE", conflicts_with = "seeds", help_heading = "Output")]
     pub(crate) trace_json: Option<PathBuf>,
-    /// Write an HTML page: who served what, and what was done to which host, over time. With
-    /// `--trace inputs` it has each input and effect too.
+    /// Write an HTML page with a timeline of addresses, hosts and faults. With `--trace inputs` it also
+    /// has every input and effect.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["seeds", "plan", "shrink", "state", "check_determinism"],
-          help_heading = "What is shown")]
+          help_heading = "Output")]
     pub(crate) html: Option<PathBuf>,
-    /// Print what checks promise, and run nothing: `list` for all, or names with commas between them, of
-    /// checks or of the promises that failures name.
-    #[arg(long, value_name = "CHECKS", conflicts_with_all = ["seed", "seeds"], help_heading = "What is shown")]
+    /// Describe invariants instead of running: `list` for all, or a comma-separated list of the names that
+    /// reports use.
+    #[arg(long, value_name = "CHECKS", conflicts_with_all = ["seed", "seeds"], help_heading = "Output")]
     pub(crate) checks: Option<String>,
-    /// Run each seed twice and compare the traces; a difference fails it (safety).
+    /// Run each seed twice and compare the traces; a difference is a safety failure.
     #[arg(long)]
     pub(crate) check_determinism: bool,
     /// Run a campaign of N seeds.
@@ -114,14 +114,14 @@ pub struct Sim {
     #[arg(long, value_name = "S", value_parser = whole, default_value = "1", requires = "seeds",
           help_heading = "Campaigns")]
     pub(crate) from: u64,
-    /// Seeds run side by side, 1 to 1024; else as many as there are cores.
+    /// Number of seeds to run in parallel, 1 to 1024; by default the number of cores.
     #[arg(long, value_name = "J", value_parser = small(1, 1024), requires = "seeds",
           help_heading = "Campaigns")]
     pub(crate) jobs: Option<u32>,
-    /// Begin no seed after M minutes of wall time.
+    /// Start no further seed after M minutes of real time.
     #[arg(long, value_name = "M", value_parser = minutes, requires = "seeds", help_heading = "Campaigns")]
     pub(crate) minutes: Option<Span>,
-    /// Run part I of N of the campaign, one on each machine; `sim merge` puts their files together.
+    /// Run shard I of N of the campaign, for example one per machine; `sim merge` combines the results.
     #[arg(long, value_name = "I/N", value_parser = part, requires_all = ["seeds", "json"],
           conflicts_with = "plant", help_heading = "Campaigns")]
     pub(crate) shard: Option<Part>,
@@ -146,24 +146,24 @@ pub(super) fn told(sim: Command, program: Program<'_>, reads: impl Fn(ConfigFile
     let all = program.all_protocols();
     let one_of: String = names.iter().map(|name| format!("`{name}`, ")).collect();
     let help = format!(
-        "The protocol to simulate: {one_of}or `{all}` for a campaign in which they take turns. Without it a \
-         single seed is of `{first}`, and a campaign of each that its other options fit"
+        "The protocol to simulate: {one_of}or `{all}` for a campaign in which they take turns. By default a \
+         single seed uses `{first}`, and a campaign every protocol that accepts its other options"
     );
     sim.mut_arg("protocol", |arg| arg.help(help).hide(others.is_empty()))
 }
 
 const EXAMPLES: &str = "\
 Examples:
-  PROGRAM sim                                 a seed drawn from the clock
-  PROGRAM sim --seed 7 --trace                what happens in it
-  PROGRAM sim --seed 7 --html run.html        the same to look at, in a browser
-  PROGRAM sim --seed 7 --plan                 the same as a scenario
-  PROGRAM sim --seed 7 --shrink               it failed: what of it the failure needs
+  PROGRAM sim                                 a random seed
+  PROGRAM sim --seed 7 --trace                print its trace
+  PROGRAM sim --seed 7 --html run.html        write a timeline for a browser
+  PROGRAM sim --seed 7 --plan                 print it as a scenario
+  PROGRAM sim --seed 7 --shrink               reduce it, if it fails
   PROGRAM sim --seed 7 --nodes 5 --hours 24 --faults power,partition
   PROGRAM sim --seeds 1_000 --jobs 2 --json campaign.json
   PROGRAM sim --seeds 1_000 --shard 3/8 --json part3.json
-  PROGRAM sim merge part*.json                what eight machines ran, in one report
-  PROGRAM sim --seeds 1_000 --tuned           with tunables as others have set them
+  PROGRAM sim merge part*.json                one report for all shards
+  PROGRAM sim --seeds 1_000 --tuned           with tunables common in production
   PROGRAM sim --seeds 1_000 --dense           short runs with many faults
   PROGRAM sim --seeds 200 --plant NAME        is the planted bug found?
 
@@ -234,7 +234,7 @@ impl Sim {
             })?;
             if !read.warnings.is_empty() {
                 let told = read.warnings.render(&path.display().to_string(), &text);
-                eprintln!("passed over, as a daemon does:\n{}\n", told.trim_end());
+                eprintln!("ignored, as the daemon would:\n{}\n", told.trim_end());
             }
             all.nodes = read.nodes.or(all.nodes);
             all.settings.extend(read.settings);

@@ -17,7 +17,7 @@ use crate::scenario::command;
 
 /// The commands that every program has.
 #[derive(Debug, Parser)]
-#[command(about = "A simulator: clusters under faults, the same on every run.",
+#[command(about = "A deterministic simulator that runs clusters under faults and checks their invariants.",
           after_help = EXIT_STATUS)]
 pub(super) enum Verbs {
     Sim(Box<Sim>),
@@ -165,6 +165,7 @@ pub struct Protocol {
     pub(super) checks: fn() -> Result<Vec<Check>, Refusal>,
     pub(super) promises: &'static [Promise],
     pub(super) plants: &'static [(&'static str, u64)],
+    pub(super) split_brain: Option<&'static str>,
     pub(super) participant: fn(&Sim) -> Result<Participant, Refusal>,
 }
 
@@ -181,6 +182,7 @@ impl Protocol {
             checks: checks::of::<K>,
             promises: K::PROMISES,
             plants: K::PLANTS,
+            split_brain: K::SPLIT_BRAIN,
             participant: Participant::of::<K>,
         }
     }

@@ -8,6 +8,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use standin_core::time::Duration;
 
 use crate::campaign::{Addresses, Percentiles, Worst};
+use crate::explanation::SplitBrain;
 use crate::outcome::AddressOutcome;
 
 /// Colours, if the output is a terminal.
@@ -39,6 +40,12 @@ impl Paint {
     /// For what went well.
     pub fn good(self, text: &str) -> String {
         self.with("1;32", text)
+    }
+
+    /// The verdict on runs in which every invariant held: green only if that excludes split brain.
+    pub(super) fn passed(self, split_brain: SplitBrain) -> String {
+        let words = split_brain.passed().to_uppercase();
+        if split_brain == SplitBrain::Excluded { self.good(&words) } else { self.with("1;33", &words) }
     }
 
     /// For what failed.
@@ -122,10 +129,15 @@ pub fn rate(count: u64, nanos: u128) -> u64 {
 
 /// Rows in columns: the first aligned left, the rest right.
 pub fn columns(rows: &[Vec<String>]) -> String {
+    aligned(rows, 1)
+}
+
+/// Rows in columns, of which the first `left` are aligned left and the rest right.
+fn aligned(rows: &[Vec<String>], left: usize) -> String {
     let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(String::len).max();
     let cell = |(column, cell): (usize, &String)| {
         let width = width(column).unwrap_or(0);
-        if column == 0 { format!("  {cell:<width$}") } else { format!("  {cell:>width$}") }
+        if column < left { format!("  {cell:<width$}") } else { format!("  {cell:>width$}") }
     };
     let line = |row: &Vec<String>| row.iter().enumerate().map(cell).collect::<String>();
     rows.iter().map(|row| format!("{}\n", line(row).trim_end())).collect()
@@ -150,7 +162,7 @@ pub fn tally<'a>(rows: impl IntoIterator<Item = (&'a str, u64)>) -> String {
 }
 
 /// The heading over [`figures`]: a reader who sees them for the first time takes them for failures.
-pub const FIGURES: &str = "figures (for information: none of them fails a run)";
+pub const FIGURES: &str = "measured times (for information; none of them fails a run)";
 
 /// What was timed, how many times, and how long it took: a line each.
 pub fn figures(figures: &BTreeMap<&'static str, Vec<u64>>) -> String {
@@ -158,20 +170,22 @@ pub fn figures(figures: &BTreeMap<&'static str, Vec<u64>>) -> String {
     percentiles(&all.collect())
 }
 
+/// What the names of figures, which are keys in JSON, call split brain.
+pub(super) const SERVED_TWICE: &str = "served twice";
+
 /// [`figures`], of which only the percentiles are known.
 pub fn percentiles<S: AsRef<str>>(figures: &BTreeMap<S, Percentiles>) -> String {
     if figures.is_empty() {
         return String::new();
     }
-    let head = ["how long it took or lasted", "times", "shortest", "median", "99% within", "longest"];
+    let head = ["what was measured", "count", "shortest", "median", "99% within", "longest"];
     let mut rows = vec![head.map(str::to_owned).to_vec()];
     for (what, &Percentiles { n, min, median, p99, max }) in figures {
         let spans = [min, median, p99, max].map(measured);
-        rows.push([vec![what.as_ref().to_owned(), grouped(n)], spans.to_vec()].concat());
+        let what = what.as_ref().replace(SERVED_TWICE, "split brain").replace("slot out", "slot downtime");
+        rows.push([vec![what, grouped(n)], spans.to_vec()].concat());
     }
-    let twice = figures.keys().any(|what| what.as_ref().contains("served twice"));
-    let legend = if twice { "  (served twice: by two hosts at the same time)\n" } else { "" };
-    columns(&rows) + legend
+    columns(&rows)
 }
 
 /// Addresses shown of one run: the worst, if there are more.
@@ -189,19 +203,21 @@ pub fn addresses(all: &[AddressOutcome]) -> String {
         shown.truncate(ADDRESSES_SHOWN);
         shown.sort_by_key(|one| one.address);
     }
-    let head = ["address", "first served", "out", "(longest at)", "twice", "(longest at)"];
+    let head = ["address", "first served", "downtime", "split brain"];
     let mut rows = vec![head.map(str::to_owned).to_vec()];
     for one in shown {
         let served = one.served_after.map_or_else(|| "never".to_owned(), |after| measured(after.0));
         let [out, twice] = [one.out, one.twice].map(|spans| match spans.longest_at {
-            None => ["-".to_owned(), String::new()],
+            None => "none".to_owned(),
+            Some(at) if spans.count == 1 => format!("{} (at {}s)", measured(spans.total.0), at.0 / 1_000_000),
             Some(at) => {
-                [measured(spans.total.0), format!("({} at {}s)", measured(spans.longest.0), at.0 / 1_000_000)]
+                let (total, longest) = (measured(spans.total.0), measured(spans.longest.0));
+                format!("{total} (longest {longest}, at {}s)", at.0 / 1_000_000)
             }
         });
-        rows.push([vec![one.address.to_string(), served], out.to_vec(), twice.to_vec()].concat());
+        rows.push(vec![one.address.to_string(), served, out, twice]);
     }
-    let mut text = columns(&rows);
+    let mut text = aligned(&rows, usize::MAX);
     if all.len() > ADDRESSES_SHOWN {
         text += &format!("  the worst {ADDRESSES_SHOWN} of {}\n", grouped(all.len() as u64));
     }
@@ -215,12 +231,12 @@ pub fn worst(all: &Addresses) -> String {
         return String::new();
     }
     let told = |worst: &Option<Worst>| {
-        let Some(Worst { longest, at, address, seed }) = worst else { return "never".to_owned() };
+        let Some(Worst { longest, at, address, seed }) = worst else { return "none".to_owned() };
         format!("{}, {address} at {}s, seed {seed}", measured(longest.0), at.0 / 1_000_000)
     };
     facts(&[
-        ("worst outage", told(worst_out)),
-        ("worst twice", told(worst_twice)),
+        ("longest downtime", told(worst_out)),
+        ("longest split brain", told(worst_twice)),
         ("never served", format!("{} of {}", grouped(*never_served), grouped(*watched))),
     ])
 }
@@ -228,6 +244,11 @@ pub fn worst(all: &Addresses) -> String {
 /// A text of several lines, moved right.
 pub fn indented(text: &str, by: usize) -> String {
     text.lines().map(|line| format!("{:by$}{line}\n", "").trim_end().to_owned() + "\n").collect()
+}
+
+/// Sentences, indented and wrapped.
+pub(super) fn paragraph(text: &str) -> String {
+    wrapped(&text.split_whitespace().collect::<Vec<_>>())
 }
 
 /// Words wrapped at 90 columns.
@@ -295,9 +316,9 @@ mod tests {
         ]);
         assert_eq!(
             figures(&samples),
-            "  how long it took or lasted  times  shortest  median  99% within  longest\n  \
-               power loss -> dead              3     25.1s   27.3s       29.9s    29.9s\n  \
-               stop -> served                  1     9.0ms   9.0ms       9.0ms    9.0ms\n"
+            "  what was measured   count  shortest  median  99% within  longest\n  \
+               power loss -> dead      3     25.1s   27.3s       29.9s    29.9s\n  \
+               stop -> served          1     9.0ms   9.0ms       9.0ms    9.0ms\n"
         );
     }
 
@@ -318,9 +339,9 @@ mod tests {
         let two = [seen(5, Some(2_100_000), &[27_300_000, 1_000_000], &[250_000]), seen(6, None, &[], &[])];
         assert_eq!(
             addresses(&two),
-            "  address   first served    out     (longest at)    twice       (longest at)\n  \
-               10.0.1.5          2.1s  28.3s  (27.3s at 312s)  250.0ms  (250.0ms at 312s)\n  \
-               10.0.1.6         never      -                         -\n"
+            "  address   first served  downtime                        split brain\n  \
+               10.0.1.5  2.1s          28.3s (longest 27.3s, at 312s)  250.0ms (at 312s)\n  \
+               10.0.1.6  never         none                            none\n"
         );
         let many: Vec<_> = (0..30).map(|last| seen(last, Some(0), &[u64::from(last) + 1], &[])).collect();
         let text = addresses(&many);
@@ -336,9 +357,9 @@ mod tests {
         let all = Addresses { watched: 12, never_served: 1, worst_out: Some(one), worst_twice: None };
         assert_eq!(
             worst(&all),
-            "  worst outage  27.3s, 10.0.1.5 at 312s, seed 17\n  \
-               worst twice   never\n  \
-               never served  1 of 12\n"
+            "  longest downtime     27.3s, 10.0.1.5 at 312s, seed 17\n  \
+               longest split brain  none\n  \
+               never served         1 of 12\n"
         );
     }
 

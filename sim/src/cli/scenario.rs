@@ -14,12 +14,12 @@ use crate::kit::Kit;
 use crate::page;
 use crate::run::Run;
 use crate::scenario::command::{
-    FOLDER, Protocol, Show, Verb, accept_traces, carry_out, open, prepare, ran, report_on,
+    FOLDER, Protocol, Show, Verb, accept_traces, carry_out, draw, open, prepare, ran, report_on,
 };
 use crate::scenario::files::locate;
 use crate::snapshots::Snapshots;
 
-/// Run, check, list or accept scenarios.
+/// Run, check, list, accept or draw scenarios.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = super::EXIT_STATUS)]
 pub struct Scenario {
@@ -30,7 +30,7 @@ pub struct Scenario {
 /// What to do with them.
 #[derive(Clone, Debug, clap::Subcommand)]
 enum Word {
-    /// Run scenarios: expectations with the time each came true, trace, hash, verdict.
+    /// Run scenarios, and print when each expectation was met, the trace and the verdict.
     #[command(after_help = super::EXIT_STATUS)]
     Run {
         #[command(flatten)]
@@ -41,17 +41,27 @@ enum Word {
     /// Run scenarios and compare each run with the snapshot beside it.
     #[command(after_help = super::EXIT_STATUS)]
     Check(Files),
-    /// Name scenarios with the first line of what each is about.
+    /// List scenarios with their titles.
     List(Files),
-    /// Run scenarios and write their snapshots. Read the difference that it prints.
+    /// Run scenarios and write their snapshots. Review the differences that it prints.
     #[command(after_help = super::EXIT_STATUS)]
     Accept {
-        /// Keep the whole trace from now on, not a summary. To go back, delete the snapshot first.
+        /// Store the whole trace from now on instead of a summary. To switch back, delete the snapshot.
         #[arg(long)]
         trace: bool,
-        /// Scenario files, or folders of them.
+        /// Scenario files, or directories of them.
         #[arg(value_name = "FILE", required = true)]
         files: Vec<PathBuf>,
+    },
+    /// Draw scenarios as one SVG picture: which hosts answer for the first address, around the first fault.
+    #[command(after_help = super::EXIT_STATUS)]
+    Draw {
+        /// Scenario files; each becomes a panel.
+        #[arg(value_name = "FILE", required = true)]
+        files: Vec<PathBuf>,
+        /// The picture to write.
+        #[arg(long, value_name = "PICTURE")]
+        svg: PathBuf,
     },
     /// Print scenarios and their results as JSON lines, for programs that replay them elsewhere.
     #[command(hide = true)]
@@ -61,7 +71,7 @@ enum Word {
 /// Which scenarios.
 #[derive(Clone, Debug, clap::Args)]
 struct Files {
-    /// Scenario files, or folders of them; without any, every one there is.
+    /// Scenario files, or directories of them; by default all in `scenarios`.
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
 }
@@ -70,19 +80,19 @@ struct Files {
 #[derive(Clone, Debug, clap::Args)]
 #[command(mut_arg("trace", |arg| arg.help(TRACE).value_parser(traced)))]
 pub(super) struct Closely {
-    /// Leave the trace out.
+    /// Omit the trace.
     #[arg(long, conflicts_with_all = ["trace", "trace_from", "only", "hide", "state"],
-          help_heading = "What is shown")]
+          help_heading = "Output")]
     no_trace: bool,
     #[command(flatten)]
     view: TraceView,
-    /// Write an HTML page: who served what, and what was done to which host, over time. With
-    /// `--trace inputs` it has each input and effect too.
-    #[arg(long, value_name = "PAGE", conflicts_with = "state", help_heading = "What is shown")]
+    /// Write an HTML page with a timeline of addresses, hosts and faults. With `--trace inputs` it also
+    /// has every input and effect.
+    #[arg(long, value_name = "PAGE", conflicts_with = "state", help_heading = "Output")]
     html: Option<PathBuf>,
 }
 
-const TRACE: &str = "With `inputs`, the trace has each input of a daemon and each effect it asked for too";
+const TRACE: &str = "With `inputs`, the trace also has each input of a daemon and each effect it requested";
 
 /// What `--trace` shows. Its value may be left out, but not before a file: that would be the value.
 fn traced(text: &str) -> Result<Traced, String> {
@@ -121,6 +131,10 @@ pub(super) fn run(program: Program<'_>, played: &[Protocol], args: &Scenario) ->
         Word::List(files) => (Verb::List, &files.files),
         Word::Accept { files, .. } => (Verb::Accept, files),
         Word::Tell(files) => (Verb::Tell, &files.files),
+        Word::Draw { files, svg } => {
+            let picture = draw(files, played).map_err(refused)?;
+            return AtomicFile::begin(svg)?.finish(|out| out.write_all(picture.as_bytes())).map(|()| 0);
+        }
     };
     let mut out: Box<dyn Write> =
         if cfg!(test) { Box::new(io::sink()) } else { Box::new(io::stdout().lock()) };
@@ -141,6 +155,10 @@ pub(super) fn run(program: Program<'_>, played: &[Protocol], args: &Scenario) ->
     }
 }
 
+fn refused((status, said): (u8, String)) -> Refusal {
+    Refusal { status, said: said.trim_end().to_owned() }
+}
+
 /// Runs the one scenario that is named as `asked` says.
 fn run_closely(
     program: Program<'_>,
@@ -152,13 +170,10 @@ fn run_closely(
     let file = match files {
         [file] if !file.is_dir() => file,
         _ => {
-            return Err(Refusal::usage(format!(
-                "{option} is about one scenario: name its file, and no other"
-            )));
+            return Err(Refusal::usage(format!("{option} requires exactly one scenario file")));
         }
     };
     let file = &locate(file).map_err(|why| Refusal { status: BAD_FILE, said: why.to_string() })?;
-    let refused = |(status, said): (u8, String)| Refusal { status, said: said.trim_end().to_owned() };
     let (protocol, text) = open(file, played).map_err(refused)?;
     (program.protocol(protocol.name)?.closely)(program, file, &text, asked)
 }

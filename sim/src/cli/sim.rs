@@ -8,7 +8,7 @@ use crate::kit::Kit;
 /// Does what `sim` was asked for.
 pub(super) fn run(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
     if let Some(Verb::Merge(args)) = &args.verb {
-        return merge::run(args);
+        return merge::run(program, args);
     }
     let replacement = program.replacement(args.protocol.as_deref(), &args.settings).map(str::to_owned);
     let mut args = args.clone();
@@ -38,7 +38,7 @@ pub(super) fn run(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
             Err(Refusal::usage(format!("--faults list: name one protocol, not `{all}`")))
         }
         (_, Some(all)) if several.is_some() => {
-            Err(Refusal::usage(format!("--protocol: `{all}` is a campaign's: it goes with --seeds")))
+            Err(Refusal::usage(format!("--protocol: `{all}` requires --seeds")))
         }
         (_, Some(asked)) => (program.protocol(asked)?.alone)(program, args),
         (_, None) => (first.alone)(program, args),
@@ -74,7 +74,7 @@ pub(super) fn alone<K: Kit>(program: Program<'_>, args: &Sim) -> Result<u8, Refu
     }
     let campaign_only = [("--jobs", args.jobs.is_some()), ("--minutes", args.minutes.is_some())];
     if let Some((option, _)) = campaign_only.into_iter().find(|(_, given)| *given && args.seeds.is_none()) {
-        return Err(Refusal::usage(format!("{option} is a campaign's: it goes with --seeds")));
+        return Err(Refusal::usage(format!("{option} requires --seeds")));
     }
     let overrides = args.overrides::<K>()?;
     match args.seeds {

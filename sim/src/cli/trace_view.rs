@@ -25,23 +25,23 @@ pub(crate) enum Traced {
 /// Options about a trace and about single moments.
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args)]
 pub(crate) struct TraceView {
-    /// Print the trace; `inputs` adds each input of a daemon and each effect it asked for.
+    /// Print the trace; `inputs` adds each input of a daemon and each effect it requested.
     #[arg(long, value_name = "WHAT", num_args = 0..=1, default_missing_value = "notices", hide_possible_values = true,
-          help_heading = "What is shown")]
+          help_heading = "Output")]
     pub(crate) trace: Option<Traced>,
-    /// Leave out what comes before T: `17m3s`, or `1023.5` as traces print it.
-    #[arg(long, value_name = "T", value_parser = moment, help_heading = "What is shown")]
+    /// Omit the trace before T: `17m3s`, or `1023.5` as traces print it.
+    #[arg(long, value_name = "T", value_parser = moment, help_heading = "Output")]
     pub(crate) trace_from: Option<Moment>,
-    /// Show only these hosts, and faults: `n1,n3`.
+    /// Show only faults and these hosts: `n1,n3`.
     #[arg(long, value_name = "HOSTS", value_parser = host, value_delimiter = ',',
-          help_heading = "What is shown")]
+          help_heading = "Output")]
     pub(crate) only: Vec<HostId>,
-    /// Leave out lines of these kinds: `input,node-dead`.
-    #[arg(long, value_name = "KINDS", value_delimiter = ',', help_heading = "What is shown")]
+    /// Omit lines of these kinds: `input,node-dead`.
+    #[arg(long, value_name = "KINDS", value_delimiter = ',', help_heading = "Output")]
     pub(crate) hide: Vec<String>,
-    /// Print all that a daemon knows at a moment: `n1@1018.5s`. May be given more than once; `-` reads
-    /// hosts and moments from standard input, a line each.
-    #[arg(long, value_name = "HOST@T", conflicts_with = "trace", help_heading = "What is shown")]
+    /// Print a daemon's complete state at a time: `n1@1018.5s`. May be repeated; `-` reads one HOST@T per
+    /// line from standard input.
+    #[arg(long, value_name = "HOST@T", conflicts_with = "trace", help_heading = "Output")]
     pub(crate) state: Vec<String>,
 }
 

@@ -3,10 +3,11 @@
 //! `settings` builds the hosts and their files from a run's settings, and `options` edits one file. `host` is what a host
 //! does for its daemon. `verbs` is what operators and hosts can do, and `act` does it; `facts` is what a scenario can
 //! expect. `check` holds the invariants, and `rehearsal` what `standin rehearse` needs to know. `seeds` draws
-//! random clusters and what is done to them.
+//! random clusters and what is done to them. `downtime` tells reports why an address is down.
 
 mod act;
 mod check;
+mod downtime;
 pub(crate) mod facts;
 mod first_leader;
 mod host;
@@ -18,6 +19,7 @@ pub(crate) mod settings;
 mod tests;
 pub(crate) mod verbs;
 
+use std::net::IpAddr;
 use std::ops::Range;
 use std::rc::Rc;
 
@@ -63,9 +65,13 @@ impl Kit for ClusterKit {
     const DENSE_LENGTH: (Duration, Duration) = (Duration::from_secs(12), Duration::from_secs(40));
     const SEQUENCES: &'static [&'static str] = &seeds::SEQUENCE_NAMES;
     const PROMISES: &'static [Promise] = check::PROMISES;
+    const SPLIT_BRAIN: Option<&'static str> = Some(
+        "Leases permit split brain only in the cases that docs/reference/leases.md lists, such as a partition \
+         between the two nodes of a pair, a clock that is more than 1% off, or an address added by hand.",
+    );
     const LEGEND: &'static [ColumnMeaning] = &[
         ColumnMeaning { shown: '.', means: "has a lease", well: true },
-        ColumnMeaning { shown: '!', means: "a check is down", well: false },
+        ColumnMeaning { shown: '!', means: "a health check fails", well: false },
         ColumnMeaning { shown: 'o', means: "has no lease", well: false },
         ColumnMeaning { shown: '?', means: "starting", well: false },
     ];
@@ -170,6 +176,17 @@ impl Kit for ClusterKit {
             Some(_) if machine.checks().any(|check| check.up == Some(false)) => '!',
             Some(_) => '.',
         }
+    }
+
+    fn permits_split_brain(&self) -> Option<&'static str> {
+        (self.layout.files[0].nodes.len() == 2).then_some(
+            "A two-node cluster cannot tell a partition from a dead peer, so both nodes serve while they are cut \
+             off from each other. A third node, even a witness, rules that out.",
+        )
+    }
+
+    fn downtime_causes(&self, world: &World<Cluster>) -> Vec<(IpAddr, &'static str)> {
+        downtime::causes(world)
     }
 
     fn duties(&self, world: &World<Cluster>) -> Vec<Duty> {

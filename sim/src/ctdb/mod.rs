@@ -84,6 +84,10 @@ impl Kit for CtdbKit {
     const TUNING: Tuning = families::TUNING;
     const PROMISES: &'static [Promise] = check::PROMISES;
     const CHECKED_SETTINGS: &'static [(&'static str, &'static str)] = &[("quorum", "1")];
+    const SPLIT_BRAIN: Option<&'static str> = Some(
+        "CTDB's rules have no fencing, so they permit split brain. Leases (`--set quorum=1`) permit it only in \
+         the cases that docs/reference/leases.md lists.",
+    );
     const LEGEND: &'static [ColumnMeaning] = &[
         ColumnMeaning { shown: '.', means: "connected with all nodes", well: true },
         ColumnMeaning { shown: 'o', means: "a node is missing", well: false },
@@ -231,6 +235,17 @@ impl Kit for CtdbKit {
                 || machine.flags(pnn).is_some_and(|flags| flags.contains(NodeFlags::DELETED))
         });
         if whole { '.' } else { 'o' }
+    }
+
+    fn permits_split_brain(&self) -> Option<&'static str> {
+        let cluster = &self.cluster;
+        let has_leases =
+            cluster.config.quorum.is_some() && cluster.members > 2 && cluster.no_quorum.is_empty();
+        (!has_leases).then_some(
+            "This cluster follows CTDB's rules, which have no fencing: as with ctdbd, two hosts can answer for one \
+             address, for example in a partition. Leases on three or more nodes rule that out: see \
+             `--protocol cluster`, or `--set quorum=1`.",
+        )
     }
 
     fn duties(&self, world: &World<Ctdb>) -> Vec<Duty> {

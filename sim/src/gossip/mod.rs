@@ -53,6 +53,10 @@ impl Kit for GossipKit {
     const SIZES: [u32; 8] = [3, 6, 6, 6, 7, 8, 9, 12];
     const TUNING: Tuning = fault_families::TUNING;
     const PROMISES: &'static [Promise] = check::PROMISES;
+    const SPLIT_BRAIN: Option<&'static str> = Some(
+        "Redis Cluster permits split brain: a master that is cut off accepts writes until its node timeout, and \
+         they are lost if a replica has taken over.",
+    );
     const LEGEND: &'static [ColumnMeaning] = &[
         ColumnMeaning { shown: 'M', means: "master", well: true },
         ColumnMeaning { shown: 'R', means: "replica", well: true },

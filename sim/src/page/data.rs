@@ -5,7 +5,9 @@ use serde::Serialize;
 use super::Heading;
 use super::close_up::CloseUp;
 use super::stretches::{self, Stretch};
+use super::summary::Summary;
 use super::trace_lines::TraceLines;
+use crate::explanation::Explanation;
 use crate::kit::ColumnMeaning;
 use crate::outcome::{Outcome, Verdict};
 use crate::recording::{FaultSpan, Recording};
@@ -17,7 +19,7 @@ use crate::world::time::Moment;
 const WORLD_LEGEND: [ColumnMeaning; 4] = [
     ColumnMeaning { shown: '#', means: "no power", well: false },
     ColumnMeaning { shown: '-', means: "no daemon", well: false },
-    ColumnMeaning { shown: 'z', means: "asleep", well: false },
+    ColumnMeaning { shown: 'z', means: "paused or suspended", well: false },
     ColumnMeaning { shown: '~', means: "slow", well: false },
 ];
 
@@ -32,6 +34,9 @@ pub(super) struct Data<'a> {
     nodes: u32,
     settings: &'a [(String, String)],
     plant: Option<&'a str>,
+    pub(super) summary: Summary,
+    /// What to call each host instead of `n0`, `n1` and so on.
+    pub(super) host_names: &'a [String],
     failure: Option<Failure<'a>>,
     pub(super) end: Moment,
     /// What is shown first, and the moment in it that matters most.
@@ -114,6 +119,8 @@ impl<'a> Data<'a> {
             nodes: outcome.nodes,
             settings: &recording.setup.settings,
             plant: recording.setup.plant.as_deref(),
+            summary: Summary::of(outcome, &Explanation::default()),
+            host_names: &[],
             failure,
             end,
             focus,

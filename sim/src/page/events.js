@@ -1,7 +1,7 @@
 // The table of what happened in the time that is shown: faults and outages, and the trace on demand.
 
 const ROWS = 100;
-const EVENTS = 'faults and outages';
+const EVENTS = 'faults and downtime';
 const ALL = 'everything';
 const filter = { kind: element('filter-kind'), host: element('filter-host'), text: element('filter-text') };
 let rows = ROWS;
@@ -18,7 +18,7 @@ function serviceLines(service) {
       never: null,
       out: `${service.for_clients ? 'no answer' : 'none'} for ${lasting(span.to - span.from)}`,
       served: `${served}${by}${after}`,
-      twice: `${served}${by} at once, for ${lasting(span.to - span.from)}`,
+      twice: `${service.for_clients ? 'split brain: ' : ''}${served}${by} at once, for ${lasting(span.to - span.from)}`,
     }[span.how];
     if (told) lines.push({ time: span.from, host: null, kind: service.name, text: told, style: span.how, event: true });
   });
@@ -56,7 +56,7 @@ function wanted(line) {
   const host = filter.host.value;
   const text = filter.text.value.trim().toLowerCase();
   return (kind === ALL || (kind === EVENTS ? line.event : line.kind === kind && !line.event))
-    && (!host || (line.host === null ? new RegExp(`\\b(n${host}|all)\\b`).test(line.text) : line.host === +host))
+    && (!host || (line.host === null ? line.text.split(/[ ,]/).some(word => word === 'all' || word === hostName(host)) : line.host === +host))
     && (!text || `${line.kind} ${line.text}`.toLowerCase().includes(text));
 }
 

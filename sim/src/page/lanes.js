@@ -27,7 +27,7 @@ const heading = words => timeline.append(make('h3', {}, words));
 function outage(service) {
   const sum = how => service.seen.reduce((sum, span) => sum + (span.how === how ? span.to - span.from : 0), 0);
   const [out, twice] = [sum('out'), sum('twice')];
-  return `${service.name}: no answer for ${lasting(out)}, served twice for ${lasting(twice)} in all`;
+  return `${service.name}: ${lasting(out)} of downtime, ${lasting(twice)} of split brain`;
 }
 
 function addService(service) {
@@ -38,9 +38,9 @@ function addService(service) {
     if (!span) return '';
     const told = {
       served: `served by ${hostNames(span.all)}`,
-      twice: `served by ${hostNames(span.all)} at once`,
-      out: span.all.length ? `no answer: clients ask another host than ${hostNames(span.all)}` : none,
-      never: 'not served so far',
+      twice: `${service.for_clients ? 'split brain: ' : ''}served by ${hostNames(span.all)} at once`,
+      out: span.all.length ? `no answer: clients still send to a host other than ${hostNames(span.all)}` : none,
+      never: 'not served yet',
     };
     return `${told[span.how]}, for ${lasting(span.to - span.from)} from ${moment(span.from)}`;
   };
@@ -114,11 +114,11 @@ function addLanes() {
   addLane('', 'Time', () => 20, paintAxis, () => '');
   const addresses = services.filter(service => service.address);
   const used = services.filter(service => service.for_clients && !service.address);
-  if (addresses.length) heading('Public addresses, as a client sees them');
+  if (addresses.length) heading('Floating addresses, as a client sees them');
   addMany(addresses, 'addresses', addService, timeOut);
   if (used.length) heading('Served to clients');
   addMany(used, 'lanes', addService, timeOut);
-  heading('Hosts, and what was done to them');
+  heading('Hosts and their faults');
   services.filter(service => !service.for_clients).forEach(addService);
   const common = run.faults.filter(fault => !fault.hosts.length || fault.hosts.length === run.nodes);
   if (common.length) {
@@ -168,7 +168,8 @@ function paintOverview() {
       pen.fillStyle = colour;
       pen.fillRect(left, 4 + place * share + full * (1 - part), right - left, full * part);
     });
-    bar(span => span.how === 'twice' || (span.shown && !meaning(span.shown).well), colours.soft);
+    bar(span => span.shown && !meaning(span.shown).well, colours.soft);
+    bar(span => span.how === 'twice', colours.caution);
     bar(span => span.how === 'out', colours.bad);
   });
   if (run.failure) {

@@ -1,12 +1,13 @@
 //! One HTML file about a run: who served what and what was done to which host, over time, to zoom into.
 //!
 //! The file needs nothing else: `data` becomes JSON in it, and the styles and scripts beside this file are
-//! copied into it. `stretches` finds what a reader should see first, `trace_lines` chooses what of a
+//! copied into it. `summary` is the verdict, `stretches` finds what a reader should see first, `trace_lines` chooses what of a
 //! long trace is kept.
 
 mod close_up;
 mod data;
 mod stretches;
+mod summary;
 #[cfg(test)]
 mod tests;
 mod trace_lines;
@@ -15,6 +16,7 @@ use std::io::{self, Write};
 
 use self::close_up::CloseUp;
 use self::data::Data;
+pub(crate) use self::summary::{Summary, Tone};
 use crate::branches::explore;
 use crate::kit::Kit;
 use crate::outcome::Outcome;
@@ -25,7 +27,7 @@ use crate::world::time::Moment;
 
 /// The page around styles, data and scripts; each goes where its name stands between `{{` and `}}`.
 const FRAME: &str = include_str!("page.html");
-const STYLE: &str = include_str!("page.css");
+pub(crate) const STYLE: &str = include_str!("page.css");
 /// In the order in which they need each other.
 const SCRIPTS: [&str; 9] = [
     include_str!("run.js"),
@@ -63,6 +65,20 @@ pub fn write(
     fill(heading, &Data::new(heading, outcome, recording), out)
 }
 
+/// [`write()`] for operators: with the caller's verdict, and hosts by the names that they know.
+pub(crate) fn write_with(
+    heading: Heading<'_>,
+    summary: Summary,
+    host_names: &[String],
+    outcome: &Outcome,
+    out: &mut dyn Write,
+) -> io::Result<()> {
+    let recording = outcome.recording.as_ref().ok_or_else(|| io::Error::other("the run was not recorded"))?;
+    let mut data = Data::new(heading, outcome, recording);
+    (data.summary, data.host_names) = (summary, host_names);
+    fill(heading, &data, out)
+}
+
 /// [`write()`] for the recorded `outcome` of a plan, which is played again for its messages, states and branches.
 ///
 /// # Errors
@@ -95,7 +111,10 @@ pub(crate) fn write_closely<K: Kit>(
         }
     }
     let Data { focus, cursor, end, .. } = data;
-    data.close_up = CloseUp::of(Run::new(kit()?, setup, false), focus, cursor, end, play).0;
+    let mut run = Run::new(kit()?, setup, false);
+    let explanation = run.explain();
+    data.close_up = CloseUp::of(run, focus, cursor, end, play).0;
+    data.summary = Summary::of(outcome, &explanation.take());
     if let Some((title, plan)) = branches.as_ref().and_then(|it| it.passing.as_ref()) {
         let (close_up, outcome) = CloseUp::of(Run::recorded(kit()?, setup), focus, cursor, end, |run| {
             play_in(run, plan, Moment::NEVER)
@@ -129,6 +148,6 @@ fn fill(heading: Heading<'_>, data: &Data<'_>, out: &mut dyn Write) -> io::Resul
 }
 
 /// Text as HTML shows it.
-fn escaped(text: &str) -> String {
+pub(crate) fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }

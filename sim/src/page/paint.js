@@ -7,7 +7,7 @@ const hostColour = host => colours['host' + host % HOST_COLOURS];
 /** Reads the colours of the theme in use. */
 function readColours() {
   const style = getComputedStyle(document.documentElement);
-  const names = ['paper', 'ink', 'soft', 'line', 'wash', 'bad', 'on-bad', 'off', 'on-off', 'unwell', 'fault'];
+  const names = ['paper', 'ink', 'soft', 'line', 'wash', 'bad', 'on-bad', 'off', 'on-off', 'unwell', 'fault', 'caution'];
   for (let host = 0; host < HOST_COLOURS; host++) names.push('host' + host);
   colours.font = `11px ${getComputedStyle(document.body).fontFamily}`;
   names.forEach(name => { colours[name] = style.getPropertyValue('--' + name).trim(); });

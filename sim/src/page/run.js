@@ -5,7 +5,13 @@ const run = JSON.parse(document.getElementById('data').textContent);
 const SECOND = 1e6;
 
 const element = id => document.getElementById(id);
-const hostName = host => 'n' + host;
+const hostName = host => run.host_names[host] ?? 'n' + host;
+/** A text with each `n2` as the reader knows that host. */
+const withHostNames = text => text.replace(/\bn(\d+)\b/g, (_, host) => hostName(host));
+if (run.host_names.length) {
+  run.faults.forEach(fault => { fault.text = withHostNames(fault.text); });
+  run.trace.words = run.trace.words.map(withHostNames);
+}
 const hostNames = hosts => hosts.map(hostName).join(', ').replace(/, ([^,]*)$/, ' and $1');
 
 // Numbers stay in a line with their units.

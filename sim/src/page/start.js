@@ -1,19 +1,42 @@
 // Fills the page and shows the first time.
 
+/** Fills and shows a collapsed list, unless it is empty. */
+function addDetails(id, title, items) {
+  element(id).hidden = !items.length;
+  element(id).firstElementChild.textContent = title;
+  element(id).lastElementChild.append(...items);
+}
+
+const definitions = rows => rows.flatMap(([term, text]) => [make('dt', {}, term), make('dd', {}, text)]);
+
+function addSummary() {
+  const { verdict, tone, caveat, result, invariants, downtime, exits } = run.summary;
+  element('verdict').textContent = verdict;
+  element('verdict').className = tone;
+  element('caveat').hidden = !caveat;
+  // Every other part was between backticks.
+  element('caveat').append(...(caveat ?? '').split('`').map((part, at) => at % 2 ? make('code', {}, part) : part));
+  const faults = run.faults.filter(fault => fault.text !== 'heal').length;
+  element('summary').textContent = `${counted(run.nodes, 'host')}, ${counted(faults, 'fault')}, ${lasting(run.end)} simulated. ${result}`;
+  addDetails('invariants', `Invariants that held: ${invariants.map(([name]) => name).join(', ')}`,
+    definitions(invariants.map(([name, statement]) => [name, statement.replaceAll('`', '')])));
+  addDetails('exits', `${counted(exits.length, 'daemon exit')}${run.failure ? '' : ', expected under these faults'}`,
+    exits.map(exit => make('li', {}, withHostNames(exit))));
+  if (!downtime) return;
+  element('causes').hidden = false;
+  element('causes-heading').textContent = `Why ${downtime[0]} was down`;
+  element('causes').lastElementChild.append(...definitions(downtime[1].map(([cause, time]) => [lasting(time), cause])));
+}
+
 function addHeading() {
   const { failure } = run;
   element('title').textContent = run.title;
-  element('verdict').textContent = failure ? 'Failed' : 'Passed';
-  element('verdict').classList.toggle('failed', Boolean(failure));
   element('again').textContent = run.again;
-  const faults = run.faults.filter(fault => fault.text !== 'heal').length;
-  const span = `${counted(run.nodes, 'host')}, ${counted(faults, 'fault')}, ${lasting(run.end)}`;
-  element('summary').textContent = failure ? `${span} until a promise broke.` : `${span}. Every promise was kept.`;
   if (!failure) return;
   const told = element('failure');
   told.hidden = false;
   const row = (name, what) => what && told.append(make('dt', {}, name), make('dd', {}, what));
-  row('What broke', failure.what);
+  row('What failed', withHostNames(failure.what));
   row('When', make('a', { href: linkAround(failure.at, failure.at) }, moment(failure.at, 6)));
   if (run.certain) {
     const [avoidable, certain] = run.certain;
@@ -23,7 +46,7 @@ function addHeading() {
     marks.append(make('div', { class: 'certain', 'data-at': certain }, make('span', {}, 'certain from here')));
   }
   row('Passes', run.passing?.title);
-  row('Expected', failure.expected);
+  row('Invariant', failure.expected);
   row('Found by', failure.signature);
   marks.append(make('div', { class: 'failure', 'data-at': failure.at }, make('span', {}, 'failed here')));
 }
@@ -31,11 +54,11 @@ function addHeading() {
 function addStretches() {
   element('worst').hidden = !run.stretches.length;
   // What broke comes before what is only measured.
-  if (run.failure) element('timeline').after(element('worst'));
+  if (run.failure) element('timeline').after(element('worst'), element('causes'));
   element('stretches').append(...run.stretches.map(({ services: places, twice, from, to, hosts }) => {
     const [first, ...others] = places.sort((one, other) => one - other).map(place => services[place].name);
     const name = others.length ? `${first} and ${counted(others.length, 'other')}` : first;
-    const told = twice ? `${name} on ${others.length ? 'two hosts' : hostNames(hosts)}` : `no answer from ${name}`;
+    const told = twice ? `split brain: ${name} on ${others.length ? 'two hosts' : hostNames(hosts)}` : `downtime of ${name}`;
     const words = make('span', {}, told);
     return make('li', { class: twice ? 'twice' : 'out' }, make('b', {}, lasting(to - from)),
       make('p', {}, make('a', { href: linkAround(from, to) }, words), ` at ${moment(from, 0)}`));
@@ -52,8 +75,8 @@ function addLegend() {
   const scale = scaleOf(0, 1, 24);
   const whole = how => [{ from: 0, to: 1, how, by: 0, all: [0, 1] }];
   if (services.length) {
-    entry(services.some(service => service.for_clients) ? 'no answer' : 'none', pen => { pen.fillStyle = colours.bad; pen.fillRect(0, 0, 24, height); });
-    entry('served by two hosts at once', pen => paintService(pen, whole('twice'), scale));
+    entry(services.some(service => service.for_clients) ? 'downtime: no answer' : 'none', pen => { pen.fillStyle = colours.bad; pen.fillRect(0, 0, 24, height); });
+    entry('split brain: two hosts at once', pen => paintService(pen, whole('twice'), scale));
   }
   const seen = new Set(hosts.flatMap(states => states.map(span => span.shown)));
   // Where they differ, the lanes say in words how hosts are that are well.
@@ -63,6 +86,8 @@ function addLegend() {
 }
 
 function addCluster() {
+  // A rehearsal's page has no messages, and its cluster's settings are in the operator's own file.
+  element('cluster').hidden = element('arrows').hidden = run.host_names.length > 0;
   const list = element('cluster').lastElementChild;
   const rows = [['protocol', run.protocol], ['seed', run.seed], ['planted bug', run.plant], ...run.settings];
   rows.filter(([, value]) => value).forEach(([name, value]) => list.append(make('dt', {}, name), make('dd', {}, value)));
@@ -108,6 +133,7 @@ element('copy').addEventListener('click', () => {
 element('to-focus').textContent = FOCUS;
 element('to-focus').hidden = focusIsAll;
 
+addSummary();
 addHeading();
 addStretches();
 addLanes();

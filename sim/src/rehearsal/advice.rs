@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use standin_core::time::Duration;
 
-use super::report::{Report, Row, in_words};
+use super::report::{Report, Row, in_cell};
 use super::troubles::{CABLE, LOOSE_CABLE, POWER, SERVICE, SPLIT};
 use super::{Cluster, Outage, Profile};
 pub use crate::compat::rehearsal::former::changes;
@@ -62,7 +62,10 @@ pub(super) fn list(cluster: &Cluster, profile: &Profile, noticed_after: Option<D
         let numbers: Vec<_> =
             cluster.witnesses.iter().chain([&cluster.setup.nodes]).map(u32::to_string).collect();
         let settings = vec![(witnesses, numbers.join(","))];
-        all.push(Suggestion { settings, ..more("one more node, elsewhere, that only votes", &[SPLIT]) });
+        all.push(Suggestion {
+            settings,
+            ..more("a witness: one more node, elsewhere, that only votes", &[SPLIT])
+        });
     }
     all.push(more("one more node that serves addresses", &[SPLIT, POWER]));
     all.extend(profile.suggestions.iter().cloned());
@@ -112,13 +115,13 @@ pub fn gain(now: &Report, then: &Report, against: &[&str]) -> Option<Gain> {
             (Outage::For(old), Outage::For(new)) => new.0 + 20_000 < old.0 * 3 / 4,
             (old, new) => new < old,
         };
-        let (before, after) = (in_words(old.worst.out), in_words(new.worst.out));
+        let (before, after) = (in_cell(old.worst.out), in_cell(new.worst.out));
         let (weight, how) = if is_twice(old) && !is_twice(new) {
-            ((true, Some(Outage::For(old.twice)), 0), format!("never on two hosts, and out {after}"))
+            ((true, Some(Outage::For(old.twice)), 0), format!("no split brain; downtime: {after}"))
         } else if is_shorter {
-            ((false, Some(old.worst.out), 0), format!("out {after}, not {before}"))
+            ((false, Some(old.worst.out), 0), format!("downtime: {after} instead of {before}"))
         } else if matches!(old.kind.name, CABLE | LOOSE_CABLE) && new.moves * 2 < old.moves {
-            ((false, None, old.moves - new.moves), format!("moves: {}, not {}", new.moves, old.moves))
+            ((false, None, old.moves - new.moves), format!("moves: {} instead of {}", new.moves, old.moves))
         } else {
             return None;
         };

@@ -1,9 +1,10 @@
 //! What clients of one cluster meet when something breaks there, and what would help.
 //!
 //! Nothing is drawn but the faults that are sampled: [`troubles`] lists what can break, [`advice`] the changes of the
-//! cluster that are tried, [`report`] puts it into words. A kit takes part as [`Rehearsable`].
+//! cluster that are tried, [`report`] puts it into words and [`pages`] into HTML. A kit takes part as [`Rehearsable`].
 
 pub mod advice;
+pub mod pages;
 pub mod report;
 pub mod troubles;
 
@@ -51,6 +52,16 @@ pub enum Outage {
     UntilMended,
     /// Still, long after everything was mended.
     ForGood,
+}
+
+impl Outage {
+    /// The outage if it began so much earlier; no outage stays none.
+    fn delayed_by(self, time: Duration) -> Self {
+        match self {
+            Self::For(span) if span > Duration::ZERO => Self::For(span + time),
+            Self::For(_) | Self::UntilMended | Self::ForGood => self,
+        }
+    }
 }
 
 /// What clients saw of an address after something had broken.
@@ -218,6 +229,10 @@ impl Cluster {
     pub(crate) fn scenario_with(&self, header: &str, trouble: &Trouble) -> String {
         let title = self.name_hosts(&trouble.what);
         format!("# {title}\n{header}{}{}{}", self.head(), self.before, trouble.steps)
+    }
+
+    fn host_names(&self) -> Vec<String> {
+        self.hosts.iter().map(ToString::to_string).collect()
     }
 
     /// A text with each `n2` as people know that host.

@@ -35,11 +35,11 @@ impl Row {
     /// How long an address was on two hosts, in a few words.
     #[must_use]
     pub fn twice_in_words(&self) -> String {
-        match self.twice {
-            Duration::ZERO => "never".into(),
-            _ if self.twice_until_mended => in_words(Outage::UntilMended),
-            span => in_words(Outage::For(span)),
-        }
+        if self.twice == Duration::ZERO { "never".into() } else { in_words(self.split_brain()) }
+    }
+
+    const fn split_brain(&self) -> Outage {
+        if self.twice_until_mended { Outage::UntilMended } else { Outage::For(self.twice) }
     }
 }
 
@@ -65,10 +65,7 @@ impl Report {
             self.bugs.push(format!("{}: {}", trouble.what, rehearsed.outcome.verdict.what()));
         }
         let noticed = if trouble.kind.name == SERVICE { self.noticed_after } else { Duration::ZERO };
-        let seen = rehearsed.seen.iter().map(|seen| match seen.out {
-            Outage::For(span) if span > Duration::ZERO => Seen { out: Outage::For(span + noticed), ..*seen },
-            Outage::For(_) | Outage::UntilMended | Outage::ForGood => *seen,
-        });
+        let seen = rehearsed.seen.iter().map(|seen| Seen { out: seen.out.delayed_by(noticed), ..*seen });
         let seen: Vec<_> = seen.collect();
         for one in seen.iter().filter(|_| trouble.kind.single) {
             let worst = self.addresses.entry(one.address).or_insert(one.out);
@@ -111,10 +108,10 @@ impl Report {
         let Some(worst) = self.worst() else { return "There is no address to serve.\n".into() };
         let mut text = match worst.worst.out {
             Outage::For(span) => {
-                format!("Whatever single thing breaks, every address answers again within {}", rounded(span))
+                format!("After any single fault, every address answers again within {}", rounded(span))
             }
             lasting @ (Outage::UntilMended | Outage::ForGood) => format!(
-                "If {} ({}), an address is out {}",
+                "If {} ({}), an address is down {}",
                 worst.kind.name,
                 cluster.name_hosts(&worst.trouble.what),
                 in_words(lasting)
@@ -122,11 +119,11 @@ impl Report {
         };
         let twice = self.rows.iter().filter(|row| row.kind.single && row.twice > Duration::ZERO);
         text += &match twice.max_by_key(|row| row.twice) {
-            None => ", and none is ever on two hosts.\n".to_owned(),
+            None => ", with no split brain.\n".to_owned(),
             Some(row) => format!(
-                ".\nBut an address is on two hosts {} if this happens: {}. Clients reach either.\n",
-                row.twice_in_words(),
-                row.kind.name
+                ".\nSplit brain: if {}, two hosts answer for the same address {}.\n",
+                row.kind.name,
+                row.twice_in_words()
             ),
         };
         text
@@ -135,11 +132,10 @@ impl Report {
     /// The table's heading, and a line for each row.
     #[must_use]
     pub fn cells(&self, cluster: &Cluster) -> Vec<[String; 5]> {
-        let heading = ["if this happens", "an address is out", "on two hosts", "moves", "worst case"]
-            .map(str::to_owned);
+        let heading = ["fault", "downtime", "split brain", "moves", "worst case"].map(str::to_owned);
         let rows = self.rows.iter().map(|row| {
             let (name, worst) = (row.kind.name.to_owned(), cluster.name_hosts(&row.trouble.what));
-            [name, in_words(row.worst.out), row.twice_in_words(), row.moves.to_string(), worst]
+            [name, in_cell(row.worst.out), in_cell(row.split_brain()), row.moves.to_string(), worst]
         });
         [heading].into_iter().chain(rows).collect()
     }
@@ -147,14 +143,14 @@ impl Report {
     /// The worst outage of each address; those that fare alike share a line.
     #[must_use]
     pub fn by_address(&self) -> String {
-        let mut all: Vec<_> = self.addresses.iter().map(|(address, out)| (in_words(*out), address)).collect();
+        let mut all: Vec<_> = self.addresses.iter().map(|(address, out)| (in_cell(*out), address)).collect();
         all.sort();
         let lines = all.chunk_by(|one, next| one.0 == next.0).flat_map(|alike| alike.chunks(5));
         let lines = lines.map(|alike| {
             let addresses: Vec<_> = alike.iter().map(|(_, address)| address.to_string()).collect();
             [alike[0].0.clone(), addresses.join(", ")]
         });
-        let heading = ["out by the worst single fault", "addresses"].map(str::to_owned);
+        let heading = ["worst downtime after a single fault", "addresses"].map(str::to_owned);
         aligned(&[heading].into_iter().chain(lines).collect::<Vec<_>>())
     }
 
@@ -201,8 +197,18 @@ pub fn in_words(out: Outage) -> String {
     match out {
         Outage::For(Duration::ZERO) => "not at all".into(),
         Outage::For(span) => format!("for {}", rounded(span)),
-        Outage::UntilMended => "until it is mended".into(),
-        Outage::ForGood => "for good".into(),
+        Outage::UntilMended => "until the fault is repaired".into(),
+        Outage::ForGood => "permanently".into(),
+    }
+}
+
+/// An outage under a column's heading.
+pub(super) fn in_cell(out: Outage) -> String {
+    match out {
+        Outage::For(Duration::ZERO) => "none".into(),
+        Outage::For(span) => rounded(span),
+        Outage::UntilMended => "until repaired".into(),
+        Outage::ForGood => "permanent".into(),
     }
 }
 
@@ -241,7 +247,7 @@ pub fn what_clients_saw(cluster: &Cluster, outcome: &Outcome, since: Moment) -> 
             let now = match (&seen.answering[..], seen.by) {
                 ([_, _, ..], _) => {
                     let hosts: Vec<_> = seen.answering.iter().map(|host| on(*host).to_string()).collect();
-                    format!("on {} at once", hosts.join(" and "))
+                    format!("split brain, answered by {}", hosts.join(" and "))
                 }
                 (_, Some(host)) => format!("answered by {}", on(host)),
                 (_, None) => "no answer".to_owned(),

@@ -239,7 +239,7 @@ fn loose_cable(times: Times, host: u32) -> Trouble {
 fn one_way(times: Times, hosts: &[u32]) -> Vec<Trouble> {
     let cut = |((from, to), phase)| {
         let [does, undo] = ["cut", "mend"].map(|verb| format!("{verb} private n# -> n{to}"));
-        let what = format!("nothing gets from n{from} to n{to}");
+        let what = format!("packets from n{from} to n{to} are lost");
         times.shifted(phase).lasting(single("a link passes one way only"), what, &[(&does, &undo, from)])
     };
     two_of(hosts).zip(0..).map(cut).collect()

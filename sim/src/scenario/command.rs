@@ -13,8 +13,10 @@ use super::json::tell;
 use super::parse::{SIZE_MAX, parse, protocol, sets, title};
 use super::run::{Kept, Played, play_in};
 use super::snapshot::{self, Checked, Form};
+use crate::explanation::Explanation;
 use crate::kit::Kit;
 use crate::outcome::{Outcome, Verdict};
+use crate::picture::{self, Panel};
 use crate::run::Run;
 use crate::world::time::Moment;
 
@@ -60,6 +62,7 @@ pub struct Report {
     kept_at: Vec<Moment>,
     /// Where the promise that broke is explained.
     explained: Option<&'static str>,
+    explanation: Explanation,
 }
 
 /// A protocol whose scenarios can be played.
@@ -68,6 +71,7 @@ pub struct Protocol {
     pub(crate) name: &'static str,
     pub(crate) formerly: Option<(&'static str, (&'static str, &'static str))>,
     play: fn(&str, Show) -> Result<Report, Problems>,
+    record: fn(&str) -> Result<Report, Problems>,
     tell: fn(&str, &str) -> Result<String, Problems>,
 }
 
@@ -75,7 +79,13 @@ impl Protocol {
     /// The protocol of a kit.
     #[must_use]
     pub const fn of<K: Kit>() -> Self {
-        Self { name: K::NAME, formerly: K::FORMERLY, play: run_text::<K>, tell: tell::<K> }
+        Self {
+            name: K::NAME,
+            formerly: K::FORMERLY,
+            play: run_text::<K>,
+            record: record::<K>,
+            tell: tell::<K>,
+        }
     }
 }
 
@@ -88,6 +98,29 @@ type ScenarioOf<K> = Scenario<<K as Kit>::Action, <K as Kit>::Fact>;
 pub fn run_text<K: Kit>(text: &str, show: Show) -> Result<Report, Problems> {
     let (kit, scenario) = prepare::<K>(text)?;
     Ok(report_on(Run::new(kit, &scenario.setup, show == Show::Trace), scenario))
+}
+
+fn record<K: Kit>(text: &str) -> Result<Report, Problems> {
+    let (kit, scenario) = prepare::<K>(text)?;
+    Ok(report_on(Run::recorded(kit, &scenario.setup), scenario))
+}
+
+/// Plays scenarios and draws them as one SVG picture. The error is a status and a message.
+pub(crate) fn draw(files: &[PathBuf], protocols: &[Protocol]) -> Result<String, (u8, String)> {
+    let play = |file: &PathBuf| by_protocol(file, protocols, |protocol, text| (protocol.record)(text));
+    let reports = files.iter().map(play).collect::<Result<Vec<_>, _>>()?;
+    let mut panels = Vec::new();
+    for (file, Report { title, outcome, .. }) in files.iter().zip(&reports) {
+        if outcome.verdict != Verdict::Passed {
+            return Err((
+                outcome.verdict.exit_status(),
+                format!("{}: {}", file.display(), ended(&outcome.verdict)),
+            ));
+        }
+        let panel = Panel::new(title.as_deref().unwrap_or_default(), outcome);
+        panels.push(panel.map_err(|why| (REFUSED, format!("{}: {why}", file.display())))?);
+    }
+    Ok(picture::svg(&panels))
 }
 
 /// Reads a scenario's text, and makes the kit for its run.
@@ -107,12 +140,13 @@ pub fn load<K: Kit>(file: &Path) -> Result<(K, ScenarioOf<K>), String> {
 }
 
 /// Plays a scenario in a run that has not begun.
-pub(crate) fn report_on<K: Kit>(run: Run<K>, scenario: ScenarioOf<K>) -> Report {
+pub(crate) fn report_on<K: Kit>(mut run: Run<K>, scenario: ScenarioOf<K>) -> Report {
+    let explanation = run.explain();
     let Played { kept, outcome } = play_in(run, &scenario);
     // All of them did, in their order, if the run passed; no other has a snapshot.
     let kept_at = scenario.expectations.iter().zip(&kept).map(|(one, kept)| one.since + kept.after).collect();
     let explained = outcome.verdict.explained::<K>();
-    Report { title: scenario.title, kept, kept_at, explained, outcome }
+    Report { title: scenario.title, kept, kept_at, explained, explanation: explanation.take(), outcome }
 }
 
 /// Does one thing with every file, and with every scenario below each that is a folder; with
@@ -223,7 +257,7 @@ pub(crate) fn open(file: &Path, protocols: &[Protocol]) -> Result<(Protocol, Str
     let Some(protocol) = protocol_of(file, &text, protocols) else {
         let names: Vec<_> = protocols.iter().map(|one| one.name).collect();
         let names = names.join(", ");
-        return Err((REFUSED, format!("{}: its protocol is none of these: {names}\n", file.display())));
+        return Err((REFUSED, format!("{}: unknown protocol; expected one of: {names}\n", file.display())));
     };
     Ok((protocol, text))
 }
@@ -238,12 +272,12 @@ fn checked(file: &Path, report: &Report) -> (u8, String) {
         Ok(Checked::Same) => (0, format!("ok      {shown}\n")),
         Ok(Checked::Missing) => {
             let next = format!("scenario run {shown}, read it, then scenario accept {shown}");
-            (DIFFERS, format!("FAILED  {shown}\n  no snapshot is on record: {next}\n"))
+            (DIFFERS, format!("FAILED  {shown}\n  there is no snapshot: {next}\n"))
         }
         Ok(Checked::Differs(lines)) => {
-            let next = format!("if it is meant to: scenario accept {shown}");
+            let next = format!("if that is intended: scenario accept {shown}");
             let text =
-                format!("FAILED  {shown}\n  the run (+) is not the one on record (-); {next}\n{lines}");
+                format!("FAILED  {shown}\n  the run (+) differs from the snapshot (-); {next}\n{lines}");
             (DIFFERS, text)
         }
         Err(why) => (REFUSED, format!("FAILED  {shown}\n  {}", unreadable(file, &why))),
@@ -260,7 +294,7 @@ fn accepted(file: &Path, report: &Report, form: Option<Form>) -> (u8, String) {
     }
     let form = form.map_or_else(|| snapshot::form(file), Ok);
     match form.and_then(|form| snapshot::accept(file, &report.snapshot(form))) {
-        Ok(None) => (0, format!("{shown}: as on record\n")),
+        Ok(None) => (0, format!("{shown}: unchanged\n")),
         Ok(Some(lines)) => (0, format!("{shown}: accepted\n{lines}")),
         Err(why) => (REFUSED, unreadable(file, &why)),
     }
@@ -335,13 +369,22 @@ impl std::fmt::Display for Report {
             writeln!(f, "{address}")?;
         }
         writeln!(f, "trace hash {:016x}", self.outcome.hash)?;
-        for exit in &self.outcome.exits {
+        for exit in self.explanation.exits(&self.outcome.exits) {
             writeln!(f, "{exit}")?;
         }
         if let Some(place) = self.explained {
             writeln!(f, "explained in {place}")?;
         }
-        writeln!(f, "{}", ended(&self.outcome.verdict))
+        if self.outcome.verdict != Verdict::Passed {
+            return writeln!(f, "{}", ended(&self.outcome.verdict));
+        }
+        let held: Vec<_> = self.explanation.checked.iter().map(|(name, _)| *name).collect();
+        writeln!(f, "invariants that held: {}", held.join(", "))?;
+        let (split_brain, why) = self.explanation.split_brain(&self.outcome);
+        if let Some(why) = why {
+            writeln!(f, "{why}")?;
+        }
+        writeln!(f, "{}", split_brain.passed().to_lowercase())
     }
 }
 
@@ -367,7 +410,7 @@ mod tests {
             report.to_string(),
             format!(
                 "kept       +0.000s  expect noticed n1 poked\nkept       +0.500s  expect within 1s ticked n0 2\n\
-                 {trace}trace hash {hash:016x}\npassed\n"
+                 {trace}trace hash {hash:016x}\ninvariants that held: ticked, bounded-work\npassed\n"
             )
         );
         let heading = format!("# ticker, nodes 2, seed 1, 2.6s; trace hash {hash:016x}\n");
@@ -401,14 +444,14 @@ mod tests {
         fs::write(&file, "# Two ticks.\nnodes 1\nexpect within 3s ticked n0 2\nend 3.5s\n")?;
         assert_eq!(said(Verb::List, &folders)?, (0, "…/ticker/tick.scn  Two ticks.\n".to_owned()));
         let (status, text) = said(Verb::Check, &folders)?;
-        assert!(status == DIFFERS && text.contains("no snapshot is on record"), "{text}");
+        assert!(status == DIFFERS && text.contains("there is no snapshot"), "{text}");
         let (status, text) = said(Verb::Accept, from_ref(&file))?;
         assert!(status == 0 && text.contains("  +         3  tick\n"), "{text}");
         let mut out = Vec::new();
         let status = accept_traces(from_ref(&file), &protocols, &mut out)?;
         let text = String::from_utf8_lossy(&out);
         assert!(status == 0 && text.contains("  +       1.000000  n0   .  tick 1\n"), "{text}");
-        assert_eq!(said(Verb::Accept, from_ref(&file))?, (0, "…/ticker/tick.scn: as on record\n".to_owned()));
+        assert_eq!(said(Verb::Accept, from_ref(&file))?, (0, "…/ticker/tick.scn: unchanged\n".to_owned()));
         let all = (0, "ok      …/ticker/tick.scn\n1 checked, 0 failed\n".to_owned());
         assert_eq!(said(Verb::Check, &folders)?, all);
 

@@ -11,7 +11,7 @@ use standin_testbed::{Options, Program};
 
 use crate::scenario::LiveScenario;
 
-const COLUMNS: [&str; 4] = ["first served", "out", "longest", "twice"];
+const COLUMNS: [&str; 4] = ["first served", "downtime", "longest", "split brain"];
 
 /// What a client saw of one address, in the order of the columns; none: never.
 pub(crate) type Figures = [Option<Duration>; COLUMNS.len()];

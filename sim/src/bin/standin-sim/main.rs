@@ -18,7 +18,7 @@ mod rehearse;
 #[path = "../../test_protocol.rs"]
 mod test_protocol;
 
-/// Standin's simulator: clusters under faults, the same on every run.
+/// Standin's deterministic simulator: runs clusters under faults and checks their invariants.
 #[derive(Debug, Parser)]
 #[command(name = "standin-sim", version = env!("STANDIN_VERSION"), after_help = cli::EXIT_STATUS)]
 enum Cli {

@@ -1,7 +1,7 @@
 //! `rehearse`: what clients of one cluster meet when something breaks there.
 
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use standin_core::text::{Problems, decode, parse_duration};
 use standin_core::time::Duration;
@@ -10,30 +10,31 @@ use standin_sim::cli::{BAD_FILE, Refusal, print};
 use standin_sim::cluster::ClusterKit;
 use standin_sim::ctdb::CtdbKit;
 use standin_sim::outcome::Outcome;
-use standin_sim::page;
+use standin_sim::rehearsal::pages::{self, Index};
 use standin_sim::rehearsal::report::{self, Report, aligned, in_words, rounded};
 use standin_sim::rehearsal::{Cluster, Outage, Rehearsable, Rehearsal, advice, is_for, play, seen, troubles};
+use standin_sim::scenario::parse::title;
 use standin_sim::world::time::Moment;
 
-/// Break everything in one cluster, and say what its clients meet.
+/// Simulate every kind of fault in one cluster, and report what its clients would see.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = LONG)]
 pub(crate) struct Rehearse {
-    /// The cluster as the head of a scenario; `-` reads standard input. If it has steps from 60s on, those happen and
-    /// nothing else
+    /// The cluster as the head of a scenario; `-` reads standard input. If it has steps at 60s or later, only
+    /// those are simulated
     #[arg(value_name = "FILE")]
     file: PathBuf,
-    /// Exit with 1 if a single fault takes an address out for longer, or puts one on two hosts
+    /// Exit with 1 if a single fault causes more downtime than this, or split brain
     #[arg(long, value_name = "TIME", value_parser = time)]
     at_most: Option<Duration>,
-    /// How long the event `monitor` takes to find out that a service has stopped; without it only the services of the
-    /// cluster's own `checks` stop
+    /// How long the event `monitor` takes to notice a stopped service; without it, only the services of the
+    /// cluster's own `checks` are stopped
     #[arg(long, value_name = "TIME", value_parser = time)]
     service_noticed_after: Option<Duration>,
-    /// Try no changes of the cluster
+    /// Do not try changes to the cluster that might help
     #[arg(long)]
     no_advice: bool,
-    /// Write a page for each row of the table into this folder, and one that leads to them
+    /// Write an HTML index and a timeline for each kind of fault into this directory
     #[arg(long, value_name = "DIR")]
     html: Option<PathBuf>,
     /// Print JSON
@@ -42,13 +43,13 @@ pub(crate) struct Rehearse {
 }
 
 const LONG: &str = "\
-`standin rehearse` makes such a file from the cluster's own.
+To rehearse a standin.toml, run `standin rehearse`, which calls this command.
 
 Exit status:
-  0   done; with --at-most: no single fault costs more
-  1   with --at-most: one does
-  64  this command line is not understood
-  65  the file cannot be read or understood";
+  0   done; with --at-most: every single fault is within the limit
+  1   with --at-most: a single fault exceeds the limit
+  64  invalid command line
+  65  the file cannot be read or parsed";
 
 fn time(text: &str) -> Result<Duration, String> {
     parse_duration(text).map_err(|error| error.to_string())
@@ -58,6 +59,11 @@ fn time(text: &str) -> Result<Duration, String> {
 pub(crate) fn run(args: &Rehearse) -> Result<u8, Refusal> {
     let bytes = crate::read_input(&args.file).map_err(|why| Refusal::file(&args.file, &why.to_string()))?;
     let text = decode(&bytes);
+    if args.file.extension().is_some_and(|extension| extension == "toml") {
+        let why =
+            format!("expected a scenario; for a standin.toml run `standin rehearse {}`", args.file.display());
+        return Err(Refusal::file(&args.file, &why));
+    }
     if is_for::<ClusterKit>(&text) {
         run_on::<ClusterKit>(&text, args)
     } else {
@@ -79,8 +85,10 @@ fn run_on<K: Rehearsable>(text: &str, args: &Rehearse) -> Result<u8, Refusal> {
     let (all, sampled) = rehearsal.troubles(args.service_noticed_after.is_some());
     let report = Report { sampled, ..played(&rehearsal, &all, args.service_noticed_after) };
     let helps = if args.no_advice { Vec::new() } else { what_helps(&rehearsal, &report, args) };
-    if let Some(folder) = &args.html {
-        write_pages(folder, &rehearsal, &report)?;
+    let (advice, notes) = (advice_table(&helps), notes(&rehearsal, &report, &helps, args));
+    if let Some(directory) = &args.html {
+        let name = title(text).unwrap_or_else(|| name.clone());
+        write_pages(directory, rehearsal.pages(&all, &report, Index::new(&name, &advice, &notes)))?;
     }
     if args.json {
         let mut json = rehearsal.json(&report);
@@ -94,7 +102,15 @@ fn run_on<K: Rehearsable>(text: &str, args: &Rehearse) -> Result<u8, Refusal> {
             .collect();
         print(&format!("{json}\n"));
     } else {
-        print(&told(&rehearsal, &report, &helps, args));
+        let cluster = rehearsal.cluster();
+        let parts = [
+            report.summary(cluster),
+            aligned(&report.cells(cluster)),
+            report.by_address(),
+            notes,
+            aligned(&advice),
+        ];
+        print(&format!("{}\n", parts.join("\n").trim_end()));
     }
     let fails = args.at_most.is_some_and(|most| {
         report.twice() > Duration::ZERO || report.worst().is_some_and(|row| row.worst.out > Outage::For(most))
@@ -140,34 +156,38 @@ fn what_helps<K: Rehearsable>(rehearsal: &Rehearsal<K>, now: &Report, args: &Reh
     helps
 }
 
-fn told<K: Rehearsable>(
+/// What was simulated, and what a reader should know about the figures: one sentence per line.
+fn notes<K: Rehearsable>(
     rehearsal: &Rehearsal<K>,
     report: &Report,
     helps: &[Help],
     args: &Rehearse,
 ) -> String {
-    let cluster = rehearsal.cluster();
-    let mut text = [report.summary(cluster), aligned(&report.cells(cluster)), report.by_address()].join("\n");
     let runs: usize = report.rows.iter().map(|row| row.runs).sum();
-    text += &format!("\n{runs} faults were simulated, each on every host or link that it can meet");
-    text += if report.sampled { "; of links, partitions and pairs of faults a part.\n" } else { ".\n" };
+    let mut text =
+        format!("{runs} faults were simulated, each kind on every host or link that it can affect");
+    text += if report.sampled { "; links, partitions and pairs of faults were sampled.\n" } else { ".\n" };
     if args.service_noticed_after.is_none() && !rehearsal.has_checks() {
-        text += "No check looks at a service: one that stops stays out unnoticed.\n";
+        text += "No health check is configured: if a service stops, its addresses do not fail over.\n";
     }
     if report.worst().is_some_and(|row| row.kind.name == troubles::SERVICE) {
-        text += "Most of the worst outage is the time that a check needs to notice (`every` times `down-after`).\n";
+        text += "Most of the worst downtime is the time that a health check needs (`every` times `down-after`).\n";
     }
-    if !helps.is_empty() {
-        let heading = ["what would help most (tried)", "if this happens", "an address"].map(str::to_owned);
-        let rows = helps.iter().map(|(what, gain, _)| [*what, gain.when, &gain.how].map(str::to_owned));
-        text += &format!("\n{}", aligned(&[heading].into_iter().chain(rows).collect::<Vec<_>>()));
-    } else if !args.no_advice {
-        text += "No change that was tried helps.\n";
+    if helps.is_empty() && !args.no_advice {
+        text += "None of the simulated changes to the cluster would help.\n";
     }
     for bug in &report.bugs {
-        text += &format!("\nPlease report this, it is a mistake of Standin's: {}\n", cluster.name_hosts(bug));
+        text +=
+            &format!("This is a bug in Standin; please report it: {}\n", rehearsal.cluster().name_hosts(bug));
     }
     text
+}
+
+/// The changes that help, under a heading; empty if there are none.
+fn advice_table(helps: &[Help]) -> Vec<[String; 3]> {
+    let heading = (!helps.is_empty()).then_some(["what would help most (simulated)", "fault", "effect"]);
+    let rows = helps.iter().map(|(what, gain, _)| [*what, gain.when, &gain.how]);
+    heading.into_iter().chain(rows).map(|row| row.map(str::to_owned)).collect()
 }
 
 /// Says what clients saw in a scenario from `since` on.
@@ -179,9 +199,10 @@ fn one_question(
     args: &Rehearse,
 ) -> Result<u8, Refusal> {
     let seen = seen(outcome, since, None);
-    if let Some(folder) = &args.html {
-        fs::create_dir_all(folder).map_err(|why| Refusal::file(folder, &why.to_string()))?;
-        write_page(&folder.join("index.html"), "What was asked", outcome)?;
+    if let Some(directory) = &args.html {
+        let name = title(text).map_or_else(|| "Rehearsal".to_owned(), |name| format!("Rehearsal of {name}"));
+        let page = pages::timeline(cluster, &name, &seen, Duration::ZERO, outcome);
+        write_pages(directory, page.map(|page| vec![("index.html".to_owned(), page)]))?;
     }
     if args.json {
         let addresses = seen.iter().map(|seen| {
@@ -198,34 +219,11 @@ fn one_question(
     Ok(args.at_most.is_some_and(too_long).into())
 }
 
-fn write_page(file: &Path, title: &str, outcome: &Outcome) -> Result<(), Refusal> {
-    let Some(recording) = &outcome.recording else { return Ok(()) };
-    let heading = page::Heading { title, again: "standin rehearse", traced: "standin rehearse" };
-    AtomicFile::begin(file)?.finish(|out| page::write(heading, outcome, recording, out))
-}
-
-/// A page for the worst run of each row, and one that leads to them.
-fn write_pages<K: Rehearsable>(
-    folder: &Path,
-    rehearsal: &Rehearsal<K>,
-    report: &Report,
-) -> Result<(), Refusal> {
-    let cluster = rehearsal.cluster();
-    fs::create_dir_all(folder).map_err(|why| Refusal::file(folder, &why.to_string()))?;
-    let cells = report.cells(cluster);
-    let mut links = format!("<tr><th>{}\n", cells[0].join("<th>"));
-    for (place, row) in report.rows.iter().enumerate() {
-        let rehearsed = rehearsal.rehearse(&row.trouble).expect("it was played before");
-        let (title, page) = (cluster.name_hosts(&row.trouble.what), format!("{}.html", place + 1));
-        write_page(&folder.join(&page), &title, &rehearsed.outcome)?;
-        let (name, cells) = (row.kind.name, cells[place + 1][1..].join("<td>"));
-        links += &format!("<tr><td><a href=\"{page}\">{name}</a><td>{cells}\n");
+fn write_pages(directory: &Path, pages: io::Result<Vec<(String, Vec<u8>)>>) -> Result<(), Refusal> {
+    let refuse = |why: io::Error| Refusal::file(directory, &why.to_string());
+    fs::create_dir_all(directory).map_err(refuse)?;
+    for (name, page) in pages.map_err(refuse)? {
+        AtomicFile::begin(&directory.join(name))?.finish(|out| out.write_all(&page))?;
     }
-    let summary = report.summary(cluster);
-    let index = format!(
-        "<!doctype html><meta charset=\"utf-8\"><title>Rehearsal</title>\n\
-         <style>body{{font:16px sans-serif;margin:2em}}th,td{{text-align:left;padding:.3em 1.5em .3em 0}}</style>\n\
-         <p>{summary}\n<table>\n{links}</table>\n"
-    );
-    AtomicFile::begin(&folder.join("index.html"))?.finish(|out| out.write_all(index.as_bytes()))
+    Ok(())
 }

@@ -78,7 +78,8 @@ fn written(file: &CampaignFile) -> Vec<u8> {
 }
 
 fn report(file: &CampaignFile) -> String {
-    file.protocols.iter().map(|protocol| result_text(Paint::PLAIN, protocol, true, &[])).collect()
+    let report = Report { program: PROGRAM, paint: Paint::PLAIN, file, verbose: true };
+    file.protocols.iter().map(|protocol| report.protocol(protocol, &[])).collect()
 }
 
 fn parts(campaign: Seeds, of: u32) -> Vec<Vec<u8>> {

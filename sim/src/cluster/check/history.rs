@@ -68,7 +68,7 @@ impl History {
 
 impl Rule for History {
     const NAME: &'static str = "history";
-    const PROMISE: &'static str = "Every move that a node records has happened.";
+    const PROMISE: &'static str = "Every move that a node reports really happened.";
 
     fn changed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
         let now = world.now();

@@ -114,7 +114,7 @@ fn have_met(seen: &Observer, world: &World<Cluster>, [one, other]: [HostId; 2], 
 
 impl Rule for OneHolder {
     const NAME: &'static str = "one-holder";
-    const PROMISE: &'static str = "No address is on two hosts, with the exceptions that the manual names.";
+    const PROMISE: &'static str = "No address is on two hosts at once, apart from the documented exceptions.";
 
     fn changed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
         self.update_exceptions(seen, world);

@@ -125,8 +125,7 @@ impl Placement {
 
 impl Rule for Placement {
     const NAME: &'static str = "placement";
-    const PROMISE: &'static str =
-        "In a calm cluster groups, preferences, drains, checks and moves decide who serves.";
+    const PROMISE: &'static str = "Addresses follow health checks, drains, groups, preferences and moves.";
 
     fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
         let now = world.now();

@@ -58,8 +58,7 @@ fn check_nodes(world: &World<Cluster>, host: HostId, file: &Config) -> Verdict {
 
 impl Rule for Recovery {
     const NAME: &'static str = "recovery";
-    const PROMISE: &'static str =
-        "After healing the nodes of the files are in force, and serve every address with its routes.";
+    const PROMISE: &'static str = "Once the faults end, the configured nodes serve every address again.";
 
     fn healed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
         for host in world.members() {

@@ -44,8 +44,7 @@ fn quorum_of(seen: &Observer, server: HostId, steady: HostSet, from: Moment) -> 
 
 impl Rule for Served {
     const NAME: &'static str = "availability";
-    const PROMISE: &'static str =
-        "A connected majority serves within seconds every address that one of its nodes can serve.";
+    const PROMISE: &'static str = "A connected majority serves every address it can, within seconds.";
 
     fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
         let patience = seen.hosts.reaction() + EXCLUSION;

@@ -158,7 +158,7 @@ impl Stability {
 
 impl Rule for Stability {
     const NAME: &'static str = "stability";
-    const PROMISE: &'static str = "Starts, stops, reloads and new nodes cause no needless outage or move.";
+    const PROMISE: &'static str = "Starts, stops, reloads and new nodes cause no needless downtime or move.";
 
     fn changed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
         self.hosts.resize(seen.layout.hosts.len(), HostState::default());

@@ -57,8 +57,7 @@ fn compare(
 
 impl Rule for TrueStatus {
     const NAME: &'static str = "status";
-    const PROMISE: &'static str =
-        "When the cluster is quiet, the status shows each address where the kernels have it.";
+    const PROMISE: &'static str = "`standin status` shows each address on the host that really has it.";
 
     fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
         let is_quiet = |from: &Moment| self.compared < seen.changed && seen.changed <= *from;

@@ -1,0 +1,170 @@
+//! What a report says beyond a run's [`Outcome`]: which invariants held, whether the protocol permits split brain, why
+//! addresses were down, and why daemons exited. Collecting it changes neither the run nor its trace hash.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use standin_core::time::Duration;
+
+use crate::check::Checker;
+use crate::kit::Kit;
+use crate::outcome::{Exit, Outcome};
+use crate::world::World;
+use crate::world::availability::history::Sighting;
+use crate::world::ids::HostId;
+use crate::world::time::Moment;
+
+/// The explanation of one run.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Explanation {
+    /// Why this cluster permits split brain, if it does.
+    permitted: Option<&'static str>,
+    /// When the protocol permits it in general.
+    exceptions: Option<&'static str>,
+    /// The name and the statement of each invariant that was checked at least once.
+    pub(crate) checked: Vec<(&'static str, &'static str)>,
+    /// The invariants whose preconditions the run never met.
+    pub(crate) unchecked: Vec<&'static str>,
+    /// The last warning before each of the outcome's exits.
+    exit_reasons: Vec<Option<String>>,
+    /// The address that was down longest, and its downtime by cause, the longest first.
+    pub(crate) downtime: Option<(IpAddr, Vec<(&'static str, Duration)>)>,
+    /// The last warning of each running daemon.
+    warnings: BTreeMap<HostId, String>,
+    /// For each address, since when which cause applies should it be down.
+    causes: BTreeMap<IpAddr, Vec<(Moment, &'static str)>>,
+}
+
+/// What a run that passed has to admit about split brain; the greater is worse.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum SplitBrain {
+    /// It would have failed the run, or the protocol has no such notion.
+    Excluded,
+    /// It would not have failed the run.
+    Possible,
+    /// It happened, and did not fail the run.
+    Happened,
+}
+
+impl SplitBrain {
+    /// The verdict on a run in which every invariant held.
+    pub(crate) const fn passed(self) -> &'static str {
+        match self {
+            Self::Excluded => "Passed",
+            Self::Possible => "Passed, split brain possible",
+            Self::Happened => "Passed with split brain",
+        }
+    }
+}
+
+impl Explanation {
+    /// Remembers a daemon's warning, in case it exits.
+    pub(crate) fn warned(&mut self, host: HostId, warning: String) {
+        self.warnings.insert(host, warning);
+    }
+
+    /// Forgets the warnings of a host's previous daemon.
+    pub(crate) fn started(&mut self, host: HostId) {
+        self.warnings.remove(&host);
+    }
+
+    /// Records the reason for the next of the outcome's exits.
+    pub(crate) fn exited(&mut self, host: HostId) {
+        self.exit_reasons.push(self.warnings.remove(&host));
+    }
+
+    /// Records why each address would be down now.
+    pub(crate) fn observe<K: Kit>(&mut self, kit: &K, world: &World<K::Machine>) {
+        for (address, cause) in kit.downtime_causes(world) {
+            let history = self.causes.entry(address).or_default();
+            if history.last().is_none_or(|(_, last)| *last != cause) {
+                history.push((world.now(), cause));
+            }
+        }
+    }
+
+    /// Completes the explanation at the end of the run.
+    pub(crate) fn finish<K: Kit>(
+        &mut self,
+        kit: &K,
+        world: &World<K::Machine>,
+        checkers: &[Box<dyn Checker<K::Machine>>],
+    ) {
+        (self.permitted, self.exceptions) = (kit.permits_split_brain(), K::SPLIT_BRAIN);
+        let (checked, unchecked): (Vec<_>, Vec<_>) = checkers.iter().partition(|one| one.looked() > 0);
+        self.checked = checked.iter().map(|one| (one.name(), one.promise())).collect();
+        self.unchecked = unchecked.iter().map(|one| one.name()).collect();
+        let causes = std::mem::take(&mut self.causes);
+        let all = world.client_history().into_iter().filter_map(|(address, seen)| {
+            Some((address, downtime_by_cause(&seen, causes.get(&address)?, world.now())))
+        });
+        let total = |causes: &[(&str, Duration)]| causes.iter().map(|(_, time)| time.0).sum::<u64>();
+        self.downtime =
+            all.filter(|(_, causes)| !causes.is_empty()).min_by_key(|(_, causes)| Reverse(total(causes)));
+    }
+
+    /// What a verdict on `outcome` has to admit about split brain, and why the protocol permits it.
+    pub(crate) fn split_brain(&self, outcome: &Outcome) -> (SplitBrain, Option<&'static str>) {
+        match self.permitted {
+            _ if outcome.addresses.iter().any(|one| one.twice.total > Duration::ZERO) => {
+                (SplitBrain::Happened, self.permitted.or(self.exceptions))
+            }
+            Some(why) => (SplitBrain::Possible, Some(why)),
+            None => (SplitBrain::Excluded, None),
+        }
+    }
+
+    /// A line for each daemon that exited by itself.
+    pub(crate) fn exits(&self, exits: &[Exit]) -> Vec<String> {
+        let line = |(place, exit): (usize, &Exit)| match self.exit_reasons.get(place) {
+            Some(Some(reason)) => format!("{exit}, after: {reason}"),
+            _ => exit.to_string(),
+        };
+        exits.iter().enumerate().map(line).collect()
+    }
+}
+
+/// Splits the time without an answer, from the first answer until `end`, among the causes that applied.
+fn downtime_by_cause(
+    seen: &[Sighting],
+    causes: &[(Moment, &'static str)],
+    end: Moment,
+) -> Vec<(&'static str, Duration)> {
+    let mut totals: BTreeMap<&'static str, u64> = BTreeMap::new();
+    let ends = seen.iter().skip(1).map(|next| next.at).chain([end]);
+    let periods = seen.iter().zip(ends).skip_while(|(one, _)| one.by.is_none());
+    for (down, until) in periods.filter(|(one, _)| one.by.is_none()) {
+        let first = causes.partition_point(|(since, _)| *since <= down.at).saturating_sub(1);
+        let overlapping = causes.iter().enumerate().skip(first).take_while(|(_, (since, _))| *since < until);
+        for (place, (since, cause)) in overlapping {
+            let over = causes.get(place + 1).map_or(until, |(next, _)| until.min(*next));
+            *totals.entry(cause).or_default() += over.since(down.at.max(*since)).0;
+        }
+    }
+    let mut totals: Vec<_> = totals
+        .into_iter()
+        .filter(|(_, time)| *time > 0)
+        .map(|(cause, time)| (cause, Duration(time)))
+        .collect();
+    totals.sort_by_key(|(_, time)| Reverse(*time));
+    totals
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn downtime_is_split_among_its_causes_and_the_cold_start_is_left_out() {
+        let seen = [(0, None), (10, Some(0)), (20, None), (50, Some(1)), (90, None)]
+            .map(|(at, by)| Sighting { at: Moment(at), by: by.map(HostId), answering: Vec::new() });
+        let causes = [(0, "quorum"), (5, "failover"), (25, "quorum"), (48, "failover"), (95, "drained")]
+            .map(|(at, cause)| (Moment(at), cause));
+        let expected = [("quorum", 23), ("failover", 12), ("drained", 5)];
+        assert_eq!(
+            downtime_by_cause(&seen, &causes, Moment(100)),
+            expected.map(|(cause, time)| (cause, Duration(time)))
+        );
+    }
+}
