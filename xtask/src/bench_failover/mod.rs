@@ -2,7 +2,7 @@
 //!
 //! Reading order: `situations` (what happens, and what is measured of it), `tables`; `address_counts` (the same few
 //! figures for clusters of ten to thousands of addresses), `address_table`; `by_file` (published and rehearsed files);
-//! `network_restarts`.
+//! `network_restarts`; `comparison` (the README's table).
 
 use std::path::{Path, PathBuf};
 use std::thread;
@@ -11,7 +11,7 @@ use std::time::Duration;
 use clap::builder::RangedU64ValueParser;
 use standin_testbed::{Error, Options, Program};
 
-use self::situations::{Situation, measure};
+use self::situations::{Setup, Situation, measure};
 use self::tables::{beside_table, table};
 use crate::busy::Busy;
 use crate::cluster::Shape;
@@ -21,6 +21,7 @@ use crate::{bench, build};
 mod address_counts;
 mod address_table;
 mod by_file;
+mod comparison;
 mod network_restarts;
 mod situations;
 mod tables;
@@ -54,6 +55,10 @@ pub(crate) struct Args {
     /// standind with what is imported from them.
     #[arg(long, requires = "beside", conflicts_with_all = ["situation", "runs"])]
     published: bool,
+    /// Print the README's table: standind with a standin.toml, keepalived and ctdbd, each with its defaults and tuned.
+    #[arg(long, conflicts_with_all = ["beside", "rehearsed", "network_restarts", "leases", "situation", "program",
+                                      "strict", "ctdbd", "lock", "tunable"])]
+    compare: bool,
     /// Hold what `standin rehearse` says of a file beside what real hosts do with it.
     #[arg(long, conflicts_with_all = ["beside", "addresses", "situation", "program", "strict", "ctdbd"])]
     rehearsed: bool,
@@ -92,6 +97,9 @@ pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
     if !args.addresses.is_empty() {
         return address_counts::run(args, &options);
     }
+    if args.compare {
+        return comparison::run(args, &options);
+    }
     if args.published {
         print!("{}", by_file::published(args, &options.programs[0])?);
     } else if args.network_restarts {
@@ -102,7 +110,14 @@ pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
         return beside(args, &options);
     } else {
         let (arguments, mut rows) = (args.shape.arguments(), Vec::new());
-        let measured = measure(args, &args.name, &options, &arguments, false, &mut rows);
+        let measured = measure(
+            &args.situation,
+            args.runs,
+            &args.name,
+            &options,
+            Setup::Arguments(&arguments),
+            &mut rows,
+        );
         print!("{}", table(&options, &arguments, &rows));
         measured?;
     }
@@ -133,7 +148,8 @@ fn beside(args: &Args, options: &Options) -> Result<i32, Failure> {
     let measured = side_by_side(programs.len(), Duration::ZERO, |place| {
         let (label, options, arguments) = &programs[place];
         let (name, mut rows) = (format!("{}-{label}", args.name), Vec::new());
-        (measure(args, &name, options, arguments, *label == "imported", &mut rows), rows)
+        let setup = if *label == "imported" { Setup::Imported } else { Setup::Arguments(arguments) };
+        (measure(&args.situation, args.runs, &name, options, setup, &mut rows), rows)
     });
     let columns: Vec<_> =
         programs.iter().map(|(label, ..)| *label).zip(measured.iter().map(|(_, rows)| rows)).collect();

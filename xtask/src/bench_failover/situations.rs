@@ -1,5 +1,6 @@
 //! What can happen to a cluster, and how long clients then wait.
 
+use std::fs;
 use std::net::Ipv4Addr;
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
@@ -7,7 +8,6 @@ use std::time::{Duration, Instant, SystemTime};
 use clap::ValueEnum;
 use standin_testbed::{Client, Error, Monitor, Network, Observer, Options, Program, Testbed};
 
-use super::Args;
 use super::tables::seconds;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -117,34 +117,64 @@ pub(super) const IDLE: Duration = Duration::from_secs(30);
 const CUT: Duration = Duration::from_secs(60);
 pub(super) const HEALED: Duration = Duration::from_secs(40);
 
-/// One cluster for all runs; what was measured is in `rows` even if it ends early.
+/// How a cluster's daemons are configured, beyond its [`Options`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Setup<'a> {
+    /// CTDB's files, and these arguments for a standind.
+    Arguments(&'a [&'a str]),
+    /// CTDB's files, with these further lines in `ctdb.conf`.
+    CtdbConf(&'a str),
+    /// A `standin.toml` with these options.
+    File(&'a str),
+    /// What `standin import` makes of keepalived's files.
+    Imported,
+}
+
+impl Setup<'_> {
+    fn apply(self, bed: &mut Testbed) -> Result<(), Error> {
+        match self {
+            Self::Arguments(arguments) => bed.set_arguments(arguments),
+            Self::CtdbConf(lines) => (0..bed.len()).try_for_each(|node| {
+                let path = bed.folder(node).join("etc/ctdb.conf");
+                fs::read_to_string(&path)
+                    .and_then(|text| fs::write(&path, text + lines))
+                    .map_err(|why| Error::new(format!("{}: {why}", path.display())))
+            }),
+            Self::File(options) => bed.go_by(&bed.cluster_file(options)),
+            Self::Imported => {
+                let files: Result<Vec<_>, _> =
+                    (0..bed.len()).map(|node| bed.write_keepalived_file(node, 1_000)).collect();
+                let nodes =
+                    (0..bed.len()).flat_map(|node| Network::Private.address(node).replace("/24", "").parse());
+                bed.import(&files?, &nodes.collect::<Vec<_>>())
+            }
+        }
+    }
+}
+
+/// One cluster for all runs of these situations, or of all if none is named. What was measured is in `rows` even
+/// if it ends early.
 pub(super) fn measure(
-    args: &Args,
+    situations: &[Situation],
+    runs: usize,
     bed: &str,
     options: &Options,
-    arguments: &[&str],
-    imports: bool,
+    setup: Setup<'_>,
     rows: &mut Vec<Row>,
 ) -> Result<(), Error> {
-    let situations = if args.situation.is_empty() { Situation::value_variants() } else { &args.situation };
+    let situations = if situations.is_empty() { Situation::value_variants() } else { situations };
     let mut bed = Testbed::up(bed, options)?;
-    bed.set_arguments(arguments)?;
-    if imports {
-        let files: Result<Vec<_>, _> =
-            (0..bed.len()).map(|node| bed.write_keepalived_file(node, 1_000)).collect();
-        let nodes = (0..bed.len()).flat_map(|node| Network::Private.address(node).replace("/24", "").parse());
-        bed.import(&files?, &nodes.collect::<Vec<_>>())?;
-    }
+    setup.apply(&mut bed)?;
     let (client, observer) = (Client::start(&bed)?, Observer::allowing_split_brain(&bed)?);
     let served = start(&bed, &client)?;
     eprintln!("{}: cold start: all addresses answer after {served:.1} s", bed.name());
     for &situation in situations {
         // A cluster by its own file has no counterpart that runs ctdbd, and does not tell ctdb's tool who leads.
         let by_ctdb = situation == Situation::ToCtdbd || situation.hits_leader();
-        if !situation.suits(bed.program(0)) || (imports && by_ctdb) {
+        if !situation.suits(bed.program(0)) || (setup == Setup::Imported && by_ctdb) {
             continue;
         }
-        for run in 1..=args.runs {
+        for run in 1..=runs {
             #[expect(clippy::wildcard_enum_match_arm, reason = "all others are one fault and its undoing")]
             let figures = match situation {
                 Situation::Idle => idle(&bed)?,
