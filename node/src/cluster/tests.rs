@@ -82,10 +82,15 @@ fn the_manual_has_the_template() {
         page.contains(&template()),
         "put the output of `standind --template` into docs/reference/configuration.md"
     );
-    let first = page.split("```toml\n").nth(1).and_then(|text| text.split("```").next()).unwrap();
-    // With a key, in one more line.
+}
+
+#[test]
+fn readme_and_getting_started_show_the_smallest_cluster_with_a_key() {
     let with_key = SMALL.replacen('\n', "\nkey-file = \"/etc/standin/key\"\n", 1);
-    assert_eq!(reads(first), reads(&with_key));
+    for page in [include_str!("../../../README.md"), include_str!("../../../docs/getting-started.md")] {
+        let first = page.split("```toml\n").nth(1).and_then(|text| text.split("```").next()).unwrap();
+        assert_eq!(reads(first), reads(&with_key));
+    }
 }
 
 #[test]

@@ -6,6 +6,7 @@ mod common;
 mod compatibility;
 mod control_protocol;
 mod interfaces;
+mod manual;
 mod operator;
 mod options;
 mod transcript;

@@ -54,7 +54,7 @@ tests:
           - exp_labels: { severity: critical, job: standin, address: 192.0.2.2 }
             exp_annotations:
               summary: No host serves 192.0.2.2
-              description: "`standin status` on any host of standin says what is out, `standin why 192.0.2.2` since when and why."
+              description: "Run `standin status` on any host of standin for the cause, and `standin why 192.0.2.2` for the history."
   # The others, one each.
   - interval: 15s
     input_series:

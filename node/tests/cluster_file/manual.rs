@@ -1,0 +1,298 @@
+//! The guides as a reader follows them: every code block, as written, on hosts 10.0.0.1 to 10.0.0.4.
+//!
+//! The first line of a block says what to do with it.
+//!
+//! | block | first line | meaning |
+//! |---|---|---|
+//! | `toml` | `# /etc/standin/standin.toml` | the whole file, on all hosts |
+//! | `toml` | `# In /etc/standin/standin.toml` | these options and sections replace those of the same name |
+//! | `conf` | `# NAME` | a file in the working directory |
+//! | `sh` | `# On every host`, `# On any host`, `# On 10.0.0.1 and 10.0.0.2` | commands that must succeed there |
+//! | `text`, directly after `sh` | | lines that those commands must print; `…` is any text |
+//!
+//! Commands with expected output are repeated until they print it, and their exit status is ignored.
+
+use std::cell::RefCell;
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+
+use standin_testbed::{CommandOutput, Testbed};
+
+use crate::common::bed::wait;
+use crate::{LIMIT, STANDIN, hosts, shell};
+
+const FILE: &str = "/etc/standin/standin.toml";
+
+/// Gives a host the manual's addresses and a private `/etc`. Its `/etc/standin` is where `scp` can reach it.
+const PREPARE: &str = r#"set -e
+ip address add "$1/24" dev eth0
+ip address add "192.0.2.10${1##*.}/24" dev eth0
+mkdir -p /run/home "/run/shared/$1"
+cp -a /etc /run/etc
+mkdir -p /run/etc/standin /run/etc/sysctl.d
+mount --bind /run/etc /etc
+mount --bind "/run/shared/$1" /etc/standin
+"#;
+
+/// Substitutes for what needs systemd or ssh. `nginx` is a process of that name.
+const SUBSTITUTES: [(&str, &str); 3] = [
+    (
+        "systemctl",
+        r#"for unit; do :; done
+start() {
+    case $unit in
+        standin) set -- standind --config ;;
+        nginx) cp -n /bin/sleep /run/nginx; set -- /run/nginx infinity ;;
+        *) exit 5 ;;
+    esac
+    setsid "$@" </dev/null >>/var/log/ctdb/standind.log 2>&1 &
+    echo $! >"/run/$unit.pid"
+    [ "$unit" = nginx ] || until standin addresses >/dev/null 2>&1; [ $? != 69 ]; do sleep 0.1; done
+}
+stop() {
+    kill "$(cat "/run/$unit.pid")" || exit
+    while kill -0 "$(cat "/run/$unit.pid")" 2>/dev/null; do sleep 0.05; done
+}
+case "$*" in
+    "start $unit" | "enable --now $unit") start ;;
+    "stop $unit" | "disable --now $unit") stop ;;
+    "restart standin") stop; start; until standin status >/dev/null; do sleep 0.1; done ;;
+    *) echo "the test has no substitute for: systemctl $*" >&2; exit 1 ;;
+esac
+"#,
+    ),
+    ("journalctl", "cat /var/log/ctdb/standind.log\n"),
+    (
+        "scp",
+        r#"host=${3#root@}; [ "${host#*:}" = /etc/standin/ ] && cp "$1" "$2" "/run/shared/${host%%:*}/""#,
+    ),
+];
+
+#[test]
+fn getting_started_and_troubleshooting() {
+    let Some(mut reader) = Reader::with_cluster("guide-start", 3) else { return };
+    reader.follow("guides/troubleshooting.md");
+}
+
+#[test]
+fn two_nodes() {
+    let Some(mut reader) = Reader::new("guide-pair", 3) else { return };
+    reader.follow("guides/two-nodes.md");
+}
+
+#[test]
+fn maintenance_and_health_checks() {
+    let Some(mut reader) = Reader::with_cluster("guide-checks", 3) else { return };
+    reader.follow("guides/maintenance.md");
+    reader.follow("guides/health-checks.md");
+}
+
+#[test]
+fn addresses() {
+    let Some(mut reader) = Reader::with_cluster("guide-routes", 3) else { return };
+    reader.follow("guides/addresses.md");
+}
+
+#[test]
+fn change_nodes() {
+    let Some(mut reader) = Reader::with_cluster("guide-nodes", 4) else { return };
+    // Between the two examples the majority is lost.
+    let page = page("guides/change-nodes.md");
+    let (replace, recover) = page.split_once("## Recover from a lost majority").unwrap();
+    reader.follow_text(replace);
+    for lost in [1, 3] {
+        reader.bed.power_off(lost).unwrap();
+    }
+    reader.follow_text(recover);
+}
+
+#[test]
+fn cluster_key() {
+    let Some(mut reader) = Reader::new("guide-key", 3) else { return };
+    let file = &blocks(&page("getting-started.md"))[0].1.replace("key-file", "# key-file");
+    reader.configure(file);
+    reader.run("# On every host\nsystemctl start standin", None);
+    reader.wait_until_healthy();
+    reader.follow("guides/cluster-key.md");
+    reader.wait_until_healthy();
+    assert_eq!(shell(&reader.bed, 0, "grep -vc '^#' /etc/standin/key"), "1\n");
+}
+
+#[test]
+fn migration_from_keepalived_and_pacemaker() {
+    let Some(mut reader) = Reader::new("guide-import", 1) else { return };
+    // As the page describes the second host's file.
+    let web1 = blocks(&page("guides/migrate-from-keepalived.md"))[0].1.to_owned();
+    let web2 = web1.replace("web1", "web2").replace("priority 150", "priority 100");
+    reader.create(&web2.replace("ip 10.0.0.1", "ip 10.0.0.2").replace("{ 10.0.0.2", "{ 10.0.0.1"));
+    reader.follow("guides/migrate-from-keepalived.md");
+    reader.follow("guides/migrate-from-pacemaker.md");
+}
+
+#[test]
+fn a_changed_option_or_section_replaces_the_old_one() {
+    let old = "nodes = 1\nkey = 2\n[[address]]\na = 1\n[[address]]\na = 2\n[commands]\nb = 1\n";
+    let new = merged(old, "nodes = 3\n[[address]]\na = 3\n");
+    assert_eq!(new, "key = 2\nnodes = 3\n[commands]\nb = 1\n[[address]]\na = 3\n");
+}
+
+#[test]
+fn expected_output_must_match_whole_lines_in_order() {
+    assert!(prints("a 1 b\nother\nc\n", "a … b\n\nc\n"));
+    for printed in ["c\na 1 b\n", "a 1 b\n", "a 1 b!\nc\n", "a 1 b\ncc\n"] {
+        assert!(!prints(printed, "a … b\nc\n"), "{printed}");
+    }
+}
+
+/// Hosts on which Standin is installed, and the `standin.toml` that they have.
+struct Reader {
+    bed: Testbed,
+    file: String,
+}
+
+impl Reader {
+    fn new(name: &str, count: usize) -> Option<Self> {
+        let bed = hosts(name, count)?;
+        for host in 0..count {
+            shell(&bed, host, &format!("set -- 10.0.0.{}; {PREPARE}", host + 1));
+        }
+        for (name, script) in SUBSTITUTES {
+            let path = bed.root(0).unwrap().join("run/shared").join(name);
+            fs::write(&path, format!("#!/bin/sh\n{script}")).unwrap();
+            fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
+        }
+        Some(Self { bed, file: String::new() })
+    }
+
+    /// A reader who has finished "Getting started" on the first three hosts.
+    fn with_cluster(name: &str, count: usize) -> Option<Self> {
+        let mut reader = Self::new(name, count)?;
+        reader.follow("getting-started.md");
+        reader.wait_until_healthy();
+        Some(reader)
+    }
+
+    fn follow(&mut self, name: &str) {
+        self.follow_text(&page(name));
+    }
+
+    fn follow_text(&mut self, page: &str) {
+        let blocks = blocks(page);
+        assert!(!blocks.is_empty(), "the page has no code blocks");
+        for (at, (language, text)) in blocks.iter().enumerate() {
+            match *language {
+                "toml" => self.configure(text),
+                "conf" => self.create(text),
+                "sh" => self.run(text, blocks.get(at + 1).filter(|next| next.0 == "text").map(|next| next.1)),
+                _ => {}
+            }
+        }
+    }
+
+    fn configure(&mut self, block: &str) {
+        self.file = match block.split_once('\n').unwrap() {
+            (first, text) if first == format!("# {FILE}") => text.into(),
+            (first, text) if first == format!("# In {FILE}") => merged(&self.file, text),
+            (first, _) => panic!("expected `# {FILE}` or `# In {FILE}`, found `{first}`"),
+        };
+        // A host without power has no root.
+        for root in (0..self.bed.len()).flat_map(|host| self.bed.root(host)) {
+            fs::write(root.join(&FILE[1..]), &self.file).unwrap();
+        }
+        self.run(&format!("# On any host\nstandin check --no-host {FILE}"), None);
+    }
+
+    fn create(&self, block: &str) {
+        let name = block.lines().next().and_then(|first| first.strip_prefix("# ")).expect("a file name");
+        fs::write(self.bed.root(0).unwrap().join("run/home").join(name), block).unwrap();
+    }
+
+    fn run(&self, block: &str, expected: Option<&str>) {
+        let place = block.lines().next().and_then(|first| first.strip_prefix("# On "));
+        let place = place.unwrap_or_else(|| panic!("expected `# On HOSTS` as the first line of:\n{block}"));
+        let is_meant = |host: &usize| {
+            let address = format!("10.0.0.{}", host + 1);
+            match place.split(',').next() {
+                Some("every host") => self.file.contains(&format!("\"{address}\"")),
+                Some("any host") => *host == 0,
+                _ => place.contains(&address),
+            }
+        };
+        let hosts: Vec<usize> = (0..self.bed.len()).filter(is_meant).collect();
+        assert!(!hosts.is_empty(), "there is no such host: {place}");
+        for host in hosts {
+            let output = RefCell::new(self.execute(host, block));
+            let report = || {
+                let CommandOutput { status, out, err } = &*output.borrow();
+                format!("host {}: status {status}\n{block}---\n{out}{err}", host + 1)
+            };
+            let Some(expected) = expected else {
+                assert!(output.borrow().ok(), "{}", report());
+                continue;
+            };
+            let matches = || {
+                let matches = prints(&output.borrow().out, expected);
+                if !matches {
+                    output.replace(self.execute(host, block));
+                }
+                matches
+            };
+            wait(LIMIT, matches, || format!("{}--- expected:\n{expected}", report()));
+        }
+    }
+
+    fn execute(&self, host: usize, commands: &str) -> CommandOutput {
+        let programs = Path::new(STANDIN).parent().unwrap().display();
+        let script = format!("cd /run/home; PATH=/run/shared:{programs}:$PATH\n{commands}");
+        let mut command = self.bed.command(host, "timeout").unwrap();
+        command.arg(LIMIT.as_secs().to_string()).args(["sh", "-e", "-c", &script]);
+        command.output().unwrap().into()
+    }
+
+    fn wait_until_healthy(&self) {
+        self.run("# On every host\nuntil standin status; do sleep 0.1; done", None);
+    }
+}
+
+fn page(name: &str) -> String {
+    fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(name)).unwrap()
+}
+
+/// The language and text of each code block.
+fn blocks(page: &str) -> Vec<(&str, &str)> {
+    page.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').unwrap()).collect()
+}
+
+/// A file in which the options and sections of `changes` replace those of the same name.
+fn merged(file: &str, changes: &str) -> String {
+    // Each top-level option and each section, with its name.
+    let parts = |text: &str| {
+        let mut parts: Vec<(String, String)> = Vec::new();
+        for line in text.split_inclusive('\n') {
+            match parts.last_mut() {
+                Some((name, text)) if name.starts_with('[') && !line.starts_with('[') => *text += line,
+                _ => parts.push((line.split('=').next().unwrap().trim().into(), line.into())),
+            }
+        }
+        parts
+    };
+    let (mut all, changes) = (parts(file), parts(changes));
+    all.retain(|(name, _)| changes.iter().all(|(changed, _)| changed != name));
+    all.extend(changes);
+    all.sort_by_key(|(name, _)| name.starts_with('['));
+    all.into_iter().map(|(_, text)| text).collect()
+}
+
+/// Whether the expected lines occur in the output, in order.
+fn prints(output: &str, expected: &str) -> bool {
+    let mut lines = output.lines();
+    expected.lines().filter(|line| !line.is_empty()).all(|pattern| lines.any(|line| matches(line, pattern)))
+}
+
+fn matches(line: &str, pattern: &str) -> bool {
+    let Some((first, rest)) = pattern.split_once('…') else { return line.trim_end() == pattern };
+    line.strip_prefix(first).is_some_and(|line| {
+        (0..=line.len()).filter_map(|skipped| line.get(skipped..)).any(|tail| matches(tail, rest))
+    })
+}
