@@ -1,5 +1,5 @@
 //! The manual as a reader follows it: `docs/guides/redis-witness.md` with every command as written and every line it
-//! promises; links that lead somewhere; every log event explained.
+//! promises; every log event explained.
 
 use std::fs::{self, File};
 use std::path::Path;
@@ -14,7 +14,7 @@ use standin_testbed::comes_true;
 use super::cluster::{Cluster, LONG};
 
 const MANUAL: &str = include_str!("../../../docs/guides/redis-witness.md");
-const README: &str = include_str!("../../../README.md");
+const INSTALL: &str = include_str!("../../../docs/guides/install.md");
 const LOG_EVENTS: &str = include_str!("../../../docs/reference/log-events.md");
 
 /// Commands, and what they are said to print.
@@ -104,28 +104,8 @@ fn the_manual_is_followed_to_the_letter() {
 }
 
 #[test]
-fn readme_and_manual_name_the_same_package() {
-    assert!(steps(README)[0].commands.contains("cargo xtask package"), "the README builds the package");
-    assert!(README.contains("(docs/guides/install.md)") && MANUAL.contains("(install.md)"));
-}
-
-#[test]
-fn links_of_the_readme_lead_to_headings_that_exist() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the package lies in the workspace");
-    let links = README.split("](").skip(1).filter_map(|rest| rest.split(')').next());
-    for link in links.filter(|link| !link.contains("://")) {
-        let (page, heading) = link.split_once('#').unwrap_or((link, ""));
-        let text = fs::read_to_string(root.join(page)).unwrap_or_else(|why| panic!("{link}: {why}"));
-        let headings = text.lines().filter(|line| line.starts_with('#'));
-        let found = headings.map(anchor).any(|anchor| anchor == heading);
-        assert!(heading.is_empty() || found, "{link}: there is no such heading");
-    }
-}
-
-/// What a link calls a heading.
-fn anchor(heading: &str) -> String {
-    let words = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
-    words.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).collect()
+fn the_manual_links_to_the_page_that_builds_the_package() {
+    assert!(steps(INSTALL)[0].commands.contains("cargo xtask package") && MANUAL.contains("(install.md)"));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //!
 //! Every check reads text and nothing else: a [`Repo`] is paths and their contents, so a check
 //! is tried on three lines as well as on the whole tree. Each lives in a file of its own:
-//! `layers`, `circles`, `packages`, `text_rules` (lengths, leftovers, names), `scenarios`; `rust_tokens`
+//! `layers`, `circles`, `packages`, `text_rules` (lengths, leftovers, names), `links`, `scenarios`; `rust_tokens`
 //! tells code from comments and strings.
 
 use std::collections::BTreeMap;
@@ -13,6 +13,7 @@ use std::{fs, io};
 
 mod circles;
 mod layers;
+mod links;
 mod packages;
 mod rust_tokens;
 mod scenarios;
@@ -128,6 +129,7 @@ pub fn check(repo: &Repo) -> Vec<Finding> {
     circles::check(repo, &mut found);
     packages::check(repo, &mut found);
     text_rules::check(repo, &mut found);
+    links::check(repo, &mut found);
     scenarios::check(repo, &mut found);
     found.sort();
     found.dedup();
