@@ -144,7 +144,7 @@ mod tests {
         assert_eq!(
             told(&BOTH, "vote-is-durable,one-host-by-lease"),
             Ok("ctdb\n  leases             By leases (`--set quorum=1`) no address is ever on two hosts.\n  \
-                one-host-by-lease  explained in docs/reference/leases.md, What it promises\n\
+                one-host-by-lease  explained in docs/reference/leases.md, Guarantees\n\
                 gossip\n  votes            A master votes once in an epoch, also across a loss of power.\n  \
                 vote-is-durable  explained in docs/internals/redis-cluster-protocol.md, Election\n"
                 .to_owned())

@@ -49,7 +49,7 @@ pub(in crate::ctdb) const PROMISES: &[Promise] = &[
     ("wrong-address-is-noticed", "address-repair", "docs/internals/ctdb-protocol.md, Local address check"),
     ("taken-address-is-announced", "announcements", "docs/internals/ctdb-protocol.md, Acquiring an address"),
     ("databases-are-recovered", "databases", "docs/reference/ctdb-databases.md, With `--recover-databases`"),
-    ("one-host-by-lease", "leases", "docs/reference/leases.md, What it promises"),
-    ("majority-serves", "served-while-faults-last", "docs/reference/leases.md, What it promises"),
-    ("leases-off-for-a-reason", "leases", "docs/reference/leases.md, What it promises"),
+    ("one-host-by-lease", "leases", "docs/reference/leases.md, Guarantees"),
+    ("majority-serves", "served-while-faults-last", "docs/reference/leases.md, Guarantees"),
+    ("leases-off-for-a-reason", "leases", "docs/reference/leases.md, Guarantees"),
 ];
