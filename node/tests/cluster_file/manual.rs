@@ -17,7 +17,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use standin_testbed::{CommandOutput, Testbed};
+use standin_testbed::{CommandOutput, Error, Testbed, test_has};
 
 use crate::common::bed::wait;
 use crate::{LIMIT, STANDIN, hosts, shell};
@@ -128,6 +128,16 @@ fn migration_from_keepalived_and_pacemaker() {
     reader.create(&web2.replace("ip 10.0.0.1", "ip 10.0.0.2").replace("{ 10.0.0.2", "{ 10.0.0.1"));
     reader.follow("guides/migrate-from-keepalived.md");
     reader.follow("guides/migrate-from-pacemaker.md");
+}
+
+#[test]
+fn rehearsal_of_one_fault() {
+    let is_built = Path::new(STANDIN).with_file_name("standin-sim").exists();
+    if !test_has(is_built.then_some(()).ok_or_else(|| Error::new("standin-sim is not built"))) {
+        return;
+    }
+    let Some(mut reader) = Reader::new("guide-sim", 1) else { return };
+    reader.follow("guides/rehearse.md");
 }
 
 #[test]
