@@ -86,8 +86,8 @@ impl Peer {
         report: &Report,
         trailer: Option<Trailer>,
     ) -> Option<Update> {
-        // After a silence any incarnation counts: its clock may have been set back before it restarted.
-        if self.up && (report.life, number) <= self.newest {
+        // After a silence an earlier incarnation counts too: its clock may have been set back before it restarted.
+        if (self.up || report.life == self.newest.0) && (report.life, number) <= self.newest {
             return None;
         }
         if !self.up && report.life == self.newest.0 && self.is_outdated(now, trailer) {

@@ -132,8 +132,14 @@ impl Leases {
         let length = match requested {
             _ if self.plants.has(Plant::NoMargin) => self.timing.lease,
             requested if requested >= EXTERNAL_GRANT => EXTERNAL_GRANT,
-            // The start-up silence would not cover such a grant.
-            requested if requested > self.timing.longest() => return,
+            // The start-up silence would not cover such a grant. In a pair no lease depends on it.
+            requested if requested > self.timing.longest() && !self.voters.one_suffices() => {
+                if report.leased {
+                    // A majority has such a timing, and one of its nodes can reach them all.
+                    self.resign(out);
+                }
+                return;
+            }
             requested => requested,
         };
         // A node that cannot receive the grant gains no lease from it, and would only delay its own expiry.

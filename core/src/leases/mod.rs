@@ -395,7 +395,8 @@ impl Leases {
 
     /// Whether this node must not grant, vote, campaign or confirm an expiry yet.
     fn is_quarantined(&self, now: Instant) -> bool {
-        self.quarantine.applies(now, &self.timing, self.lease.is_held())
+        // A lease under the two-node rule does not show that the others have stopped serving.
+        self.quarantine.applies(now, &self.timing, self.lease.is_held() && !self.voters.one_suffices())
             && !self.plants.has(Plant::NewcomerSpeaks)
     }
 

@@ -32,12 +32,14 @@ pub(super) struct Moves {
     history: History,
     /// Where an operator last moved each address, and when this node learnt of it.
     manual: BTreeMap<IpAddr, (Member, Instant)>,
+    /// The last holder of each address, and when this node learnt of it.
+    arrivals: BTreeMap<IpAddr, (Member, Instant)>,
 }
 
 impl Moves {
     pub(super) fn resume(holders: &BTreeMap<IpAddr, Option<u32>>) -> Self {
         let holders = holders.iter().map(|(address, holder)| (*address, holder.map(Member)));
-        Self { history: History::resume(holders.collect()), manual: BTreeMap::new() }
+        Self { history: History::resume(holders.collect()), ..Self::default() }
     }
 
     pub(super) fn node_eligible(&mut self, now: Instant, node: Member) {
@@ -190,17 +192,20 @@ impl Node {
 
     fn observe_holder(&mut self, now: Instant, address: IpAddr) {
         let is_local = self.local.holds(address);
-        // Heartbeats that were held up may outlive their sender's lease.
+        let last = self.moves.arrivals.get(&address).copied();
+        // What a peer has reported is outdated once its lease has ended, or another node has acquired the address.
         let serves = |peer: &&Peer| {
-            peer.serves(address) && !self.quorum.leases.is_revoked(peer.member, peer.incarnation())
+            peer.serves(address)
+                && !self.quorum.leases.is_revoked(peer.member, peer.incarnation())
+                && last.is_none_or(|(holder, at)| holder == peer.member || peer.heard >= Some(at))
         };
         let claims = self.peers.iter().map(|(_, peer)| peer).filter(serves);
-        let holder = match claims.max_by_key(|peer| peer.heard) {
-            _ if is_local => Some(self.quorum.me),
-            // It may have lost the address long ago. That shows when it is heard again, or counts as lost.
-            Some(peer) if peer.heard.is_none_or(|heard| now.since(heard) >= self.timing.lease) => return,
-            peer => peer.map(|peer| peer.member),
-        };
+        let peer = || claims.max_by_key(|peer| peer.heard).map(|peer| peer.member);
+        let holder = is_local.then_some(self.quorum.me).or_else(peer);
+        if let Some(holder) = holder.filter(|holder| is_local || last.is_none_or(|(last, _)| last != *holder))
+        {
+            self.moves.arrivals.insert(address, (holder, now));
+        }
         self.with_history(now, |history, evidence| {
             history.observe(now, (address, holder), is_local, evidence);
         });

@@ -42,6 +42,12 @@ impl Recovery {
     }
 }
 
+/// Whether a second cluster serves from a host that the file does not name. The nodes wait until an operator stops it.
+fn rival_serves(seen: &Observer, world: &World<Cluster>, file: &Config) -> bool {
+    let mut holders = file.addresses.iter().flat_map(|one| world.public_holders(one.address));
+    seen.membership.has_rival() && holders.any(|host| !file.nodes.contains(&seen.layout.address(host)))
+}
+
 fn check_nodes(world: &World<Cluster>, host: HostId, file: &Config) -> Verdict {
     let nodes = host::status(world, host).map(|status| status.nodes).unwrap_or_default();
     let shown: BTreeSet<_> = nodes.iter().filter(|node| node.votes).map(|node| node.address).collect();
@@ -65,7 +71,9 @@ impl Rule for Recovery {
             let file = &host::files(world, host).config;
             if file.nodes.contains(&seen.layout.address(host)) {
                 self.check_addresses(seen, world, host, file)?;
-                check_nodes(world, host, file)?;
+                if !rival_serves(seen, world, file) {
+                    check_nodes(world, host, file)?;
+                }
             }
             let activity = host::activity(world, host).filter(|_| world.host(host).runs());
             if let Some(id) = activity.and_then(|activity| activity.unanswered.first()) {
