@@ -113,6 +113,11 @@ pub trait Checker<M: Machine> {
         0
     }
 
+    /// The documented exceptions that have excused a split brain in this run, each as a clause for reports.
+    fn exceptions(&self) -> Vec<&'static str> {
+        Vec::new()
+    }
+
     /// Figures worth telling, as (what, samples in microseconds).
     fn figures(&self) -> Vec<(&'static str, Vec<u64>)> {
         Vec::new()

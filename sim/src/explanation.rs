@@ -21,7 +21,9 @@ pub(crate) struct Explanation {
     /// Why this cluster permits split brain, if it does.
     permitted: Option<&'static str>,
     /// When the protocol permits it in general.
-    exceptions: Option<&'static str>,
+    in_general: Option<&'static str>,
+    /// The documented exceptions that applied in this run.
+    exceptions: Vec<&'static str>,
     /// The name and the statement of each invariant that was checked at least once.
     pub(crate) checked: Vec<(&'static str, &'static str)>,
     /// The invariants whose preconditions the run never met.
@@ -91,7 +93,8 @@ impl Explanation {
         world: &World<K::Machine>,
         checkers: &[Box<dyn Checker<K::Machine>>],
     ) {
-        (self.permitted, self.exceptions) = (kit.permits_split_brain(), K::SPLIT_BRAIN);
+        (self.permitted, self.in_general) = (kit.permits_split_brain(), K::SPLIT_BRAIN);
+        self.exceptions = checkers.iter().flat_map(|one| one.exceptions()).collect();
         let (checked, unchecked): (Vec<_>, Vec<_>) = checkers.iter().partition(|one| one.looked() > 0);
         self.checked = checked.iter().map(|one| (one.name(), one.promise())).collect();
         self.unchecked = unchecked.iter().map(|one| one.name()).collect();
@@ -105,23 +108,39 @@ impl Explanation {
     }
 
     /// What a verdict on `outcome` has to admit about split brain, and why the protocol permits it.
-    pub(crate) fn split_brain(&self, outcome: &Outcome) -> (SplitBrain, Option<&'static str>) {
-        match self.permitted {
-            _ if outcome.addresses.iter().any(|one| one.twice.total > Duration::ZERO) => {
-                (SplitBrain::Happened, self.permitted.or(self.exceptions))
-            }
-            Some(why) => (SplitBrain::Possible, Some(why)),
-            None => (SplitBrain::Excluded, None),
+    pub(crate) fn split_brain(&self, outcome: &Outcome) -> (SplitBrain, Option<String>) {
+        if outcome.addresses.iter().all(|one| one.twice.total == Duration::ZERO) {
+            let verdict = if self.permitted.is_some() { SplitBrain::Possible } else { SplitBrain::Excluded };
+            return (verdict, self.permitted.map(str::to_owned));
         }
+        let applied = (!self.exceptions.is_empty())
+            .then(|| format!("A documented exception applied: {}.", self.exceptions.join("; ")));
+        let why = match (self.permitted, applied) {
+            (Some(permitted), Some(applied)) => Some(format!("{permitted} {applied}")),
+            (permitted, applied) => applied.or_else(|| permitted.or(self.in_general).map(str::to_owned)),
+        };
+        (SplitBrain::Happened, why)
     }
 
-    /// A line for each daemon that exited by itself.
+    /// A line for the exits of each host that have the same reason.
     pub(crate) fn exits(&self, exits: &[Exit]) -> Vec<String> {
-        let line = |(place, exit): (usize, &Exit)| match self.exit_reasons.get(place) {
-            Some(Some(reason)) => format!("{exit}, after: {reason}"),
-            _ => exit.to_string(),
+        let mut groups: Vec<(&Exit, Option<&str>, usize)> = Vec::new();
+        for (place, exit) in exits.iter().enumerate() {
+            let reason = self.exit_reasons.get(place).and_then(Option::as_deref);
+            let key = (exit.host, exit.status, reason);
+            match groups.iter_mut().find(|(first, reason, _)| (first.host, first.status, *reason) == key) {
+                Some((.., count)) => *count += 1,
+                None => groups.push((exit, reason, 1)),
+            }
+        }
+        let line = |(first, reason, count): (&Exit, Option<&str>, usize)| {
+            let repeated = if count > 1 { format!(" ({count} times in all)") } else { String::new() };
+            format!(
+                "{first}{repeated}{}",
+                reason.map(|reason| format!(", after: {reason}")).unwrap_or_default()
+            )
         };
-        exits.iter().enumerate().map(line).collect()
+        groups.into_iter().map(line).collect()
     }
 }
 

@@ -180,7 +180,7 @@ fn passed(paint: Paint, outcome: &Outcome, explanation: &Explanation, verbose: b
     let (split_brain, why) = explanation.split_brain(outcome);
     let mut text = paint.passed(split_brain);
     text += &match why {
-        Some(why) => format!("\n{}\n{}\n", paragraph(why), paint.bold("invariants that held")),
+        Some(why) => format!("\n{}\n{}\n", paragraph(&why), paint.bold("invariants that held")),
         None if split_brain == SplitBrain::Excluded && !outcome.addresses.is_empty() => {
             "  no split brain, and these invariants held:\n".to_owned()
         }

@@ -20,7 +20,7 @@ function addSummary() {
   element('summary').textContent = `${counted(run.nodes, 'host')}, ${counted(faults, 'fault')}, ${lasting(run.end)} simulated. ${result}`;
   addDetails('invariants', `Invariants that held: ${invariants.map(([name]) => name).join(', ')}`,
     definitions(invariants.map(([name, statement]) => [name, statement.replaceAll('`', '')])));
-  addDetails('exits', `${counted(exits.length, 'daemon exit')}${run.failure ? '' : ', expected under these faults'}`,
+  addDetails('exits', `Daemon exits${run.failure ? '' : ', expected under these faults'}`,
     exits.map(exit => make('li', {}, withHostNames(exit))));
   if (!downtime) return;
   element('causes').hidden = false;

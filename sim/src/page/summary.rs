@@ -62,7 +62,7 @@ impl Summary {
         Self {
             verdict: verdict.to_owned(),
             tone,
-            caveat: why.filter(|_| has_passed).map(str::to_owned),
+            caveat: why.filter(|_| has_passed),
             result: result.to_owned(),
             invariants: if has_passed { explanation.checked.clone() } else { Vec::new() },
             downtime: (explanation.downtime.as_ref())

@@ -88,6 +88,11 @@ trait Rule: Default {
 
     /// How often the preconditions of a promise were met.
     fn looked(&self) -> u64;
+
+    /// As [`Checker::exceptions`].
+    fn exceptions(&self) -> Vec<&'static str> {
+        Vec::new()
+    }
 }
 
 pub(super) fn all(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<Cluster>>> {
@@ -168,5 +173,9 @@ impl<R: Rule + 'static> Checker<Cluster> for RuleChecker<R> {
 
     fn looked(&self) -> u64 {
         self.rule.looked()
+    }
+
+    fn exceptions(&self) -> Vec<&'static str> {
+        self.rule.exceptions()
     }
 }

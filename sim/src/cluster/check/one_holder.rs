@@ -4,6 +4,9 @@
 //! node list (both until one of the two holders can reach the other); wrong clocks; a host that wakes without a packet fence; and a guard that is killed where the kernel does not
 //! fence. What an operator adds by hand is not the cluster's doing.
 
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
 use standin_core::cluster::{Cluster, Fence};
 use standin_core::time::Duration;
 
@@ -35,6 +38,7 @@ struct HostState {
 #[derive(Default)]
 pub(super) struct OneHolder {
     hosts: Vec<HostState>,
+    exceptions: BTreeSet<&'static str>,
     looked: u64,
 }
 
@@ -72,6 +76,22 @@ impl OneHolder {
                     cut_off.update(now, is_apart || is_left_over, REUNION);
                 }
             }
+        }
+    }
+
+    /// For reports: which exception applies to an address that is on several hosts, provided that one does.
+    fn exception(&self, seen: &Observer, world: &World<Cluster>, address: IpAddr) -> &'static str {
+        let (now, holders) = (world.now(), || world.public_holders(address));
+        if holders().any(|host| world.is_added_by_hand(host, address)) {
+            "an operator added the address to a second host by hand"
+        } else if holders().any(|host| self.hosts[host.index()].unfenced.applies(now)) {
+            "a host without the packet fence woke from suspend, or lost both its daemon and its guard"
+        } else if holders().any(|host| !seen.membership.pair(host).is_empty()) {
+            "the cluster had only two nodes, which could not reach each other"
+        } else if seen.membership.has_rival() {
+            "hosts without a stored node list founded a second cluster"
+        } else {
+            "a clock jumped or was more than 1% off"
         }
     }
 
@@ -122,6 +142,7 @@ impl Rule for OneHolder {
         let now = world.now();
         for (address, known) in seen.addresses(world).filter(|(_, holders)| holders.value == Holders::Several)
         {
+            self.exceptions.insert(self.exception(seen, world, address));
             if self.hosts.iter().any(|host| host.wrong_clock.applies(now)) {
                 break;
             }
@@ -152,5 +173,9 @@ impl Rule for OneHolder {
 
     fn looked(&self) -> u64 {
         self.looked
+    }
+
+    fn exceptions(&self) -> Vec<&'static str> {
+        self.exceptions.iter().copied().collect()
     }
 }
