@@ -33,7 +33,7 @@ pub struct PublicAddress {
 pub fn address_of(piece: Piece<'_>) -> Result<IpAddr, Problem> {
     let address: IpAddr = piece.text.parse().map_err(|_| no_address(piece))?;
     if !is_host(address) {
-        return Err(piece.quoted_problem("is not the address of one host", EXPECTED_ADDRESS));
+        return Err(piece.quoted_problem("is not a unicast address", EXPECTED_ADDRESS));
     }
     Ok(address)
 }
@@ -65,14 +65,14 @@ pub(crate) fn no_address(piece: Piece<'_>) -> Problem {
     if let Some((address, behind)) = piece.split_once('%')
         && address.text.parse::<Ipv6Addr>().is_ok()
     {
-        return with_mark(piece, behind).problem(format!("{word} has a zone"), "an address that needs none");
+        return with_mark(piece, behind).problem(format!("{word} has a zone"), "an address without a zone");
     }
     if piece.text.contains('.') && piece.text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.') {
         return no_ipv4(piece);
     }
     let named = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
     if piece.text.bytes().all(named) && piece.text.bytes().any(|byte| byte.is_ascii_alphabetic()) {
-        let expected = format!("{EXPECTED_ADDRESS}; names are not looked up");
+        let expected = format!("{EXPECTED_ADDRESS}; host names are not resolved");
         return piece.quoted_problem("is a name, not an address", expected);
     }
     piece.quoted_problem("is not an IP address", EXPECTED_ADDRESS)
@@ -82,7 +82,7 @@ pub(crate) fn no_address(piece: Piece<'_>) -> Problem {
 fn no_ipv4(piece: Piece<'_>) -> Problem {
     let numbers = piece.split('.').count();
     if numbers != 4 || piece.split('.').any(|number| number.text.is_empty()) {
-        return piece.quoted_problem("is not an IPv4 address", "four numbers with points between");
+        return piece.quoted_problem("is not an IPv4 address", "four numbers separated by dots");
     }
     let is_part = |text: &str| (text.len() == 1 || !text.starts_with('0')) && text.parse::<u8>().is_ok();
     let Some(number) = piece.split('.').find(|number| !is_part(number.text)) else {
@@ -117,8 +117,8 @@ fn with_mark<'a>(piece: Piece<'a>, behind: Piece<'a>) -> Piece<'a> {
 pub fn address_and_bits(word: Piece<'_>) -> Result<(IpAddr, u8), Problem> {
     let Some((address_piece, bits_piece)) = word.split_once('/') else {
         let address = address_of(word)?;
-        let expected = format!("`/` and the network's bits, 0 to {}", bits_max(address));
-        return Err(word.end().problem(format!("{} has no network bits", word.quoted()), expected));
+        let expected = format!("`/` and a prefix length, 0 to {}", bits_max(address));
+        return Err(word.end().problem(format!("{} has no prefix length", word.quoted()), expected));
     };
     let address = address_of(address_piece)?;
     if address != address.to_canonical() {
@@ -140,9 +140,9 @@ fn bits_of(piece: Piece<'_>, address: IpAddr) -> Result<u8, Problem> {
     let bits = piece.text.parse::<u8>().ok().filter(|&bits| plain && bits <= most);
     bits.ok_or_else(|| {
         let what = match piece.text.parse::<Ipv4Addr>() {
-            _ if piece.text.is_empty() => "the network bits are missing".into(),
-            Ok(_) => format!("{} is a mask, not a number of bits", piece.quoted()),
-            Err(_) => format!("{} network bits in an {family} address", piece.quoted()),
+            _ if piece.text.is_empty() => "the prefix length is missing".into(),
+            Ok(_) => format!("{} is a netmask, not a prefix length", piece.quoted()),
+            Err(_) => format!("prefix length {} is invalid for an {family} address", piece.quoted()),
         };
         piece.problem(what, format!("0 to {most}")).or_nearest(bits_of_mask(piece.text))
     })
@@ -161,12 +161,12 @@ fn bits_of_mask(text: &str) -> Option<String> {
 pub fn interface(name: Piece<'_>) -> Result<&str, Problem> {
     if name.text.len() > INTERFACE_NAME_MAX {
         let expected = format!("at most {INTERFACE_NAME_MAX} characters");
-        return Err(name.quoted_problem("is too long for an interface's name", expected));
+        return Err(name.quoted_problem("is too long for an interface name", expected));
     }
     let possible = |byte: u8| byte.is_ascii_graphic() && !b"/:".contains(&byte);
     if !name.text.bytes().all(possible) || matches!(name.text, "." | "..") {
-        let expected = "visible ASCII characters but `/` and `:`";
-        return Err(name.quoted_problem("cannot be an interface's name", expected));
+        let expected = "visible ASCII characters except `/` and `:`";
+        return Err(name.quoted_problem("is not a valid interface name", expected));
     }
     Ok(name.text)
 }

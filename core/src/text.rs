@@ -468,11 +468,11 @@ impl fmt::Display for DurationFault {
         f.write_str(match self {
             Self::NumberMissing => "a number is missing here",
             Self::UnitMissing => "the unit is missing",
-            Self::UnitUnknown => "there is no such unit",
+            Self::UnitUnknown => "unknown unit",
             Self::UnitOrder => "units must get smaller from left to right",
             Self::FractionInside => "only the last number may have a fraction",
-            Self::TooFine => "nothing is shorter than a microsecond",
-            Self::TooLong => "that is too long to count",
+            Self::TooFine => "the resolution is one microsecond",
+            Self::TooLong => "the value is too large",
         })
     }
 }

@@ -188,7 +188,7 @@ fn only_nodes_with_the_key_have_a_say() {
     let cluster = Cluster::up();
     let Cluster { bed, .. } = &cluster;
     let shutdown = |to: usize| order(to, &RequestData::Shutdown);
-    cluster.tells("Key: none, so who can send from a node's address can command the nodes");
+    cluster.tells("Key: none, so anyone who can spoof a node's IP address can control the cluster");
 
     // Without a key, forged packets count: those below are what they are meant to be.
     let plain = cluster.record(1, || sleep(Duration::from_millis(500)));
@@ -215,7 +215,7 @@ fn only_nodes_with_the_key_have_a_say() {
         cluster.reload(node);
         sleep(Duration::from_secs(1));
     }
-    cluster.tells("Key: all nodes have it. Take `accept-without-key` out");
+    cluster.tells("Key: all nodes have it. Remove `accept-without-key`");
     for node in 0..NODES {
         cluster.configure(node, &key);
         cluster.reload(node);
@@ -226,7 +226,7 @@ fn only_nodes_with_the_key_have_a_say() {
     cluster.run(0, &format!("standin key --next {FILES}/key"));
     cluster.reload(0);
     sleep(Duration::from_secs(1));
-    cluster.tells("Key: still lacking on node 1 (10.77.0.2), 2 (10.77.0.3).");
+    cluster.tells("Key: still missing on node 1 (10.77.0.2), 2 (10.77.0.3).");
     for node in [1, 2] {
         cluster.copy_key(0, node);
         cluster.reload(node);
@@ -249,10 +249,10 @@ fn only_nodes_with_the_key_have_a_say() {
     let (as_user, as_root) = (as_games("status"), cluster.shell(0, "standin status"));
     assert_in_time!(as_user == as_root, "the status has changed: {as_user:?}, then {as_root:?}");
     let (status, said) = as_games("drain 1");
-    assert!(status != 0 && said.contains("only root may do that"), "{said}");
+    assert!(status != 0 && said.contains("permission denied"), "{said}");
     let (status, said) =
         cluster.shell(0, "setpriv --reuid=65534 --regid=65534 --clear-groups /run/standin-for-all status");
-    assert!(status == 69 && said.contains("only root may ask"), "{said}");
+    assert!(status == 69 && said.contains("permission denied"), "{said}");
 
     // A node with another key is out and named, and the others serve on.
     let recorded = cluster.record(1, || {
@@ -266,7 +266,7 @@ fn only_nodes_with_the_key_have_a_say() {
     served_by_any(&cluster.client, &[0, 1], LIMIT);
     cluster.wait_for_status(0, "the wrong key is named", |status| {
         let problems = status["nodes"][2]["problems"].to_string();
-        problems.contains("has another key than this node") && problems.contains("standin reload")
+        problems.contains("has a different key from this node") && problems.contains("standin reload")
     });
     let (status, said) = cluster
         .shell(2, &format!("chmod 644 {FILES}/key; standin reload; standin check {FILES}/standin.toml"));

@@ -5,14 +5,14 @@ use std::path::Path;
 use crate::failure::{Failure, no_cargo};
 use crate::{cargo, shell_status};
 
-/// Real daemons on the gossip bus, Redis' beside ours in the same minutes. Every node is on a host of its own, a
-/// network namespace. Needs root and the package redis-server.
+/// Compare standind with redis-server on the cluster bus. Each node runs in its own network namespace. Needs root
+/// and the package redis-server.
 #[derive(clap::Subcommand)]
 pub(crate) enum Args {
-    /// What Redis Cluster's bus costs six nodes at rest, redis-server beside standind; takes two minutes. Bytes are
+    /// Measure the idle bus traffic of six nodes, with redis-server and with standind; takes two minutes. Bytes are
     /// counted at their network cards.
     Bus,
-    /// How long a master's death takes, from `kill -9` until the others hold it for failed and its
+    /// Measure failover, from `kill -9` of a master until the others mark it as failed and its
     /// replica is master; takes a minute for each node timeout. Times are those of the nodes' logs.
     Deaths {
         /// Clusters of each program, of three masters with a replica, that lose a master.

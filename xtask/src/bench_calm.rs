@@ -11,9 +11,9 @@ use crate::busy::Busy;
 use crate::cluster::Shape;
 use crate::failure::Failure;
 
-/// Count failovers without need: standind --quorum in network namespaces, on a busy machine, with packets lost.
+/// Count false failovers of standind --quorum in network namespaces, under CPU load and packet loss.
 ///
-/// At first nothing happens for a minute, and what a node costs is measured.
+/// The first minute is idle, and measures a node's resource usage.
 #[derive(clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
@@ -21,10 +21,10 @@ pub(crate) struct Args {
     /// How long failovers are counted.
     #[arg(long, default_value_t = 60)]
     minutes: u64,
-    /// So many processes that do nothing but compute run on this machine meanwhile.
+    /// Number of busy-looping processes to run meanwhile.
     #[arg(long, value_name = "N", default_value_t = 8, value_parser = clap::value_parser!(u16).range(..=1_000))]
     busy: u16,
-    /// So much of what comes to a node on the private network is lost.
+    /// Packet loss on the private network.
     #[arg(long, value_name = "PER CENT", default_value_t = 2, value_parser = clap::value_parser!(u8).range(..=100))]
     loss: u8,
     /// The cluster's name, so that several can be measured side by side.

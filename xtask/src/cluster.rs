@@ -25,7 +25,7 @@ pub struct Args {
 
 #[derive(clap::Subcommand)]
 enum What {
-    /// Make a cluster and start its daemons.
+    /// Create a cluster and start its daemons.
     Up(Shape),
     /// Run the stock `ctdb` on a node: `cluster ctdb 0 status`.
     Ctdb {
@@ -35,7 +35,7 @@ enum What {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         args: Vec<OsString>,
     },
-    /// A shell on a node, or one command there.
+    /// Run a shell or a command on a node.
     Shell {
         /// On which node.
         node: usize,
@@ -43,25 +43,25 @@ enum What {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         command: Vec<OsString>,
     },
-    /// Print who answers a client for each public address, a line a change, until interrupted.
+    /// Print which node answers for each public address, one line per change, until interrupted.
     Watch {
-        /// Stop after so many seconds.
+        /// Stop after this many seconds.
         #[arg(long, value_name = "SECONDS")]
         seconds: Option<u64>,
     },
     /// Start a node's daemon.
     Start { node: usize },
-    /// Stop a node's daemon cleanly.
+    /// Shut a node's daemon down gracefully.
     Stop { node: usize },
-    /// Kill a node's daemon with SIGKILL: ctdbd's addresses stay, standind's go, unless `--strict`.
+    /// Kill a node's daemon with SIGKILL: ctdbd leaves its addresses; standind's are removed, unless `--strict`.
     Kill { node: usize },
-    /// Take a node's power away.
+    /// Power a node off.
     Off { node: usize },
-    /// Give a node power and start its daemon.
+    /// Power a node on and start its daemon.
     On { node: usize },
     /// Pull a node's cable.
     Pull {
-        /// Whose.
+        /// The node.
         node: usize,
         /// `private` or `public`.
         #[arg(value_parser = network)]
@@ -69,22 +69,22 @@ enum What {
     },
     /// Plug a node's cable in again.
     Plug {
-        /// Whose.
+        /// The node.
         node: usize,
         /// `private` or `public`.
         #[arg(value_parser = network)]
         network: Network,
     },
-    /// Cut nodes off from the others of a network; no cable is pulled.
+    /// Partition a network, without pulling a cable.
     Part {
         /// `private` or `public`.
         #[arg(value_parser = network)]
         network: Network,
-        /// Those who are alone, together.
+        /// The nodes on one side of the partition.
         #[arg(required = true)]
         nodes: Vec<usize>,
     },
-    /// One network again.
+    /// Heal a partition.
     Heal {
         /// `private` or `public`.
         #[arg(value_parser = network)]
@@ -92,7 +92,7 @@ enum What {
     },
     /// Remove the cluster: processes, namespaces, files.
     Down,
-    /// Name the clusters there are.
+    /// List the existing clusters.
     List,
 }
 
@@ -104,10 +104,10 @@ pub(crate) struct Shape {
     nodes: usize,
     #[command(flatten)]
     pub(crate) daemons: Daemons,
-    /// How many public addresses; two a node unless said.
+    /// How many public addresses; by default two per node.
     #[arg(long, value_name = "COUNT")]
     public: Option<usize>,
-    /// With a cluster lock that every node can always reach.
+    /// Use a cluster lock that every node can always reach.
     #[arg(long)]
     lock: bool,
     /// Let standind move addresses by leases of a majority; see docs/reference/leases.md.
@@ -133,7 +133,7 @@ pub struct Daemons {
     /// The standind to run; without it, this tree's is built.
     #[arg(long, value_name = "FILE", value_parser = |path: &str| std::path::absolute(path))]
     pub(crate) path: Option<PathBuf>,
-    /// Let standind behave as ctdbd in everything, its faults included.
+    /// Make standind behave exactly like ctdbd, including its bugs.
     #[arg(long)]
     strict: bool,
 }

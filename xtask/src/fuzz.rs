@@ -20,22 +20,21 @@ use crate::{USAGE, cargo_with_flags, shell_status, simulator};
 /// Options of `fuzz`.
 #[derive(clap::Args)]
 pub struct Args {
-    /// The readers to feed; all of them, one after the other, unless one is named.
+    /// The target to fuzz; by default all, in turn.
     target: Option<String>,
-    /// How long each is fed.
+    /// How long to fuzz each target.
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..))]
     seconds: u64,
     /// Print the targets.
     #[arg(long, conflicts_with_all = ["target", "keep", "pack"])]
     list: bool,
-    /// Feed nothing: of what earlier runs found worth trying, add to the corpus what reaches more
-    /// than it does.
+    /// Instead of fuzzing, add those inputs of earlier runs to the corpus that increase its coverage.
     #[arg(long)]
     keep: bool,
-    /// Feed nothing: move the files of `tests/fuzz/corpus/TARGET/` into the corpus, under their names.
+    /// Instead of fuzzing, move the files of `tests/fuzz/corpus/TARGET/` into the corpus, under their names.
     #[arg(long, conflicts_with = "keep")]
     pack: bool,
-    /// More options of libFuzzer's, behind `--`.
+    /// Further libFuzzer options, after `--`.
     #[arg(last = true, value_name = "OPTION")]
     more: Vec<OsString>,
 }

@@ -14,7 +14,7 @@ pub struct Args {
     /// How many seeds, from 0.
     #[arg(long, value_name = "COUNT", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
-    /// One seed instead, with all that was noticed.
+    /// Run one seed instead, and print its notices.
     #[arg(long, value_name = "SEED", conflicts_with = "seeds")]
     seed: Option<u64>,
 }

@@ -6,31 +6,28 @@ use std::process::exit;
 use clap::Parser;
 use xtask::{api, bench, ci, cluster, fuzz, madsim, package, releases, root, simulator, tidy};
 
-/// The workspace's own commands.
+/// Build, test and simulate Standin.
 #[derive(Parser)]
 #[command(name = "cargo xtask", bin_name = "cargo xtask", after_help = EXIT_STATUS)]
 enum Command {
-    /// Run seeds through the simulator; everything after `sim` is the simulator's.
+    /// Simulate one seed or a campaign; the arguments go to `standin-sim sim`.
     #[command(disable_help_flag = true)]
     Sim(simulator::Args),
-    /// Run, check or accept scenarios; everything after `scenario` is the simulator's, but
-    /// `scenario run --on namespaces` plays them on real daemons.
+    /// Run, check, accept or draw scenarios; `scenario run --on namespaces` runs them on real daemons.
     #[command(disable_help_flag = true)]
     Scenario(simulator::Args),
-    /// Measure the simulator, built with what was seen of itself at work (`bench --untrained …` as
-    /// it is otherwise); everything after that is the simulator's, but `bench failover`, `bench calm`,
-    /// `bench status`, `bench bus` and `bench deaths` measure real daemons in namespaces.
+    /// Benchmark the simulator, built with profile-guided optimisation unless `--untrained` comes first. `bench
+    /// failover`, `calm`, `status`, `bus` and `deaths` measure real daemons in network namespaces.
     #[command(disable_help_flag = true)]
     Bench(simulator::Args),
-    /// Say which node would serve which public address; everything after `allocate` is the
-    /// simulator's.
+    /// Compute CTDB's allocation of public addresses; the arguments go to `standin-sim allocate`.
     #[command(disable_help_flag = true)]
     Allocate(simulator::Args),
-    /// Real daemons in network namespaces: make a cluster, break it, watch it.
+    /// Create, break and watch a cluster of real daemons in network namespaces.
     Cluster(cluster::Args),
-    /// The daemon's driver, links and timers in virtual time, seed by seed.
+    /// Test the daemon's driver, links and timers in virtual time.
     Madsim(madsim::Args),
-    /// Any bytes for everything that reads what others wrote, libFuzzer choosing them.
+    /// Fuzz the parsers and decoders with libFuzzer.
     Fuzz(fuzz::Args),
     /// Check what the compiler does not: layers, packages, names, lengths, snapshots.
     Tidy(tidy::Args),
@@ -38,12 +35,11 @@ enum Command {
     Api(api::Args),
     /// Build the programs of earlier releases from git, for the upgrade tests of `ci --full`.
     Releases,
-    /// The tests a change needs while one works on it: no root, two minutes at most. Arguments go to
-    /// cargo; a word runs the tests with that in their names.
+    /// Run the quick tests: no root, two minutes at most. Arguments go to cargo; a word filters tests by name.
     Test(simulator::Args),
-    /// Make a Debian package of the daemon, the command and the simulator.
+    /// Build a Debian package of standind, standin and standin-sim.
     Package(package::Args),
-    /// Every check, in order, stopping at the first that fails.
+    /// Run all checks in order, stopping at the first failure.
     Ci(ci::Args),
     /// Run a test program for cargo-nextest, and retry it if it was merely late.
     #[command(hide = true, disable_help_flag = true)]
@@ -52,12 +48,12 @@ enum Command {
 
 const EXIT_STATUS: &str = "\
 Exit status:
-  0   all is well
-  1   tidy, api or fuzz found something, a step of ci or a seed of madsim failed, or cluster could not do it
-  64  this command line is not understood
+  0   success
+  1   tidy, api or fuzz found a problem, or ci, madsim or cluster failed
+  64  invalid command line
   70  the simulator, the daemon or the fuzzer could not be built or started
-sim, scenario, bench and allocate otherwise end with the simulator's own status, cluster
-ctdb, shell and test with that of what they ran; 128 and a signal's number when a signal ended it.";
+sim, scenario, bench and allocate otherwise exit with the simulator's status; cluster ctdb,
+cluster shell and test with that of their command, or 128 plus the signal that killed it.";
 
 fn main() {
     let command = parse(std::env::args_os().collect()).unwrap_or_else(|status| exit(status));

@@ -14,14 +14,13 @@ use crate::failure::{Failure, at};
 /// Options of `package`.
 #[derive(clap::Args)]
 pub struct Args {
-    /// Take the programs as the tests build them: quick to build, slow to run.
+    /// Package debug builds: quick to build, slow to run.
     #[arg(long)]
     debug: bool,
-    /// The package's version, if it is to be another than the workspace's.
+    /// The package's version; by default the workspace's.
     #[arg(long, value_name = "VERSION")]
     version: Option<String>,
-    /// Install it on three hosts in namespaces that run systemd, start a cluster there, upgrade and remove it (as
-    /// root).
+    /// Test the package: install, run, upgrade and remove it on three systemd hosts in namespaces. Requires root.
     #[arg(long = "try")]
     trial: bool,
 }
@@ -71,7 +70,7 @@ pub fn run(root: &Path, args: &Args) -> i32 {
         }
         try_out(root, &package, &make(root, &programs, args.debug, &format!("{version}+newer"))?)
     });
-    tried.unwrap_or_else(|why| Failure::cannot_run(format!("no package: {why}")).print())
+    tried.unwrap_or_else(|why| Failure::cannot_run(format!("cannot build the package: {why}")).print())
 }
 
 /// Runs the trial of the package: 0, or [`NOT_TRIED`].
@@ -79,8 +78,8 @@ fn try_out(root: &Path, package: &Path, newer: &Path) -> Result<i32, String> {
     let tried = Command::new(root.join("xtask/package/try")).args([package, newer]).status();
     match tried {
         Ok(status) if matches!(status.code(), Some(0 | NOT_TRIED)) => Ok(status.code().unwrap_or_default()),
-        Ok(status) => Err(format!("it fails where it is tried: {status}")),
-        Err(error) => Err(format!("it cannot be tried: {error}")),
+        Ok(status) => Err(format!("its trial failed: {status}")),
+        Err(error) => Err(format!("its trial cannot run: {error}")),
     }
 }
 
@@ -138,7 +137,8 @@ fn fill(root: &Path, tree: &Path, programs: &[PathBuf], version: &str, architect
             }
             let ending = page.extension().unwrap_or_default().to_string_lossy().into_owned();
             let completions = COMPLETIONS.iter().find(|(of, _)| *of == ending);
-            let folder = completions.map_or("usr/share/man/man1", |(_, folder)| folder);
+            let section = format!("usr/share/man/man{ending}");
+            let folder = completions.map_or(section.as_str(), |(_, folder)| folder);
             // Bash looks for a file of the program's name.
             let file = if ending == "bash" { page.file_stem() } else { page.file_name() };
             let place = tree.join(folder).join(file.unwrap_or_default());
@@ -155,7 +155,7 @@ fn fill(root: &Path, tree: &Path, programs: &[PathBuf], version: &str, architect
     let template = run_program(&tree.join("usr/sbin/standind"), &["--template".as_ref()])?;
     let place = "usr/share/standin/standin.toml";
     let title =
-        format!("# The options of standin {version}. Those of the version installed are in /{place}.\n\n");
+        format!("# The options of standin {version}. The installed version's template is /{place}.\n\n");
     put(&[title.into_bytes(), template].concat(), &tree.join(place), 0o644)?;
     let docs = tree.join("usr/share/doc/standin");
     put_directory(&root.join("docs"), &docs.join("docs"))?;
@@ -174,7 +174,7 @@ fn fill(root: &Path, tree: &Path, programs: &[PathBuf], version: &str, architect
     put(licences.as_bytes(), &docs.join("copyright"), 0o644)?;
     let date = said("date", &["-R"]).map_err(io::Error::other)?;
     let changes = format!(
-        "standin ({version}) unstable; urgency=medium\n\n  * See CHANGELOG.md in this folder.\n\n -- {MAINTAINER}  {}\n",
+        "standin ({version}) unstable; urgency=medium\n\n  * See CHANGELOG.md in this directory.\n\n -- {MAINTAINER}  {}\n",
         date.trim()
     );
     let changelog = docs.join("changelog");
@@ -208,9 +208,12 @@ fn control(version: &str, architecture: &str, tree: &Path) -> io::Result<String>
     Ok(format!(
         "Package: standin\nVersion: {version}\nArchitecture: {architecture}\nMaintainer: {MAINTAINER}\n\
          Installed-Size: {size}\nDepends: libc6 (>= {libc})\nSuggests: ctdb\nSection: net\n\
-         Priority: optional\nDescription: keeps a cluster's floating addresses served when machines die\n \
-         Nodes agree by majority which of them serves an address, and move it\n within a second. It also takes the \
-         place of ctdbd, and votes in a Redis\n Cluster. A simulator rehearses every failure.\n"
+         Priority: optional\nDescription: virtual IP failover without split brain\n \
+         Standin keeps floating IP addresses available when hosts fail. Nodes agree\n \
+         by majority which of them serves each address, and fail over within a\n \
+         second. It is an alternative to keepalived, can replace ctdbd, and can act\n \
+         as a witness in a Redis Cluster. The included deterministic simulator\n \
+         shows the effect of each fault on a configuration.\n"
     ))
 }
 

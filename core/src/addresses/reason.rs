@@ -101,14 +101,14 @@ impl Reason {
                 format!("{} {}", node(*member), obstacle.describe(node, time))
             }
             Self::Manual => "moved by hand".into(),
-            Self::Reloaded => "the configuration was read again".into(),
+            Self::Reloaded => "the configuration was reloaded".into(),
             Self::Failback(member) => format!("{} can serve again", node(*member)),
-            Self::Rebalanced => "addresses were spread anew".into(),
+            Self::Rebalanced => "addresses were rebalanced".into(),
             Self::First(member) => format!("{} can serve it", node(*member)),
-            Self::NotTaken(member) => format!("{} gave it up, and no other took it", node(*member)),
-            Self::Restored { interface } => format!("vanished from {interface}, and was put back"),
-            Self::OtherInterface { from, to } => format!("went from {from}, which had no link, to {to}"),
-            Self::Unobserved => "moved while the daemon on this node did not run".into(),
+            Self::NotTaken(member) => format!("{} released it, and no other node took it", node(*member)),
+            Self::Restored { interface } => format!("vanished from {interface}, and was restored"),
+            Self::OtherInterface { from, to } => format!("moved from {from}, which had no link, to {to}"),
+            Self::Unobserved => "moved while the daemon on this node was not running".into(),
         }
     }
 }
@@ -123,14 +123,14 @@ impl Obstacle {
             Self::Stopped => "was stopped by hand".into(),
             Self::Drained { from: Some(from) } => format!("was drained from {}", node(*from)),
             Self::Drained { from: None } => "was drained".into(),
-            Self::ShuttingDown => "was told to stop".into(),
+            Self::ShuttingDown => "was shutting down".into(),
             Self::NoQuorum => "had lost the majority".into(),
             Self::Unhealthy { check: None } => "was unhealthy".into(),
             Self::Unhealthy { check: Some(check) } => format!("was unhealthy: {check}"),
             Self::NoLink { interfaces } => format!("had no link on {}", interfaces.join(", ")),
-            Self::KernelRefused => "could not put it on an interface: its kernel refused".into(),
+            Self::KernelRefused => "could not add it to an interface: its kernel refused".into(),
             Self::ScriptFailed => "could not serve it: an event script failed there".into(),
-            Self::Unknown => "said that it cannot serve it".into(),
+            Self::Unknown => "reported that it cannot serve it".into(),
         }
     }
 }

@@ -154,7 +154,7 @@ impl Boot {
     fn join(&mut self, cx: &mut Context<'_>) -> Option<Node> {
         let facts = core::mem::take(&mut self.facts);
         let Some(mut node) = Node::start(cx, &self.startup, self.fence?, self.stored.take(), facts) else {
-            self.refuse(cx, format!("{} is none of the nodes", self.startup.address));
+            self.refuse(cx, format!("{} is not one of the nodes", self.startup.address));
             return None;
         };
         for order in self.orders.drain(..) {

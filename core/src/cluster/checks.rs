@@ -162,7 +162,7 @@ pub(super) fn describe_failure(checks: &[CheckStatus]) -> Option<String> {
     let effect = if *serves_last { ", so this node serves only what no other can" } else { "" };
     Some(match successes {
         0 => format!("check {name} is down{effect}: {failure}"),
-        _ => format!("check {name} is down{effect}: it succeeds again, {successes} in a row so far"),
+        _ => format!("check {name} is down{effect}: it is recovering, successes in a row: {successes}"),
     })
 }
 

@@ -132,7 +132,7 @@ impl fmt::Display for CommandEnd {
             Self::Signalled(signal) => write!(f, "ended by signal {signal}"),
             Self::TimedOut => f.write_str("timed out"),
             Self::NotStarted(why) => write!(f, "cannot be run: {why}"),
-            Self::NoProcess => f.write_str("no such process runs"),
+            Self::NoProcess => f.write_str("no such process is running"),
         }
     }
 }

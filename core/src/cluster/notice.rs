@@ -34,7 +34,7 @@ notices! {
         "{}{}", describe(*fence), packets_failed.as_ref().map(|why| format!("; packets cannot be dropped: {why}")).unwrap_or_default();
     /// This node's checks have all run once (`Running`), or it is exiting (`Shutdown`).
     "runstate" Info RunState { to: &'static str } [to] =>
-        "this node {}", if *to == "Running" { "is ready" } else { "stops" };
+        "this node {}", if *to == "Running" { "is ready" } else { "is shutting down" };
     /// Heartbeats of a node have begun to arrive.
     "node-connected" Info NodeUp { node: u32, at: IpAddr, up: u32, all: u32 } [node] =>
         "node {at}; {up} of {all} nodes connected";
@@ -55,9 +55,9 @@ notices! {
     "leader" Info LeaderChanged { from: Option<u32>, to: Option<u32>, at: Option<IpAddr> } [from, to] =>
         "{}", at.map_or_else(|| "there is no leader".into(), |at| format!("node {at} is now the leader"));
     /// This node has a lease.
-    "lease-taken" Info LeaseAcquired [] => "this node has a lease, and may serve addresses";
+    "lease-taken" Info LeaseAcquired [] => "this node has a lease";
     /// This node's lease has ended.
-    "lease-lost" Warn LeaseLost [] => "no majority of nodes answers: releasing all addresses";
+    "lease-lost" Warn LeaseLost [] => "quorum lost, no majority of nodes is reachable: releasing all addresses";
     /// This node has been elected.
     "leases-led" Info Elected [] => "this node now assigns the addresses";
     /// A majority confirms that the lease of a node has ended.
@@ -136,7 +136,7 @@ notices! {
     "reload-failed" Warn ReloadFailed { errors: Vec<String> } [] =>
         "keeping the previous configuration: {}", errors.first().map_or("", String::as_str);
     /// This node was told to stop.
-    "stopping" Info Stopping [] => "ordered";
+    "stopping" Info Stopping [] => "on request";
     /// It hands so many addresses over first.
     "leaving" Info HandingOver { held: u32 } [held] => "handing {held} addresses over before exiting";
     /// The handover has timed out.
@@ -176,7 +176,7 @@ impl Notice {
 const fn describe(fence: Fence) -> &'static str {
     match fence {
         Fence::Packets => "the kernel drops packets of addresses without a lease (packets)",
-        Fence::Guard => "the guard process takes addresses off (guard)",
+        Fence::Guard => "the guard process removes addresses (guard)",
         Fence::Kernel => "addresses have a lifetime in the kernel (kernel)",
     }
 }

@@ -233,9 +233,9 @@ with_texts! {
         /// No heartbeat arrives from it.
         Lost => "lost: it does not answer";
         /// It is connected, but does not answer requests (CTDB's protocol only).
-        NoAnswer => "does not answer: it hangs, or is being lost";
+        NoAnswer => "connected, but not responding";
         /// Its heartbeats name another list of nodes.
-        OtherNodeList => "its file has other `nodes` than the one here, or in another order";
+        OtherNodeList => "its `nodes` differ from this host's, in content or order";
         /// It runs release 0.2.0, which this release cannot work with.
         ObsoleteVersion => "runs release 0.2.0: upgrade it (see the manual on upgrades)";
         /// Its checks have not all run yet.
@@ -253,13 +253,13 @@ with_texts! {
             seconds_left: Option<u32>,
         } => "drained{}", seconds_left.map(|left| format!(" for {} more", rounded_up(left))).unwrap_or_default();
         /// It was stopped with `ctdb stop`.
-        Stopped => "stopped by hand (ctdb continue ends that)";
+        Stopped => "stopped by hand (undo with `ctdb continue`)";
         /// It was banned.
-        Banned => "banned for a while, see its log";
+        Banned => "temporarily banned, see its log";
         /// It has no lease.
-        NoMajority => "sees no majority";
+        NoMajority => "cannot reach a majority";
         /// Its configuration has fewer addresses than the cluster.
-        FewerAddresses => "its file lacks addresses that another node's has";
+        FewerAddresses => "its file lacks addresses that other nodes have";
     }
 
     /// A problem that belongs to no single node or address. Its text includes the remedy.
@@ -285,7 +285,8 @@ with_texts! {
             node: NodeName,
         } => "another device, {mac}, answers for {address}, which node {node} serves: find it, and remove the address there";
         /// The cluster has not committed the `nodes` of this node's file.
-        NodesPending => "the `nodes` of standin.toml are not in force: run `standin reload` on every host that has the file";
+        NodesPending => "the `nodes` of standin.toml are not active yet: run `standin reload` on every host that \
+            has the file";
         /// The addresses of a group are on several nodes.
         GroupSplit {
             /// The group.
@@ -300,7 +301,8 @@ with_texts! {
             node: NodeName,
             /// The sections that differ.
             sections: Vec<String>,
-        } => "node {node} goes by another standin.toml than this host ({}): make the files the same, then `standin reload` on both",
+        } => "node {node} uses a different standin.toml from this host ({}): make the files identical, then run \
+            `standin reload` on both",
             sections.join(", ");
         /// A node that is being added has no vote yet.
         NotVoting {
@@ -309,12 +311,13 @@ with_texts! {
             /// The two voters are still a pair, of which each serves alone during a partition.
             pair: bool,
         } => "node {node} has no vote yet: it gets one once it runs and a majority has stored the node list{}",
-            if *pair { "; until then the other two both serve if they lose each other" } else { "" };
+            if *pair { "; until then a partition between the other two causes split brain" } else { "" };
         /// A node cannot write the node list.
         NodeListNotStored {
             /// That node.
             node: NodeName,
-        } => "node {node} cannot write /var/lib/standin/nodes, which holds up changes of `nodes`: see its log, and free space there";
+        } => "node {node} cannot write /var/lib/standin/nodes, which blocks changes of `nodes`: see its log, and \
+            free space there";
     }
 }
 
@@ -380,9 +383,7 @@ impl Status {
         if self.nodes.iter().filter(|node| !node.witness).count() >= 2 {
             for node in &self.nodes {
                 let addresses = summarise(self.only_on(node.number));
-                risks.extend(
-                    addresses.map(|all| format!("no other node than {} can serve {all} now", node.name())),
-                );
+                risks.extend(addresses.map(|all| format!("only node {} can serve {all} now", node.name())));
             }
         }
         risks

@@ -25,7 +25,7 @@ pub fn exceeded_limit(addresses: &Addresses) -> Option<&'static str> {
     if addresses.len() > SERVED_MAX {
         Some("at most 5000")
     } else if !Lists::fit_datagram(addresses) {
-        Some("neighbours: of IPv6 addresses that differ in more than the last byte at most 1700")
+        Some("at most 1700 IPv6 addresses, unless they differ only in the last byte")
     } else {
         None
     }

@@ -82,7 +82,7 @@ pub(crate) fn check(file: Option<&Path>, no_host: bool, socket: Option<&Path>, a
                 None => table::say(format_args!("key: {}", key::NONE)),
             }
             let host = if no_host { "" } else { ", and this host is ready for it" };
-            table::say(format_args!("{} is right{host}.", path.display()));
+            table::say(format_args!("{} is valid{host}.", path.display()));
         }
     }
     Ok(if right { WELL } else { CONFIG })
@@ -103,12 +103,12 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Status>) -> Fi
     let host = match Host::read() {
         Ok(host) => host,
         Err(error) => {
-            findings.wrong.push(format!("the system does not say which addresses this host has: {error}"));
+            findings.wrong.push(format!("cannot list this host's addresses: {error}"));
             return findings;
         }
     };
     if !may_change_addresses() {
-        let why = "cannot see whether addresses may be changed here: run this as root, as the daemon is";
+        let why = "cannot check the permission to change addresses: run this command as root";
         findings.warnings.push(why.to_owned());
     } else {
         let interfaces = file.addresses.iter().flat_map(|address| address.public.interfaces.iter().cloned());
@@ -118,7 +118,7 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Status>) -> Fi
     let role = file.role_of(&host);
     let Some(own) = role.node else {
         let nodes = joined(&file.nodes, ", ");
-        findings.wrong.push(format!("this host has the address of no node (expected one of {nodes})"));
+        findings.wrong.push(format!("this host has none of the nodes' addresses (expected one of {nodes})"));
         return findings;
     };
     let located = |what: &String| format!("{}:{what}", path.display());
@@ -138,7 +138,7 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Status>) -> Fi
             if let Some(at) = file.metrics
                 && let Err(error) = TcpListener::bind(at)
             {
-                findings.warnings.push(format!("no metrics at {at}: {error}"));
+                findings.warnings.push(format!("cannot serve metrics at {at}: {error}"));
             }
             file.nodes.iter().filter(|node| **node != own).for_each(|node| try_node(*node, &mut findings));
         }
@@ -149,7 +149,7 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Status>) -> Fi
 /// An address had better have an interface with a link. A missing interface is misspelt, or another host's.
 fn look_for_links(file: &ClusterFile, host: &Host, role: &Role<'_>, findings: &mut Findings) {
     for name in &role.absent {
-        findings.warnings.push(format!("there is no interface {name} here: it is used once there is"));
+        findings.warnings.push(format!("there is no interface {name} here: it will be used when it appears"));
     }
     let wanted: BTreeSet<_> = file.addresses.iter().map(|address| &address.public.interfaces).collect();
     for interfaces in wanted {
@@ -170,7 +170,7 @@ fn look_for_programs(file: &ClusterFile, host: &Host, findings: &mut Findings) -
         let has_common = in_file.any(|address| addresses.contains(&address));
         let here: Vec<_> = addresses.iter().filter(|address| host.addresses.contains_key(address)).collect();
         let serves = match &here[..] {
-            [] => "serves no address here now".to_owned(),
+            [] => "currently serves no address here".to_owned(),
             here => format!("serves {}", joined(here, ", ")),
         };
         if !has_common {
@@ -178,7 +178,7 @@ fn look_for_programs(file: &ClusterFile, host: &Host, findings: &mut Findings) -
         } else {
             findings.wrong.push(format!(
                 "{name} runs here and {serves}: stop it before the daemon starts on this host; \
-                 docs/guides/migrate-from-{}.md says how to move addresses over without an outage",
+                 docs/guides/migrate-from-{}.md explains how to migrate without downtime",
                 if name == "keepalived" { "keepalived" } else { "pacemaker" }
             ));
         }
@@ -193,7 +193,7 @@ fn look_for_addresses(file: &ClusterFile, host: &Host, served: &BTreeSet<IpAddr>
     for address in addresses.filter(|address| !served.contains(address)) {
         if let Some(interface) = host.addresses.get(&address) {
             findings.warnings.push(format!(
-                "{address} is on {interface} although no daemon runs here: take it out of the host's own network \
+                "{address} is on {interface} although no daemon runs here: remove it from the host's network \
                  configuration"
             ));
         }
@@ -214,7 +214,7 @@ fn try_ports(own: IpAddr, findings: &mut Findings) {
         match tried {
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::AddrInUse => {
-                findings.wrong.push(format!("another program has port {port} ({protocol}) of {own}"));
+                findings.wrong.push(format!("another program uses port {port} ({protocol}) of {own}"));
             }
             Err(error) => findings.wrong.push(format!("port {port} ({protocol}) of {own}: {error}")),
         }
@@ -227,11 +227,11 @@ fn try_node(node: IpAddr, findings: &mut Findings) {
     match TcpStream::connect_timeout(&SocketAddr::new(node, port), PATIENCE) {
         Ok(_) => {}
         Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
-            findings.warnings.push(format!("node {node} is there, but no daemon runs on it yet"));
+            findings.warnings.push(format!("node {node} is reachable, but no daemon runs on it yet"));
         }
         Err(error) => findings.warnings.push(format!(
-            "node {node} does not answer at port {port} ({error}): is it up, is its address right, is there a \
-             firewall?"
+            "node {node} does not answer at port {port} ({error}): check that it is up, that its address is \
+             correct, and that no firewall blocks the port"
         )),
     }
 }
@@ -239,6 +239,6 @@ fn try_node(node: IpAddr, findings: &mut Findings) {
 /// Nodes that the running daemon has no connection with.
 fn lost(file: &ClusterFile, status: &Status, findings: &mut Findings) {
     for node in status.nodes.iter().filter(|node| !node.up && file.nodes.contains(&node.address)) {
-        findings.warnings.push(format!("the daemon here has no connection with node {}", node.name()));
+        findings.warnings.push(format!("the local daemon has no connection to node {}", node.name()));
     }
 }

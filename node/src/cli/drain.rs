@@ -32,7 +32,7 @@ pub(crate) fn drain(
     let (number, name) = (node.number, node.name());
     if let Some(last) = summarise(before.only_on(number)).filter(|_| !force) {
         return Err(Failure::refused(format!(
-            "node {name} is not drained: no other node can serve {last} now (`--force` drains it all the same)"
+            "node {name} is not drained: no other node can serve {last} now (`--force` drains it anyway)"
         )));
     }
     let request = Request::Drain { node: number, state: Maintenance::Drained, seconds, force };
@@ -63,7 +63,7 @@ pub(crate) fn drain(
     for address in &moved {
         match now.holder(*address) {
             Some(to) => table::say(format_args!("{address} is served by node {}", nodes::name(&now, to))),
-            None => table::say(format_args!("{address} is NOT SERVED: no other node can")),
+            None => table::say(format_args!("{address} is NOT SERVED: no other node can serve it")),
         }
     }
     nodes::print_risks(&now);
@@ -98,7 +98,7 @@ pub(crate) fn undrain(client: &mut Client, named: &str, as_json: bool) -> Outcom
             "node": number, "drained": false, "serves": serves, "problems": problems, "risks": now.risks(),
         }));
     } else {
-        table::say(format_args!("Node {name} may have addresses again; it serves {}.", serves.len()));
+        table::say(format_args!("Node {name} is eligible again; it serves {}.", serves.len()));
         if !problems.is_empty() {
             table::say(format_args!("It is still ineligible: {}.", problems.join("; ")));
         }

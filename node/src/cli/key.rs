@@ -14,7 +14,7 @@ use crate::runtime::cluster_key::peers::{Has, Peers};
 
 /// What a cluster without a key is told.
 pub(crate) const NONE: &str =
-    "none, so who can send from a node's address can command the nodes (`standin key` makes one)";
+    "none, so anyone who can spoof a node's IP address can control the cluster (`standin key` creates one)";
 
 /// Makes a key.
 pub(crate) fn make(file: Option<&Path>, existing: Existing, as_json: bool) -> Outcome {
@@ -27,12 +27,12 @@ pub(crate) fn make(file: Option<&Path>, existing: Existing, as_json: bool) -> Ou
     }
     match existing {
         Existing::None | Existing::Replaced => table::say(format_args!(
-            "{shown} has a new key. Copy this file to the other nodes, readable by root alone, and have standin.toml say \
-             `key-file = \"{shown}\"`."
+            "{shown} has a new key. Copy this file to the other nodes, readable only by root, and add `key-file = \
+             \"{shown}\"` to standin.toml."
         )),
         Existing::Kept => table::say(format_args!(
             "{shown} has a new key, and the old one below it. Copy this file to the other nodes and run `standin reload` on \
-             each. Once `standin status` names no node that lacks it, take the old line out in the same way."
+             each. Once `standin status` no longer reports a node without it, remove the old line in the same way."
         )),
     }
     Ok(WELL)
@@ -72,12 +72,12 @@ pub(crate) fn advice(status: &Status) -> Option<String> {
     let names = joined(lacking(status, key).map(NodeStatus::name), ", ");
     if !names.is_empty() {
         return Some(format!(
-            "Key: still lacking on node {names}. Copy {file} there, and run `standin reload` there."
+            "Key: still missing on node {names}. Copy {file} there, and run `standin reload` there."
         ));
     }
     let mut others = status.nodes.iter().filter(|node| node.number != status.this_node);
     let all_have_it = others.all(|node| key.peers.get(&node.address) == Some(&PeerKey::This));
     (key.accept_without_key && all_have_it).then(|| {
-        "Key: all nodes have it. Take `accept-without-key` out of standin.toml, and run `standin reload` on each.".into()
+        "Key: all nodes have it. Remove `accept-without-key` from standin.toml, and run `standin reload` on each.".into()
     })
 }

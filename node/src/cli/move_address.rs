@@ -21,13 +21,15 @@ pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as
     let address = address.to_canonical();
     let Some(from) = before.address(address).map(|one| one.node) else {
         let all = joined(before.addresses.iter().map(|one| one.address), ", ");
-        return Err(Failure::usage(format!("{address} is no address of this cluster; there are {all}")));
+        return Err(Failure::usage(format!(
+            "{address} is not an address of this cluster; expected one of: {all}"
+        )));
     };
     let (to, name) = (node.number, node.name());
     let mut after = None;
     // With leases a move also pins the address, even to the node that has it.
     if from != Some(to) || before.majority.is_some() {
-        let context = format!("{address} cannot go to node {name}");
+        let context = format!("{address} cannot move to node {name}");
         if !nodes::is_eligible(node) {
             return Err(Failure::refused(format!("{context}: {}", nodes::state(&before, node))));
         }

@@ -16,7 +16,7 @@ pub(crate) fn find<'a>(status: &'a Status, named: &str) -> Outcome<&'a NodeStatu
     };
     status.nodes.iter().find(is_named).ok_or_else(|| {
         let all = joined(status.nodes.iter().map(NodeStatus::name), ", ");
-        Failure::usage(format!("no node is called {named}; there are {all}"))
+        Failure::usage(format!("unknown node {named}; expected one of: {all}"))
     })
 }
 

@@ -42,9 +42,9 @@ pub(crate) fn plan(status: &Status, path: &Path, as_json: bool) -> Outcome {
         }));
         return Ok(WELL);
     }
-    added
-        .iter()
-        .for_each(|node| table::say(format_args!("Node {node} is new: it has no address until it runs.")));
+    added.iter().for_each(|node| {
+        table::say(format_args!("Node {node} is new: it gets no address until its daemon runs."))
+    });
     removed.iter().for_each(|node| table::say(format_args!("Node {node} leaves the cluster.")));
     if let Some(what) = &restart {
         table::say(format_args!("Note: {what}."));
@@ -61,6 +61,6 @@ pub(crate) fn plan(status: &Status, path: &Path, as_json: bool) -> Outcome {
     let row = |address: &IpAddr| {
         [address.to_string(), name(&now, address, "(new)"), name(&then, address, "(removed)")]
     };
-    table::print(["ADDRESS", "NOW ON NODE", "THEN ON NODE"], moves.iter().map(row));
+    table::print(["ADDRESS", "CURRENT NODE", "PLANNED NODE"], moves.iter().map(row));
     Ok(WELL)
 }

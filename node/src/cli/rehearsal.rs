@@ -43,7 +43,9 @@ impl Rehearsal {
         let some = &public[..public.len().min(ADDRESSES_MAX)];
         if some.len() < public.len() {
             let others = public.len() - some.len();
-            new.assume(format!("the other {others} addresses do as these {ADDRESSES_MAX}"));
+            new.assume(format!(
+                "the other {others} addresses behave like the {ADDRESSES_MAX} that were simulated"
+            ));
         }
         let listed: Vec<_> = some.iter().map(|one| format!("{}/{}", one.address, one.bits)).collect();
         match &listed[..] {
@@ -58,8 +60,8 @@ impl Rehearsal {
         }
         if some.iter().any(|one| new.nodes.iter().any(|(_, node)| is_in_network(*node, one))) {
             new.assume(
-                "the nodes reach each other over another cable than the clients do; with one cable, pulling it costs as \
-                 much as a host that loses its network",
+                "heartbeats and clients use separate cables; if they share one, pulling it has the effect of \"a \
+                 host loses its network\"",
             );
         }
         new
@@ -92,7 +94,9 @@ impl Rehearsal {
         match file.fence {
             Some(fence) => new.set("fence", fence.name()),
             None => {
-                new.assume("the hosts' kernels can drop packets when a lease ends (`standin check` says)");
+                new.assume(
+                    "the hosts' kernels can drop packets when a lease ends (`standin check` verifies this)",
+                );
             }
         }
         if !file.witnesses.is_empty() {
@@ -184,7 +188,7 @@ impl Rehearsal {
         if quorum {
             new.set("quorum", 1);
         } else {
-            new.assume("the daemons run without `--quorum` (expected --quorum if they have it)");
+            new.assume("the daemons run without `--quorum` (add --quorum if they use it)");
         }
         Ok(new)
     }

@@ -26,33 +26,33 @@ use super::nodes;
 /// What to rehearse.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Rehearse {
-    /// The file [default: /etc/standin/standin.toml]
+    /// The configuration file [default: /etc/standin/standin.toml]
     file: Option<PathBuf>,
-    /// A folder of CTDB's files instead
+    /// Rehearse the CTDB configuration in this directory instead
     #[arg(long, value_name = "DIR", conflicts_with = "file")]
     base: Option<PathBuf>,
     /// With --base: the daemons run with --quorum
     #[arg(long, requires = "base")]
     quorum: bool,
-    /// Begin as the cluster is now: the file in force, and nodes that are lost, ill or drained
+    /// Start from the cluster's current state: its active configuration, and nodes that are down, unhealthy or drained
     #[arg(long)]
     live: bool,
-    /// Ask one question: this node loses power
+    /// Simulate only this fault: the node loses power
     #[arg(long, value_name = "NODE")]
     off: Vec<String>,
-    /// This node reboots, which takes a minute
+    /// Simulate only this fault: the node reboots, which takes a minute
     #[arg(long, value_name = "NODE")]
     reboot: Vec<String>,
-    /// These two nodes cannot reach each other
+    /// Simulate only this fault: the two nodes cannot reach each other
     #[arg(long, value_names = ["NODE", "NODE"], num_args = 2)]
     cut: Vec<String>,
-    /// The service that this check looks at stops on this node
+    /// Simulate only this fault: the service behind the health check stops on the node
     #[arg(long, value_names = ["CHECK", "NODE"], num_args = 2)]
     stop_service: Vec<String>,
-    /// Exit with 1 if a single fault takes an address out for longer, or puts one on two hosts: `2s`
+    /// Exit with 1 if a single fault causes more downtime than this (such as `2s`), or split brain
     #[arg(long, value_name = "TIME")]
     at_most: Option<String>,
-    /// Write a page for each kind of fault into this folder
+    /// Write an HTML index and a timeline for each kind of fault into this directory
     #[arg(long, value_name = "DIR")]
     html: Option<PathBuf>,
 }
@@ -132,7 +132,7 @@ fn question(args: &Rehearse, cluster: &Rehearsal) -> Outcome<String> {
         };
         host.ok_or_else(|| {
             let all = cluster.nodes.iter().map(|(number, address)| format!("{number} ({address})"));
-            Failure::usage(format!("no node is called {named}; there are {}", joined(all, ", ")))
+            Failure::usage(format!("unknown node {named}; expected one of: {}", joined(all, ", ")))
         })
     };
     let mut steps: Vec<(Duration, String)> = Vec::new();
@@ -152,8 +152,9 @@ fn question(args: &Rehearse, cluster: &Rehearsal) -> Outcome<String> {
         let (check, node) = (&pair[0], node(&pair[1])?);
         let Some((_, noticed)) = cluster.checks.iter().find(|(name, _)| name == check) else {
             let all = joined(cluster.checks.iter().map(|(name, _)| name), ", ");
-            let all = if all.is_empty() { "there is none".into() } else { format!("there are {all}") };
-            return Err(Failure::usage(format!("no check is called {check}; {all}")));
+            let all =
+                if all.is_empty() { "none is configured".into() } else { format!("expected one of: {all}") };
+            return Err(Failure::usage(format!("unknown check {check}; {all}")));
         };
         if cluster.simulates_checks {
             steps.push((at, format!("service-stop n{node} {check}")));

@@ -22,7 +22,7 @@ pub(crate) fn reload(client: &mut Client, as_json: bool) -> Outcome {
     };
     let file = cluster::read(Path::new(&path)).map_err(Failure::config)?;
     if client.is_read_only() {
-        return Err(Failure::no_daemon("reloading: only root may do that"));
+        return Err(Failure::no_daemon("permission denied: only root may reload"));
     }
     let Response::Reloaded { errors, needs_restart } = client.request(&Request::Reload, "reloading")? else {
         return Err(Failure::refused("the daemon does not report the result of the reload"));
@@ -36,10 +36,12 @@ pub(crate) fn reload(client: &mut Client, as_json: bool) -> Outcome {
             json!({ "wrong": errors, "needs_restart": needs_restart, "nodes_in_force": committed }),
         );
     } else if errors.is_empty() {
-        table::say(format_args!("The daemon goes by {path}."));
-        needs_restart.iter().for_each(|change| table::say(format_args!("But {change}.")));
+        table::say(format_args!("The daemon now uses {path}."));
+        needs_restart.iter().for_each(|change| table::say(format_args!("Note: {change}.")));
         if leaves {
-            table::say("This host is not among its nodes: it hands its addresses over, and serves no more.");
+            table::say(
+                "This host is not in its `nodes`: it hands its addresses over and leaves the cluster.",
+            );
         } else if !committed {
             table::say("Its `nodes` take effect once all running nodes have reloaded the same list.");
         }

@@ -16,9 +16,10 @@ use super::client::Client;
 use super::failure::{Failure, Outcome, USAGE, WELL};
 use super::{check, drain, import_command, key, move_address, plan, rehearse, reload, status, watch, why};
 
-/// Shows which node serves which address, and why; drains nodes and moves addresses.
+/// Inspect and operate a Standin cluster: show which node serves which virtual IP and why, drain nodes, move addresses.
 ///
-/// A node is named by its number or its address. Times are UTC, as in the log.
+/// Specify a node by its IP address, or by its number as `standin status` shows it (numbers start at 0). Times are
+/// UTC, as in the log.
 #[derive(Debug, Parser)]
 #[command(
     name = "standin",
@@ -26,11 +27,11 @@ use super::{check, drain, import_command, key, move_address, plan, rehearse, rel
     arg_required_else_help = true,
     disable_help_subcommand = true,
     after_help = "Exit status:
-  0   done; all is well
-  1   the cluster is degraded: see what is printed; or what was asked for could not be done
-  64  this command line is not understood
-  69  no daemon answers on this host, or only root may ask it
-  78  the configuration file is wrong, or this host is not as it needs it"
+  0   success; the cluster is healthy
+  1   the cluster is degraded, or the operation failed
+  64  invalid command line
+  69  no daemon answers on this host, or permission was denied
+  78  the configuration file is invalid, or this host does not meet its requirements"
 )]
 struct Arguments {
     #[command(subcommand)]
@@ -41,101 +42,101 @@ struct Arguments {
     #[arg(long, value_name = "PATH", global = true)]
     socket: Option<PathBuf>,
 
-    /// Print JSON, as docs/reference/standin-command.md describes it
+    /// Print JSON, as described in docs/reference/standin-command.md
     #[arg(long, global = true)]
     json: bool,
 
-    /// Write manual pages and completions into a folder
+    /// Write manual pages and completions into a directory
     #[arg(long, value_name = "DIR", exclusive = true, hide = true)]
     write_manual: Option<PathBuf>,
 }
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Show all nodes and addresses, what is wrong, and what would be down if one more node were lost
+    /// Show nodes, addresses, problems, and what would be down if one more node were lost
     Status {
-        /// Print one line, and exit as monitoring systems know it: 0 healthy, 1 degraded or at risk,
-        /// 2 an address is not served, 3 cannot say
+        /// Print one line and exit like a Nagios plugin: 0 healthy, 1 degraded or at risk, 2 an address is not
+        /// served, 3 unknown
         #[arg(long, conflicts_with = "json")]
         nagios: bool,
     },
     /// Show which node serves which address
     Addresses,
-    /// Print changes as they come, until interrupted
+    /// Print changes as they happen, until interrupted
     Watch,
-    /// Show who had an address when, and why it moved, as this node saw it
+    /// Show when and why an address moved, as seen by this node
     Why {
         /// The address
         address: IpAddr,
     },
-    /// Check the configuration file, and whether this host is as it needs it
+    /// Validate the configuration file, and check that this host meets its requirements
     Check {
         /// The file [default: /etc/standin/standin.toml]
         file: Option<PathBuf>,
-        /// Look at the file alone, on a machine that is no node
+        /// Validate only the file, for example on a machine that is not a node
         #[arg(long)]
         no_host: bool,
     },
-    /// Make a configuration file from those of keepalived or CTDB, and say what has no counterpart
+    /// Convert a keepalived or CTDB configuration, and report what could not be converted
     Import {
-        /// Of each host its keepalived.conf, or its folder /etc/ctdb
+        /// Each host's keepalived.conf, or its /etc/ctdb directory
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
-        /// Write to this file, which must not be there yet [default: standard output]
+        /// Write to this file, which must not exist yet [default: standard output]
         #[arg(long, value_name = "FILE")]
         output: Option<PathBuf>,
-        /// Write to it even if it is there
+        /// Overwrite the output file if it exists
         #[arg(long, requires = "output")]
         overwrite: bool,
-        /// The hosts' own addresses in the order of the files, if those do not say them
+        /// The hosts' own addresses in the order of the files, if the files do not specify them
         #[arg(long, value_name = "ADDRESS,…", value_delimiter = ',')]
         nodes: Vec<IpAddr>,
     },
-    /// Make the key that the nodes of a cluster know each other by
+    /// Generate the cluster key, which authenticates nodes and encrypts their traffic
     Key {
         /// The file [default: /etc/standin/key]
         file: Option<PathBuf>,
-        /// Put a new key before those that the file has, which are accepted for as long as they are there
+        /// Rotate: add a new key before the existing ones, which stay valid until they are removed
         #[arg(long)]
         next: bool,
-        /// Forget those that the file has
+        /// Discard the existing keys
         #[arg(long, conflicts_with = "next")]
         replace: bool,
     },
-    /// Show which addresses would move if the nodes read this file now
+    /// Show which addresses would move if the nodes loaded this file now
     Plan {
         /// The file
         file: PathBuf,
     },
-    /// Break everything in a simulated copy of this cluster, and say what its clients would meet
+    /// Simulate every kind of fault on a copy of this cluster, and report downtime and split brain
     Rehearse(rehearse::Rehearse),
-    /// Have the daemon on this host read its configuration file again
+    /// Make the daemon on this host reload its configuration file
     Reload,
-    /// Have other nodes serve what this one does, and wait until they do
+    /// Move a node's addresses to other nodes for maintenance, and wait until they have moved
     Drain {
-        /// Its number or address
+        /// The node's IP address, or its number (from 0)
         node: String,
-        /// Undrain it by itself after this time: `10m`, `1h30m`. The node keeps the time, so it holds whatever
-        /// happens to this terminal or host; a node that starts anew is not drained
+        /// Undrain automatically after this time, such as `10m` or `1h30m`. The timer runs on the drained node,
+        /// independently of this command; restarting its daemon ends the drain
         #[arg(long = "for", value_name = "TIME", value_parser = seconds)]
         seconds: Option<u32>,
         /// Drain it even if no other node can serve one of its addresses, which is then down
         #[arg(long)]
         force: bool,
     },
-    /// Have this host's next start begin drained if it is drained now: for upgrades
+    /// If this host is drained, keep it drained after its next start; used by upgrades
     #[command(hide = true)]
     KeepDrain,
-    /// Let a node have addresses again
+    /// Make a drained node eligible for addresses again
     Undrain {
-        /// Its number or address
+        /// The node's IP address, or its number (from 0)
         node: String,
     },
     /// Move one address to a node, and wait until it is there
     Move {
         /// The address
         address: IpAddr,
-        /// The node's number or address
+        /// The node's IP address, or its number (from 0)
         node: String,
     },
 }
@@ -145,7 +146,7 @@ fn seconds(text: &str) -> Result<u32, String> {
     let time =
         parse_duration(text).map_err(|error| format!("{error} (expected a time such as 10m or 1h30m)"))?;
     let seconds = u32::try_from(time.as_secs()).ok().filter(|seconds| (1..=MONTH).contains(seconds));
-    seconds.ok_or_else(|| "expected a second at least, and 30 days at most".to_owned())
+    seconds.ok_or_else(|| "expected between 1 second and 30 days".to_owned())
 }
 
 const MONTH: u32 = 30 * 24 * 3600;

@@ -25,24 +25,24 @@ use standin_core::machine::Level;
 /// Default of `--database-mib`.
 const DATABASE_MIB: u32 = (DATABASE_BYTES_MAX >> 20) as u32;
 
-/// Keeps a cluster's addresses served: with --config as one file describes it, else in ctdbd's place, with
-/// ctdbd's own files and protocol.
+/// The Standin daemon: virtual IP failover for high availability. With --config it runs the cluster of a
+/// standin.toml; without, it replaces ctdbd, using CTDB's files and protocol.
 ///
-/// With --gossip it is a member of a Redis Cluster instead: a witness that votes and stores nothing.
+/// With --gossip it joins a Redis Cluster instead, as a witness that votes and stores no data.
 #[derive(Debug, Parser)]
 #[command(
     name = "standind",
     version = crate::VERSION,
     after_help = "Exit status:
-  0   stopped in order
+  0   graceful shutdown
   1   the cluster runs another version, or the nodes file lacks this node; with --gossip,
-      the state could not be saved at the end
-  64  this command line is not understood
-  71  the system refuses a socket, a file or a process
+      the state could not be saved at shutdown
+  64  invalid command line
+  71  a socket, file or process could not be created
   77  a capability is missing: CAP_NET_ADMIN and CAP_NET_RAW
-  78  a configuration file is wrong or missing, a script refuses to let us start, or
-      another daemon runs here; with --gossip, the state file is wrong or another
-      daemon's, or a port is taken"
+  78  a configuration file is invalid or missing, a script prevents the start, or
+      another daemon runs here; with --gossip, the state file is invalid or another
+      daemon's, or a port is in use"
 )]
 struct Arguments {
     /// Directory of ctdb.conf, nodes, public_addresses, ctdb.tunables and scripts [default: $CTDB_BASE,
@@ -54,7 +54,7 @@ struct Arguments {
     #[arg(long, short = 'i', alias = "interactive")]
     foreground: bool,
 
-    /// Go to the background, write the pid file and log to a file, as a copy of this program named ctdbd does
+    /// Run in the background, write the pid file and log to a file; the default if this program is named ctdbd
     #[arg(long, conflicts_with_all = ["foreground", "gossip", "config"])]
     background: bool,
 
@@ -66,13 +66,13 @@ struct Arguments {
     #[arg(long)]
     strict: bool,
 
-    /// Move a lost host's addresses within a second, and never serve one from two hosts: a majority of the
-    /// nodes decides who has which. All nodes need this option, and there have to be three or more. See
+    /// In a CTDB cluster: fail over within a second and without split brain, using leases from a majority.
+    /// Requires three or more nodes, all with this option. See
     /// docs/reference/leases.md
     #[arg(long, conflicts_with = "strict")]
     quorum: bool,
 
-    /// With --quorum: how soon a silent node counts as lost; `fast` is for quiet hosts on one local network
+    /// With --quorum: how soon a silent node counts as down; `fast` is for lightly loaded hosts on one local network
     #[arg(long, value_name = "PROFILE", value_enum, requires = "quorum", default_value_t = Profile::Normal)]
     timing: Profile,
 
@@ -82,12 +82,12 @@ struct Arguments {
     fence: Option<Fence>,
 
     /// CTDB version to announce to other nodes, 4.17 or later, as `ctdb version` prints it [default: that
-    /// of the nodes that run already]
+    /// of the nodes that are already running]
     #[arg(long, value_name = "VERSION", value_parser = ctdb_version)]
     ctdb_version: Option<u32>,
 
     /// Lead clusters whose other nodes keep databases, and recover these databases: each is in memory
-    /// while it is recovered, none on disk. This node is no location master then. See docs/reference/ctdb-databases.md
+    /// while it is recovered, none on disk. This node is then not a location master. See docs/reference/ctdb-databases.md
     #[arg(long)]
     recover_databases: bool,
 
@@ -97,7 +97,8 @@ struct Arguments {
     #[arg(value_parser = clap::value_parser!(u32).range(1..=1_048_576))]
     database_mib: u32,
 
-    /// Serve metrics for Prometheus there: `0.0.0.0:4380` or `[::]:4380` for all addresses of this host. See docs/reference/metrics.md
+    /// Serve Prometheus metrics at this address: `0.0.0.0:4380` or `[::]:4380` for all addresses of this host. See
+    /// docs/reference/metrics.md
     #[arg(long, value_name = "ADDRESS:PORT", value_parser = parse_address)]
     metrics: Option<SocketAddr>,
 
@@ -119,11 +120,12 @@ struct Arguments {
     #[arg(long, exclusive = true)]
     gossip_template: bool,
 
-    /// Remove the packet fence that a killed daemon left, and the public addresses behind it. A start does that, too
+    /// Remove the packet fence and the floating addresses that a killed daemon left behind. Starting the daemon
+    /// also does this
     #[arg(long, exclusive = true)]
     clear_fence: bool,
 
-    /// Write manual pages and completions into a folder
+    /// Write manual pages and completions into a directory
     #[arg(long, value_name = "DIR", exclusive = true, hide = true)]
     write_manual: Option<PathBuf>,
 }
@@ -162,7 +164,9 @@ fn begin() -> Result<u8, StartupError> {
         return Ok(0);
     }
     if let Some(folder) = arguments.write_manual {
-        manual::write(Arguments::command(), &folder).map_err(system("cannot write the manual"))?;
+        manual::write(Arguments::command(), &folder)
+            .and_then(|()| std::fs::write(folder.join("standin.toml.5"), cluster::man_page()))
+            .map_err(system("cannot write the manual"))?;
         return Ok(0);
     }
     if arguments.clear_fence {

@@ -27,7 +27,7 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
         print_addresses(status);
         table::say("");
         table::say(majority(status));
-        status.warnings.iter().for_each(|warning| table::say(format_args!("Out: {warning}.")));
+        status.warnings.iter().for_each(|warning| table::say(format_args!("Problem: {warning}.")));
         nodes::print_risks(status);
         key::advice(status).iter().for_each(table::say);
         table::say(summary(status));
@@ -96,8 +96,11 @@ fn address_json(address: &AddressStatus) -> Value {
 fn print_nodes(status: &Status) {
     let row = |node: &NodeStatus| {
         let served = status.served_by(node.number).count().to_string();
-        let notes =
-            [(status.leader == Some(node.number), "leads"), (node.number == status.this_node, "this host")];
+        let notes = [
+            (status.leader == Some(node.number), "leader"),
+            (node.witness, "witness"),
+            (node.number == status.this_node, "this host"),
+        ];
         let notes = joined(notes.into_iter().filter_map(|(applies, note)| applies.then_some(note)), ", ");
         [node.number.to_string(), node.address.to_string(), served, nodes::state(status, node), notes]
     };
@@ -110,11 +113,7 @@ fn print_addresses(status: &Status) {
     }
     let row = |one: &AddressStatus| {
         let holder = one.node.map_or_else(|| "NOT SERVED".to_owned(), |node| nodes::name(status, node));
-        [
-            one.address.to_string(),
-            holder,
-            if one.moved_by_hand { "moved there by hand" } else { "" }.to_owned(),
-        ]
+        [one.address.to_string(), holder, if one.moved_by_hand { "moved manually" } else { "" }.to_owned()]
     };
     table::print(["ADDRESS", "SERVED BY NODE", ""], status.addresses.iter().map(row));
 }
@@ -125,14 +124,14 @@ fn majority(status: &Status) -> String {
     let is_pair = status.pair.unwrap_or(all == 2);
     let rule = match status.majority {
         Some(true) if is_pair && up == 2 => {
-            "neither is a majority, so while they cannot reach each other both serve all addresses"
+            "a two-node cluster has no majority, so in a partition both serve all addresses (split brain)"
         }
         Some(true) if is_pair => {
-            "this one serves all addresses; if the other is only cut off, it does so too"
+            "this node serves all addresses; if the other is only cut off, so does it (split brain)"
         }
         Some(true) => "a majority",
         Some(false) => "no majority, so this node serves no address",
-        None => "addresses are served without asking for a majority (CTDB's rules)",
+        None => "no majority is required to serve addresses (CTDB's rules)",
     };
     let nodes = if all == status.nodes.len() { "nodes" } else { "voting nodes" };
     format!("{up} of {all} {nodes} are up: {rule}.")
@@ -143,9 +142,9 @@ fn summary(status: &Status) -> String {
     if status.is_healthy() {
         let is_safe = status.risks().is_empty();
         return if is_safe {
-            "All is well."
+            "Cluster healthy."
         } else {
-            "All addresses are served, but see above what is at risk."
+            "All addresses are served, but some are at risk: see above."
         }
         .into();
     }

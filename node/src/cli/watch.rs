@@ -30,10 +30,10 @@ pub(crate) fn watch(socket: Option<&Path>, as_json: bool) -> Outcome {
         |up: bool, line: &str| print(as_json, Change(json!({ "kind": "daemon", "up": up }), line.into()));
     loop {
         let now = client.next_status().unwrap_or_else(|_| {
-            daemon(false, "the daemon here does not answer");
+            daemon(false, "the local daemon does not answer");
             let now;
             (client, now) = reconnect(socket);
-            daemon(true, "the daemon here answers again");
+            daemon(true, "the local daemon answers again");
             now
         });
         changes(&before, &now).into_iter().for_each(|change| print(as_json, change));
@@ -69,9 +69,9 @@ fn changes(before: &Status, now: &Status) -> Vec<Change> {
     let mut changes = Vec::new();
     if before.majority != now.majority {
         let line = match now.majority {
-            Some(true) => "a majority is there",
-            Some(false) => "this node sees no majority any more",
-            None => "no majority is asked for any more",
+            Some(true) => "this node reaches a majority",
+            Some(false) => "this node no longer reaches a majority",
+            None => "a majority is no longer required",
         };
         changes.push(Change(json!({ "kind": "majority", "majority": now.majority }), line.into()));
     }
@@ -88,7 +88,7 @@ fn changes(before: &Status, now: &Status) -> Vec<Change> {
         }
         if now.leader == Some(node.number) && before.leader != now.leader {
             let object = json!({ "kind": "leader", "node": node.number });
-            changes.push(Change(object, format!("node {} leads", node.name())));
+            changes.push(Change(object, format!("node {} is now the leader", node.name())));
         }
     }
     for held in &now.addresses {
@@ -98,7 +98,7 @@ fn changes(before: &Status, now: &Status) -> Vec<Change> {
         }
         let object = json!({ "kind": "address", "address": held.address, "from": was, "to": held.node });
         let from =
-            was.map_or_else(String::new, |was| format!(", before by node {}", nodes::name(before, was)));
+            was.map_or_else(String::new, |was| format!(", previously by node {}", nodes::name(before, was)));
         let line = match held.node {
             Some(node) => format!("{} is served by node {}{from}", held.address, nodes::name(now, node)),
             None => format!("{} is not served{from}", held.address),
@@ -116,7 +116,7 @@ fn changes(before: &Status, now: &Status) -> Vec<Change> {
         .any(|was| was.answers() && now.node(was.number).is_some_and(|node| !node.answers()));
     for gone in before.addresses.iter().filter(|held| !fell_silent && now.address(held.address).is_none()) {
         let object = json!({ "kind": "removed", "address": gone.address });
-        changes.push(Change(object, format!("{} is no longer a public address", gone.address)));
+        changes.push(Change(object, format!("{} is no longer configured", gone.address)));
     }
     changes
 }
@@ -164,7 +164,7 @@ mod tests {
         };
         let drained = |seconds| with(Problem::Drained { seconds_left: Some(seconds) });
         assert!(objects(&drained(9), &drained(8)).is_empty());
-        let changed = json!({ "kind": "node", "node": 0, "problems": ["sees no majority"] });
+        let changed = json!({ "kind": "node", "node": 0, "problems": ["cannot reach a majority"] });
         assert_eq!(objects(&drained(1), &with(Problem::NoMajority)), [changed]);
     }
 }

@@ -33,8 +33,8 @@ pub(crate) fn why(address: IpAddr, socket: Option<&Path>, as_json: bool) -> Outc
     let now = cluster.as_ref().and_then(|now| now.address(address));
     if now.is_none() && moves.is_empty() {
         return Err(Failure::refused(match cluster {
-            Some(_) => format!("{address} is no address of this cluster"),
-            None => format!("no daemon answers here, and {} knows nothing of {address}", file.display()),
+            Some(_) => format!("{address} is not an address of this cluster"),
+            None => format!("no daemon answers here, and {} has no record of {address}", file.display()),
         }));
     }
     let node = now.and_then(|now| now.node);
@@ -42,7 +42,7 @@ pub(crate) fn why(address: IpAddr, socket: Option<&Path>, as_json: bool) -> Outc
         table::print_json(json!({ "address": address, "node": node, "moves": moves }));
     } else {
         if cluster.is_some() && now.is_none() {
-            table::say(format_args!("{address} is no address of this cluster any more."));
+            table::say(format_args!("{address} is no longer an address of this cluster."));
         }
         print(address, cluster.as_ref(), node, &moves);
         if !file.exists() {
@@ -82,7 +82,9 @@ fn print(address: IpAddr, cluster: Option<&Status>, node: Option<u32>, moves: &[
         (None, _) => "none".to_owned(),
     };
     match (cluster, node) {
-        (None, _) => table::say("No daemon answers here, or only root may ask it: this is what it knew."),
+        (None, _) => {
+            table::say("No daemon answers here, or permission was denied; showing the moves on disk.")
+        }
         (_, Some(_)) => table::say(format_args!("{address} is served by node {}.", name(node))),
         (Some(cluster), None) if cluster.address(address).is_some() => {
             table::say(format_args!("{address} is NOT SERVED."));

@@ -45,6 +45,7 @@ use crate::net::fence::Fence;
 use crate::net::routes::{Route, Rule};
 use crate::runtime::cluster_key::{Keys, key_file};
 
+pub(crate) use self::options::man_page;
 pub use self::options::template;
 pub use self::reader::{parse, read};
 #[doc(hidden)]
@@ -272,14 +273,16 @@ impl ClusterFile {
         let mut warnings = Vec::new();
         if self.nodes.len() == 2 {
             warnings.push(
-                "of two nodes neither is a majority: while they cannot reach each other both serve all addresses \
+                "a two-node cluster permits split brain: while the nodes cannot reach each other, both serve all \
+                 addresses \
                  (expected a third node, which may be one of `witnesses`)"
                     .into(),
             );
         }
         if self.key_file.is_some() && self.accept_without_key {
             warnings.push(
-                "`accept-without-key`: nodes without the key are heard, too (take this out once all nodes have it)".into(),
+                "`accept-without-key`: nodes without the key are accepted too (remove this option once all nodes \
+                 have it)".into(),
             );
         }
         if self.addresses.is_empty() {

@@ -24,7 +24,7 @@ pub(super) fn word<'a, T>(
 pub(super) fn one_line<'a>(value: &Value<'_>, text: &'a str) -> Result<&'a str, InvalidValue> {
     let odd = |letter: char| letter.is_whitespace() || letter.is_control() || letter == '#';
     if text.is_empty() || text.contains(odd) {
-        return Err(value.wrong("is none"));
+        return Err(value.wrong("is not valid here"));
     }
     Ok(text)
 }
@@ -47,27 +47,27 @@ pub(super) fn public_address(value: &Value<'_>) -> Result<PublicAddress, Invalid
         Ok(mask) if mask.to_bits().leading_ones() == mask.to_bits().count_ones() => {
             mask.to_bits().count_ones().to_string()
         }
-        Ok(mask) => return Err(InvalidValue::says(format!("{mask} is no network's mask"))),
+        Ok(mask) => return Err(InvalidValue::says(format!("{mask} is not a valid netmask"))),
         Err(_) => bits.to_owned(),
     };
     if !text.contains('/') && address.parse::<IpAddr>().is_ok() {
-        return Err(value.wrong("has no network bits"));
+        return Err(value.wrong("has no prefix length"));
     }
     let (address, bits) = word(&format!("{address}/{bits}"), address_and_bits)?;
     let public = PublicAddress { address, bits, interfaces: Vec::new() };
     if public.address.to_canonical().is_loopback() {
-        return Err(value.wrong("is an address of each host's own, which its programs need"));
+        return Err(value.wrong("is a loopback address"));
     }
     if public.bits == 0 {
-        return Err(value.wrong("is in no network: each address would be"));
+        return Err(value.wrong("has a prefix length of 0"));
     }
     if let IpAddr::V4(address) = public.address
         && public.bits < 31
     {
         let host = address.to_bits() & (u32::MAX >> public.bits);
         if host == 0 || host == u32::MAX >> public.bits {
-            let what = if host == 0 { "the network itself" } else { "its broadcast address" };
-            return Err(value.wrong(format!("is {what}, no host's address")));
+            let what = if host == 0 { "the network address" } else { "the broadcast address" };
+            return Err(value.wrong(format!("is {what}, not a host address")));
         }
     }
     Ok(public)
@@ -77,7 +77,7 @@ pub(super) fn name(value: &Value<'_>) -> Result<String, InvalidValue> {
     let name = value.text()?;
     let fits = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
     if name.is_empty() || name.len() > 64 || !name.chars().all(fits) {
-        return Err(value.wrong("is no such name"));
+        return Err(value.wrong("is not a valid name"));
     }
     Ok(name.into())
 }
@@ -86,14 +86,17 @@ pub(super) fn name(value: &Value<'_>) -> Result<String, InvalidValue> {
 pub(super) fn label(value: &Value<'_>, of: &PublicAddress) -> Result<String, InvalidValue> {
     let label = one_line(value, value.text()?)?;
     if of.address.is_ipv6() {
-        return Err(InvalidValue::says(format!("{} is an IPv6 address, which has no label", of.address)));
+        return Err(InvalidValue::says(format!(
+            "{} is an IPv6 address, which cannot have a label",
+            of.address
+        )));
     }
     if label.len() > LABEL_MAX {
         return Err(value.wrong("is too long"));
     }
     // What is wrong with the interfaces themselves is told there.
     let fits = of.interfaces.is_empty() || of.interfaces.iter().any(|name| label.starts_with(name.as_str()));
-    if fits { Ok(label.into()) } else { Err(value.wrong("is no such label")) }
+    if fits { Ok(label.into()) } else { Err(value.wrong("is not a valid label")) }
 }
 
 const LABEL_MAX: usize = 15;
@@ -101,7 +104,7 @@ const LABEL_MAX: usize = 15;
 pub(super) fn process(value: &Value<'_>) -> Result<String, InvalidValue> {
     let name = value.text()?;
     let program = name.rsplit('/').next().filter(|program| *program != name && !program.is_empty());
-    let wrong = || value.wrong("is no process's name");
+    let wrong = || value.wrong("is not a process name");
     match program {
         Some(program) => Err(wrong().meant(format!("\"{program}\""))),
         None if name.trim() != name || name.is_empty() || name.chars().any(char::is_control) => Err(wrong()),
@@ -113,7 +116,7 @@ pub(super) fn process(value: &Value<'_>) -> Result<String, InvalidValue> {
 pub(super) fn path(value: &Value<'_>) -> Result<PathBuf, InvalidValue> {
     let path = Path::new(value.text()?.trim());
     if !path.is_absolute() || path.to_string_lossy().contains(char::is_control) {
-        return Err(value.wrong("does not begin with `/`"));
+        return Err(value.wrong("is not an absolute path"));
     }
     Ok(path.into())
 }
@@ -121,7 +124,7 @@ pub(super) fn path(value: &Value<'_>) -> Result<PathBuf, InvalidValue> {
 pub(super) fn command(value: &Value<'_>) -> Result<String, InvalidValue> {
     let command = value.text()?;
     if command.trim().is_empty() || command.contains('\0') {
-        return Err(value.wrong("is no command"));
+        return Err(value.wrong("is not a command"));
     }
     Ok(command.into())
 }

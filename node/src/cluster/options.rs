@@ -1,10 +1,11 @@
 //! Every option of the file: its section, its name, what it takes, its default, and what a person is told
-//! of it. The template is printed from this table, and files are read by it.
+//! of it. The template and the man page are generated from this table, and files are read by it.
 
 mod address;
 mod check;
 mod cluster;
 mod commands;
+mod man_page;
 mod placement;
 
 use std::net::{IpAddr, Ipv4Addr};
@@ -12,6 +13,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use standin_core::address_syntax::PublicAddress;
 use standin_core::time::Duration;
 
+pub(crate) use self::man_page::man_page;
 use super::option_values::node;
 use super::{Address, Check, ClusterFile, Commands, IfDown, Test};
 use crate::config::toml_options::OptionSpec;
@@ -59,18 +61,21 @@ impl Section {
         match self {
             Self::Top => &[],
             Self::Address => {
-                &["An address that the cluster serves. Repeat the section for each, 5000 at most."]
+                &["A floating address (virtual IP). Repeat the section for each address, up to 5000."]
             }
-            Self::Placement => &["Where addresses go."],
+            Self::Placement => &["Whether and when addresses fail back."],
             Self::Check => &[
-                "What says whether this node may have addresses: a command, or a process that has to run. Repeat the",
-                "section for each. All checks run side by side. Of what a command prints, the last 64 KiB are kept.",
+                "A health check decides whether this node may serve addresses: a command, or a process that must be \
+                 running.",
+                "Repeat the section for each check. Checks run in parallel. The last 64 KiB of a command's output \
+                 are kept.",
             ],
             Self::Commands => &[
-                "What this node runs by `/bin/sh -c`. In the environment STANDIN_REASON says why, and for an address",
-                "there are STANDIN_ADDRESS, STANDIN_PREFIX (the network's bits) and STANDIN_INTERFACE. Addresses do not",
-                "wait for it; commands of one address run one after the other, and so do the others. One that fails is",
-                "logged, and changes nothing.",
+                "Hooks that this node runs with `/bin/sh -c`. The environment has the cause in STANDIN_REASON and, \
+                 for an",
+                "address, STANDIN_ADDRESS, STANDIN_PREFIX (the prefix length) and STANDIN_INTERFACE. Failover does not",
+                "wait for hooks. The hooks of one address run in order, and so do those of the node. A failed hook is",
+                "logged and has no other effect.",
             ],
         }
     }
@@ -155,7 +160,7 @@ pub(super) fn of(section: Section) -> impl Iterator<Item = &'static Spec> + Clon
 fn one_of_the_nodes(value: &Value<'_>, parsed: &Parsed) -> Result<IpAddr, InvalidValue> {
     let node = node(value)?;
     if parsed.nodes_are_known && !parsed.file.nodes.contains(&node) {
-        return Err(InvalidValue::says(format!("{node} is none of the nodes")));
+        return Err(InvalidValue::says(format!("{node} is not one of the nodes")));
     }
     Ok(node)
 }
@@ -165,8 +170,9 @@ fn one_of_the_nodes(value: &Value<'_>, parsed: &Parsed) -> Result<IpAddr, Invali
 #[must_use]
 pub fn template() -> String {
     let mut out = String::from(
-        "# The cluster's file, the same on all nodes. A line that is missing means its default; lines that begin\n\
-         # with `#` and no blank are examples. `systemctl reload standin` reads it again.\n",
+        "# The cluster's configuration, identical on all nodes. Omitted options have their defaults. Lines that start\n\
+         # with `#` and no space are examples. Apply changes with `systemctl reload standin`. See `man 5 \
+         standin.toml`.\n",
     );
     for section in Section::ALL {
         if section != Section::Top {

@@ -25,7 +25,7 @@ pub fn read(file: &Path) -> Result<ClusterFile, String> {
 pub(super) fn read_with_bytes(file: &Path) -> Result<(ClusterFile, Vec<u8>), String> {
     let shown = file.display().to_string();
     let bytes = files::read_now(file)
-        .map_err(|error| format!("{shown}: {error}\n`standind --template` prints a file to begin with"))?;
+        .map_err(|error| format!("{shown}: {error}\n`standind --template` prints a template"))?;
     let read = text_of(&bytes).map_err(Problems::from).and_then(|text| parse(&text));
     Ok((read.map_err(|problems| problems.render(&shown, &bytes))?, bytes))
 }
@@ -101,7 +101,7 @@ impl<'a> Reading<'a> {
 
     fn no_section(&mut self, section: Section, value: &Spanned<DeValue<'_>>) {
         let what = format!("`{}` is a section", section.name());
-        let expected = format!("{} in a line, and its options below", section.header());
+        let expected = format!("{} on a line of its own, followed by its options", section.header());
         self.found.push((Kind::Wrong, problem(self.text, value.span(), what, expected)));
     }
 
@@ -136,7 +136,7 @@ impl<'a> Reading<'a> {
         let is_there = |name: &&str| table.contains_key(*name) || meant.contains(name);
         if section == Section::Check && !["command", "process"].iter().any(is_there) {
             let what = "this section has neither `command` nor `process`";
-            let missing = problem(self.text, start..start + 1, what, "one of them: what the check looks at");
+            let missing = problem(self.text, start..start + 1, what, "one of the two");
             self.found.push((Kind::Missing, missing));
         }
     }
@@ -177,19 +177,19 @@ impl<'a> Reading<'a> {
                 Section::ALL.iter().find(|section| section.name() == name).map(|section| section.header())
             });
             let expected = "[[address]], [placement], [[check]] or [commands]".into();
-            (format!("{quoted} is no section"), expected, meant)
+            (format!("{quoted} is not a section"), expected, meant)
         } else {
             let has_it = |other| options::of(other).any(|option| option.name == lower);
             let elsewhere = Section::ALL.into_iter().find(|&other| other != section && has_it(other));
             let here =
                 if section == Section::Top { String::new() } else { format!(" of {}", section.header()) };
             let expected = match elsewhere {
-                Some(Section::Top) => "it above the first section".into(),
+                Some(Section::Top) => "it before the first section".into(),
                 Some(section) => format!("it in the section {}", section.header()),
                 None => format!("one of {}", joined(options::of(section).map(|option| option.name), ", ")),
             };
             let meant = nearest(&lower, options::of(section).map(|option| option.name));
-            (format!("{quoted} is no option{here}"), expected, meant.filter(|_| elsewhere.is_none()))
+            (format!("{quoted} is not an option{here}"), expected, meant.filter(|_| elsewhere.is_none()))
         };
         let problem = problem(self.text, name.span(), what, expected).or_nearest(meant);
         self.found.push((Kind::Wrong, problem));
@@ -207,19 +207,19 @@ fn misspelt(text: &str, error: &toml::de::Error) -> Problem {
     let line = text.lines().nth(problem.line - 1).unwrap_or_default();
     let name = line.split_once('=').map_or(line, |(name, _)| name).trim();
     if line.contains(['“', '”', '„', '‘', '’']) {
-        problem.what = "these are a letter's quotes".into();
-        problem.expected = "straight ones: \"…\"".into();
+        problem.what = "these are typographic quotes".into();
+        problem.expected = "straight quotes: \"…\"".into();
     } else if error.message() == "duplicate key" {
         let section =
             Section::ALL.iter().find(|section| section.repeats() && name == format!("[{}]", section.name()));
         problem.expected = section.map_or("each name once in its section".into(), |section| {
-            format!("{}, with two brackets, for each of several", section.header())
+            format!("{}, with double brackets, for a section that repeats", section.header())
         });
     } else if let Some(option) = options::all().find(|option| option.name == name) {
         problem.expected = option.takes.into();
         // `yes`, `three`: quotes would not help.
         if option.takes.starts_with("true") || option.takes.starts_with("a number") {
-            problem.what = format!("this is no value of `{name}`");
+            problem.what = format!("this is not a valid value of `{name}`");
         }
     }
     problem

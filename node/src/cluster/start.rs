@@ -70,8 +70,7 @@ fn start(
     let port = service_port().unwrap_or(PORT);
     let address = own_address(path, &loaded, port).map_err(StartupError::config)?;
     if !realtime::may_change_addresses() {
-        let what =
-            "cannot put addresses on interfaces: run it as root, or with CAP_NET_ADMIN and CAP_NET_RAW";
+        let what = "not permitted to add addresses to interfaces: run it as root, or with CAP_NET_ADMIN and CAP_NET_RAW";
         return Err(StartupError { status: Status::Denied, what: what.into() });
     }
     let _level = log::begin(log::To::terminal(form), form, Level::Info);
@@ -97,7 +96,10 @@ fn start(
 /// of another daemon that has the port.
 fn own_address(path: &Path, loaded: &Loaded, port: u16) -> Result<IpAddr, String> {
     let none = |tried: String| {
-        format!("{}: none of its addresses is ours (expected one of this host's); {tried}", path.display())
+        format!(
+            "{}: this host has none of the nodes' addresses (expected one on an interface); {tried}",
+            path.display()
+        )
     };
     let Some(address) = loaded.node else {
         let tried: Vec<_> = loaded.file.nodes.iter().map(|node| format!("{node}: on no interface")).collect();

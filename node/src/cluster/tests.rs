@@ -68,8 +68,8 @@ fn more_addresses_than_nodes_can_tell_each_other_of_are_refused() {
     assert_eq!(
         file(2_000, six).unwrap_err(),
         [
-            "5999:1: 2000 addresses are too many (expected neighbours: of IPv6 addresses that differ in more than the \
-          last byte at most 1700)"
+            "5999:1: 2000 addresses are too many (expected at most 1700 IPv6 addresses, unless they differ only in \
+             the last byte)"
         ]
     );
 }
@@ -117,7 +117,7 @@ fn files_are_read_as_people_save_them() {
 fn a_file_is_read_as_it_was_saved_and_a_missing_one_is_told() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("standin.toml");
-    assert!(read(&path).unwrap_err().contains("`standind --template` prints a file to begin with"));
+    assert!(read(&path).unwrap_err().contains("`standind --template` prints a template"));
     let text = SMALL.replace(" = ", "\u{a0}=\u{a0}") + "[commands]\naddress-up = \"echo '\u{a0}'\"\n";
     let utf_16: Vec<u8> = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
     for bytes in [text.into_bytes(), utf_16] {
@@ -132,7 +132,9 @@ fn a_file_is_read_as_it_was_saved_and_a_missing_one_is_told() {
 #[test]
 fn two_nodes_and_a_file_without_addresses_are_told() {
     let two = reads(&SMALL.replace(", \"10.0.0.3\"", "")).unwrap();
-    assert!(matches!(&two.warnings()[..], [one] if one.starts_with("of two nodes neither is a majority")));
+    assert!(
+        matches!(&two.warnings()[..], [one] if one.starts_with("a two-node cluster permits split brain"))
+    );
     let none = reads(SMALL.lines().next().unwrap()).unwrap();
     assert!(matches!(&none.warnings()[..], [one] if one.starts_with("there is no address to serve")));
 }
@@ -146,45 +148,45 @@ fn mistakes_are_told_with_their_place_and_the_nearest_word() {
             SMALL.replace("10.0.0.3", "10.0.0.300"),
             &["1:34: `300` in `10.0.0.300` is not part of an address"][..],
         ),
-        (SMALL.replace("10.0.0.3", "10.0.0.1"), &["1:34: 10.0.0.1 is named twice"]),
-        (SMALL.replace("nodes", "node"), &["1:1: `node` is no option"]),
-        (SMALL.replace("nodes", "node") + "prefer = \"10.0.0.1\"\n", &["1:1: `node` is no option"]),
-        (SMALL.replace("/24", ""), &["3:11: `192.0.2.10` has no network bits"]),
-        (SMALL.replace("/24", "/0"), &["3:11: `192.0.2.10/0` is in no network"]),
-        (
-            SMALL.replace("192.0.2.10/24", "127.0.0.1/8"),
-            &["3:11: `127.0.0.1/8` is an address of each host's own"],
-        ),
-        (SMALL.replace("192.0.2.10/24", "::1/128"), &["3:11: `::1/128` is an address of each host's own"]),
+        (SMALL.replace("10.0.0.3", "10.0.0.1"), &["1:34: 10.0.0.1 is listed twice"]),
+        (SMALL.replace("nodes", "node"), &["1:1: `node` is not an option"]),
+        (SMALL.replace("nodes", "node") + "prefer = \"10.0.0.1\"\n", &["1:1: `node` is not an option"]),
+        (SMALL.replace("/24", ""), &["3:11: `192.0.2.10` has no prefix length"]),
+        (SMALL.replace("/24", "/0"), &["3:11: `192.0.2.10/0` has a prefix length of 0"]),
+        (SMALL.replace("192.0.2.10/24", "127.0.0.1/8"), &["3:11: `127.0.0.1/8` is a loopback address"]),
+        (SMALL.replace("192.0.2.10/24", "::1/128"), &["3:11: `::1/128` is a loopback address"]),
         (SMALL.replace("10.0.0.3", "fd00::3"), &["1:34: fd00::3 cannot reach 10.0.0.1"]),
         (SMALL.replace("/24", "/33"), &["3:11: `33` network bits"]),
-        (SMALL.replace("2.10/24", "2.0/24"), &["3:11: `192.0.2.0/24` is the network itself"]),
+        (SMALL.replace("2.10/24", "2.0/24"), &["3:11: `192.0.2.0/24` is the network address"]),
         (SMALL.replace("192.0.2.10/", "10.0.0.1/"), &["3:11: 10.0.0.1 is a node's own address"]),
         (SMALL.replace("\"eth0\"", "eth0"), &["4:13: "]),
         (
             SMALL.replace("interface", "iface"),
-            &["2:1: this section has no `interface`", "4:1: `iface` is no option"],
+            &["2:1: this section has no `interface`", "4:1: `iface` is not an option"],
         ),
-        (SMALL.replace("[[address]]", "[[adress]]"), &["2:3: `adress` is no section"]),
-        (SMALL.replace("\"eth0\"", "“eth0”"), &["4:13: these are a letter's quotes"]),
-        (format!("{SMALL}timing = \"fast\"\n"), &["5:1: `timing` is no option of [[address]]"]),
-        (format!("{SMALL}prefer = \"10.0.0.9\"\n"), &["5:10: 10.0.0.9 is none of the nodes"]),
+        (SMALL.replace("[[address]]", "[[adress]]"), &["2:3: `adress` is not a section"]),
+        (SMALL.replace("\"eth0\"", "“eth0”"), &["4:13: these are typographic quotes"]),
+        (format!("{SMALL}timing = \"fast\"\n"), &["5:1: `timing` is not an option of [[address]]"]),
+        (format!("{SMALL}prefer = \"10.0.0.9\"\n"), &["5:10: 10.0.0.9 is not one of the nodes"]),
         (format!("{SMALL}{check}every = 5\n"), &["8:9: `5` has no unit"]),
         (format!("{SMALL}{check}every = \"20ms\"\n"), &["8:9: `20ms` is too short"]),
-        (format!("{SMALL}[placement]\nreturn-home = yes\n"), &["6:15: this is no value of `return-home`"]),
+        (
+            format!("{SMALL}[placement]\nreturn-home = yes\n"),
+            &["6:15: this is not a valid value of `return-home`"],
+        ),
         (format!("{SMALL}{check}{check}"), &["9:8: another check is called `web`"]),
         (format!("{SMALL}{check}timeout = \"5 parsecs\"\n"), &["8:"]),
         (
             format!("{SMALL}[[check]]\nname = \"web\"\n"),
             &["5:1: this section has neither `command` nor `process`"],
         ),
-        (format!("{SMALL}{check}process = \"nginx\"\n"), &["8:11: this check has a `command` already"]),
+        (format!("{SMALL}{check}process = \"nginx\"\n"), &["8:11: this check already has a `command`"]),
         (format!("{SMALL}{check}if-down = \"serve\"\n"), &["8:11: "]),
         (
             format!("{SMALL}[[check]]\nname = \"web\"\nprocess = \"/usr/sbin/nginx\"\n"),
-            &["7:11: `/usr/sbin/nginx` is no process's name"],
+            &["7:11: `/usr/sbin/nginx` is not a process name"],
         ),
-        (format!("metrics = 4380\n{SMALL}"), &["1:11: `4380` is no address with a port"]),
+        (format!("metrics = 4380\n{SMALL}"), &["1:11: `4380` is not an address with a port"]),
         (String::new(), &["1:1: there is no `nodes`"]),
     ] {
         let told = reads(&text).unwrap_err();
@@ -200,7 +202,7 @@ fn mistakes_are_told_with_their_place_and_the_nearest_word() {
     assert!(near(&format!("{SMALL}{check}every = 5\n")).contains("did you mean `\"5s\"`"));
     let twice = SMALL.replace("[[address]]", "[address]");
     let twice = format!("{twice}{}", &twice[twice.find("[a").unwrap()..]);
-    assert!(near(&twice).contains("[[address]], with two brackets"), "{}", near(&twice));
+    assert!(near(&twice).contains("[[address]], with double brackets"), "{}", near(&twice));
 }
 
 const PIECES: [&str; 18] = [

@@ -87,16 +87,32 @@ impl<T> OptionSpec<T> {
         for line in self.says {
             let _ = writeln!(out, "# {line}");
         }
-        let (default, is_example, value) = match self.default {
-            DefaultValue::Is(value) => (format!("Default: {value}."), within_example, value),
-            DefaultValue::Unset { means: "", example } => ("Required.".into(), true, example),
-            DefaultValue::Unset { means, example } => (format!("Default: {means}."), true, example),
+        let _ = writeln!(out, "# {}", self.type_and_default());
+        let is_example = within_example || matches!(self.default, DefaultValue::Unset { .. });
+        let mark = if is_example { "#" } else { "" };
+        let _ = writeln!(out, "{mark}{} = {}", self.name, self.example());
+    }
+
+    /// What the option does, line by line.
+    pub(crate) const fn description(&self) -> &'static [&'static str] {
+        self.says
+    }
+
+    /// Its default value, or an example if it has none.
+    pub(crate) const fn example(&self) -> &'static str {
+        let (DefaultValue::Is(value) | DefaultValue::Unset { example: value, .. }) = self.default;
+        value
+    }
+
+    /// What it takes and its default, as sentences.
+    pub(crate) fn type_and_default(&self) -> String {
+        let default = match self.default {
+            DefaultValue::Unset { means: "", .. } => "Required.".into(),
+            DefaultValue::Is(means) | DefaultValue::Unset { means, .. } => format!("Default: {means}."),
         };
         let mut letters = self.takes.chars();
         let first = letters.next().map(|letter| letter.to_ascii_uppercase()).unwrap_or_default();
         let redis = if self.redis.is_empty() { String::new() } else { format!(" Redis: {}.", self.redis) };
-        let _ = writeln!(out, "# {first}{}. {default}{redis}", letters.as_str());
-        let mark = if is_example { "#" } else { "" };
-        let _ = writeln!(out, "{mark}{} = {value}", self.name);
+        format!("{first}{}. {default}{redis}", letters.as_str())
     }
 }

@@ -111,7 +111,7 @@ impl<'a> Value<'a> {
         let number = u64::from_str_radix(number.as_str(), number.radix()).ok();
         number.filter(|number| within.contains(number)).ok_or_else(|| {
             let (least, most) = within.into_inner();
-            self.wrong(format!("is not from {least} to {most}"))
+            self.wrong(format!("is not between {least} and {most}"))
         })
     }
 
@@ -120,7 +120,7 @@ impl<'a> Value<'a> {
         let text = self.text()?;
         let found = words.iter().find(|(word, _)| *word == text).map(|(_, meaning)| *meaning);
         let meant = || nearest(text, words.iter().map(|(word, _)| *word)).map(|word| format!("\"{word}\""));
-        found.ok_or_else(|| self.wrong("is none of them").or_meant(meant()))
+        found.ok_or_else(|| self.wrong("is not a valid choice").or_meant(meant()))
     }
 
     /// The time that was read of this value, if it is within the bounds.
@@ -154,7 +154,12 @@ impl<'a> Value<'a> {
 pub(crate) fn text_of(bytes: &[u8]) -> Result<Cow<'_, str>, Problem> {
     let text = decode(bytes);
     if let Some(at) = text.find(char::REPLACEMENT_CHARACTER) {
-        return Err(problem(&text, at..at + 1, "these bytes are no text", "UTF-8, as TOML is written in"));
+        return Err(problem(
+            &text,
+            at..at + 1,
+            "these bytes are not valid text",
+            "UTF-8, which TOML requires",
+        ));
     }
     Ok(if text.contains(NO_BREAK) { with_plain_blanks(&text).into() } else { text })
 }
@@ -190,7 +195,7 @@ pub(crate) fn in_order(mut found: Vec<Problem>) -> Problems {
 pub(crate) fn misspelt(text: &str, error: &toml::de::Error) -> Problem {
     let span = error.span().unwrap_or(0..0);
     let what = error.message().split_once(", expected ").map_or(error.message(), |(what, _)| what);
-    problem(text, span, what, "`name = value` in a line, text in quotes")
+    problem(text, span, what, "`name = value` on one line, with text in quotes")
 }
 
 /// A problem with these bytes of the text, or with those of them in the first line.

@@ -168,10 +168,10 @@ fn tell(moves: &[moves::Move], told: &Told<'_>) {
         let all = shorten_list(&all);
         match (from.map(|from| told.node(from)), to.map(|to| told.node(to))) {
             (Some(from), Some(to)) if from == to => {
-                tracing::info!(kind = "moved", %facts, "moved {all}: {why}; out for {out}");
+                tracing::info!(kind = "moved", %facts, "moved {all}: {why}; down for {out}");
             }
             (Some(from), Some(to)) => {
-                tracing::info!(kind = "moved", %facts, "moved {all} from {from} to {to}: {why}; out for {out}");
+                tracing::info!(kind = "moved", %facts, "moved {all} from {from} to {to}: {why}; down for {out}");
             }
             (None, Some(to)) => tracing::info!(kind = "moved", %facts, "moved {all} to {to}: {why}"),
             (_, None) => tracing::warn!(kind = "moved", %facts, "moved {all}: NOT SERVED any more: {why}"),

@@ -208,7 +208,7 @@ pub fn ctdb_version(text: &str) -> Result<u32, String> {
             let version = u32::from(major) << 16 | u32::from(minor);
             if version < VERSION { Err("this daemon speaks 4.17 and later".into()) } else { Ok(version) }
         }
-        _ => Err("expected a version of CTDB, as 4.21".into()),
+        _ => Err("expected a CTDB version, such as 4.21".into()),
     }
 }
 
@@ -219,7 +219,7 @@ fn samba_version() -> Result<Option<u32>, String> {
     let wrong = || {
         let text = text.display();
         format!(
-            "CTDB_TEST_SAMBA_VERSION: `{text}` is no version (expected a whole number, as 262161 for 4.17)"
+            "CTDB_TEST_SAMBA_VERSION: `{text}` is not a version (expected a whole number, such as 262161 for 4.17)"
         )
     };
     number.map(Some).ok_or_else(wrong)
@@ -251,7 +251,8 @@ fn missing_scripts(paths: &Paths, file: &Path, text: &str, conf: &CtdbConf) -> V
             .is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o111 != 0);
         let at = startup_checks::located(file, startup_checks::place_of(text, option));
         let script = script.display();
-        (!found).then(|| format!("{at}: {option}: {script} is no program (expected one that is there)"))
+        (!found)
+            .then(|| format!("{at}: {option}: {script} is not a program (expected an existing executable)"))
     });
     missing.collect()
 }
@@ -266,7 +267,7 @@ fn missing_folders(file: &Path, text: &str, conf: &CtdbConf) -> Vec<String> {
     let missing = named.into_iter().filter_map(|(option, folder)| {
         let folder = folder.as_deref().filter(|folder| !Path::new(folder).is_dir())?;
         let at = startup_checks::located(file, startup_checks::place_of(text, option));
-        Some(format!("{at}: {option}: {folder} is no folder (expected one that is there)"))
+        Some(format!("{at}: {option}: {folder} is not a directory (expected an existing one)"))
     });
     missing.collect()
 }

@@ -130,8 +130,8 @@ fn start(paths: Paths, options: &StartOptions, mut quorum: Option<LeaseOptions>)
     }
     let for_real = !paths.test_mode;
     if for_real && !config.failover_disabled && !realtime::may_change_addresses() {
-        let what = "cannot put addresses on interfaces: run it as root, or with CAP_NET_ADMIN and \
-                    CAP_NET_RAW, or say `disabled = true` under [failover] in ctdb.conf";
+        let what = "not permitted to add addresses to interfaces: run it as root, or with CAP_NET_ADMIN and \
+                    CAP_NET_RAW, or set `disabled = true` under [failover] in ctdb.conf";
         return Err(StartupError { status: Status::Denied, what: what.into() });
     }
     // Opened while standard error is still read.

@@ -50,7 +50,7 @@ pub(super) fn nodes(paths: &Paths, config: &Config, conf: &str) -> Result<Nodes,
     if let Some(address) = config.listen.filter(|&address| nodes.find(address).is_none()) {
         let at = located(&paths.base.join("ctdb.conf"), place_of(conf, "node address"));
         let path = path.display();
-        return Err(format!("{at}: {address} is none of the nodes (expected an address of {path})"));
+        return Err(format!("{at}: {address} is not one of the nodes (expected an address of {path})"));
     }
     Ok(nodes)
 }
@@ -72,7 +72,7 @@ pub(super) fn comments(config: &Config) -> Vec<String> {
     let told = found.map(|(at, line)| {
         let (here, line) = (located(path, Some((at + 1, 1))), line.trim());
         format!(
-            "{here}: `{line}` is no comment but a deleted node, and counts in the nodes' numbers (expected `#` \
+            "{here}: `{line}` is not a comment but a deleted node, and takes up a node number (expected `#` \
              and an address, and the same file on all nodes)"
         )
     });
@@ -177,7 +177,9 @@ pub(crate) fn own_address(
         }
         None => {
             let (file, tried) = (&config.nodes_file, tried.join("; "));
-            format!("{file}: none of its addresses is ours (expected one of this host's); {tried}")
+            format!(
+                "{file}: this host has none of the nodes' addresses (expected one on an interface); {tried}"
+            )
         }
     };
     Err((what, true))
@@ -202,10 +204,10 @@ pub(crate) fn sockets(paths: &Paths) -> Result<(), String> {
 
 /// The base: a folder that is there.
 pub(super) fn base(base: &Path) -> Result<(), String> {
-    let expected = "expected the folder of ctdb.conf, nodes and public_addresses";
+    let expected = "expected the directory of ctdb.conf, nodes and public_addresses";
     match fs::metadata(base) {
         Ok(found) if found.is_dir() => Ok(()),
-        Ok(_) => Err(format!("{}: no folder ({expected})", base.display())),
+        Ok(_) => Err(format!("{}: not a directory ({expected})", base.display())),
         Err(error) => Err(format!("{}: {error} ({expected})", base.display())),
     }
 }
@@ -228,7 +230,7 @@ pub(super) fn lines(path: &Path, problems: &Problems) -> String {
     let mut told = each_line(path, problems);
     let more = problems.len() - told.len();
     if more > 0 {
-        told.push(format!("{}: {more} more mistakes", path.display()));
+        told.push(format!("{}: {more} more errors", path.display()));
     }
     told.join("\n")
 }

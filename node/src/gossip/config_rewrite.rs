@@ -44,7 +44,7 @@ impl ConfigRewriter {
         // A link stays one.
         let file = fs::canonicalize(&self.file).map_err(|error| reason(&error))?;
         let bytes = files::read(&file).await.map_err(|error| error.to_string())?;
-        let text = String::from_utf8(bytes).map_err(|_| "the file is no text".to_owned())?;
+        let text = String::from_utf8(bytes).map_err(|_| "the file is not valid text".to_owned())?;
         // Names in it are below the folder it was asked for in, wherever a link leads.
         let folder = self.file.parent().filter(|folder| !folder.as_os_str().is_empty());
         let new = rewrite(&text, folder.unwrap_or(Path::new(".")), &changed)?;

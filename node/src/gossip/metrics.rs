@@ -49,7 +49,7 @@ impl State for WitnessState {
     fn write(&self, page: &mut Page) {
         let help = "Whether the cluster is served, as this node sees it.";
         page.gauge("standin_witness_cluster_served", help, u8::from(self.is_served));
-        let help = "Replicas that asked for this node's vote, by its answer.";
+        let help = "Vote requests from replicas, by this node's answer.";
         let mut family = page.family("standin_witness_votes_total", "counter", help);
         for (answer, count) in ["given", "refused"].iter().zip(self.votes) {
             family.sample(&[("answer", answer)], count);
@@ -57,7 +57,7 @@ impl State for WitnessState {
         let help = "Whether there is a connection with another node.";
         let linked = self.nodes.iter().map(|(name, linked, _)| (name, *linked));
         page.flags("standin_witness_link_up", help, "node", linked);
-        let help = "Whether a majority says that a node failed.";
+        let help = "Whether a majority reports a node as failed.";
         let failed = self.nodes.iter().map(|(name, _, failed)| (name, *failed));
         page.flags("standin_witness_node_failed", help, "node", failed);
     }

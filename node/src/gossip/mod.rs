@@ -219,14 +219,14 @@ fn listen_to_signals(
     }
     // As with Redis, the end of a terminal is not ours.
     on_signal(SignalKind::hangup(), move || match &tls {
-        None => tracing::info!("SIGHUP: the file is read at the start only"),
+        None => tracing::info!("SIGHUP: the configuration is read only at startup"),
         Some((files, secrets)) => renew(files, secrets),
     })
 }
 
 fn renew(files: &Files, secrets: &Credentials) {
     match secrets.renew(files) {
-        Ok(()) => tracing::info!("SIGHUP: new connections have the certificates as they are now"),
+        Ok(()) => tracing::info!("SIGHUP: certificates reloaded for new connections"),
         Err(unfit) => tracing::error!("SIGHUP: {unfit}; the old certificates stay in use"),
     }
 }

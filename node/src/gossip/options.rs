@@ -59,10 +59,10 @@ pub(super) const CHOICES: &[Spec] = &[
         .takes("\"witness\", \"replica\" or \"observer\"")
         .default("\"witness\"")
         .says(&[
-            "What this node is good for.",
+            "The role of this node.",
             "  witness   a master that votes, once it has a slot; it stores nothing",
-            "  replica   a replica without data: it reports and, if told to, stands for election",
-            "  observer  knows the cluster and tells clients where to go; no vote, no report",
+            "  replica   a replica without data: it reports failures and, if enabled, stands for election",
+            "  observer  follows the cluster and redirects clients; it neither votes nor reports failures",
         ])
         .read(|value, parsed| {
             let replica = Role::Replica { stands: false };
@@ -84,14 +84,14 @@ pub(super) const CHOICES: &[Spec] = &[
         .takes("an IP address of this host, \"0.0.0.0\" for all of them")
         .default("\"0.0.0.0\"")
         .says(&[
-            "The address all ports are opened on. Redis' bus has no password, and the clients' port",
-            "has none without requirepass: who reaches these ports commands this node. Let only the",
-            "cluster and its operators in, by a firewall or by TLS (below).",
+            "The address to listen on. The cluster bus has no password, and the client port has none",
+            "without requirepass: anyone who can reach these ports can control this node. Admit only",
+            "the cluster and its operators, with a firewall or with TLS (below).",
         ])
         .read(|value, parsed| address(value, true).map(|ip| parsed.config.listen = ip)),
     Spec::new("port")
         .redis("port")
-        .takes("a number from 1 to 65535, or 0 for none beside tls-port")
+        .takes("a number from 1 to 65535, or 0 to use only tls-port")
         .default("6379")
         .says(&["The port for clients and redis-cli. Above 55535 it needs a bus-port."])
         .read(|value, parsed| value.number(0..=65_535).map(|port| parsed.config.port = port as u16)),
@@ -105,31 +105,31 @@ pub(super) const CHOICES: &[Spec] = &[
         .redis("cluster-announce-ip")
         .takes("an IP address that other nodes reach")
         .unset("the address other nodes see", "\"192.0.2.10\"")
-        .says(&["What others are told to connect to, where that is not what they see (NAT, containers)."])
+        .says(&["The address to announce, if it differs from the one that others see (NAT, containers)."])
         .read(|value, parsed| address(value, false).map(|ip| parsed.config.announce_ip = Some(ip))),
     Spec::new("announce-port")
         .redis("cluster-announce-port")
         .takes(PORT)
         .unset("port", "6379")
-        .says(&["The client port others are told."])
+        .says(&["The client port to announce."])
         .read(|value, parsed| port(value).map(|port| parsed.config.announce_port = Some(port))),
     Spec::new("announce-bus-port")
         .redis("cluster-announce-bus-port")
         .takes(PORT)
         .unset("bus-port", "16379")
-        .says(&["The bus port others are told."])
+        .says(&["The bus port to announce."])
         .read(|value, parsed| port(value).map(|port| parsed.config.announce_bus_port = Some(port))),
     Spec::new("announce-hostname")
         .redis("cluster-announce-hostname")
         .takes("at most 255 characters of A-Z, a-z, 0-9, `.` and `-`")
         .unset("no hostname", "\"witness.example.org\"")
-        .says(&["The hostname others are told."])
+        .says(&["The hostname to announce."])
         .read(hostname),
     Spec::new("preferred-endpoint")
         .redis("cluster-preferred-endpoint-type")
         .takes("\"ip\", \"hostname\" or \"unknown\"")
-        .unset("as the nodes with data", "\"ip\"")
-        .says(&["What clients are told to connect to, of every node."])
+        .unset("as on the data nodes", "\"ip\"")
+        .says(&["The kind of endpoint that clients are given for each node."])
         .read(|value, parsed| {
             parsed.config.adopts_endpoint = false;
             let kinds =
@@ -138,10 +138,10 @@ pub(super) const CHOICES: &[Spec] = &[
         }),
     Spec::new("announce-version")
         .takes("a version like \"7.4.1\" or \"valkey 8.1.8\"")
-        .unset("that of the nodes with data", "\"7.0.15\"")
-        .says(&["The version that clients are told (HELLO, INFO)."])
+        .unset("that of the data nodes", "\"7.0.15\"")
+        .says(&["The version to report to clients (HELLO, INFO)."])
         .read(|value, parsed| {
-            let wrong = || value.wrong("is no version of Redis or Valkey");
+            let wrong = || value.wrong("is not a Redis or Valkey version");
             parsed.config.adopts_version = false;
             parsed.config.server = Server::read(value.text()?).ok_or_else(wrong)?;
             Ok(())
@@ -150,9 +150,9 @@ pub(super) const CHOICES: &[Spec] = &[
         .redis("availability-zone")
         .takes("one word of at most 255 bytes")
         .unset("no zone", "\"site-c\"")
-        .says(&["The zone that Valkey's nodes and clients are told."])
+        .says(&["The availability zone to announce to Valkey nodes and clients."])
         .read(|value, parsed| {
-            let wrong = || value.wrong("is no name of a zone");
+            let wrong = || value.wrong("is not a valid zone name");
             parsed.config.zone =
                 Some(standin_core::gossip::wire::zone(value.text()?.as_bytes()).ok_or_else(wrong)?.into());
             Ok(())
@@ -163,8 +163,8 @@ pub(super) const CHOICES: &[Spec] = &[
         .unset("no password", "\"a long random text\"")
         .says(&[
             "The password that redis-cli --cluster logs in with, under any user name. Other users of",
-            "the nodes with data may log in too, and change nothing. Let only this daemon and its",
-            "operators read the file then. There is no masterauth: this node replicates no master.",
+            "the data nodes may log in too, read-only. With a password, let only this daemon and its",
+            "operators read this file. There is no masterauth: this node replicates no master.",
         ])
         .read(password),
     Spec::new("tls-cluster")
@@ -172,30 +172,30 @@ pub(super) const CHOICES: &[Spec] = &[
         .takes(YES_NO)
         .default("false")
         .says(&[
-            "Whether the bus speaks TLS, in which every node shows a certificate. As on the other nodes.",
-            "What others are told is tls-port then, and port beside it.",
+            "Whether the bus uses mutual TLS. Must match the other nodes.",
+            "If true, tls-port is announced as the main port, and port as the secondary one.",
         ])
         .read(|value, parsed| value.yes_no().map(|yes| parsed.tls.cluster = yes)),
     Spec::new("tls-port")
         .redis("tls-port")
         .takes(PORT)
-        .unset("no port that speaks TLS", "6380")
-        .says(&["The port for clients that speak TLS."])
+        .unset("no TLS port", "6380")
+        .says(&["The port for TLS clients."])
         .read(|value, parsed| port(value).map(|port| parsed.tls.port = Some(port))),
     Spec::new("announce-tls-port")
         .redis("cluster-announce-tls-port")
         .takes(PORT)
         .unset("tls-port", "6380")
-        .says(&["The TLS port others are told."])
+        .says(&["The TLS port to announce."])
         .read(|value, parsed| port(value).map(|port| parsed.tls.announce_port = Some(port))),
     Spec::new(CERTIFICATE)
         .redis("tls-cert-file")
         .takes("a file's name")
         .unset("no certificate", "\"node.crt\"")
         .says(&[
-            "What this node shows, to clients and to other nodes: an X.509 v3 certificate in PEM, and",
-            "behind it what is between it and the authority. Relative names are below the folder of",
-            "this file. All three are read again on SIGHUP.",
+            "This node's certificate for clients and other nodes: X.509 v3 in PEM, followed by any",
+            "intermediate certificates. Relative paths start at the directory of",
+            "this file. Certificate, key and CA are reloaded on SIGHUP.",
         ])
         .read(|value, parsed| path(value).map(|path| parsed.tls.certificate = Some(path))),
     Spec::new(KEY)
@@ -217,7 +217,7 @@ pub(super) const CHOICES: &[Spec] = &[
         .redis("tls-auth-clients")
         .takes("\"yes\", \"optional\" or \"no\"")
         .default("\"yes\"")
-        .says(&["Whether clients on tls-port have to show a certificate, may, or are not asked."])
+        .says(&["Whether clients on tls-port must present a certificate, may present one, or are not asked."])
         .read(|value, parsed| {
             let ways = [("yes", Auth::Yes), ("optional", Auth::Optional), ("no", Auth::No)];
             value.one_of(&ways).map(|way| parsed.tls.clients = way)
@@ -232,16 +232,16 @@ pub(super) const CHOICES: &[Spec] = &[
         }),
     Spec::new("dir")
         .redis("dir")
-        .takes("a folder that is there")
+        .takes("an existing directory")
         .unset(
-            "the folder of this file, but /var/lib/standin-witness for the service standin-witness",
+            "the directory of this file, but /var/lib/standin-witness for the service standin-witness",
             "\"/var/lib/standin\"",
         )
-        .says(&["Where the state file is. A relative one is below the folder of this file."])
+        .says(&["The directory of the state file. A relative path starts at the directory of this file."])
         .read(|value, parsed| {
             let dir = value.text()?;
             if dir.is_empty() {
-                return Err(InvalidValue::says("an empty name is no folder"));
+                return Err(InvalidValue::says("the directory name is empty"));
             }
             parsed.dir = dir.into();
             Ok(())
@@ -251,13 +251,13 @@ pub(super) const CHOICES: &[Spec] = &[
         .takes("a file's name")
         .default("\"nodes.conf\"")
         .says(&[
-            "This node's id, epochs and picture of the cluster, in Redis' format. It is kept up to",
-            "date by the daemon; without it the node is another one. One daemon at a time may have it.",
+            "This node's id, epochs and view of the cluster, in Redis' format. It is kept up to",
+            "date by the daemon; without it the node gets a new identity. Only one daemon may use it.",
         ])
         .read(|value, parsed| {
             let name = value.text()?;
             if name.is_empty() || name.ends_with('/') || name.contains('\0') {
-                return Err(value.wrong("is no file's name"));
+                return Err(value.wrong("is not a file name"));
             }
             parsed.config.state_file = name.into();
             Ok(())
@@ -272,13 +272,13 @@ pub(super) const CHOICES: &[Spec] = &[
         .redis("cluster-allow-reads-when-down")
         .takes(YES_NO)
         .default("false")
-        .says(&["Whether clients that read are sent on while the cluster is down."])
+        .says(&["Whether reads are redirected while the cluster is down."])
         .read(|value, parsed| value.yes_no().map(|yes| parsed.config.allow_reads_when_down = yes)),
     Spec::new("no-failover")
         .redis("cluster-replica-no-failover")
         .takes(YES_NO)
         .default("false")
-        .says(&["Role replica only: whether others are told that this one never stands for election."])
+        .says(&["Role replica only: whether to announce that this node never stands for election."])
         .read(|value, parsed| value.yes_no().map(|yes| parsed.config.no_failover = yes)),
     Spec::new("replica-validity-factor")
         .redis("cluster-replica-validity-factor")
@@ -300,29 +300,29 @@ pub(super) const CHOICES: &[Spec] = &[
         .redis("cluster-migration-barrier")
         .takes("a number from 0 to 1000000")
         .default("1")
-        .says(&["Role replica only: replicas a master keeps when one leaves for a master without any."])
+        .says(&[
+            "Role replica only: how many replicas a master keeps when one migrates to an orphaned master.",
+        ])
         .read(|value, parsed| value.number(COUNTS).map(|many| parsed.config.migration_barrier = many as u32)),
     Spec::new("allow-replica-migration")
         .redis("cluster-allow-replica-migration")
         .takes(YES_NO)
         .default("true")
-        .says(&["Role replica only: whether it may leave for a master without any."])
+        .says(&["Role replica only: whether it may migrate to an orphaned master."])
         .read(|value, parsed| value.yes_no().map(|yes| parsed.config.allow_replica_migration = yes)),
     Spec::new("sparing-from")
         .takes("a number from 0 to 1000000")
         .default("256")
         .says(&[
-            "Nodes a cluster has from which on this one gossips sparingly: it tells the latest news and",
-            "pings only nodes without any, a few at a time. Redis' own nodes understand it, and failures",
-            "are found as fast. 0: never, as Redis does.",
+            "The cluster size from which this node gossips sparingly: it sends only recent changes, and",
+            "pings only nodes without recent news, a few at a time. Redis nodes accept this, and failures",
+            "are detected as quickly. 0: never, as Redis does.",
         ])
         .read(|value, parsed| value.number(COUNTS).map(|nodes| parsed.config.sparing_from = nodes as u32)),
     Spec::new("metrics")
         .takes(metrics::TAKES)
         .unset("no metrics", "\"0.0.0.0:4380\"")
-        .says(&[
-            "Where Prometheus finds the metrics of this node, at /metrics. Who reaches it can read them.",
-        ])
+        .says(&["Where to serve Prometheus metrics, at /metrics. Anyone who can reach it can read them."])
         .read(|value, parsed| metrics::read_address(value).map(|address| parsed.metrics = Some(address))),
 ];
 
@@ -333,7 +333,7 @@ fn port(value: &Value<'_>) -> Result<u16, InvalidValue> {
 fn path(value: &Value<'_>) -> Result<PathBuf, InvalidValue> {
     let name = value.text()?;
     if name.is_empty() || name.contains('\0') {
-        return Err(value.wrong("is no file's name"));
+        return Err(value.wrong("is not a file name"));
     }
     Ok(name.into())
 }
@@ -341,7 +341,7 @@ fn path(value: &Value<'_>) -> Result<PathBuf, InvalidValue> {
 fn address(value: &Value<'_>, all: bool) -> Result<IpAddr, InvalidValue> {
     let ip: IpAddr = value.text()?.parse().map_err(|_| value.wrong("is not an IP address"))?;
     if ip.is_multicast() {
-        return Err(value.wrong("is the address of a group"));
+        return Err(value.wrong("is a multicast address"));
     }
     if ip.is_unspecified() && !all {
         return Err(value.wrong("is not the address of a host"));
@@ -351,9 +351,9 @@ fn address(value: &Value<'_>, all: bool) -> Result<IpAddr, InvalidValue> {
 
 /// What is wrong with it is told without it.
 fn password(value: &Value<'_>, parsed: &mut ParsedOptions) -> Result<(), InvalidValue> {
-    let text = value.value.as_str().ok_or_else(|| InvalidValue::says("this password is no text"))?;
+    let text = value.value.as_str().ok_or_else(|| InvalidValue::says("the password is not a string"))?;
     let wrong =
-        || InvalidValue::says(format!("a password of {} bytes; the most are {PASSWORD_MAX}", text.len()));
+        || InvalidValue::says(format!("a password of {} bytes; the maximum is {PASSWORD_MAX}", text.len()));
     parsed.config.password = Some(Password::new(text.as_bytes()).ok_or_else(wrong)?);
     Ok(())
 }
@@ -362,7 +362,7 @@ fn hostname(value: &Value<'_>, parsed: &mut ParsedOptions) -> Result<(), Invalid
     let name = value.text()?;
     let fits = |letter: char| letter.is_ascii_alphanumeric() || letter == '.' || letter == '-';
     if let Some((at, odd)) = name.char_indices().find(|&(_, letter)| !fits(letter)) {
-        let what = format!("a hostname has no `{}`", odd.escape_default());
+        let what = format!("a hostname cannot contain `{}`", odd.escape_default());
         return Err(InvalidValue::says(what).within(at..at + odd.len_utf8()));
     }
     if name.is_empty() || name.len() > HOSTNAME_MAX {
@@ -393,7 +393,7 @@ pub(super) fn meant(name: &str) -> Option<&'static str> {
 pub fn template() -> String {
     let mut out = String::from(
         "# standind --gossip FILE: a member of a Redis Cluster that stores nothing.\n\
-         # A line that is missing means its default; the lines that begin with `#` and no blank are examples.\n",
+         # Omitted options have their defaults. Lines that start with `#` and no space are examples.\n",
     );
     CHOICES.iter().for_each(|choice| choice.describe(&mut out, false));
     out

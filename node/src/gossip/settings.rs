@@ -43,9 +43,8 @@ impl Settings {
 /// Everything that keeps a daemon from starting, for a person to read.
 pub fn read(file: &Path) -> Result<Settings, String> {
     let shown = file.display().to_string();
-    let bytes = fs::read(file).map_err(|error| {
-        format!("{shown}: {error}\n`standind --gossip-template` prints a file to begin with")
-    })?;
+    let bytes = fs::read(file)
+        .map_err(|error| format!("{shown}: {error}\n`standind --gossip-template` prints a template"))?;
     let folder = match file.parent() {
         Some(folder) if !folder.as_os_str().is_empty() => folder,
         _ => Path::new("."),
@@ -158,7 +157,7 @@ fn take(
     let Some(choice) = options::find(name.get_ref()) else {
         let what = match value.get_ref().is_table() {
             true => format!("there are no sections, and no {}", quoted(name.get_ref())),
-            false => format!("{} is no option", quoted(name.get_ref())),
+            false => format!("{} is not an option", quoted(name.get_ref())),
         };
         let problem = problem(text, name.span(), what, "one that `standind --gossip-template` lists");
         return Err(problem.or_nearest(options::meant(name.get_ref())));
@@ -180,13 +179,13 @@ fn agree(text: &str, table: &DeTable<'_>, parsed: &ParsedOptions, folder: &Path,
     match bus_port {
         None if port > u16::MAX - BUS_ABOVE => {
             let what = format!("the bus port of {port} would be {}", u32::from(port) + 10_000);
-            wrong(name, what, "a port up to 55535, or a bus-port beside it");
+            wrong(name, what, "a port up to 55535, or a bus-port as well");
         }
         None if others.contains(&Some(port + BUS_ABOVE)) => {
-            wrong(name, format!("the bus has {}", port + BUS_ABOVE), "a bus-port beside it");
+            wrong(name, format!("the bus has {}", port + BUS_ABOVE), "a bus-port as well");
         }
         Some(bus) if others.contains(&Some(*bus)) => {
-            wrong("bus-port", format!("{bus} is the client port"), "another port than the clients'");
+            wrong("bus-port", format!("{bus} is the client port"), "a port other than the client port");
         }
         _ => {}
     }
@@ -195,15 +194,15 @@ fn agree(text: &str, table: &DeTable<'_>, parsed: &ParsedOptions, folder: &Path,
     }
     if *stands && !matches!(config.role, Role::Replica { .. }) {
         let what = format!("a {} does not stand for election", config.role.word());
-        found.push(problem(text, span("stands"), what, "role = \"replica\" beside it, or false"));
+        found.push(problem(text, span("stands"), what, "role = \"replica\" as well, or false"));
     }
     let whole = folder.join(dir);
     if !whole.is_dir() {
-        let what = format!("{} is no folder", whole.display());
-        found.push(problem(text, span("dir"), what, "a folder that is there"));
+        let what = format!("{} is not a directory", whole.display());
+        found.push(problem(text, span("dir"), what, "an existing directory"));
     } else if whole.join(config.state_file.as_ref()).is_dir() {
-        let what = format!("{} is a folder", whole.join(config.state_file.as_ref()).display());
-        found.push(problem(text, span("state-file"), what, "a file, or nothing there yet"));
+        let what = format!("{} is a directory", whole.join(config.state_file.as_ref()).display());
+        found.push(problem(text, span("state-file"), what, "a file, or a path that does not exist yet"));
     }
 }
 
@@ -217,9 +216,9 @@ fn agree_on_tls(
     let ParsedTlsOptions { port: tls_port, cluster, clients, .. } = parsed;
     match tls_port {
         None if *cluster => {
-            wrong("tls-cluster", "others are told the port that speaks TLS".into(), "tls-port beside it");
+            wrong("tls-cluster", "the TLS port is announced, but there is none".into(), "tls-port as well");
         }
-        None if port == 0 => wrong("port", "no client could come".into(), "a port, or tls-port beside it"),
+        None if port == 0 => wrong("port", "no client could connect".into(), "a port, or tls-port as well"),
         Some(tls_port) if *tls_port == port => {
             wrong("tls-port", format!("{port} is the port without TLS"), "another port, or port = 0");
         }
@@ -231,17 +230,17 @@ fn agree_on_tls(
         (None, _) => {
             let unused = named.iter().find(|(_, path)| path.is_some() && !cluster);
             if let Some((name, _)) = unused {
-                wrong(name, "nothing speaks TLS".into(), "tls-port beside it, or no certificate");
+                wrong(name, "no port uses TLS".into(), "tls-port as well, or no certificate");
             }
         }
         (Some(_), None) => {
             let missing = named.iter().filter(|(_, path)| path.is_none()).map(|(name, _)| name);
             let what = format!("there is no {}", joined(missing, " and no "));
-            wrong(asked, what, "a certificate and its key beside it");
+            wrong(asked, what, "a certificate and its key as well");
         }
         (Some(_), Some(files)) if files.authority.is_none() && (*cluster || *clients != Auth::No) => {
             let what = format!("there is no {AUTHORITY}: no certificate could be accepted");
-            wrong(asked, what, "tls-ca-cert-file beside it");
+            wrong(asked, what, "tls-ca-cert-file as well");
         }
         (Some(_), Some(files)) => {
             if let Err(unfit) = tls::load(&files) {

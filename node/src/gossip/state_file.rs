@@ -67,8 +67,8 @@ impl StateFile {
         }
         if self.was_there {
             tracing::warn!(
-                "the state file {} was there and is empty: this is a new node. If it had a slot, stop it, put the \
-                 file back from a copy, and start it again",
+                "the state file {} exists but is empty: this is a new node. If it had a slot, stop it, restore the \
+                 file from a backup, and start it again",
                 self.path.display()
             );
         }

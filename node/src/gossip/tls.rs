@@ -103,9 +103,9 @@ fn unfit(option: &'static str, path: &Path, why: impl fmt::Display) -> Credentia
         why = "an X.509 v1 certificate (`openssl x509 -req -extfile FILE` makes one of v3)".into();
     }
     let expected = match option {
-        CERTIFICATE => "an X.509 v3 certificate in PEM, with what is between it and the authority",
+        CERTIFICATE => "an X.509 v3 certificate in PEM, followed by any intermediate certificates",
         KEY => "the certificate's private key in PEM, without a password",
-        _ => "certificates of authorities in PEM",
+        _ => "CA certificates in PEM",
     };
     CredentialsError { option, what: format!("{}: {why}", path.display()), expected }
 }
@@ -173,7 +173,7 @@ pub fn load(files: &Files) -> Result<Credentials, CredentialsError> {
 }
 
 fn no_authority(error: impl fmt::Display) -> CredentialsError {
-    let expected = "certificates of authorities whom to believe";
+    let expected = "trusted CA certificates";
     CredentialsError {
         option: AUTHORITY,
         what: format!("no certificate could be accepted: {error}"),

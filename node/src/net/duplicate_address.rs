@@ -230,8 +230,8 @@ fn warn(claim: Claim) {
     let interface = nix::net::if_::if_indextoname(u32::try_from(index).unwrap_or(0));
     let interface = interface.as_ref().ok().and_then(|name| name.to_str().ok()).unwrap_or("?");
     tracing::warn!(
-        "ANOTHER HOST ANSWERS for {address}, which is ours: {} on {interface}; clients may reach either until one of \
-         them gives it up",
+        "ANOTHER HOST ANSWERS for {address}, which this node serves: {} on {interface}; clients may reach either \
+         until one of them removes it",
         shown(mac)
     );
 }

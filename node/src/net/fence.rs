@@ -80,9 +80,9 @@ impl LeaseOptions {
             },
         };
         if fence == Some(Fence::Packets) {
-            tracing::warn!("fence: the guard process takes addresses off (guard){why}");
+            tracing::warn!("fence: the guard process removes addresses (guard){why}");
         } else {
-            tracing::info!("fence: the guard process takes addresses off (guard){why}");
+            tracing::info!("fence: the guard process removes addresses (guard){why}");
         }
         (timing, None)
     }

@@ -100,10 +100,10 @@ impl Write for &LogFile {
 /// How lines look.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Form {
-    /// A readable line each
+    /// Readable lines
     #[default]
     Text,
-    /// A JSON object each
+    /// One JSON object per line
     Json,
 }
 

@@ -51,7 +51,7 @@ pub(crate) fn claim_resources(scheduling: bool, memory: bool, alternative: &str)
     }
     if memory && let Err(error) = lock_memory() {
         tracing::info!(
-            "memory is not locked and may be swapped out: {} (expected CAP_IPC_LOCK, or no limit to locked memory)",
+            "memory is not locked and may be swapped out: {} (expected CAP_IPC_LOCK, or no limit on locked memory)",
             error.desc()
         );
     }

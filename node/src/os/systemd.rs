@@ -67,7 +67,7 @@ impl Service {
 
 fn told(result: io::Result<()>) {
     if let Err(error) = result {
-        tracing::debug!(%error, "systemd cannot be told");
+        tracing::debug!(%error, "cannot notify systemd");
     }
 }
 

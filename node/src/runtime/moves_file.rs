@@ -90,7 +90,7 @@ impl MovesFile {
     /// Queues moves for the disk, or drops them if too many are waiting.
     pub(crate) fn record(&self, moves: Vec<Move>) {
         if self.to_disk.as_ref().is_some_and(|to_disk| to_disk.try_send(moves).is_err()) {
-            tracing::debug!("the record of moves lacks some: the disk is too slow");
+            tracing::debug!("some moves were not recorded: the disk is too slow");
         }
     }
 }
@@ -110,7 +110,7 @@ fn write_all(file: &Path, mut lines: usize, moves: &Receiver<Vec<Move>>) {
         if let Err(error) = &written
             && !failed
         {
-            tracing::warn!(%error, "cannot write {}: `standin why` does not know of later moves", file.display());
+            tracing::warn!(%error, "cannot write {}: `standin why` will not show later moves", file.display());
         }
         failed = written.is_err();
     }

@@ -42,12 +42,12 @@ const WRONG: &[InvalidFile] = &[
     wrong(
         "a directory that is not there",
         |dir| conf(dir, "[database]\n\n state database directory = /nowhere/at/all\n"),
-        "BASE/ctdb.conf:3:29: state database directory: /nowhere/at/all is no folder (expected one that is there)",
+        "BASE/ctdb.conf:3:29: state database directory: /nowhere/at/all is not a directory (expected an existing one)",
     ),
     wrong(
         "a node address that is no node's",
         |dir| conf(dir, "[cluster]\nnode address = 127.0.0.9\n"),
-        "BASE/ctdb.conf:2:16: 127.0.0.9 is none of the nodes (expected an address of BASE/nodes)",
+        "BASE/ctdb.conf:2:16: 127.0.0.9 is not one of the nodes (expected an address of BASE/nodes)",
     ),
     wrong(
         "a node address that is not this host's",
@@ -78,12 +78,12 @@ const WRONG: &[InvalidFile] = &[
             conf(dir, "");
             dir.write("nodes", "10.9.9.1\n10.9.9.2\n");
         },
-        "BASE/nodes: none of its addresses is ours (expected one of this host's)",
+        "BASE/nodes: this host has none of the nodes' addresses (expected one on an interface)",
     ),
     wrong(
         "a mask",
         |dir| drop(dir.write("public_addresses", "192.168.100.1/33 lo\n")),
-        "BASE/public_addresses:1:15: `33` network bits in an IPv4 address (expected 0 to 32)",
+        "BASE/public_addresses:1:15: prefix length `33` is invalid for an IPv4 address (expected 0 to 32)",
     ),
     wrong(
         "a public address twice",
@@ -125,12 +125,12 @@ const WRONG: &[InvalidFile] = &[
     wrong(
         "a debug script that is not there",
         |dir| conf(dir, "[event]\ndebug script = missing.sh\n"),
-        "BASE/ctdb.conf:2:16: debug script: BASE/missing.sh is no program (expected one that is there)",
+        "BASE/ctdb.conf:2:16: debug script: BASE/missing.sh is not a program (expected an existing executable)",
     ),
     wrong(
         "a debug script that cannot be executed",
         |dir| conf(dir, "[database]\nlock debug script = nodes\n"),
-        "BASE/ctdb.conf:2:21: lock debug script: BASE/nodes is no program (expected one that is there)",
+        "BASE/ctdb.conf:2:21: lock debug script: BASE/nodes is not a program (expected an existing executable)",
     ),
     wrong(
         "a command for the nodes that fails",
@@ -177,14 +177,14 @@ fn what_is_wrong_is_said_in_one_line_before_the_background() {
 fn a_version_that_is_none_and_a_base_that_is_none_are_said() {
     let dir = TestDir::new();
     let said = CommandOutput::from(dir.foreground().env("CTDB_TEST_SAMBA_VERSION", "4.17").output().unwrap());
-    let wanted = "standind: CTDB_TEST_SAMBA_VERSION: `4.17` is no version (expected a whole number, ";
+    let wanted = "standind: CTDB_TEST_SAMBA_VERSION: `4.17` is not a version (expected a whole number, ";
     assert!(said.status == 78 && said.err.starts_with(wanted), "{said:?}");
 
     for (name, what) in [("nodes", "no folder"), ("nowhere", "No such file or directory (os error 2)")] {
         let base = dir.base().join(name);
         let mut command = dir.command(dir.program("ctdbd"));
         let said = CommandOutput::from(command.arg("--base").arg(&base).output().unwrap());
-        let expected = "expected the folder of ctdb.conf, nodes and public_addresses";
+        let expected = "expected the directory of ctdb.conf, nodes and public_addresses";
         let wanted = format!("standind: {}: {what} ({expected})\n", base.display());
         assert_eq!((said.status, said.err), (78, wanted));
     }
@@ -243,7 +243,7 @@ fn what_is_odd_or_needs_databases_is_logged_at_the_start() {
         let _daemon = dir.start();
         let log = dir.log();
         for said in [
-            "nodes:3:1: `# room 3` is no comment but a deleted node",
+            "nodes:3:1: `# room 3` is not a comment but a deleted node",
             "home_nodes:2:15: there is no node 5 (expected an address and the number of its node, 0 to 2)",
             "60.nfs.script: lock recovery of NFSv3 (statd-callout) needs databases, and this node keeps none",
         ] {

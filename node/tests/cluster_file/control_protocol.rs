@@ -95,7 +95,11 @@ fn programs_read_watch_and_command_a_cluster_through_its_sockets() {
     assert_eq!(modes.map(|file| (file.mode() & 0o077, file.gid())), [(0, 0), (0o060, 60)]);
     let mut watcher = Connection::open(&bed, 0, READ_ONLY);
     for request in [json!({ "command": "drain", "node": 1 }), json!({ "command": "reload" })] {
-        assert_eq!(watcher.ask(request)["reason"], "only root may do that: this socket is read-only");
+        assert_eq!(
+            watcher.ask(request)["reason"],
+            "permission denied: this socket is read-only, and only root may \
+            change the cluster"
+        );
     }
     assert_eq!(watcher.ask(json!({ "command": "watch" }))["status"]["nodes"][1]["problems"], json!([]));
 

@@ -116,5 +116,8 @@ fn files_log_metrics_and_systemd_show_the_daemons_state() {
     assert!(refused.contains("/var/lib/standin/nodes") && refused.ends_with("exit 78\n"), "{refused}");
     write(&bed, &(nodes_line(&[1]) + &rest));
     let refused = shell(&bed, 0, &start);
-    assert!(refused.contains("none of its addresses is ours") && refused.ends_with("exit 78\n"), "{refused}");
+    assert!(
+        refused.contains("this host has none of the nodes' addresses") && refused.ends_with("exit 78\n"),
+        "{refused}"
+    );
 }

@@ -183,7 +183,7 @@ fn one_file_makes_a_cluster_whose_checks_move_addresses() {
     sleep(Duration::from_secs(2));
     let said = shell(&bed, 0, &format!("{STANDIN} status --json || true"));
     let status: serde_json::Value = serde_json::from_str(&said).unwrap();
-    let problems = ["its file lacks addresses that another node's has"];
+    let problems = ["its file lacks addresses that other nodes have"];
     assert_in_time!(status["nodes"][2]["problems"] == serde_json::json!(problems), "{said}");
     assert_eq!(status["well"], false);
 
@@ -216,7 +216,7 @@ fn hosts_come_and_go_without_an_outage() {
         let said: Vec<String> =
             five.iter().filter(|node| nodes.contains(node) || **node < 3).map(reload).collect();
         assert!(
-            said.iter().all(|said| said.starts_with("The daemon goes by /etc/ctdb/standin.toml.")),
+            said.iter().all(|said| said.starts_with("The daemon now uses /etc/ctdb/standin.toml.")),
             "{said:?}"
         );
         if nodes.contains(&5) {

@@ -74,7 +74,7 @@ fn an_operator_is_told_what_is_out_while_it_is_and_why() {
     all_is_well(&bed);
     served_by(&client, &ALL);
     bed.address_delete(1, *address).unwrap();
-    why(&bed, *address, &format!("vanished from {interface}, and was put back"));
+    why(&bed, *address, &format!("vanished from {interface}, and was restored"));
 
     // Another device has the address; heartbeats do not pass; a host has another file.
     let logs = || ALL.map(|node| log(&bed, node)).concat();
@@ -88,7 +88,7 @@ fn an_operator_is_told_what_is_out_while_it_is_and_why() {
     all_is_well(&bed);
     fs::write(bed.folder(2).join("etc/standin.toml"), file.replace("300ms", "400ms")).unwrap();
     shell(&bed, 2, &format!("{STANDIN} reload"));
-    is_told(&bed, "goes by another standin.toml than this host (check web)", 1);
+    is_told(&bed, "uses a different standin.toml from this host (check web)", 1);
     write(&bed, &file);
     shell(&bed, 2, &format!("{STANDIN} reload"));
     all_is_well(&bed);
@@ -97,9 +97,9 @@ fn an_operator_is_told_what_is_out_while_it_is_and_why() {
     let (said, status) = standin(&bed, "drain 1");
     assert!(status == 0 && !said.contains("At risk"), "{said}");
     let (said, status) = standin(&bed, "drain 2");
-    assert!(status == 0 && said.contains("At risk: no other node than 0"), "{said}");
+    assert!(status == 0 && said.contains("At risk: only node 0"), "{said}");
     let (said, status) = standin(&bed, "drain 0");
-    assert!(status == 1 && said.contains("`--force` drains it all the same"), "{said}");
+    assert!(status == 1 && said.contains("`--force` drains it anyway"), "{said}");
     served_by(&client, &[0]);
     standin(&bed, "drain 0 --force --for 20s");
     is_told(&bed, "NOT SERVED", 2);
@@ -111,6 +111,6 @@ fn an_operator_is_told_what_is_out_while_it_is_and_why() {
     let failover = format!("moved {address} from node {} to node ", node.split('/').next().unwrap());
     let log = log(&bed, 0);
     let line = log.lines().find(|line| line.contains(&failover)).expect("a line for the failover");
-    assert!(line.contains("; out for "), "{line}");
+    assert!(line.contains("; down for "), "{line}");
     assert!(!log.contains("pnn"), "{log}");
 }

@@ -83,7 +83,7 @@ fn what_comes_with_an_address_follows_it_and_a_stopped_service_costs_seconds() {
     let (_, outage) = client.worst_gap(&[home], begin, Instant::now()).unwrap();
     println!("noticed and moved after {:?}, out for {:?}", begin.elapsed(), outage.length());
     shows(&bed, 1, "ip -4 route show table all; ip -4 rule", "100", false);
-    shows(&bed, 1, "cat /run/commands", ": check daemon is down: no such process runs", true);
+    shows(&bed, 1, "cat /run/commands", ": check daemon is down: no such process is running", true);
     let node = Network::Private.address(1).replace("/24", "");
     shows(&bed, 1, "cat /run/commands", &format!("address-down {home}: node {node} was unhealthy"), true);
     shows(&bed, 1, "cat /run/commands", "start : the daemon has started\nfit : node ", true);

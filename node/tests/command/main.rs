@@ -21,7 +21,7 @@ fn status_tells_who_serves_what_and_what_is_out() {
         let mut cluster = Cluster::start("status", &[]);
         let said = cluster.standin(1, "status");
         assert_eq!(said.status, 0, "{}{}", said.out, said.err);
-        assert!(said.out.ends_with("\nAll is well.\n"), "{}", said.out);
+        assert!(said.out.ends_with("\nCluster healthy.\n"), "{}", said.out);
 
         let mut status = cluster.json(1, "status");
         let leader = status["nodes"].as_array().unwrap().iter().position(|node| node["leads"] == true);
@@ -90,7 +90,7 @@ fn each_node_sees_the_majority_that_is_there() {
         cluster.kill(2);
         wait_until_safe("node 0 sees none", || cluster.json(0, "status")["majority"] == false);
         let status = cluster.json(0, "status");
-        assert_eq!(status["nodes"][0]["problems"], json!(["sees no majority"]));
+        assert_eq!(status["nodes"][0]["problems"], json!(["cannot reach a majority"]));
         wait_until_safe("it serves none", || {
             cluster.json(0, "status")["unserved"].as_array().unwrap().len() == 3
         });
@@ -142,7 +142,7 @@ fn drained_nodes_and_moved_addresses_are_where_they_were_sent() {
         assert_eq!(serves(1), 0);
         let refused = cluster.standin(0, &format!("move {address} 1"));
         assert_eq!(refused.status, 1);
-        assert!(refused.err.contains("cannot go to node 1 (127.0.0.2): drained"), "{}", refused.err);
+        assert!(refused.err.contains("cannot move to node 1 (127.0.0.2): drained"), "{}", refused.err);
 
         let undrained = cluster.json(2, "undrain 1");
         let serves_again = &undrained["serves"];
@@ -251,7 +251,7 @@ fn a_file_is_checked_and_planned_before_it_is_read() {
         let wrong = format!("{}:2: there is no interface eth7 here (expected one of lo)\n", file.display());
         assert_eq!(said.out, wrong);
         std::fs::write(&file, text.replace("\"lo\"", "[\"lo\", \"eth7\"]")).unwrap();
-        let warnings = ["there is no interface eth7 here: it is used once there is"];
+        let warnings = ["there is no interface eth7 here: it will be used when it appears"];
         assert_eq!(cluster.json(0, &check)["warnings"], json!(warnings));
     });
 }
@@ -314,4 +314,15 @@ fn without_a_daemon_the_command_says_where_it_looked() {
     let said = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(69), "{said}");
     assert!(said.contains("no daemon answers") && said.contains("standin-no-such.socket"), "{said}");
+}
+
+#[test]
+fn the_daemon_writes_a_man_page_for_its_configuration_file() {
+    let directory = format!("{}/manual-{}", env!("CARGO_TARGET_TMPDIR"), std::process::id());
+    std::fs::create_dir_all(&directory).unwrap();
+    let mut standind = std::process::Command::new(env!("CARGO_BIN_EXE_standind"));
+    assert!(standind.args(["--write-manual", &directory]).status().unwrap().success());
+    let page = std::fs::read_to_string(format!("{directory}/standin.toml.5")).unwrap();
+    std::fs::remove_dir_all(directory).unwrap();
+    assert!(page.contains("\n.TH STANDIN.TOML 5 ") && page.contains("\n.SS [[address]]\n"), "{page}");
 }

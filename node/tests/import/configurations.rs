@@ -49,7 +49,7 @@ fn two_balancers_name_each_other() {
 #[test]
 fn two_hosts_that_both_serve_keep_their_shares() {
     let lines = ["prefer = [\"10.0.0.1\"]", "prefer = [\"10.0.0.2\"]", "return-home = true"];
-    let notes = ["once that has been well for 40 s"];
+    let notes = ["once its host has been healthy for 40 s"];
     becomes(&["both-serve/1.conf", "both-serve/2.conf"], &TWO, &lines, &notes);
 }
 
@@ -61,7 +61,7 @@ fn two_firewalls_keep_their_group_and_delay() {
         "command = \"grep -qx 1 /sys/class/net/eth0/carrier\"",
         "/etc/conntrackd/primary-backup.sh primary",
     ];
-    becomes(&["firewalls/fw1.conf", "firewalls/fw2.conf"], &TWO, &lines, &["`link-eth0` counts for all"]);
+    becomes(&["firewalls/fw1.conf", "firewalls/fw2.conf"], &TWO, &lines, &["`link-eth0` applies to all"]);
 }
 
 #[test]
@@ -73,13 +73,12 @@ fn three_hosts_of_a_control_plane_become_a_cluster() {
         "prefer = [\"10.0.0.1\", \"10.0.0.2\"]",
         "down-after = 10",
     ];
-    becomes(&files.each_ref().map(String::as_str), &[], &lines, &["`standin key` makes a key"]);
+    becomes(&files.each_ref().map(String::as_str), &[], &lines, &["create a cluster key with `standin key`"]);
 }
 
 #[test]
 fn a_load_balancer_stays_with_keepalived() {
-    let notes =
-        ["keepalived.conf:3,18: load balancing by the kernel stays", "the other hosts were not given"];
+    let notes = ["keepalived.conf:3,18: IPVS load balancing stays", "the other hosts were not given"];
     becomes(&["director/keepalived.conf"], &[], &["address = \"192.0.2.15/24\""], &notes);
 }
 
@@ -125,17 +124,17 @@ fn addresses_of_several_vlans_keep_their_interfaces() {
 #[test]
 fn mails_and_events_have_something_in_their_place() {
     let lines = ["command = \"bash -c '</dev/tcp/127.0.0.1/25'\"", "every = \"10s\""];
-    let notes = ["`standin status --nagios`", "no SNMP", "a FIFO", "a shell runs this here"];
+    let notes = ["`standin status --nagios`", "no SNMP", "a FIFO", "Standin runs this in a shell"];
     becomes(&["monitored/keepalived.conf"], &TWO, &lines, &notes);
 }
 
 #[test]
 fn a_file_with_mistakes_becomes_what_keepalived_makes_of_it() {
     let notes = [
-        "conf:5: `prority` is no keyword",
-        "conf:6: `nopreempt` counts only with `state BACKUP`",
-        "conf:9: `192.0.2.300/24` is no IP address",
-        "conf:10: `192.0.2.22/24` is no word of an address: keepalived ignores it (one address a line)",
+        "conf:5: `prority` is not a keyword",
+        "conf:6: `nopreempt` applies only with `state BACKUP`",
+        "conf:9: `192.0.2.300/24` is not an IP address",
+        "conf:10: `192.0.2.22/24` is not an address option: keepalived ignores it (one address a line)",
         "conf:20: the instance has the `virtual_router_id` of another one",
     ];
     becomes(&["mistaken/keepalived.conf"], &TWO, &["address = \"192.0.2.20/32\""], &notes);
@@ -145,7 +144,7 @@ fn a_file_with_mistakes_becomes_what_keepalived_makes_of_it() {
 fn a_folder_of_ctdb_becomes_one_file() {
     let command = "command = \"CTDB_BASE=/etc/ctdb /etc/ctdb/events/legacy/70.own.script monitor\"";
     let lines = ["interface = [\"eth1\", \"eth2\"]", "name = \"70.own\"", command];
-    becomes(&["ctdb"], &[], &lines, &["50.samba.script:1: the service asks CTDB"]);
+    becomes(&["ctdb"], &[], &lines, &["50.samba.script:1: the service queries CTDB"]);
 }
 
 #[test]
@@ -154,6 +153,6 @@ fn what_makes_no_cluster_is_refused_with_the_cause() {
     let unknown = refused(&["both-serve/1.conf"]);
     assert!(unknown.contains("expected `--nodes 10.0.0.1,10.0.0.2`"), "{unknown}");
     assert!(refused(&["no-such.conf"]).contains("no-such.conf: No such file"));
-    assert!(refused(&["ctdb", "web-pair/a.conf"]).contains("files of two programs"));
-    assert!(refused(&["web-pair"]).contains("neither keepalived.conf nor a file of CTDB's"));
+    assert!(refused(&["ctdb", "web-pair/a.conf"]).contains("files belong to two programs"));
+    assert!(refused(&["web-pair"]).contains("neither keepalived.conf nor a CTDB file"));
 }

@@ -36,7 +36,7 @@ fn a_wrong_file_is_told_and_nothing_begins() {
     assert_eq!(said.status, 78, "{said:?}");
     let at = file.display();
     for line in [
-        &format!("standind: {at}:1:1: `prot` is no option"),
+        &format!("standind: {at}:1:1: `prot` is not an option"),
         "standind:     = did you mean `port`?",
         &format!("standind: {at}:2:16: `15000` has no unit"),
     ] {

@@ -205,7 +205,7 @@ fn a_hangup_has_new_connections_see_the_certificates_as_they_are_then() {
     });
     sign(&folder, "node");
     cluster.signal(member, Signal::SIGHUP);
-    cluster.wait("it is told", |it| it.log(member).contains("new connections have the certificates"));
+    cluster.wait("it is told", |it| it.log(member).contains("certificates reloaded for new connections"));
     assert_eq!(cli(&cluster, member, "node", "ping").out, "PONG\n");
     assert!(!cli(&cluster, member, "old", "ping").out.contains("PONG"));
     thread::sleep(super::cluster::NODE_TIMEOUT);

@@ -69,7 +69,7 @@ fn options_of_the_witness_stay() {
         assert!(output.status == 78 && output.err.contains("witness.toml:2:"), "{entry}: {output:?}");
         // Options of TLS need each other, and certificates: of them only the name is checked.
         let complaint = output.err.lines().find(|line| line.contains("witness.toml:1:"));
-        complaint.is_none_or(|line| entry.starts_with("tls-") && !line.contains("is no option"))
+        complaint.is_none_or(|line| entry.starts_with("tls-") && !line.contains("is not an option"))
     };
     assert!(!is_accepted("no-such-option = 1") && !is_accepted("tls-no-such-option = 1"));
     verify([List::open("witness.options").probe(&template("--gossip-template"), is_accepted)]);

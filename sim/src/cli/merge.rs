@@ -96,7 +96,7 @@ impl PartFile {
                 return Err(refuse(name, &format!("format is {format}; this program reads {FORMAT}")));
             }
             Head { format: Some(_), part: Some(_) } => {}
-            _ => return Err(refuse(name, &format!("this is no part\n  {A_PART}"))),
+            _ => return Err(refuse(name, &format!("this is not a shard\n  {A_PART}"))),
         }
         let file: CampaignFile = serde_json::from_slice(text).map_err(not_json)?;
         let damaged = |what: String| refuse(name, &format!("the file is damaged: {what}\n  {A_PART}"));

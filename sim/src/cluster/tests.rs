@@ -144,8 +144,8 @@ fn a_node_logs_the_fault_that_made_an_address_move() {
         ("cable-pull n0 public", "had no link on eth1", "had no link on eth1"),
         ("check-fail n0 web", "was unhealthy: check web", "was unhealthy: check web"),
         ("drain n0", "was drained", "was drained"),
-        ("stop n0", "was told to stop", "was told to stop"),
-        ("address-del n0 10.1.0.10", "vanished from eth1, and was put back", "vanished from eth1"),
+        ("stop n0", "was shutting down", "was shutting down"),
+        ("address-del n0 10.1.0.10", "vanished from eth1, and was restored", "vanished from eth1"),
         ("move 10.1.0.10 n1", "moved by hand", "moved by hand"),
     ] {
         let head = "set vips 1; set prefer 10.1.0.10@0; set checks web every=200ms";

@@ -99,7 +99,7 @@ impl Words<'_, '_> {
         match (self.bits()?, word.text.find('/')) {
             (Some(_), Some(slash)) => Err(word
                 .part(slash, word.text.len())
-                .problem("one address is meant, whatever its network", "no `/` behind it")),
+                .problem("one address is meant, whatever its network", "no `/` after it")),
             _ => Ok(address),
         }
     }
@@ -125,7 +125,7 @@ impl Words<'_, '_> {
         let bits = word.part(address.len() + 1, word.text.len());
         let number = bits.text.parse().ok().filter(|number| (0..=most).contains(number));
         let expected = format!("a whole number from 0 to {most}");
-        number.map(Some).ok_or_else(|| complaint(bits, "are no network bits", expected))
+        number.map(Some).ok_or_else(|| complaint(bits, "is not a prefix length", expected))
     }
 
     /// How long a flapping link is cut.
@@ -177,7 +177,7 @@ impl Words<'_, '_> {
                     weather.loss_ppm = u32::try_from(ppm).unwrap_or_default();
                 }
                 _ => {
-                    return Err(complaint(word, "is no weather", EXPECTED)
+                    return Err(complaint(word, "is not a network condition", EXPECTED)
                         .or_nearest(nearest(word.text, ["latency", "jitter", "loss", "calm"])));
                 }
             }
@@ -246,7 +246,7 @@ fn sides(pieces: &[Piece<'_>], hosts: u32, expected: &str) -> Result<CutScope, P
             let host = host(*piece, hosts)?;
             if sides.iter().chain([&side]).any(|side| side.contains(&host)) {
                 return Err(
-                    piece.problem(format!("`{host}` is named twice"), "each host on one side at most")
+                    piece.problem(format!("`{host}` is listed twice"), "each host on one side at most")
                 );
             }
             side.push(host);

@@ -25,8 +25,8 @@ mod state_poller;
 
 /// Play scenarios on real daemons in network namespaces, beside the simulator.
 ///
-/// Each scenario has a cluster of its own, and takes as long as it says. Status: 0 all is kept, 1 an
-/// expectation is broken, 2 one came too late, 64 this command line is not understood, 65 a file
+/// Each scenario has a cluster of its own, and takes as long as it says. Exit status: 0 passed, 1 an expectation
+/// failed, 2 one was met too late, 64 invalid command line, 65 a file
 /// cannot be read, or not be played on namespaces, 70 a cluster could not be made or an action not done.
 #[derive(Parser)]
 #[command(name = "cargo xtask scenario run", bin_name = "cargo xtask scenario run")]
@@ -36,14 +36,13 @@ struct Args {
     on: Place,
     #[command(flatten)]
     daemons: Daemons,
-    /// So much later than written may come true what has to within a time: where real scripts take
-    /// longer than the rehearsal's.
+    /// Extra time for expectations with a deadline, for real scripts that are slower than simulated ones.
     #[arg(long, value_name = "TIME", default_value = "0s", value_parser = time)]
     tolerance: Duration,
     /// The cluster's name, so that several can be played side by side.
     #[arg(long, default_value = "scenario")]
     name: String,
-    /// Scenario files, or folders of them.
+    /// Scenario files, or directories of them.
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
 }

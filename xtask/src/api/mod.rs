@@ -33,7 +33,7 @@ const FLAGS: &str = "-Z unstable-options --output-format json --document-hidden-
 /// Options of `api`.
 #[derive(Debug, Default, clap::Args)]
 pub struct Args {
-    /// Write the list of a new release: what it offers beyond the releases that have one.
+    /// Record the public items that a new release adds.
     #[arg(long, value_name = "RELEASE")]
     record: Option<String>,
     /// Read the crates of another checkout.

@@ -28,22 +28,22 @@ mod tables;
 
 /// Measure failover of real daemons in network namespaces.
 ///
-/// One cluster for all runs; each begins with all healthy and ends with all back. Times are in
+/// All runs share one cluster; each begins and ends with all nodes healthy. Times are in
 /// seconds from the fault, to or between answers to a client that asks each address every 20 ms.
 #[derive(clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
     shape: Shape,
-    /// What happens; may be repeated. All of them unless said.
+    /// The fault to measure; may be repeated. By default all.
     #[arg(long, value_enum)]
     situation: Vec<Situation>,
-    /// How often each happens.
+    /// Number of runs of each fault.
     #[arg(long, default_value_t = 3)]
     runs: usize,
     /// The cluster's name, so that several can be measured side by side.
     #[arg(long, default_value = "bench")]
     name: String,
-    /// Let so many processes that do nothing but compute run on this machine meanwhile.
+    /// Number of busy-looping processes to run meanwhile.
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u16).range(..=1_000))]
     busy: u16,
     /// Measure standind --quorum, standind, standind --strict, ctdbd, keepalived (with an advert a second, its
@@ -59,13 +59,14 @@ pub(crate) struct Args {
     #[arg(long, conflicts_with_all = ["beside", "rehearsed", "network_restarts", "leases", "situation", "program",
                                       "strict", "ctdbd", "lock", "tunable"])]
     compare: bool,
-    /// Hold what `standin rehearse` says of a file beside what real hosts do with it.
+    /// Compare the predictions of `standin rehearse` for a file with real hosts.
     #[arg(long, conflicts_with_all = ["beside", "addresses", "situation", "program", "strict", "ctdbd"])]
     rehearsed: bool,
     /// Restart a follower's public and private network in five ways, beside ctdbd.
     #[arg(long, conflicts_with_all = ["beside", "rehearsed", "addresses", "situation", "runs", "program", "ctdbd"])]
     network_restarts: bool,
-    /// Measure clusters by standin.toml with so many addresses, 1 to 5000 each: their start, a host's loss of power,
+    /// Measure standin.toml clusters with these numbers of addresses, 1 to 5000 each: their start, a host's loss
+    /// of power,
     /// and what they cost. With 10 addresses a key, ctdbd and keepalived are measured too, each cluster in its turn. `--timing
     /// fast` adds a cluster with that timing.
     ///

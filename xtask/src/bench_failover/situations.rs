@@ -14,7 +14,7 @@ use super::tables::seconds;
 pub(super) enum Situation {
     /// A follower's daemon is stopped as its service would stop it.
     CleanStop,
-    /// The leader's daemon is.
+    /// The leader's daemon is stopped in the same way.
     StopLeader,
     /// All nodes are restarted, each once all are healthy.
     Rolling,
@@ -39,11 +39,11 @@ pub(super) enum Situation {
     Hang,
     /// A follower's private network is cut for a minute, carrier up, clients as before.
     Part,
-    /// The leader's is.
+    /// The leader's private network is cut in the same way.
     PartLeader,
     /// All daemons are stopped, then started at once.
     ColdStart,
-    /// Nothing does, for half a minute: what does a node cost?
+    /// No fault for half a minute, to measure a node's resource usage.
     Idle,
 }
 

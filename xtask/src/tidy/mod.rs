@@ -22,7 +22,7 @@ mod text_rules;
 /// Options of `tidy`.
 #[derive(Debug, Default, clap::Args)]
 pub struct Args {
-    /// Also list the files that grow towards the limit.
+    /// Also list the files that are close to the length limit.
     #[arg(long)]
     verbose: bool,
 }

@@ -163,7 +163,7 @@ impl Node {
                 "does not have this address in its configuration".into()
             }
             Some(problem) => format!("cannot serve it: {problem}"),
-            None if lists.refused.contains(&address) => "could not add it lately: see its log".into(),
+            None if lists.refused.contains(&address) => "recently failed to add it: see its log".into(),
             None if !lists.offers.contains(&address) => "has no interface with a link for it".into(),
             None if self.commands.moves.len() >= WAITING_MAX => "has too many requests waiting".to_string(),
             None => return Ok(()),

@@ -283,9 +283,9 @@ impl Node {
         };
         match (from.map(|from| self.name_of(from)), to.map(|to| self.name_of(to))) {
             (Some(_), Some(_)) if from == to => {
-                format!("{all}: {why}; out for {} ms", downtime.0.div_ceil(1_000))
+                format!("{all}: {why}; down for {} ms", downtime.0.div_ceil(1_000))
             }
-            (Some(from), Some(to)) => format!("{all} from {from} to {to}: {why}; out for {time}"),
+            (Some(from), Some(to)) => format!("{all} from {from} to {to}: {why}; down for {time}"),
             (None, Some(to)) => format!("{all} to {to}: {why}"),
             (_, None) => format!("{all}: NOT SERVED any more: {why}"),
         }

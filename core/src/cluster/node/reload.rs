@@ -78,7 +78,7 @@ impl Node {
         if before.hooks.address_up != self.config.hooks.address_up {
             for place in self.local.held().filter(|place| self.local.configured(place.address).is_some()) {
                 self.hooks.address_event(cx, &self.config.hooks, (place, true), || {
-                    "the configuration was read again".into()
+                    "the configuration was reloaded".into()
                 });
             }
         }

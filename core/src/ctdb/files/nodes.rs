@@ -317,7 +317,7 @@ nodes:2:10: `10.0.0.2:4379` has a port
 nodes:4:1: `node3.example` is a name, not an address
   4 | node3.example
     | ^^^^^^^^^^^^^
-    = expected an IPv4 or IPv6 address, as `10.0.0.1` or `fd00::1`; names are not looked up
+    = expected an IPv4 or IPv6 address, as `10.0.0.1` or `fd00::1`; host names are not resolved
 
 nodes:5:8: `300` in `10.0.0.300` is not part of an address
   5 | 10.0.0.300
@@ -353,10 +353,10 @@ nodes:7:10: `# five` behind the address
             ("localhost", "1:1: `localhost` is a name, not an address"),
             ("10.0.0.1,10.0.0.2", "1:1: `10.0.0.1,10.0.0.2` is not an IP address"),
             ("10.0.0.1 10.0.0.2", "1:10: `10.0.0.2` behind the address"),
-            ("0.0.0.0", "1:1: `0.0.0.0` is not the address of one host"),
-            ("::", "1:1: `::` is not the address of one host"),
-            ("::ffff:0.0.0.0", "1:1: `::ffff:0.0.0.0` is not the address of one host"),
-            ("224.0.0.1", "1:1: `224.0.0.1` is not the address of one host"),
+            ("0.0.0.0", "1:1: `0.0.0.0` is not a unicast address"),
+            ("::", "1:1: `::` is not a unicast address"),
+            ("::ffff:0.0.0.0", "1:1: `::ffff:0.0.0.0` is not a unicast address"),
+            ("224.0.0.1", "1:1: `224.0.0.1` is not a unicast address"),
             ("10.0.0.1\u{200b}", "1:1: `10.0.0.1�` is not an IP address"),
             ("10.0.0.1\n; 2", "2:1: `;` is not an IP address"),
             ("10.0.0.1\nfd00::1\nfd00:0::1", "3:1: `fd00:0::1` is the node of line 2 already"),

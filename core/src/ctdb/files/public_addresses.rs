@@ -135,7 +135,7 @@ fn entry(
         }
         let name_text = interface(name)?;
         if interfaces.iter().any(|held| held == name_text) {
-            return Err(name.quoted_problem("is named twice", "each interface once"));
+            return Err(name.quoted_problem("is listed twice", "each interface once"));
         }
         interfaces.push(name_text.to_string());
     }
@@ -203,7 +203,7 @@ mod tests {
 "
             ),
             "\
-public_addresses:2:11: `33` network bits in an IPv4 address
+public_addresses:2:11: prefix length `33` is invalid for an IPv4 address
   2 | 10.0.0.11/33 eth0
     |           ^^
     = expected 0 to 32
@@ -218,12 +218,12 @@ public_addresses:4:1: `10.0.0.10` stands in line 1 already
     | ^^^^^^^^^^^^
     = expected each address once, with all its interfaces
 
-public_addresses:6:14: `a_very_long_interface` is too long for an interface's name
+public_addresses:6:14: `a_very_long_interface` is too long for an interface name
   6 | 10.0.0.14/24 a_very_long_interface
     |              ^^^^^^^^^^^^^^^^^^^^^
     = expected at most 15 characters
 
-public_addresses:7:11: `255.255.255.0` is a mask, not a number of bits
+public_addresses:7:11: `255.255.255.0` is a netmask, not a prefix length
   7 | 10.0.0.15/255.255.255.0 eth0
     |           ^^^^^^^^^^^^^
     = expected 0 to 32
@@ -250,24 +250,24 @@ public_addresses:7:11: `255.255.255.0` is a mask, not a number of bits
     #[test]
     fn each_mistake_has_its_own_words() {
         for (file, first) in [
-            ("10.0.0.1 eth0", "1:9: `10.0.0.1` has no network bits"),
-            ("10.0.0.1/ eth0", "1:10: the network bits are missing"),
-            ("10.0.0.1/+8 eth0", "1:10: `+8` network bits in an IPv4 address"),
-            ("fd00::1/129 eth0", "1:9: `129` network bits in an IPv6 address"),
-            ("fd00::1/999 eth0", "1:9: `999` network bits in an IPv6 address"),
-            ("10.0.0.1/24/8 eth0", "1:10: `24/8` network bits in an IPv4 address"),
-            ("10.0.0.1/255.0.255.0 eth0", "1:10: `255.0.255.0` is a mask, not a number of bits"),
+            ("10.0.0.1 eth0", "1:9: `10.0.0.1` has no prefix length"),
+            ("10.0.0.1/ eth0", "1:10: the prefix length is missing"),
+            ("10.0.0.1/+8 eth0", "1:10: prefix length `+8` is invalid for an IPv4 address"),
+            ("fd00::1/129 eth0", "1:9: prefix length `129` is invalid for an IPv6 address"),
+            ("fd00::1/999 eth0", "1:9: prefix length `999` is invalid for an IPv6 address"),
+            ("10.0.0.1/24/8 eth0", "1:10: prefix length `24/8` is invalid for an IPv4 address"),
+            ("10.0.0.1/255.0.255.0 eth0", "1:10: `255.0.255.0` is a netmask, not a prefix length"),
             ("host/24 eth0", "1:1: `host` is a name, not an address"),
             ("10.0.0.256/24 eth0", "1:8: `256` in `10.0.0.256` is not part of an address"),
             ("/24 eth0", "1:1: the address is missing"),
-            ("0.0.0.0/24 eth0", "1:1: `0.0.0.0` is not the address of one host"),
+            ("0.0.0.0/24 eth0", "1:1: `0.0.0.0` is not a unicast address"),
             ("::ffff:10.0.0.1/120 eth0", "1:1: `::ffff:10.0.0.1` is an IPv4 address written as IPv6"),
             ("10.0.0.1/24 ,,", "1:13: the interface is missing"),
             ("10.0.0.1/24 # one", "1:12: the interface is missing"),
-            ("10.0.0.1/24 eth0,eth0", "1:18: `eth0` is named twice"),
-            ("10.0.0.1/24 eth0:1", "1:13: `eth0:1` cannot be an interface's name"),
-            ("10.0.0.1/24 ..", "1:13: `..` cannot be an interface's name"),
-            ("10.0.0.1/24 b\u{fc}ro", "1:13: `b\u{fc}ro` cannot be an interface's name"),
+            ("10.0.0.1/24 eth0,eth0", "1:18: `eth0` is listed twice"),
+            ("10.0.0.1/24 eth0:1", "1:13: `eth0:1` is not a valid interface name"),
+            ("10.0.0.1/24 ..", "1:13: `..` is not a valid interface name"),
+            ("10.0.0.1/24 b\u{fc}ro", "1:13: `b\u{fc}ro` is not a valid interface name"),
             ("fd00::1/64 a\n#\nfd00:0::1/64 b", "3:1: `fd00::1` stands in line 1 already"),
             ("eth0 10.0.0.1/24", "1:1: `eth0` is a name, not an address"),
         ] {

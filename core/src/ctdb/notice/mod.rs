@@ -90,7 +90,7 @@ notices! {
         [event, script, limit] => "{event}: {script} used up {limit}";
     /// No node has called itself leader for the leader timeout.
     "leader-missed" Warn LeaderMissed { last: Option<Pnn> }
-        [last] => "{}", last.map_or("no node leads".into(), |last| format!("nothing heard of {last}"));
+        [last] => "{}", last.map_or("there is no leader".into(), |last| format!("nothing heard of {last}"));
     /// An election has begun: forced by us, or told by another.
     "election" Info ElectionStarted [] => "";
     /// Another node leads, or none.
@@ -206,7 +206,7 @@ notices! {
     /// Another node has this volatile database: we, without storage, are no location master for
     /// the rest of our life.
     "no-lmaster" Info NoLocationMaster { id: DbId }
-        [id] => "others keep records in {id}, and we could not say where they are";
+        [id] => "others keep records in {id}, which this node cannot locate";
     /// The nodes we left leading to are gone, or may not lead any more: we may lead again.
     "may-lead" Info MayLeadAgain [] => "no node is left that has to, or could";
     /// A tunable has another value.
@@ -216,7 +216,7 @@ notices! {
     "tunables-refused" Warn TunablesRefused(file: Box<BadFile>) [file] => "{file}";
     /// We lead and are not told to recover databases; the nodes that keep some may not lead, so we do.
     "keepers-may-not-lead" Warn KeepersMayNotLead
-        [] => "who keeps databases may not lead: recovering them here";
+        [] => "no node with databases may lead: recovering them here";
     /// A node that has run longer is of another version, which we say from now on.
     "version-adopted" Info VersionAdopted { pnn: Pnn, version: u32 }
         [pnn, version] => "{}, as {pnn} runs", dotted(*version);
@@ -234,35 +234,35 @@ notices! {
         [pnn, since, why] => "{pnn} at {at} for {}s: {why}", since.as_secs();
     /// A node has another nodes file than we: what it calls itself, if that shows it.
     "nodes-differ" Warn NodesDiffer { pnn: Pnn, at: IpAddr, claims: Option<Pnn> } [pnn, claims] =>
-        "{pnn} at {at} has another nodes file than this node{}", if_any(", in which it is ", *claims);
+        "{pnn} at {at} has a different nodes file from this node{}", if_any(", in which it is ", *claims);
     /// We were told to stop: first so many addresses go to other nodes, and the lead.
     "leaving" Info Leaving { held: u32 } [held] => "once others have {held} addresses of this node";
     /// The time for that is over, and so many addresses go with us.
     "left-late" Warn LeftLate { held: u32 } [held] => "no other node took {held} addresses in time";
     /// The nodes file has only so many nodes, and a majority needs three: CTDB's rules hold, not leases.
     "no-majority-possible" Warn NoMajorityPossible { nodes: u32 } [nodes] =>
-        "a majority needs three nodes, and the nodes file has {nodes}: CTDB's rules hold, and in a \
-         partition two hosts may serve an address; one of the three may be without public addresses";
+        "a majority needs three nodes, and the nodes file has {nodes}: CTDB's rules apply, and a partition can \
+         cause split brain; one of the three may be without public addresses";
     /// A majority of nodes answers: this node may have public addresses.
-    "lease-taken" Info LeaseTaken [] => "a majority of nodes answers";
+    "lease-taken" Info LeaseTaken [] => "this node has a lease";
     /// No majority has answered in time: all public addresses are taken off.
-    "lease-lost" Warn LeaseLost [] => "no majority of nodes answers: public addresses are taken off";
+    "lease-lost" Warn LeaseLost [] => "quorum lost, no majority of nodes is reachable: releasing all addresses";
     /// This node says from now on which node serves which address.
-    "leases-led" Info LeasesLed [] => "this node says who serves which address";
+    "leases-led" Info LeasesLed [] => "this node now assigns the addresses";
     /// A majority says that the lease of this node has ended: its addresses go to others.
     "lease-ended" Warn LeaseEnded { pnn: Pnn }
-        [pnn] => "{pnn}, as a majority says: others serve its addresses";
+        [pnn] => "{pnn}, confirmed by a majority: its addresses fail over";
     /// A node is connected, but no heartbeat comes from it; said once until one does.
     "heartbeats-missing" Warn HeartbeatsMissing { pnn: Pnn, at: SocketAddr } [pnn] =>
-        "{pnn} at {}: its heartbeats arrive by TCP alone, which can hold them up: open UDP port {} \
+        "{pnn} at {}: its heartbeats arrive by TCP only, which can delay them: open UDP port {} \
          between all nodes", at.ip(), at.port();
     /// The clock of a node runs so many millionths faster than ours, more than leases allow for.
     "clock-apart" Warn ClockApart { pnn: Pnn, millionths: i32 }
         [pnn, i64::from(*millionths).cast_unsigned()] =>
-            "the clock of {pnn} runs {}.{} % {}: leases allow for 1 %, so an address can have two hosts",
+            "the clock of {pnn} runs {}.{} % {}: leases allow for 1 %, so split brain is possible",
             millionths.unsigned_abs() / 10_000,
             millionths.unsigned_abs() / 1_000 % 10,
-            if *millionths < 0 { "slower than this node's, or stood still" } else { "faster than this node's" };
+            if *millionths < 0 { "slower than this node's, or has stalled" } else { "faster than this node's" };
     /// So many nodes have a vote: one fewer would do as well.
     "voters-even" Info VotersEven { nodes: u32 }
         [nodes] => "of {nodes} nodes {} may be lost, as of {}; of {} it would be {}",
@@ -272,32 +272,32 @@ notices! {
         [changes] => "the nodes file has {changes} changes: nodes get or lose their vote one after the other";
     /// This node goes by CTDB's rules, and gives up what nodes with another nodes file serve by leases.
     "served-by-leases" Warn ServedByLeases { at: IpAddr } [at] =>
-        "{at} has another nodes file, and nodes with that one serve addresses by leases: this node gives \
-         them up, and offers none until both are the same";
+        "{at} has another nodes file, and nodes with that one serve addresses by leases: this node releases them, \
+         and serves none until both files are the same";
     /// This node has just started, and waits: nodes with another nodes file serve the addresses, as one of them says.
     "served-elsewhere" Warn ServedElsewhere { at: IpAddr } [at] =>
         "{at} has another nodes file, and nodes with that one serve the addresses: this node waits until \
          both are the same, or they stop";
     /// The nodes of the file are not in force: the file of a node that runs names others.
     "nodes-wait" Warn NodesWait { at: IpAddr } [at] =>
-        "the nodes of this file are not in force: {at} runs with a file that names others (expected the \
-         same nodes in the files of all, read again by each)";
+        "the nodes of this file are not active yet: {at} runs with a file that names others (expected the \
+         same nodes in the files of all, and a reload on each)";
     /// The list of nodes in force cannot be written to the disk.
     "nodes-not-kept" Warn NodesNotKept { error: FileError } [error] =>
-        "the list of nodes in force cannot be written: {error}; after a restart this node has to ask the others";
+        "the node list cannot be written: {error}; after a restart this node has to ask the others";
     /// The cluster goes on without this node.
-    "left-cluster" Warn LeftCluster [] => "the others go on without this node: their files do not name it";
+    "left-cluster" Warn LeftCluster [] => "the other nodes continue without this one: their files do not name it";
     /// This node, or a majority of the others, knows of a node without leases: CTDB's rules hold.
     "leases-off" Warn LeasesOff { without: Option<Pnn> }
         [without] => "{}", match without {
             Some(pnn) => format!(
-                "{pnn} runs without --quorum: until all nodes have it, CTDB's rules hold, and in a partition two \
-                 hosts may serve an address"
+                "{pnn} runs without --quorum: until all nodes have it, CTDB's rules apply, and a partition can \
+                 cause split brain"
             ),
-            None => "a majority of nodes goes by CTDB's rules, and so does this one".into(),
+            None => "a majority of nodes follows CTDB's rules, and so does this one".into(),
         };
     /// All nodes know leases: they hold from now on.
-    "leases-on" Info LeasesOn [] => "all nodes run with --quorum: no address has two hosts from now on";
+    "leases-on" Info LeasesOn [] => "all nodes run with --quorum: split brain is ruled out from now on";
 }
 
 /// `4.17`.

@@ -88,12 +88,12 @@ with_texts! {
         BadAddressesFile { problems: u32, line: u32 } =>
             "the public addresses file has {}, the first in line {line}", mistakes(*problems);
         /// A public address names an interface this host does not have: its place in the file.
-        NoInterface { address: IpAddr } => "{address} names an interface this host has not";
+        NoInterface { address: IpAddr } => "{address} names an interface that this host does not have";
         /// The scripts of this event ended badly.
         Event { name: &'static str } => "the {name} event failed";
         /// The list of nodes that this node kept is damaged in this line.
         BadNodeList { line: u32 } =>
-            "the list of nodes that was in force cannot be read, or is damaged in line {line} (expected \
+            "the stored node list cannot be read, or is damaged in line {line} (expected \
              /var/lib/standin/nodes as this node wrote it; without that file it asks the others)";
     }
 
@@ -102,13 +102,13 @@ with_texts! {
     #[cfg_attr(feature = "serde", derive(serde::Serialize))]
     pub enum AddRefused {
         /// The address is in the list, be it to be deleted.
-        Duplicate => "is in the list already, and stays as it is: take it out first";
+        Duplicate => "is already in the list and was not changed: remove it first";
         /// This host has no such interface.
-        NoInterface => "names an interface this host has not";
+        NoInterface => "names an interface that this host does not have";
         /// A line of the public addresses file could not say this.
-        Malformed => "is said in a way no line of the file could say it";
+        Malformed => "cannot be expressed as a line of the file";
         /// There are as many as a node may have.
-        TooMany => "is one more than a node may have";
+        TooMany => "exceeds the number of addresses that a node may have";
         /// A node has it for its own: it would leave its node, and the cluster fall apart.
         NodesOwn => "is a node's own address, and may not move";
     }
@@ -121,11 +121,11 @@ with_texts! {
         /// The packet claims to come from another node.
         Liar { claims: Pnn } => "claims to be {claims}";
         /// Its payload does not fit its opcode.
-        Payload { opcode: Opcode } => "payload of {opcode} means nothing";
-        /// The packet answers nothing we asked.
-        Unasked => "answers nothing we asked";
+        Payload { opcode: Opcode } => "payload of {opcode} is invalid";
+        /// The packet answers no pending request.
+        Unasked => "answers no pending request";
         /// A message's payload does not fit its server id.
-        Message { srvid: SrvId } => "message to {srvid} means nothing";
+        Message { srvid: SrvId } => "message to {srvid} is invalid";
     }
 
     /// Why the node stops.
@@ -139,7 +139,7 @@ with_texts! {
         /// Another version is in the cluster and we are the younger.
         Version => "as the younger of two versions";
         /// The nodes file means nothing any more.
-        NodesFile => "the nodes file means nothing";
+        NodesFile => "the nodes file is invalid";
         /// The leader's cluster lock is not ours.
         OtherLock => "the leader has another cluster lock";
     }
@@ -309,7 +309,7 @@ with_texts! {
         /// A leader or an operator said so.
         Told(by: By) => "told by {by}";
         /// An address of ours is another node's.
-        Conflict => "an address of ours is another's";
+        Conflict => "another node holds one of this node's addresses";
         /// We won an election and could not have the lock.
         ElectionLock => "no lock after an election";
         /// We began a recovery without the lock.
@@ -408,7 +408,7 @@ fn dial_failed(why: Why) -> &'static str {
     if why == Why::Refused {
         "refused; its host is up, and no daemon listens there"
     } else if why == Why::TimedOut {
-        "no answer; its host is off, or the network or a firewall keeps us apart"
+        "no answer; its host is off, or the network or a firewall blocks the connection"
     } else {
         why.word()
     }

@@ -76,8 +76,8 @@ notices! {
             Some(by) => format!("FAIL {id:.8}, told by {by:.8}"),
             None => format!("FAIL {id:.8}: {reports} say so, {quorum} needed"),
         };
-    /// A failed node is well again.
-    "fail-cleared" Info FailCleared { id: NodeId } [id] => "{id:.8} is well again";
+    /// A failed node has recovered.
+    "fail-cleared" Info FailCleared { id: NodeId } [id] => "{id:.8} has recovered";
     /// A node is a master now, or replicates another.
     "role" Info RoleChanged { id: NodeId, master: Option<NodeId> }
         [id, master] => "{id:.8} {}", master.map_or("is a master".into(), |of| format!("replicates {of:.8}"));

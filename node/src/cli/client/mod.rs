@@ -64,8 +64,8 @@ impl Client {
                     // A daemon that was killed has left both behind.
                     Err(twin) if twin.kind() == ErrorKind::ConnectionRefused => {}
                     Err(_) => {
-                        let who =
-                            "only root may ask the daemon, and the members of `status-group` in standin.toml";
+                        let who = "permission denied: only root and the members of `status-group` in standin.toml may \
+                             query the daemon";
                         return Err(unreachable(&socket, format_args!("{error}: {who}")));
                     }
                 }

@@ -92,13 +92,15 @@ fn shared<'a>(hosts: &'a [Host], owners: &[IpAddr], nodes: &[IpAddr], notes: &mu
             if one.hosts.iter().all(|(known, _)| known != owner) {
                 one.hosts.push((*owner, instance));
             } else {
-                notes.mistake(place, format!("{ip} has a line already: this one is left out"));
+                notes.mistake(place, format!("{ip} is a duplicate: this line is omitted"));
             }
         }
     }
     for one in shared.iter().filter(|one| hosts.len() > 1 && one.hosts.len() < hosts.len()) {
-        let what =
-            format!("{} is not in the files of all hosts: here each of them may serve it", one.first.address);
+        let what = format!(
+            "{} is not in the files of all hosts: with Standin, any of them may serve it",
+            one.first.address
+        );
         notes.add(Kind::Different, one.first.place, what);
     }
     shared
@@ -146,14 +148,15 @@ fn placement(shared: &[Shared<'_>], nodes: &[IpAddr], notes: &mut Notes) -> Opti
     let stays = best.iter().find(|instance| !instance.preempts);
     let returns: Vec<_> = best.iter().filter(|instance| instance.preempts).collect();
     if let (Some(_), Some(first)) = (stays, returns.first()) {
-        let what = "`return-home` counts for all addresses: with `nopreempt` in one instance all stay where they are";
+        let what =
+            "`return-home` applies to all addresses: since one instance has `nopreempt`, none fails back";
         notes.add(Kind::Different, first.place, what);
     }
     let delay =
         returns.iter().map(|instance| instance.preempt_delay).max().filter(|delay| *delay > Duration::ZERO);
     let goes_home = !returns.is_empty() && stays.is_none();
     if goes_home && delay.is_none() {
-        let what = "an address goes back to its host once that has been well for 40 s, not at once: \
+        let what = "an address fails back once its host has been healthy for 40 s, not immediately: see \
                     `return-home-after`";
         notes.add(Kind::Different, returns[0].place, what);
     }
@@ -173,7 +176,7 @@ fn checks(hosts: &[Host], notes: &mut Notes) -> Vec<Section> {
         let called = shown(&check.name);
         if let Some(same) = known.iter().find(|known| known.name == check.name) {
             if same.test != check.test {
-                let what = format!("{called} differs between the hosts: that of the first file is taken");
+                let what = format!("{called} differs between the hosts: the first file's is used");
                 notes.add(Kind::Different, check.place, what);
             }
             continue;
@@ -182,13 +185,13 @@ fn checks(hosts: &[Host], notes: &mut Notes) -> Vec<Section> {
         let all = hosts.iter().map(|host| host.instances.len()).max().unwrap_or(0);
         if check.instances.len() < all && check.weight == 0 {
             let some = check.instances.join(", ");
-            let what = format!("{called} counts for all addresses of a host, not only for those of {some}");
+            let what = format!("{called} applies to all addresses of a host, not only to those of {some}");
             notes.add(Kind::Different, check.place, what);
         }
         if check.weight != 0 && check.weight.abs() <= difference {
             let what = format!(
-                "{called} has the weight {}, and the hosts' priorities differ by {difference}: by itself it moves nothing \
-                 with keepalived; here it does",
+                "{called} has the weight {}, and the hosts' priorities differ by {difference}: with keepalived its \
+                 failure alone causes no failover; with Standin it does",
                 check.weight
             );
             notes.mistake(check.place, what);

@@ -55,8 +55,8 @@ fn tell_of_differences(hosts: &[Host], instances: &[(IpAddr, &Instance)], notes:
     for (_, first) in instances {
         let same = hosts.iter().flat_map(|host| &host.instances).filter(|other| other.name == first.name);
         for other in same.filter(|other| other.notify != first.notify) {
-            let what = "the hosts' notify scripts differ: those of the first file are taken; a script can ask `hostname` \
-                        where it runs";
+            let what = "the hosts' notify scripts differ: the first file's are used; a script can run `hostname` to \
+                tell the hosts apart";
             notes.add(Kind::Different, other.place, what);
         }
     }

@@ -52,7 +52,7 @@ pub(super) fn cluster(folders: &[PathBuf], notes: &mut Notes) -> Result<Draft, S
         let numbered = parsed(&path, Nodes::parse)?;
         let all: Vec<IpAddr> = numbered.iter().filter_map(|(_, address)| address).collect();
         if !nodes.is_empty() && nodes != all {
-            return Err(format!("{}: it has other nodes than that of the first folder", path.display()));
+            return Err(format!("{}: its nodes differ from those in the first directory", path.display()));
         }
         nodes = all;
         let path = folder.join("public_addresses");
@@ -61,7 +61,7 @@ pub(super) fn cluster(folders: &[PathBuf], notes: &mut Notes) -> Result<Draft, S
         match parsed_if_there(&path, with_text)? {
             Some((read, text)) => add(read.entries(), &text, file, &mut served),
             None => {
-                let what = "this node serves no address: name it in `witnesses`";
+                let what = "this node serves no address: list it in `witnesses`";
                 notes.add(Kind::Missing, Place { file, line: 1 }, what);
             }
         }
@@ -147,7 +147,7 @@ fn settings(folder: &Path, notes: &mut Notes) -> bool {
             notes.add(Kind::Needless, place(option), "a majority of nodes decides, without a lock");
         }
         if conf.nodes_list.is_some() {
-            let what = "`nodes list`: the nodes were read from the file `nodes`: write those in force into `nodes = …`";
+            let what = "`nodes list`: the nodes were read from the file `nodes`: write the active ones into `nodes = …`";
             notes.add(Kind::Missing, place("nodes list"), what);
         }
     }
@@ -171,13 +171,14 @@ fn scripts(folder: &Path, taken: &mut Vec<String>, notes: &mut Notes) -> Vec<Sec
             continue;
         }
         if SERVICES.contains(&script.as_str()) {
-            let what = "the service asks CTDB for its state: leave this cluster with CTDB's files, where `standind` can \
-                        take ctdbd's place (docs/guides/ctdb.md), or add a [[check]] of your own";
+            let what = "the service queries CTDB: keep this cluster on CTDB's files, where `standind` can replace \
+                ctdbd (docs/guides/ctdb.md), or add a [[check]] of your own";
             notes.add(Kind::Missing, place, what);
             continue;
         }
         let what = format!(
-            "{}: its event `monitor` is a check now; for `takeip` and `releaseip` set `address-up` and `address-down`",
+            "{}: its `monitor` event is now a health check; for `takeip` and `releaseip` set `address-up` and \
+             `address-down`",
             shown(&script)
         );
         notes.add(Kind::Different, place, what);

@@ -64,14 +64,14 @@ impl Draft {
             if fits(&kept).is_some() {
                 kept = section.required.iter().map(String::as_str).collect();
                 if let Some(why) = fits(&kept) {
-                    notes.add(Kind::Missing, section.place, format!("left out: {why}"));
+                    notes.add(Kind::Missing, section.place, format!("omitted: {why}"));
                     continue;
                 }
                 for option in &section.optional {
                     kept.push(option);
                     if let Some(why) = fits(&kept) {
                         kept.pop();
-                        let what = format!("{} is left out: {why}", shown(option));
+                        let what = format!("{} is omitted: {why}", shown(option));
                         notes.add(Kind::Missing, section.place, what);
                     }
                 }

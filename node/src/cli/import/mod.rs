@@ -47,7 +47,8 @@ pub fn import(paths: &[PathBuf], nodes: &[IpAddr]) -> Result<Imported, String> {
         ctdb::cluster(paths, &mut notes)?
     } else if folders > 0 {
         return Err(
-            "these are files of two programs (expected CTDB's folders, or keepalived.conf)".to_owned()
+            "these files belong to two programs (expected either CTDB directories or keepalived.conf files)"
+                .to_owned(),
         );
     } else {
         let mut hosts = Vec::new();
@@ -76,7 +77,7 @@ fn file_of(path: &Path) -> Result<PathBuf, String> {
     match (path.is_dir(), inside.is_file()) {
         (true, true) => Ok(inside),
         (true, false) => Err(format!(
-            "{}: there is neither keepalived.conf nor a file of CTDB's (expected /etc/keepalived or /etc/ctdb)",
+            "{}: there is neither keepalived.conf nor a CTDB file (expected /etc/keepalived or /etc/ctdb)",
             path.display()
         )),
         (false, _) => Ok(path.to_owned()),

@@ -57,9 +57,9 @@ fn names_hosts(instance: &Instance) -> bool {
 }
 
 fn unknown(hosts: usize) -> String {
-    let files = if hosts == 1 { "the file does not say" } else { "the files do not say" };
+    let files = if hosts == 1 { "the file does not specify" } else { "the files do not specify" };
     format!(
-        "{files} which nodes there are: they have no unicast_src_ip and unicast_peer (expected `--nodes \
+        "{files} the nodes: unicast_src_ip and unicast_peer are missing (expected `--nodes \
          10.0.0.1,10.0.0.2`: the hosts' own addresses, in the order of the files)"
     )
 }

@@ -30,10 +30,10 @@ pub enum Kind {
 impl Kind {
     const fn heading(self) -> &'static str {
         match self {
-            Self::Mistake => "Mistakes, and what is made of them:",
-            Self::Missing => "Not taken over; what to do instead:",
-            Self::Different => "Taken over, and different:",
-            Self::Needless => "Left out, with nothing to do:",
+            Self::Mistake => "Errors in the original, and how they were handled:",
+            Self::Missing => "Not imported; what to do instead:",
+            Self::Different => "Imported, with different behaviour:",
+            Self::Needless => "Omitted; no action needed:",
         }
     }
 }

@@ -119,7 +119,11 @@ impl Server {
                 Ok(Command::Request(request)) if access == Access::Full || request.is_read_only() => {
                     self.ask(request).await
                 }
-                Ok(Command::Request(_)) => refusal("only root may do that: this socket is read-only".into()),
+                Ok(Command::Request(_)) => refusal(
+                    "permission denied: this socket is read-only, and only root may \
+                    change the cluster"
+                        .into(),
+                ),
                 Err(reason) => refusal(reason),
             };
             client.send(&response).await?;

@@ -155,7 +155,11 @@ fn a_full_read_only_socket_changes_nothing_and_leaves_the_other_free() {
             (0..=CLIENTS_MAX).map(|_| Client::connect(run_dir, READ_ONLY_SOCKET)).collect();
         let refused = clients[CLIENTS_MAX].receive();
         assert_eq!(refused["reason"], "too many connections (at most 64 on each socket)");
-        assert_eq!(clients[0].ask(DRAIN)["reason"], "only root may do that: this socket is read-only");
+        assert_eq!(
+            clients[0].ask(DRAIN)["reason"],
+            "permission denied: this socket is read-only, and only root may \
+            change the cluster"
+        );
         let status = Client::connect(run_dir, SOCKET).ask(STATUS);
         assert_eq!((&status["result"], &status["status"]["leader"]), (&json!("status"), &Value::Null));
     });

@@ -53,19 +53,19 @@ impl<'a> Words<'a> {
     }
 
     fn unknown(&self, word: &str, known: impl IntoIterator<Item = &'static str>) -> InvalidValue {
-        let wrong = self.wrong(format!("{} is not understood here", quoted(word)));
+        let wrong = self.wrong(format!("{} is not supported here", quoted(word)));
         wrong.or_meant(nearest(word, known))
     }
 
     fn read<T: FromStr>(&mut self, kind: &str) -> Result<T, InvalidValue> {
         let word = self.value()?;
-        word.parse().map_err(|_| self.wrong(format!("{} is no {kind}", quoted(word))))
+        word.parse().map_err(|_| self.wrong(format!("{} is not a valid {kind}", quoted(word))))
     }
 
     /// A number, which may be written in hexadecimal.
     fn number<T: TryFrom<u64>>(&mut self) -> Result<T, InvalidValue> {
         let word = self.value()?;
-        number(word).ok_or_else(|| self.wrong(format!("{} is no such number", quoted(word))))
+        number(word).ok_or_else(|| self.wrong(format!("{} is not a valid number", quoted(word))))
     }
 
     /// A type of service. `ip` reads it as hexadecimal even without `0x`. Existing files have it in decimal, so that
@@ -82,7 +82,7 @@ impl<'a> Words<'a> {
     fn interface(&mut self) -> Result<String, InvalidValue> {
         let word = self.value()?;
         let fits = word.len() < 16 && !word.contains(['/', ':']) && word != "." && word != "..";
-        let wrong = || self.wrong(format!("{} is no interface's name", quoted(word)));
+        let wrong = || self.wrong(format!("{} is not an interface name", quoted(word)));
         fits.then(|| word.to_owned()).ok_or_else(wrong)
     }
 
@@ -95,7 +95,7 @@ impl<'a> Words<'a> {
             "local" => Some(255),
             _ => named_table(word),
         });
-        let wrong = || self.wrong(format!("{} is no table of routes on this host", quoted(word)));
+        let wrong = || self.wrong(format!("{} is not a routing table of this host", quoted(word)));
         found.filter(|table| *table != 0).ok_or_else(wrong)
     }
 
@@ -107,10 +107,10 @@ impl<'a> Words<'a> {
             Some((address, bits)) => (address, bits.parse().ok().filter(|bits| *bits <= all)),
             None => (word, Some(all)),
         };
-        let (address, bits) = short_address(address).zip(bits).ok_or_else(|| wrong("is no network"))?;
+        let (address, bits) = short_address(address).zip(bits).ok_or_else(|| wrong("is not a network"))?;
         let network = masked(address, bits);
         if network != address {
-            return Err(wrong("has bits behind its network's").meant(format!("{network}/{bits}")));
+            return Err(wrong("has bits set beyond its prefix length").meant(format!("{network}/{bits}")));
         }
         Ok((address, bits))
     }

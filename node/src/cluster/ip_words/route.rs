@@ -79,7 +79,7 @@ impl Read {
                 return self.destination(words, word);
             }
             "via" => {
-                let via = words.read("address of a gateway")?;
+                let via = words.read("gateway address")?;
                 *self.next_hops.last_mut().map_or(&mut self.via, |(of, ..)| of) = Some(via);
             }
             "dev" | "oif" => {
@@ -95,7 +95,7 @@ impl Read {
                 let weight: u8 = words.number()?;
                 let (Some((_, hop, _)), Some(less)) = (self.next_hops.last_mut(), weight.checked_sub(1))
                 else {
-                    return Err(words.wrong("a weight is from 1 to 255, behind `nexthop`"));
+                    return Err(words.wrong("a weight must be from 1 to 255 and follow `nexthop`"));
                 };
                 hop.hops = less;
             }
@@ -121,7 +121,7 @@ impl Read {
                 });
             }
             "proto" | "protocol" => {
-                return Err(words.wrong("routes of Standin's have a protocol of their own"));
+                return Err(words.wrong("Standin sets the protocol of its routes itself"));
             }
             _ => {
                 if let Some((_, kind)) = TYPES.iter().find(|(name, _)| *name == word) {
@@ -150,7 +150,7 @@ impl Read {
             _ => return Err(words.unknown(word, WORDS.into_iter().chain(TYPES.map(|(name, _)| name)))),
         };
         if self.to.replace(to).is_some() {
-            return Err(words.wrong("a route has one destination"));
+            return Err(words.wrong("a route can have only one destination"));
         }
         Ok(())
     }
@@ -168,10 +168,10 @@ impl Read {
         let leads_on = matches!(kind, RouteType::Unicast | RouteType::Local);
         let has_way = self.via.is_some() || self.interface != Interface::Unsaid || !self.next_hops.is_empty();
         if !leads_on && has_way {
-            return Err(value.wrong("leads nowhere, so it has no gateway and no interface"));
+            return Err(value.wrong("drops packets, so it cannot have a gateway or an interface"));
         }
         if !self.next_hops.is_empty() && (self.via.is_some() || self.interface != Interface::Unsaid) {
-            return Err(value.wrong("has a gateway or an interface beside those behind `nexthop`"));
+            return Err(value.wrong("has a gateway or an interface in addition to those after `nexthop`"));
         }
 
         let mut message = RouteMessage::default();

@@ -42,7 +42,7 @@ pub(in super::super) fn rule(value: &Value<'_>, for_ipv4: bool) -> Result<Rule, 
             "from" | "to" => {
                 let Some((address, bits)) = network_or_all(&mut words)? else { continue };
                 if family.replace(address.is_ipv4()).is_some_and(|before| before != address.is_ipv4()) {
-                    return Err(words.wrong("a rule has addresses of one family"));
+                    return Err(words.wrong("a rule cannot mix IPv4 and IPv6"));
                 }
                 if word == "from" {
                     header.src_len = bits;
@@ -60,7 +60,7 @@ pub(in super::super) fn rule(value: &Value<'_>, for_ipv4: bool) -> Result<Rule, 
                 let text = words.value()?;
                 let (mark, mask) = text.split_once('/').unwrap_or((text, "0xffffffff"));
                 let (Some(mark), Some(mask)) = (number(mark), number(mask)) else {
-                    return Err(words.wrong(format!("{} is no mark", quoted(text))));
+                    return Err(words.wrong(format!("{} is not a firewall mark", quoted(text))));
                 };
                 attributes.extend([RuleAttribute::FwMark(mark), RuleAttribute::FwMask(mask)]);
             }
@@ -73,7 +73,7 @@ pub(in super::super) fn rule(value: &Value<'_>, for_ipv4: bool) -> Result<Rule, 
                     "tcp" => IpProtocol::Tcp,
                     "udp" => IpProtocol::Udp,
                     _ => {
-                        let wrong = || words.wrong(format!("{} is no protocol's number", quoted(protocol)));
+                        let wrong = || words.wrong(format!("{} is not a protocol number", quoted(protocol)));
                         IpProtocol::from(number::<u8>(protocol).ok_or_else(wrong)?)
                     }
                 }));
@@ -126,5 +126,5 @@ fn range<T: TryFrom<u64> + PartialOrd + Copy>(words: &mut Words<'_>) -> Result<(
     let text = words.value()?;
     let (start, end) = text.split_once('-').unwrap_or((text, text));
     let both = number::<T>(start).zip(number::<T>(end)).filter(|(start, end)| start <= end);
-    both.ok_or_else(|| words.wrong(format!("{} is no such range", quoted(text))))
+    both.ok_or_else(|| words.wrong(format!("{} is not a valid range", quoted(text))))
 }

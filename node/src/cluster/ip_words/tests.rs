@@ -54,25 +54,25 @@ fn rules_are_read_as_ip_rule_takes_them() {
 #[test]
 fn what_is_wrong_with_a_route_or_rule_is_told_with_its_place() {
     for (option, value, wanted) in [
-        ("routes", "default via 192.0.2.300", "5:23: `192.0.2.300` is no address of a gateway"),
+        ("routes", "default via 192.0.2.300", "5:23: `192.0.2.300` is not a valid gateway address"),
         ("routes", "default via", "5:19: `via` has no value"),
-        ("routes", "default vai 192.0.2.1", "5:19: `vai` is not understood here"),
-        ("routes", "10.1.2.3/16 dev eth1", "5:11: `10.1.2.3/16` has bits behind its network's"),
-        ("routes", "10.1.0.0/33 dev eth1", "5:11: `10.1.0.0/33` is no network"),
+        ("routes", "default vai 192.0.2.1", "5:19: `vai` is not supported here"),
+        ("routes", "10.1.2.3/16 dev eth1", "5:11: `10.1.2.3/16` has bits set beyond its prefix length"),
+        ("routes", "10.1.0.0/33 dev eth1", "5:11: `10.1.0.0/33` is not a network"),
         ("routes", "via 192.0.2.1", "5:10: `via 192.0.2.1` has no destination"),
-        ("routes", "default 10.0.0.0/8 dev eth0", "5:19: a route has one destination"),
+        ("routes", "default 10.0.0.0/8 dev eth0", "5:19: a route can have only one destination"),
         (
             "routes",
             "default via fe80::1 src 192.0.2.10",
             "5:10: `default via fe80::1 src 192.0.2.10` mixes IPv4 and IPv6",
         ),
         ("routes", "blackhole 10.0.0.0/8 dev eth0", "5:10: `blackhole 10.0.0.0/8 dev eth0` leads nowhere"),
-        ("routes", "default dev eth0 table no-such-table", "5:34: `no-such-table` is no table of routes"),
-        ("routes", "default dev eth0 proto static", "5:28: routes of Standin's have a protocol of their own"),
+        ("routes", "default dev eth0 table no-such-table", "5:34: `no-such-table` is not a routing table"),
+        ("routes", "default dev eth0 proto static", "5:28: Standin sets the protocol of its routes itself"),
         ("rules", "from 192.0.2.10", "5:9: `from 192.0.2.10` names no table"),
-        ("rules", "from 192.0.2.10 tabel 100", "5:26: `tabel` is not understood here"),
-        ("rules", "from 192.0.2.10 to ::1 table 1", "5:29: a rule has addresses of one family"),
-        ("rules", "from all dport 90-80 table 1", "5:25: `90-80` is no such range"),
+        ("rules", "from 192.0.2.10 tabel 100", "5:26: `tabel` is not supported here"),
+        ("rules", "from 192.0.2.10 to ::1 table 1", "5:29: a rule cannot mix IPv4 and IPv6"),
+        ("rules", "from all dport 90-80 table 1", "5:25: `90-80` is not a valid range"),
     ] {
         let told = wrong(V4, option, value);
         assert!(told.starts_with(wanted), "{told}");
@@ -92,7 +92,7 @@ fn tos_is_hexadecimal_unless_it_is_valid_in_decimal() {
 fn a_label_is_one_that_the_kernel_takes() {
     let label = |label| parse(&file(V4, "label", label)).unwrap().addresses[0].label.clone();
     assert_eq!(label("eth0:web").as_deref(), Some("eth0:web"));
-    assert!(wrong(V4, "label", "web").starts_with("5:9: `web` is no such label"));
+    assert!(wrong(V4, "label", "web").starts_with("5:9: `web` is not a valid label"));
     assert!(wrong(V4, "label", "eth0:0123456789a").starts_with("5:9: `eth0:0123456789a` is too long"));
     assert!(wrong(V6, "label", "eth0:web").starts_with("5:9: 2001:db8::10 is an IPv6 address"));
 }

@@ -9,9 +9,9 @@ use crate::config::toml_value::InvalidValue;
 
 pub(super) const ADDRESS: &[Spec] = &[
     Spec::new("address")
-        .takes("an IP address and its network's bits: \"192.0.2.10/24\"")
+        .takes("an IP address with its prefix length: \"192.0.2.10/24\"")
         .required("\"192.0.2.10/24\"")
-        .says(&["None of the nodes' own."])
+        .says(&["The floating address. It must not be one of the nodes' own addresses."])
         .read(|value, parsed| {
             let public = public_address(value)?;
             let address = public.address;
@@ -19,32 +19,32 @@ pub(super) const ADDRESS: &[Spec] = &[
                 return Err(InvalidValue::says(format!("{address} is a node's own address")));
             }
             if parsed.file.addresses.iter().any(|other| other.public.address == address) {
-                return Err(InvalidValue::says(format!("{address} has a section already")));
+                return Err(InvalidValue::says(format!("{address} already has a section")));
             }
             parsed.address().public = public;
             Ok(())
         }),
     Spec::new("interface")
-        .takes_list("an interface's name, or a list of them: \"eth0\", [\"eth0\", \"eth1\"]")
+        .takes_list("an interface name, or a list of them: \"eth0\", [\"eth0\", \"eth1\"]")
         .required("\"eth0\"")
         .says(&[
-            "Where it is put. Of a list, an interface that is up: each host needs one of them, and more may come later.",
+            "The interface to add the address to. From a list, one that is up is used; each host needs at least one.",
         ])
         .read(|value, parsed| {
             for name in value.text()?.split(',') {
                 let name = word(one_line(value, name.trim())?, interface)?;
                 let interfaces = &mut parsed.address().public.interfaces;
                 if interfaces.iter().any(|other| other == name) {
-                    return Err(InvalidValue::says(format!("`{name}` is named twice")));
+                    return Err(InvalidValue::says(format!("`{name}` is listed twice")));
                 }
                 interfaces.push(name.into());
             }
             Ok(())
         }),
     Spec::new("prefer")
-        .takes_list("addresses out of `nodes`, the best first")
+        .takes_list("addresses from `nodes`, in order of preference")
         .unset("any node: addresses are spread evenly", "[\"10.0.0.1\"]")
-        .says(&["The nodes that serve it if they can."])
+        .says(&["The nodes that should serve the address when they are eligible."])
         .read(|value, parsed| {
             let node = one_of_the_nodes(value, parsed)?;
             if parsed.file.witnesses.contains(&node) {
@@ -55,24 +55,24 @@ pub(super) const ADDRESS: &[Spec] = &[
         }),
     Spec::new("group")
         .takes("a name of at most 64 letters, digits, `-`, `_` and `.`")
-        .unset("it goes alone", "\"web\"")
-        .says(&["Addresses of one group are always on one node."])
+        .unset("no group", "\"web\"")
+        .says(&["The addresses of a group always stay together on one node."])
         .read(|value, parsed| name(value).map(|name| parsed.address().group = Some(name))),
     Spec::new("label")
-        .takes("at most 15 letters that begin with the interface's name")
+        .takes("at most 15 characters, starting with the interface name")
         .unset("none", "\"eth0:web\"")
-        .says(&["What `ip address` and `ifconfig` call an IPv4 address."])
+        .says(&["The label of an IPv4 address, as `ip address` and `ifconfig` show it."])
         .read(|value, parsed| {
             let label = label(value, &parsed.address().public)?;
             parsed.address().label = Some(label);
             Ok(())
         }),
     Spec::new("routes")
-        .takes_list("a list of routes in the words of `ip route`")
+        .takes_list("a list of routes in the syntax of `ip route`")
         .unset("none", "[\"default via 192.0.2.1 table 100\"]")
         .says(&[
-            "Routes that come and go with the address, and are put back if something removes them. Without `via` and",
-            "`dev` packets leave by the interface that the address is on.",
+            "Routes that are added and removed with the address, and restored if something deletes them. Without `via`",
+            "or `dev`, they use the interface that the address is on.",
         ])
         .read(|value, parsed| {
             let address = parsed.address();
@@ -81,9 +81,10 @@ pub(super) const ADDRESS: &[Spec] = &[
             Ok(())
         }),
     Spec::new("rules")
-        .takes_list("a list of rules in the words of `ip rule`")
+        .takes_list("a list of rules in the syntax of `ip rule`")
         .unset("none", "[\"from 192.0.2.10 table 100\"]")
-        .says(&["The same for rules that say which table of routes counts.", "In both, write `tos` with `0x`: a bare number is decimal if that gives a multiple of 4, otherwise", "hexadecimal as for `ip`."])
+        .says(&["Policy routing rules, which follow the address like its routes.", "In both, write `tos` with `0x`: \
+            a bare number is decimal if that gives a multiple of 4, otherwise", "hexadecimal as for `ip`."])
         .read(|value, parsed| {
             let address = parsed.address();
             let rule = ip_words::rule(value, address.public.address.is_ipv4())?;

@@ -14,9 +14,9 @@ const COUNT: &str = "a number from 1 to 1000";
 
 pub(super) const CHECK: &[Spec] = &[
     Spec::new("name")
-        .takes("a name of at most 64 letters, digits, `-`, `_` and `.`, one for each check")
+        .takes("a name of at most 64 letters, digits, `-`, `_` and `.`, unique among the checks")
         .required("\"web\"")
-        .says(&["What logs call it. A file may have 100 checks."])
+        .says(&["The check's name in logs, status and metrics. A file may have up to 100 checks."])
         .read(|value, parsed| {
             let name = name(value)?;
             if parsed.file.checks.iter().any(|other| other.name == name) {
@@ -26,21 +26,21 @@ pub(super) const CHECK: &[Spec] = &[
             Ok(())
         }),
     Spec::new("command")
-        .takes("a command for `/bin/sh -c`, which fails if it exits with anything but 0")
-        .unset("none, with `process`", "\"curl -fsS http://localhost/\"")
-        .says(&["What is run, as root."])
+        .takes("a command for `/bin/sh -c`, where any exit status other than 0 is a failure")
+        .unset("none, if `process` is set", "\"curl -fsS http://localhost/\"")
+        .says(&["The command to run, as root."])
         .read(|value, parsed| command(value).map(|command| parsed.check().test = Test::Command(command))),
     Spec::new("process")
-        .takes("a process's name, as `ps -e` shows it")
-        .unset("none, with `command`", "\"nginx\"")
+        .takes("a process name, as `ps -e` shows it")
+        .unset("none, if `command` is set", "\"nginx\"")
         .says(&[
-            "In place of a command: the check fails while no process of this name runs. Its end is noticed at once,",
-            "and is the first failure.",
+            "Instead of a command: the check fails while no process of this name is running. The process's exit is",
+            "detected immediately and counts as the first failure.",
         ])
         .read(|value, parsed| {
             let name = process(value)?;
             if parsed.check().test != Test::Command(String::new()) {
-                return Err(InvalidValue::says("this check has a `command` already"));
+                return Err(InvalidValue::says("this check already has a `command`"));
             }
             parsed.check().test = Test::Process(name);
             Ok(())
@@ -49,9 +49,10 @@ pub(super) const CHECK: &[Spec] = &[
         .takes("\"serve-nothing\" or \"serve-last\"")
         .default("\"serve-nothing\"")
         .says(&[
-            "What a node does on which it is down:",
-            "  serve-nothing  it gives its addresses away; if the check is down on all nodes, none serves",
-            "  serve-last     it serves what no other node can; if the check is down on all nodes, all serve on",
+            "What a node does while the check is down:",
+            "  serve-nothing  it releases its addresses; if the check is down on all nodes, no address is served",
+            "  serve-last     it serves only what no other node can; if the check is down on all nodes, they keep \
+             serving",
         ])
         .read(|value, parsed| {
             let ways = [("serve-nothing", IfDown::ServeNothing), ("serve-last", IfDown::ServeLast)];
@@ -60,7 +61,7 @@ pub(super) const CHECK: &[Spec] = &[
     Spec::new("every")
         .takes("a duration from \"100ms\" to \"1h\"")
         .default("\"1s\"")
-        .says(&["From one start to the next. A run that takes longer is waited for."])
+        .says(&["The interval between the starts of two runs. Runs never overlap."])
         .read(|value, parsed| {
             let range = Duration::from_millis(100)..=Duration::from_secs(3_600);
             duration(value, range).map(|time| parsed.check().every = time)
@@ -69,7 +70,7 @@ pub(super) const CHECK: &[Spec] = &[
         .takes("a duration from \"100ms\" to \"60s\"")
         .default("\"3s\"")
         .says(&[
-            "When it has failed, and is ended with all it has started: by SIGTERM, 2 s later by SIGKILL.",
+            "A run that takes longer fails. It and its children get SIGTERM, and SIGKILL 2 s later.",
         ])
         .read(|value, parsed| {
             let range = Duration::from_millis(100)..=Duration::from_secs(60);
@@ -79,13 +80,13 @@ pub(super) const CHECK: &[Spec] = &[
         .takes(COUNT)
         .default("2")
         .says(&[
-            "Failures in a row after which it is down. By the defaults a stopped service costs one to two seconds, and",
-            "one that is restarted within a second moves no address.",
+            "Consecutive failures after which the check is down. With the defaults, a stopped service causes one to two",
+            "seconds of downtime, and one that restarts within a second causes no failover.",
         ])
         .read(|value, parsed| value.number(COUNTS).map(|count| parsed.check().down_after = count as u32)),
     Spec::new("up-after")
         .takes(COUNT)
         .default("2")
-        .says(&["Successes in a row after which it is up again."])
+        .says(&["Consecutive successes after which the check is up again."])
         .read(|value, parsed| value.number(COUNTS).map(|count| parsed.check().up_after = count as u32)),
 ];

@@ -9,12 +9,12 @@ pub(super) const COMMANDS: &[Spec] = &[
     Spec::new("address-up")
         .takes("a command for `/bin/sh -c`")
         .unset("nothing is run", "\"/usr/local/bin/address-up\"")
-        .says(&["Run when an address has come to this node."])
+        .says(&["Run after this node has acquired an address."])
         .read(|value, parsed| command(value).map(|command| parsed.file.commands.address_up = Some(command))),
     Spec::new("address-down")
         .takes("a command for `/bin/sh -c`")
         .unset("nothing is run", "\"/usr/local/bin/address-down\"")
-        .says(&["Run when an address has left this node."])
+        .says(&["Run after this node has released an address."])
         .read(|value, parsed| command(value).map(|command| parsed.file.commands.address_down = Some(command))),
     Spec::new("start")
         .takes("a command for `/bin/sh -c`")
@@ -25,19 +25,19 @@ pub(super) const COMMANDS: &[Spec] = &[
         .takes("a command for `/bin/sh -c`")
         .unset("nothing is run", "\"/usr/local/bin/unfit\"")
         .says(&[
-            "Run when this node may not have addresses any more: a check is down (but for `serve-last`), it was drained,",
-            "or it has lost the others.",
+            "Run when this node becomes ineligible for addresses: a check is down (except with `serve-last`), it was",
+            "drained, or it has lost its quorum.",
         ])
         .read(|value, parsed| command(value).map(|command| parsed.file.commands.unfit = Some(command))),
     Spec::new("fit")
         .takes("a command for `/bin/sh -c`")
         .unset("nothing is run", "\"/usr/local/bin/fit\"")
-        .says(&["Run when it may have some, after the start or again."])
+        .says(&["Run when this node becomes eligible for addresses, after its start or after a problem."])
         .read(|value, parsed| command(value).map(|command| parsed.file.commands.fit = Some(command))),
     Spec::new("timeout")
         .takes("a duration from \"100ms\" to \"20s\"")
         .default("\"10s\"")
-        .says(&["When any of them is ended, as a check is."])
+        .says(&["A hook that takes longer is killed, like a check."])
         .read(|value, parsed| {
             let range = Duration::from_millis(100)..=Duration::from_secs(20);
             duration(value, range).map(|time| parsed.file.commands.timeout = time)

@@ -10,16 +10,16 @@ pub(super) const PLACEMENT: &[Spec] = &[
         .takes("true or false")
         .default("false")
         .says(&[
-            "Whether addresses go back to nodes that they prefer, and are spread evenly again, once a node is back.",
-            "Each move is a short outage: with false, they stay where they are until their node fails.",
+            "Whether addresses fail back to their preferred nodes, and are rebalanced, when a node recovers.",
+            "Each move causes brief downtime. With false, addresses stay where they are until their node fails.",
         ])
         .read(|value, parsed| value.yes_no().map(|yes| parsed.file.return_home = yes)),
     Spec::new("return-home-after")
         .takes("a duration from \"0s\" to \"1h\"")
         .default("\"40s\"")
         .says(&[
-            "For how long a node has to be well before: a switch port may forward nothing for half a minute after its",
-            "link is up (spanning tree), and a cable may flap. Meanwhile it serves what no other node can.",
+            "How long a node must be healthy before addresses fail back to it. A switch port may drop traffic for 30 s",
+            "after link-up (spanning tree), and links flap. Meanwhile the node serves only what no other node can.",
         ])
         .read(|value, parsed| {
             let range = Duration::ZERO..=Duration::from_secs(3_600);

@@ -86,13 +86,13 @@ fn all_that_is_wrong_is_told_at_once_and_drawn() {
         \tbus-port = 6379  # the same\n";
     assert_eq!(
         wrong(text),
-        "w.toml:2:1: `node-timout` is no option
+        "w.toml:2:1: `node-timout` is not an option
   2 | node-timout = \"15s\"
     | ^^^^^^^^^^^
     = expected one that `standind --gossip-template` lists
     = did you mean `node-timeout`?
 
-w.toml:3:8: `witnes` is none of them
+w.toml:3:8: `witnes` is not a valid choice
   3 | role = \"witnes\"
     |        ^^^^^^^^
     = expected \"witness\", \"replica\" or \"observer\"
@@ -107,7 +107,7 @@ w.toml:5:16: `15000` has no unit
 w.toml:6:13: 6379 is the client port
   6 |     bus-port = 6379  # the same
     |                ^^^^
-    = expected another port than the clients'
+    = expected a port other than the client port
 "
     );
 }
@@ -115,26 +115,26 @@ w.toml:6:13: 6379 is the client port
 #[test]
 fn each_value_out_of_bounds_is_told() {
     let rows = [
-        ("port = 0", "1:8: no client could come"),
-        ("port = -1", "1:8: `-1` is not from 0 to 65535"),
-        ("port = 65536", "1:8: `65536` is not from 0 to 65535"),
+        ("port = 0", "1:8: no client could connect"),
+        ("port = -1", "1:8: `-1` is not between 0 and 65535"),
+        ("port = 65536", "1:8: `65536` is not between 0 and 65535"),
         ("port = \"6379\"", "1:8: `6379` is text, not a whole number"),
         ("port = 55536", "1:8: the bus port of 55536 would be 65536"),
         ("bind = \"localhost\"", "1:8: `localhost` is not an IP address"),
-        ("bind = \"224.0.0.1\"", "1:8: `224.0.0.1` is the address of a group"),
+        ("bind = \"224.0.0.1\"", "1:8: `224.0.0.1` is a multicast address"),
         ("announce-ip = \"0.0.0.0\"", "1:15: `0.0.0.0` is not the address of a host"),
-        ("announce-hostname = \"a_b\"", "1:23: a hostname has no `_`"),
+        ("announce-hostname = \"a_b\"", "1:23: a hostname cannot contain `_`"),
         ("announce-hostname = \"\"", "1:21: a hostname of 0 characters"),
         ("node-timeout = \"99ms\"", "1:16: `99ms` is too short"),
         ("node-timeout = \"2h\"", "1:16: `2h` is too long"),
-        ("node-timeout = \"15 s\"", "1:19: `15 s` is not a duration: there is no such unit"),
+        ("node-timeout = \"15 s\"", "1:19: `15 s` is not a duration: unknown unit"),
         ("node-timeout = \"15\"", "1:17: `15` is not a duration: the unit is missing"),
         ("stands = true", "1:10: a witness does not stand for election"),
         ("stands = \"yes\"", "1:10: `yes` is text, not true or false"),
-        ("role = \"master\"", "1:8: `master` is none of them"),
-        ("dir = \"nowhere\"", "is no folder"),
-        ("state-file = \"src\"", "src is a folder"),
-        ("state-file = \"\"", "1:14: `` is no file's name"),
+        ("role = \"master\"", "1:8: `master` is not a valid choice"),
+        ("dir = \"nowhere\"", "is not a directory"),
+        ("state-file = \"src\"", "src is a directory"),
+        ("state-file = \"\"", "1:14: `` is not a file name"),
         ("cluster-node-timeout = 5", "did you mean `node-timeout`?"),
         ("Node_Timeout = \"5s\"", "did you mean `node-timeout`?"),
         ("[cluster]\nport = 1", "1:2: there are no sections, and no `cluster`"),
@@ -152,7 +152,7 @@ fn each_value_out_of_bounds_is_told() {
 #[test]
 fn toml_errors_are_reported_with_all_others() {
     let told = wrong("port = \nrole = witness\nport2 = 1\nnode-timeout = 15s\n");
-    for line in ["w.toml:1:", "w.toml:2:", "w.toml:3:1: `port2` is no option", "w.toml:4:"] {
+    for line in ["w.toml:1:", "w.toml:2:", "w.toml:3:1: `port2` is not an option", "w.toml:4:"] {
         assert!(told.contains(line), "{told}");
     }
     assert_eq!(told.matches("expected").count(), 4, "{told}");
@@ -163,7 +163,7 @@ fn toml_errors_are_reported_with_all_others() {
 fn error_spans_lie_in_the_file_without_control_characters() {
     assert!(wrong("\"a= 1\r\nport = 1\n").contains("w.toml:1:6: "));
     let told = wrong("dir = \"/no\\u001b[2Jwhere\"\n");
-    assert!(told.contains("/no\u{fffd}[2Jwhere is no folder"), "{told}");
+    assert!(told.contains("/no\u{fffd}[2Jwhere is not a directory"), "{told}");
 }
 
 #[test]
@@ -173,7 +173,7 @@ fn a_file_that_is_missing_or_no_text_is_told() {
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, b"port = 1\nrole = \"\xff\"\n").unwrap();
     let told = read(file.path()).unwrap_err();
-    assert!(told.contains(":2:9: these bytes are no text"), "{told}");
+    assert!(told.contains(":2:9: these bytes are not valid text"), "{told}");
 }
 
 #[test]
@@ -183,13 +183,13 @@ fn a_password_is_taken_and_never_shown() {
     assert!(!format!("{settings:?}").contains("s3"));
     let long = format!("requirepass = \"s3{}\"", "a".repeat(511));
     for (text, says) in [
-        ("requirepass = 93", "1:15: this password is no text"),
+        ("requirepass = 93", "1:15: the password is not a string"),
         ("requirepass = \"\"", "1:15: a password of 0 bytes"),
         (&long, "1:15: a password of 513 bytes"),
         ("requirepass = s3cret", "w.toml:1:"),
         ("requirepass = \"s3cret", "w.toml:1:"),
         ("requirepas = \"s3cret\"", "did you mean `requirepass`?"),
-        ("masterauth = \"s3cret\"", "`masterauth` is no option"),
+        ("masterauth = \"s3cret\"", "`masterauth` is not an option"),
         ("port = 0\nrequirepass = \"\"\"\ns3cret\"\"\"; 1", "w.toml:1:"),
         ("requirepass = \"s3cret\"\n\"requirepass\" = \"s3cret\"", "duplicate key"),
     ] {
@@ -239,8 +239,8 @@ fn conflicting_tls_options_are_reported() {
     };
     let cluster = "tls-port = 6380\ntls-cluster = true";
     for (from, to, says) in [
-        ("tls-port = 6380", "", "1:17: nothing speaks TLS"),
-        ("tls-port = 6380", "tls-cluster = true", "4:15: others are told the port that speaks TLS"),
+        ("tls-port = 6380", "", "1:17: no port uses TLS"),
+        ("tls-port = 6380", "tls-cluster = true", "4:15: the TLS port is announced"),
         ("tls-port = 6380", "tls-port = 6379", "4:12: 6379 is the port without TLS"),
         ("tls-port = 6380", "tls-port = 6380\nbus-port = 6380", "5:12: 6380 is the client port"),
         ("tls-port = 6380", "tls-port = 16379", "1:1: the bus has 16379"),
@@ -251,7 +251,7 @@ fn conflicting_tls_options_are_reported() {
         ("\"crt\"", "\"nowhere\"", "nowhere: No such file"),
         ("\"key\"", "\"crt\"", "2:16: "),
         ("\"key\"", "\"other\"", "KeyMismatch"),
-        ("\"key\"", "\"\"", "2:16: `` is no file's name"),
+        ("\"key\"", "\"\"", "2:16: `` is not a file name"),
         ("tls-port = 6380", "tls-port = 6380\ntls-auth-clients = true", "5:20: `true` is true or false"),
     ] {
         let said = told(from, to);

@@ -130,7 +130,7 @@ impl OwnRoutes {
             let (Route { text, .. }, interface) = route;
             match resolved(&route.0, interface).and_then(|message| self.ask(libc::RTM_NEWROUTE, &message)) {
                 Ok(()) => stay.push(key),
-                Err(Errno::EEXIST) => problems.push(format!("route {text}: another one stands in its place")),
+                Err(Errno::EEXIST) => problems.push(format!("route {text}: a conflicting route exists")),
                 Err(errno) => problems.push(format!("route {text}: {}", errno.desc())),
             }
         }

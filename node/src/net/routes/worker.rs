@@ -97,9 +97,9 @@ fn bring_to(routes: &mut OwnRoutes, wanted: &[WithAddress]) -> Vec<String> {
             }
         }
     }
-    routes.bring_to(&all_routes, &all_rules).unwrap_or_else(|errno| {
-        vec![format!("routes and rules of addresses cannot be looked at: {}", errno.desc())]
-    })
+    routes
+        .bring_to(&all_routes, &all_rules)
+        .unwrap_or_else(|errno| vec![format!("cannot list routes and rules: {}", errno.desc())])
 }
 
 /// Hears of what may remove a route: the kernel says nothing of those that go with an interface.

@@ -79,16 +79,16 @@ impl Peers {
         let file = self.key_file.as_ref().map(|file| file.display().to_string());
         match (has, file) {
             (Has::Other, Some(file)) => Some(format!(
-                "has another key than this node, and is not heard: copy {file} from a node that serves to the one that \
+                "has a different key from this node, and is ignored: copy {file} from a node that serves to the one that \
                  does not, and run `standin reload` there"
             )),
             (Has::Other, None) => Some(
-                "has a key, and this node has none: copy the key file from there, name it as `key-file` in standin.toml, \
+                "has a key, and this node has none: copy the key file from there, set `key-file` in standin.toml, \
                  and run `standin reload` here"
                     .into(),
             ),
             (Has::None, Some(file)) if !self.or_none => Some(format!(
-                "has no key, and is not heard: copy {file} there, name it as `key-file` in its standin.toml, and run \
+                "has no key, and is ignored: copy {file} there, set `key-file` in its standin.toml, and run \
                  `standin reload` there"
             )),
             _ => None,

@@ -36,7 +36,7 @@ const SAID_MAX: u64 = 4096;
 pub fn read_if_there(path: &Path) -> io::Result<Option<Vec<u8>>> {
     match read_now(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => match std::fs::read_link(path) {
-            Ok(to) => Err(io::Error::other(format!("a link to {}, which is not there", to.display()))),
+            Ok(to) => Err(io::Error::other(format!("a link to {}, which does not exist", to.display()))),
             Err(_) => Ok(None),
         },
         read => read.map(Some),
@@ -51,7 +51,7 @@ pub fn read_now(path: &Path) -> io::Result<Vec<u8>> {
     let mut content = Vec::new();
     std::fs::File::open(path)?.take(SIZE_MAX + 1).read_to_end(&mut content)?;
     if content.len() as u64 > SIZE_MAX {
-        return Err(io::Error::other("it is larger than a configuration file (expected at most 16 MiB)"));
+        return Err(io::Error::other("it is too large for a configuration file (expected at most 16 MiB)"));
     }
     Ok(content)
 }

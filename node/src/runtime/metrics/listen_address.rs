@@ -22,7 +22,7 @@ fn read_text(text: &str) -> Result<SocketAddr, InvalidValue> {
     if let Some(address) = address_with_port(text) {
         return Ok(address);
     }
-    let what = if text.parse::<IpAddr>().is_ok() { "has no port" } else { "is no address with a port" };
+    let what = if text.parse::<IpAddr>().is_ok() { "has no port" } else { "is not an address with a port" };
     let invalid = InvalidValue::says(format!("`{}` {what}", text.escape_debug()));
     Err(invalid.or_meant(meant(text).map(|meant| format!("\"{meant}\""))))
 }

@@ -57,7 +57,7 @@ impl Metrics {
             let started = thread::Builder::new().name("metrics".into()).spawn(move || server::run(&metrics));
             if let Err(error) = started {
                 self.0.has_thread.store(false, Ordering::Relaxed);
-                tracing::warn!("no metrics: the system gives no thread: {error}");
+                tracing::warn!("no metrics: cannot start a thread: {error}");
             }
         }
     }
@@ -83,7 +83,8 @@ impl Metrics {
             .sample(&[("version", crate::VERSION)], 1);
         let copy = self.0.copy.lock().unwrap_or_else(PoisonError::into_inner).clone();
         if let Some((at, state)) = copy {
-            let help = "Age of what this page says of the daemon: beyond 2 s the daemon stands still.";
+            let help =
+                "Age of the daemon's data on this page; more than 2 s means that the daemon is stalled.";
             page.gauge("standin_state_age_seconds", help, at.elapsed().as_secs_f64());
             state.write(&mut page);
         }

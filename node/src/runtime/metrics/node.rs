@@ -154,7 +154,7 @@ impl State for NodeState {
         let Snapshot { addresses, nodes, states, checks, .. } = &self.snapshot;
         let names: BTreeMap<u32, String> =
             nodes.iter().map(|(number, address, _)| (*number, address.to_string())).collect();
-        let help = "Whether a node serves the address, as this one knows it; the label names that node.";
+        let help = "Whether a node serves the address, as seen by this node; the label names that node.";
         let mut family = page.family("standin_address_served", "gauge", help);
         for (address, holder, _) in addresses {
             let node = holder.and_then(|holder| names.get(&holder)).map_or("", String::as_str);
@@ -163,23 +163,28 @@ impl State for NodeState {
         let help = "Whether this node could serve the address now: the sum over all nodes is how many can.";
         let able = addresses.iter().map(|(address, _, able)| (address, *able));
         page.flags("standin_address_able", help, "address", able);
-        let help = "Addresses that no node serves, as this one knows it.";
+        let help = "Addresses that no node serves, as seen by this node.";
         let unserved = addresses.iter().filter(|(_, holder, _)| holder.is_none()).count();
         page.gauge("standin_addresses_unserved", help, unserved);
-        let help = "Addresses that have moved, as this node saw it, by the cause.";
+        let help = "Addresses that have moved, as seen by this node, by cause.";
         let mut family = page.family("standin_address_moves_total", "counter", help);
         for (cause, count) in &self.moves {
             family.sample(&[("cause", cause)], count);
         }
         let heard = nodes.iter().map(|(_, address, heard)| (address, *heard));
-        page.flags("standin_node_heard", "Whether this node hears the other.", "node", heard);
-        let help = "Whether this node is in a state in which it serves no address.";
+        page.flags(
+            "standin_node_heard",
+            "Whether this node receives the other node's heartbeats.",
+            "node",
+            heard,
+        );
+        let help = "Whether this node is in a state that makes it ineligible for addresses.";
         let states = STATES.into_iter().zip(*states);
         page.flags("standin_node_state", help, "state", states);
         let checks = checks.iter().cloned();
         page.flags("standin_check_up", "Whether a check of this node succeeds.", "check", checks);
         if let Some(margin) = self.margin {
-            let help = "Least time that was left of this node's lease within the last minute; 0 without one.";
+            let help = "Minimum remaining time of this node's lease during the last minute; 0 without one.";
             page.gauge("standin_lease_margin_seconds", help, seconds(margin));
         }
         self.delays.write(page);
@@ -188,7 +193,7 @@ impl State for NodeState {
 
 impl Delays {
     fn write(&self, page: &mut Page) {
-        let help = "How late the daemon woke: its host gave it no processor time, or it was busy.";
+        let help = "How late the daemon's timers fired, because it got no CPU time or was busy.";
         let mut family = page.family("standin_wake_delay_seconds", "histogram", help);
         for (bound, count) in BOUNDS.iter().zip(self.counts) {
             family.part("_bucket", &[("le", &seconds(Duration(*bound)).to_string())], count);

@@ -148,7 +148,7 @@ async fn accept(mut plain: Plain, keys: &Keys, (own, peer): (SocketAddr, SocketA
     });
     let Some((at, key, message)) = known else {
         plain.write_all(&[UNKNOWN]).await?;
-        return Err(refused("it has another key than this node"));
+        return Err(refused("it has a different key from this node"));
     };
     let mut noise = handshake(key, (peer, own), End::Accepts)?;
     noise.read_message(message, &mut []).map_err(refused)?;
@@ -245,7 +245,7 @@ impl NodeStream {
         if self.keys.get().allow(self.label) {
             return Ok(());
         }
-        Err(io::Error::new(io::ErrorKind::ConnectionAborted, "its key does not count any more"))
+        Err(io::Error::new(io::ErrorKind::ConnectionAborted, "its key is no longer accepted"))
     }
 }
 

@@ -80,7 +80,7 @@ impl SocketFile {
         let path = self.path.display();
         match Self::open(&self.path) {
             Ok(new) => {
-                tracing::warn!("another program removed the socket {path}; it is there again");
+                tracing::warn!("another program removed the socket {path}; it has been recreated");
                 let Identity { group, mode, .. } = self.file;
                 let allowed = chown(&self.path, None, Some(group))
                     .and_then(|()| fs::set_permissions(&self.path, Permissions::from_mode(mode)));

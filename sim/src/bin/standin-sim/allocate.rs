@@ -9,7 +9,7 @@ use standin_sim::ctdb::problem;
 
 use standin_sim::cli::{Refusal, print};
 
-/// Say which node would serve which public address.
+/// Compute which node CTDB's allocation would give each public address.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = LONG)]
 pub(crate) struct Allocate {

@@ -40,12 +40,12 @@ pub(crate) struct Bench {
     #[arg(long, value_name = "NAME", default_value = CtdbKit::NAME,
           value_parser = [CtdbKit::NAME, GossipKit::NAME])]
     protocol: String,
-    /// Cluster sizes, 1 to 250 each, with commas between them; else 3,16,64, and for --gossip rest those measured
+    /// Cluster sizes, 1 to 250 each, separated by commas; by default 3,16,64, and for --gossip rest those measured
     /// of Redis.
     #[arg(long, value_name = "LIST", value_delimiter = ',',
           value_parser = small(1, NODES_MAX))]
     nodes: Vec<u32>,
-    /// Simulated hours, up to 10000, fractions allowed; else 24, and 1 of more than 16 nodes.
+    /// Simulated hours, up to 10000, fractions allowed; by default 24, or 1 with more than 16 nodes.
     #[arg(long, value_name = "H", value_parser = hours, conflicts_with = "quick")]
     hours: Option<Span>,
     /// One simulated hour.
@@ -54,10 +54,10 @@ pub(crate) struct Bench {
     /// Measure the allocation of public addresses instead.
     #[arg(long, conflicts_with_all = ["protocol", "nodes", "hours", "quick"])]
     allocation: bool,
-    /// Hold simulated outages and waits against those measured of real ctdbd instead.
+    /// Compare simulated downtime and delays with measurements of real ctdbd instead.
     #[arg(long, conflicts_with_all = ["protocol", "nodes", "hours", "quick", "allocation"])]
     figures: bool,
-    /// Measure what it costs nodes to find each other, by five topologies, at these sizes, 2 to
+    /// Measure the cost of node discovery in five topologies, at these sizes, 2 to
     /// 2000 each.
     #[arg(long, value_name = "LIST", num_args = 0..=1, default_missing_value = "10,100,1000",
           value_delimiter = ',', value_parser = small(2, 2_000),
@@ -73,7 +73,7 @@ pub(crate) struct Bench {
     #[arg(long, value_name = "SECONDS", requires_all = ["gossip", "nodes"], default_value = "15s",
           value_parser = |text: &str| within(1, 600)(text.strip_suffix('s').unwrap_or(text)))]
     node_timeout: u64,
-    /// Seeds each situation of --figures, and each death of --gossip, is played with, 1 to 10000.
+    /// Number of seeds for each situation of --figures and each failure of --gossip, 1 to 10000.
     #[arg(long, value_name = "N", value_parser = within(1, 10_000), default_value = "40")]
     seeds: u64,
     /// Write the rows as one JSON object.
@@ -92,8 +92,8 @@ The bare loop is the upper bound: the same traffic through a binary
 heap, without protocol, codec, TCP, faults, checks and hash, measured in the same process.
 The packets are counted between nodes in which nothing happens, over 5 minutes, after 2.
 
-Exit status: 0 if every run passed and repeated; else as of `sim`, 1 if one did not repeat.
-Of --figures: 0, whatever they are; 2 if a situation could not be arranged.";
+Exit status: 0 if every run passed and repeated; otherwise as for `sim`, and 1 if a run did not repeat.
+With --figures: 0 whatever the results, or 2 if a situation could not be arranged.";
 
 /// Everything about a row.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -157,7 +157,7 @@ fn what_is_no_whole_campaign_is_refused_with_its_cause() {
         (good[..2].to_vec(), "missing: 3/3"),
         ([&good[..], &good[..1]].concat(), "3.json: this is part 1/3, and so is 0.json"),
         (vec![good[0].clone(), other_seeds[1].clone()], "1.json: `campaign.seeds` is 10, but 9 in 0.json"),
-        (vec![written(&file(campaign, &["ctdb"], None, 9))], "0.json: this is no part"),
+        (vec![written(&file(campaign, &["ctdb"], None, 9))], "0.json: this is not a shard"),
         (vec![good[0][..999].to_vec()], "0.json: the file is cut short"),
         (vec![b"[]".to_vec()], "0.json: "),
         (changed("\"commit\":null", "\"commit\":\"f00\"").into(), "`commit` is \"f00\", but null in 0.json"),

@@ -143,7 +143,7 @@ fn an_unreadable_fault_is_reported_at_the_wrong_word() {
         ),
         ("slow n0 9000h", "1:9: `9000h` is too long (expected at most `8784h`, a year)"),
         ("cut n0 -> n0", "1:11: `n0` has no way to itself (expected two different hosts)"),
-        ("cut n0 | n1 n0", "1:13: `n0` is named twice (expected each host on one side at most)"),
+        ("cut n0 | n1 n0", "1:13: `n0` is listed twice (expected each host on one side at most)"),
         (
             "partition n0 n1",
             "1:16: the other side is missing here (expected who is cut off from whom: `n0 | n1 n2`, `n0 -> n1` or `n0 <-> n1`)",
@@ -159,7 +159,7 @@ fn an_unreadable_fault_is_reported_at_the_wrong_word() {
         ),
         (
             "weather n0 latncy 5ms",
-            "1:12: `latncy` is no weather (expected `calm`, or any of `latency 20ms`, `jitter 5ms`, `loss 1%`; did you mean `latency`?)",
+            "1:12: `latncy` is not a network condition (expected `calm`, or any of `latency 20ms`, `jitter 5ms`, `loss 1%`; did you mean `latency`?)",
         ),
         ("weather n0 loss 1% loss 2%", "1:20: `loss` is said twice (expected each only once)"),
         (
@@ -168,11 +168,11 @@ fn an_unreadable_fault_is_reported_at_the_wrong_word() {
         ),
         (
             "address-del n0 10.0.1.5/24",
-            "1:24: one address is meant, whatever its network (expected no `/` behind it)",
+            "1:24: one address is meant, whatever its network (expected no `/` after it)",
         ),
         (
             "address-add n0 public 10.0.1.5/33",
-            "1:32: `33` are no network bits (expected a whole number from 0 to 32)",
+            "1:32: `33` is not a prefix length (expected a whole number from 0 to 32)",
         ),
         ("promote n0 of", "1:12: `of` is not a switch (expected a switch: on, off; did you mean `on`?)"),
         ("script-fail n0 takeip 0", "1:23: `0` is out of range (expected a whole number from 1 to 255)"),

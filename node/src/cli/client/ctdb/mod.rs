@@ -44,7 +44,7 @@ impl Backend for Ctdb {
             Request::Drain { node, state: Maintenance::Drained, seconds: Some(seconds), .. } => {
                 let control =
                     RequestData::Raw { opcode: Opcode::DISABLE_NODE_FOR, data: Seconds(seconds).to_bytes() };
-                let hint = "`--for` needs root here, and a recent standind on that node";
+                let hint = "`--for` requires root on this host, and a recent standind on that node";
                 self.change_flags(node, &control)?.map(|reason| format!("{reason} ({hint})"))
             }
             Request::Undrain { node, state: Maintenance::Drained } => {

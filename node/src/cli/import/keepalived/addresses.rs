@@ -33,7 +33,7 @@ pub(super) fn address(line: &Statement, interface: &str, notes: &mut Notes) -> O
                 words.next();
             }
             "no_track" => {
-                let what = "`no_track`: an address that vanishes is always put back";
+                let what = "`no_track`: an address that vanishes is always restored";
                 notes.add(Kind::Different, line.place, what);
             }
             "mngtmpaddr" | "noprefixroute" | "autojoin" | "scope" | "peer" | "track_group" => {
@@ -41,14 +41,14 @@ pub(super) fn address(line: &Statement, interface: &str, notes: &mut Notes) -> O
                     words.next();
                 }
                 let what =
-                    format!("`{word}`: set it by `address-up` under [commands], with `ip address change`");
+                    format!("`{word}`: set it in `address-up` under [commands], with `ip address change`");
                 notes.add(Kind::Missing, line.place, what);
             }
             _ => {
                 let is_number = word.starts_with(|first: char| first.is_ascii_digit());
                 let several = if is_number { " (one address a line)" } else { "" };
                 let what =
-                    format!("{} is no word of an address: keepalived ignores it{several}", quoted(word));
+                    format!("{} is not an address option: keepalived ignores it{several}", quoted(word));
                 notes.mistake(line.place, what);
             }
         }
@@ -68,7 +68,7 @@ pub(super) fn route(line: &Statement, notes: &mut Notes) -> String {
             "gw" => route.push("via"),
             "or" => {
                 words.next();
-                let what = "`or`: only the first gateway is taken over; `ip route` names several as \
+                let what = "`or`: only the first gateway is imported; write several as \
                             `nexthop via … nexthop via …`";
                 notes.add(Kind::Different, line.place, what);
             }

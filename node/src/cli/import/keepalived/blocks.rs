@@ -78,7 +78,8 @@ impl Parser<'_> {
             }
         }
         if section != Section::Top {
-            let what = format!("the `}}` of {name} is missing: keepalived takes the end of the file for it");
+            let what =
+                format!("the `}}` of {name} is missing: keepalived closes the block at the end of the file");
             self.mistake(self.last, what);
         }
         statements
@@ -96,7 +97,7 @@ impl Parser<'_> {
         };
         let stands_alone = ["nopreempt", "preempt", "full_command"].contains(&keyword.as_str());
         if meaning == Meaning::Line && words.len() == 1 && !stands_alone {
-            let what = format!("`{keyword}` has no value: keepalived ends at its start, and serves nothing");
+            let what = format!("`{keyword}` has no value: keepalived exits at startup and serves nothing");
             self.mistake(place, what);
             return None;
         }
@@ -111,7 +112,7 @@ impl Parser<'_> {
         let block = match inner {
             None => Vec::new(),
             Some(_) if !opens => {
-                self.mistake(place, format!("`{keyword}` has no `{{` behind it: it is ignored"));
+                self.mistake(place, format!("`{keyword}` is not followed by `{{`: it is ignored"));
                 return None;
             }
             Some(Section::Skipped) => {
@@ -148,13 +149,13 @@ impl Parser<'_> {
             (false, _) => "it is ignored".to_owned(),
             (true, "") => "its block is ignored".to_owned(),
             (true, _) => format!(
-                "it and its `{{` are ignored, and the next `}}` ends {}: keepalived does not read the lines behind that",
+                "it and its `{{` are ignored, and the next `}}` ends {}: keepalived does not read the lines after that",
                 quoted(name)
             ),
         };
         let meant = nearest(keyword, section.names());
         let meant = meant.map_or(String::new(), |meant| format!(" (did you mean `{meant}`?)"));
-        self.mistake(place, format!("{} is no keyword{within}: {lost}{meant}", quoted(keyword)));
+        self.mistake(place, format!("{} is not a keyword{within}: {lost}{meant}", quoted(keyword)));
         if opens {
             self.tokens.next();
             self.ignored += 1;

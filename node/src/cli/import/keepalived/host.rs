@@ -104,7 +104,7 @@ fn host(blocks: &[Statement], notes: &mut Notes) -> Host {
                 if block.first().is_empty() || !names.insert(block.first()) {
                     let is_known = names.contains(block.first());
                     let why =
-                        if is_known { "there is an instance of this name already" } else { "it has no name" };
+                        if is_known { "an instance of this name already exists" } else { "it has no name" };
                     notes.mistake(block.place, format!("{why}: keepalived ignores this one"));
                     continue;
                 }
@@ -153,7 +153,7 @@ fn instance(block: &Statement, default_interface: &str, user: Option<&str>, note
             "state" => {
                 instance.is_master = line.first() == "MASTER";
                 if !["MASTER", "BACKUP"].contains(&line.first()) {
-                    let what = "is neither MASTER nor BACKUP: keepalived takes BACKUP";
+                    let what = "is neither MASTER nor BACKUP: keepalived uses BACKUP";
                     notes.mistake(line.place, format!("{} {what}", quoted(line.first())));
                 }
             }
@@ -166,7 +166,7 @@ fn instance(block: &Statement, default_interface: &str, user: Option<&str>, note
                     match line.keyword().parse() {
                         Ok(peer) => instance.peers.push(peer),
                         Err(_) => {
-                            let what = "is no IP address: keepalived leaves this peer out";
+                            let what = "is not an IP address: keepalived ignores this peer";
                             notes.mistake(line.place, format!("{} {what}", quoted(line.keyword())));
                         }
                     }
@@ -179,8 +179,8 @@ fn instance(block: &Statement, default_interface: &str, user: Option<&str>, note
                     // VRRP is spoken once for each family.
                     let family = instance.addresses.first().map(|first| first.address.is_ipv4());
                     if !is_excluded && family.is_some_and(|v4| v4 != read.address.is_ipv4()) {
-                        let what = "an instance has either IPv4 or IPv6 addresses, the others below \
-                                    virtual_ipaddress_excluded: keepalived leaves this one out";
+                        let what = "an instance has either IPv4 or IPv6 addresses, and the others belong in \
+                            virtual_ipaddress_excluded: keepalived ignores this one";
                         notes.mistake(line.place, what);
                     } else {
                         instance.addresses.push(read);
@@ -194,7 +194,7 @@ fn instance(block: &Statement, default_interface: &str, user: Option<&str>, note
     }
     if instance.is_master && (!instance.preempts || instance.preempt_delay > Duration::ZERO) {
         let line = block.last("nopreempt").or_else(|| block.last("preempt_delay")).unwrap_or(block);
-        let what = format!("`{}` counts only with `state BACKUP`: keepalived ignores it", line.keyword());
+        let what = format!("`{}` applies only with `state BACKUP`: keepalived ignores it", line.keyword());
         notes.mistake(line.place, what);
         (instance.preempts, instance.preempt_delay) = (true, Duration::ZERO);
     }
@@ -219,7 +219,7 @@ fn notify(block: &Statement, kind: &str, user: Option<&str>, notes: &mut Notes) 
             }
             _ => {
                 let what =
-                    "`notify_stop`: a stop gives all addresses away, and `address-down` is run for each";
+                    "`notify_stop`: a shutdown releases all addresses, and `address-down` is run for each";
                 notes.add(Kind::Different, line.place, what);
             }
         }
@@ -245,7 +245,7 @@ fn would_not_start(instances: &[Instance], blocks: &[Statement], notes: &mut Not
         } else {
             continue;
         };
-        let what = format!("the instance {why}: keepalived ends at its start, and serves nothing");
+        let what = format!("the instance {why}: keepalived exits at startup and serves nothing");
         notes.mistake(instance.place, what);
     }
 }

@@ -43,22 +43,25 @@ const fn instead(what: &'static str) -> Meaning {
     Without(Kind::Missing, what, None)
 }
 
-const VRRP: Meaning = needless("settings of VRRP: the nodes agree by another protocol");
-const ANNOUNCED: &str = "addresses are announced when they come, and for as long as a host has them";
-const BFD: &str = "a lost node is noticed within half a second without BFD";
+const VRRP: Meaning = needless("VRRP settings: Standin uses a different protocol");
+const ANNOUNCED: &str =
+    "addresses are announced when they are acquired, and repeatedly while a host has them";
+const BFD: &str = "a failed node is detected within half a second without BFD";
 const PROCESSES: Meaning = needless("settings of keepalived's own processes");
 const FIREWALL: Meaning = needless("settings of the packet filter that keepalived uses for VRRP");
 const MAIL: &str = "no mail is sent: let your monitoring run `standin status --nagios`, or a command under [commands] send it";
-const SNMP: Meaning =
-    instead("there is no SNMP and no D-Bus: `standin status --json` and `standin watch --json` say the same");
+const SNMP: Meaning = instead(
+    "there is no SNMP and no D-Bus: `standin status --json` and `standin watch --json` provide the same \
+        information",
+);
 const FIFO: Meaning = instead(
     "no events are written to a FIFO: `standin watch --json` prints them, and [commands] are run for them",
 );
-const BALANCER: &str = "load balancing by the kernel stays with keepalived: keep these blocks in keepalived.conf, take the \
-                        vrrp_instance blocks out, and see docs/guides/migrate-from-keepalived.md";
+const BALANCER: &str = "IPVS load balancing stays with keepalived: keep these blocks in keepalived.conf, remove the \
+    vrrp_instance blocks, and see docs/guides/migrate-from-keepalived.md";
 const STATIC: &str = "static addresses, routes and rules do not move between hosts: put them into the host's own network configuration";
-const VIRTUAL_MAC: &str = "addresses have the MAC address of their host's interface, and announcements tell others when that \
-                           changes: see docs/guides/migrate-from-keepalived.md";
+const VIRTUAL_MAC: &str = "addresses have the MAC address of their host's interface, and gratuitous ARP or \
+    neighbour advertisements announce a change: see docs/guides/migrate-from-keepalived.md";
 
 const TOP: &[Row] = &[
     (&["global_defs"], Block(Section::Globals)),
@@ -81,13 +84,18 @@ const TOP: &[Row] = &[
         &["interface_up_down_delays"],
         Without(
             Kind::Different,
-            "a host serves again at once, but gets an address back only once it has been well for `return-home-after`",
+            "a host is eligible again immediately, but addresses fail back only once it has been healthy for \
+             `return-home-after`",
             Some(Section::Skipped),
         ),
     ),
     (
         &["track_group", "linkbeat_interfaces"],
-        Without(Kind::Needless, "the kernel says when a link or an address goes", Some(Section::Skipped)),
+        Without(
+            Kind::Needless,
+            "the kernel reports when a link or an address disappears",
+            Some(Section::Skipped),
+        ),
     ),
     (
         &["net_namespace"],
@@ -126,7 +134,7 @@ const GLOBALS: &[Row] = &[
             "no_email_faults",
             "no_checker_emails",
         ],
-        needless("settings of mails"),
+        needless("mail settings"),
     ),
     (
         &[
@@ -330,7 +338,7 @@ const INSTANCE: &[Row] = &[
         &["authentication"],
         Without(
             Kind::Missing,
-            "VRRP's password is not taken over: `standin key` makes a key for the cluster, and `key-file` names it",
+            "the VRRP password is not imported: create a cluster key with `standin key`, and set `key-file`",
             Some(Section::Skipped),
         ),
     ),
@@ -338,7 +346,7 @@ const INSTANCE: &[Row] = &[
     (
         &["no_accept"],
         instead(
-            "`no_accept`: packets to the address itself are accepted here: drop them by the host's own packet filter",
+            "`no_accept`: packets to the address itself are accepted here: drop them in the host's firewall",
         ),
     ),
     (&["vrf"], instead("`vrf`: name the VRF's interface as the address's `interface`")),

@@ -9,7 +9,7 @@ pub(super) fn line(source: &mut Source<'_>, text: &str, place: Place, nesting: u
     let Some((rounds, rest)) = rounds else {
         source
             .notes
-            .mistake(place, "neither `~SEQ(NAME, FIRST, LAST) …` nor `~LST(NAME, VALUE, …) …`: left out");
+            .mistake(place, "neither `~SEQ(NAME, FIRST, LAST) …` nor `~LST(NAME, VALUE, …) …`: omitted");
         return Ok(());
     };
     for round in rounds {

@@ -14,7 +14,8 @@ pub(super) fn command(line: &Statement, user: Option<&str>, notes: &mut Notes) -
 pub(super) fn tell_of_operators(text: &str, place: Place, notes: &mut Notes) {
     if has_operators(text) && !text.starts_with('<') {
         let what = format!(
-            "{}: a shell runs this here; keepalived gives signs like `|`, `;` and `>` to the program as arguments",
+            "{}: Standin runs this in a shell; keepalived passes characters like `|`, `;` and `>` to the program as \
+             arguments",
             quoted(text)
         );
         notes.add(Kind::Different, place, what);

@@ -37,7 +37,7 @@ pub(super) enum Token {
 pub(super) fn read(path: &Path, notes: &mut Notes) -> Result<Vec<Vec<Token>>, String> {
     let (tokens, mut names) = read_as(path, "", notes)?;
     match names.len() {
-        HOSTS_MAX.. => return Err(format!("{}: it names too many hosts behind `@`", path.display())),
+        HOSTS_MAX.. => return Err(format!("{}: it names too many hosts after `@`", path.display())),
         0 => return Ok(vec![tokens]),
         // `@web1 …` and a line for the others: two hosts.
         1 => names.push(String::new()),
@@ -84,12 +84,12 @@ impl Source<'_> {
         let shown = path.display();
         self.files += 1;
         if self.files > FILES_MAX {
-            return Err(format!("{shown}: one file too many is included (expected at most {FILES_MAX})"));
+            return Err(format!("{shown}: too many files are included (expected at most {FILES_MAX})"));
         }
         let bytes = read_now(path).map_err(|error| format!("{shown}: {error}"))?;
         let text = decode(&bytes).replace('\u{a0}', " ");
         if text.contains('\0') {
-            return Err(format!("{shown}: this is no text"));
+            return Err(format!("{shown}: this is not a text file"));
         }
         let file = self.notes.file(path);
         let folder = path.parent().unwrap_or(Path::new("")).to_owned();
@@ -117,8 +117,8 @@ impl Source<'_> {
         self.lines += 1;
         self.bytes += text.len();
         if self.lines > LINES_MAX || self.bytes > BYTES_MAX {
-            let what = "this is more than a configuration (expected at most 500,000 lines and 32 MiB, with all \
-                        definitions filled in)";
+            let what = "the configuration is too large (expected at most 500,000 lines and 32 MiB, with all \
+                        definitions expanded)";
             return Err(format!("{}: {what}", self.notes.shown(place)));
         }
         if let Some((name, is_negative, rest)) = condition(text) {
@@ -139,7 +139,7 @@ impl Source<'_> {
         }
         match self.filled(text) {
             Some(_) if nesting == NESTING_MAX => {
-                self.notes.mistake(place, "definitions name each other for ever: the line is left out");
+                self.notes.mistake(place, "definitions are circular: the line is omitted");
                 Ok(())
             }
             Some(filled) => filled.lines().try_for_each(|line| self.line(line, place, nesting + 1)),
@@ -162,7 +162,7 @@ impl Source<'_> {
         files.sort_unstable();
         if files.is_empty() {
             let what = format!(
-                "there is no file {}: keepalived goes on without it",
+                "there is no file {}: keepalived continues without it",
                 quoted(&path.to_string_lossy())
             );
             self.notes.mistake(place, what);
@@ -228,7 +228,7 @@ impl Source<'_> {
                 (None, '$') if letters.peek() == Some(&'{') => {
                     let name: String = letters.by_ref().take_while(|letter| *letter != '}').skip(1).collect();
                     let what = format!(
-                        "{} is defined nowhere: keepalived takes its braces for those of a block, and loses lines",
+                        "{} is not defined: keepalived mistakes its braces for a block, and skips lines",
                         quoted(&name)
                     );
                     self.notes.mistake(place, what);
@@ -245,8 +245,7 @@ impl Source<'_> {
         }
         words.extend(word);
         if quote.is_some() {
-            let what =
-                format!("the quotes of {} are not closed: keepalived leaves it out", quoted(&words[0]));
+            let what = format!("the quotes of {} are not closed: keepalived ignores it", quoted(&words[0]));
             self.notes.mistake(place, what);
             words.clear();
         }

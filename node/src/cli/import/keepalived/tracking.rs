@@ -82,7 +82,7 @@ impl Tracked {
         }
         check.timeout = timeout.unwrap_or(check.every);
         if words.is_empty() || words[0].trim().is_empty() {
-            let what = format!("{} says nothing to look at: keepalived ignores it", quoted(&check.name));
+            let what = format!("{} specifies nothing to check: keepalived ignores it", quoted(&check.name));
             return notes.mistake(block.place, what);
         }
         let (tracked_by, test) = match block.keyword() {
@@ -123,7 +123,7 @@ impl Tracked {
             let weight = weight.and_then(|weight| weight.parse().ok()).unwrap_or(check.weight);
             *is_used = true;
             if in_group && weight != 0 {
-                let what = "keepalived ignores what has a weight in an instance of a group";
+                let what = "keepalived ignores weighted tracking in an instance of a group";
                 notes.mistake(line.place, format!("{}: {what}", quoted(name)));
                 continue;
             }
@@ -153,7 +153,7 @@ impl Tracked {
 fn whole_seconds(line: &Statement, otherwise: Duration, notes: &mut Notes) -> Duration {
     seconds(line.first()).filter(|time| *time > Duration::ZERO).unwrap_or_else(|| {
         let (keyword, value, instead) = (line.keyword(), quoted(line.first()), otherwise.as_secs());
-        let what = format!("`{keyword}` takes seconds, not {value}: keepalived goes by {instead}");
+        let what = format!("`{keyword}` takes seconds, not {value}: keepalived uses {instead}");
         notes.mistake(line.place, what);
         otherwise
     })

@@ -21,7 +21,7 @@ pub(super) fn number(
         _ => {
             let (least, most) = within.into_inner();
             let what = format!(
-                "`{}` takes a whole number from {least} to {most}, not {}: keepalived goes by {otherwise}",
+                "`{}` takes a whole number from {least} to {most}, not {}: keepalived uses {otherwise}",
                 statement.keyword(),
                 quoted(text)
             );
@@ -42,8 +42,10 @@ pub(super) fn seconds(text: &str) -> Option<Duration> {
 pub(super) fn address(statement: &Statement, text: &str, notes: &mut Notes) -> Option<(IpAddr, u8)> {
     let (address, bits) = text.split_once('/').map_or((text, None), |(address, bits)| (address, Some(bits)));
     let Ok(address) = address.parse::<IpAddr>() else {
-        notes
-            .mistake(statement.place, format!("{} is no IP address: keepalived leaves it out", quoted(text)));
+        notes.mistake(
+            statement.place,
+            format!("{} is not an IP address: keepalived ignores it", quoted(text)),
+        );
         return None;
     };
     let most = if address.is_ipv4() { 32 } else { 128 };
@@ -51,7 +53,7 @@ pub(super) fn address(statement: &Statement, text: &str, notes: &mut Notes) -> O
     let read = bits.parse().ok().filter(|bits| *bits <= most);
     if read.is_none() {
         let what = format!(
-            "{} is no number of bits up to {most}: keepalived puts the address on with /{most}",
+            "{} is not a prefix length up to {most}: keepalived adds the address with /{most}",
             quoted(bits)
         );
         notes.mistake(statement.place, what);
