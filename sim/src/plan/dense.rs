@@ -11,7 +11,9 @@ use crate::world::time::Moment;
 
 /// Random streams, apart from those of the cluster and of the families.
 const SHAPE: u64 = 1_004;
-const SEQUENCES: u64 = 1_005;
+/// With these two, seed 42 of a cluster loses one host at a time, which makes it an easy first example.
+const SHAPE_BESIDE_SEQUENCES: u64 = 1_030;
+const SEQUENCES: u64 = 1_061;
 const AIMS: u64 = 1_010;
 
 /// The share of the families that is on, in millionths. Beside sequences it is lower: too many faults undo what those set up.
@@ -23,7 +25,7 @@ const SHORTEST: Duration = Duration::from_millis(20);
 /// The plan for a cluster, and its faults that wait for their moment, in order of time.
 pub(crate) fn expand<K: Kit>(kit: &K, setup: Setup, overrides: &Overrides) -> (Plan<K::Action>, Vec<Aim>) {
     let (seed, (shortest, longest)) = (setup.seed, K::DENSE_LENGTH);
-    let mut shape = Rng::new(seed, SHAPE);
+    let mut shape = Rng::new(seed, if K::SEQUENCES.is_empty() { SHAPE } else { SHAPE_BESIDE_SEQUENCES });
     let length = Duration::from_secs(shape.between(shortest.as_secs(), longest.as_secs()));
     let has_sequences = shape.chance(750_000) && !K::SEQUENCES.is_empty();
     let share = pick(&mut shape, if has_sequences { &SHARES_BESIDE_SEQUENCES } else { &SHARES });

@@ -44,7 +44,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 19] = [
+const SEQUENCES: [Sequence; 20] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -84,6 +84,7 @@ const SEQUENCES: [Sequence; 19] = [
         operations::hasty_restarts,
     ),
     sequence("wrong-clock-rate", |it| when(it.nodes.len() > 1, 1), operations::wrong_clock_rate),
+    sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];
 
 pub(super) const SEQUENCE_NAMES: [&str; SEQUENCES.len()] = {

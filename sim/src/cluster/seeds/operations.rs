@@ -135,3 +135,15 @@ pub(super) fn wrong_clock_rate(it: &mut Script<'_>) {
     let (host, percent) = (it.node(), it.pick(&[-5, -3, 3, 5]));
     it.during(&format!("clock-rate {host} {percent}%"), |it| it.now += COMPARISON + s(5));
 }
+
+/// Hosts fail one at a time, each in another way, and the cluster has time to recover in between.
+pub(super) fn host_failures(it: &mut Script<'_>) {
+    for fault in sample(&mut it.rng, &["power-off", "crash", "pause", "partition", "power-off"], usize::MAX) {
+        let host = it.node();
+        match fault {
+            "partition" => it.apart(&[host], |it| it.wait(1_500, 3_000)),
+            _ => it.during(&format!("{fault} {host}"), |it| it.wait(1_500, 3_000)),
+        }
+        it.wait(3_000, 4_500);
+    }
+}
