@@ -68,7 +68,7 @@ pub struct Membership {
     peers: BTreeMap<IpAddr, Peer>,
     /// The last heartbeat, if its sender is neither listed nor configured.
     stranger: Option<(IpAddr, Peer)>,
-    /// When each configured node last sent its committed list, while this node has none.
+    /// When each configured node last sent its committed list.
     answers: BTreeMap<IpAddr, Instant>,
     /// The nodes that have been sent the committed list since the last poll.
     informed: BTreeSet<IpAddr>,
@@ -393,7 +393,7 @@ impl Membership {
     ) -> bool {
         match message {
             Message::Nodes { list, in_use: true } => {
-                if self.is_unconfirmed() && self.configured.contains(&from) {
+                if self.configured.contains(&from) {
                     self.answers.insert(from, now);
                 }
                 if let Some(adoption) = self.adoption(now, from, list, leases) {

@@ -200,7 +200,9 @@ impl Node {
                 && last.is_none_or(|(holder, at)| holder == peer.member || peer.heard >= Some(at))
         };
         let claims = self.peers.iter().map(|(_, peer)| peer).filter(serves);
-        let peer = || claims.max_by_key(|peer| peer.heard).map(|peer| peer.member);
+        // The last holder keeps it for as long as it says so: another's claim may be an old one that has arrived late.
+        let rank = |peer: &&Peer| (last.is_some_and(|(holder, _)| holder == peer.member), peer.heard);
+        let peer = || claims.max_by_key(rank).map(|peer| peer.member);
         let holder = is_local.then_some(self.quorum.me).or_else(peer);
         if let Some(holder) = holder.filter(|holder| is_local || last.is_none_or(|(last, _)| last != *holder))
         {

@@ -65,7 +65,15 @@ impl Membership {
         let rank = |list: &NodeList, leased: bool| {
             (leased, list.matches(&self.configured), is_settled(list), list.identity.map(Reverse))
         };
-        let joins = own.is_some() && is_configured && name != self.name;
+        // If no list names the configured nodes and none has a majority, one must give way.
+        let is_stuck = || {
+            let agrees = |node: &IpAddr| self.digest_of(now, *node) == Some(self.configured_digest);
+            let answers = |node: &IpAddr| self.answers.contains_key(node) && self.peer(now, *node).is_none();
+            !has_lease
+                && self.configured.iter().all(|node| agrees(node) || answers(node))
+                && self.can_revive(now, from, list)
+        };
+        let joins = own.is_some() && name != self.name && (is_configured || is_stuck());
         (joins && rank(list, sender_has_lease) > rank(&self.list, has_lease)).then_some(Adoption::Foreign)
     }
 

@@ -57,6 +57,8 @@ pub(super) struct Membership {
     former: Vec<Former>,
     /// Hosts that trust their file may have founded a second cluster.
     has_rival: bool,
+    /// That has been so at some time, and the hosts of that cluster may still have its list.
+    had_rival: bool,
     /// When a cluster was last founded, or two have merged.
     founded: Moment,
     /// A change may have begun, even if it has touched no vote yet.
@@ -170,7 +172,7 @@ impl Membership {
     }
 
     fn add_rival(&mut self, now: Moment, voters: HostSet) {
-        (self.has_rival, self.grown) = (true, now);
+        (self.has_rival, self.had_rival, self.grown) = (true, true, now);
         if !self.possible.contains(&voters) {
             self.possible.push(voters);
         }
@@ -327,6 +329,11 @@ impl Membership {
     /// Whether hosts that trust their file may have founded a second cluster.
     pub(super) const fn has_rival(&self) -> bool {
         self.has_rival
+    }
+
+    /// Whether that has been so at any time.
+    pub(super) const fn had_rival(&self) -> bool {
+        self.had_rival
     }
 
     /// Whether there has been exactly one cluster since `from`.

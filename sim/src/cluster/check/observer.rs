@@ -199,6 +199,9 @@ impl Observer {
             self.load(world, host);
         } else if matches!(notice, Notice::NodesChanged { .. } | Notice::LeftCluster) {
             (self.changed, self.lists_changed) = (world.now(), world.now());
+        } else if matches!(notice, Notice::FrameRefused { .. }) {
+            // A damaged stream is closed, and commands fail until it is open again.
+            self.hosts.disturbed = world.now();
         } else if matches!(notice, Notice::Stopping) && world.host(host).runs() {
             self.hosts.all[host.index()].stopping.get_or_insert(world.now());
         }
