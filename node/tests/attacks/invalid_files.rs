@@ -180,7 +180,8 @@ fn a_version_that_is_none_and_a_base_that_is_none_are_said() {
     let wanted = "standind: CTDB_TEST_SAMBA_VERSION: `4.17` is not a version (expected a whole number, ";
     assert!(said.status == 78 && said.err.starts_with(wanted), "{said:?}");
 
-    for (name, what) in [("nodes", "no folder"), ("nowhere", "No such file or directory (os error 2)")] {
+    for (name, what) in [("nodes", "not a directory"), ("nowhere", "No such file or directory (os error 2)")]
+    {
         let base = dir.base().join(name);
         let mut command = dir.command(dir.program("ctdbd"));
         let said = CommandOutput::from(command.arg("--base").arg(&base).output().unwrap());

@@ -66,7 +66,7 @@ fn what_is_wrong_with_a_route_or_rule_is_told_with_its_place() {
             "default via fe80::1 src 192.0.2.10",
             "5:10: `default via fe80::1 src 192.0.2.10` mixes IPv4 and IPv6",
         ),
-        ("routes", "blackhole 10.0.0.0/8 dev eth0", "5:10: `blackhole 10.0.0.0/8 dev eth0` leads nowhere"),
+        ("routes", "blackhole 10.0.0.0/8 dev eth0", "5:10: `blackhole 10.0.0.0/8 dev eth0` drops packets"),
         ("routes", "default dev eth0 table no-such-table", "5:34: `no-such-table` is not a routing table"),
         ("routes", "default dev eth0 proto static", "5:28: Standin sets the protocol of its routes itself"),
         ("rules", "from 192.0.2.10", "5:9: `from 192.0.2.10` names no table"),
