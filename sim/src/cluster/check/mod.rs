@@ -50,7 +50,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("preferred-node-serves", "placement", "docs/reference/configuration.md, All options"),
     ("ineligible-node-is-idle", "placement", "docs/guides/health-checks.md, Watch a process"),
     ("move-arrives", "placement", "docs/reference/configuration.md, All options"),
-    ("status-matches-kernels", "status", "docs/reference/standin-command.md, status"),
+    ("status-matches-kernels", "status", "docs/reference/standin-command.md, `status`"),
     ("recorded-move-happened", "history", "docs/reference/configuration.md, Files"),
     ("clock-drift-is-logged", "clocks", "docs/reference/leases.md, Limits"),
 ];
