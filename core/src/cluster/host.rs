@@ -152,6 +152,8 @@ pub enum Fact {
     OtherHolders(Vec<OtherHolder>),
     /// What is known of the cluster key here and on other nodes.
     Key(KeyStatus),
+    /// So many log lines have been dropped since the start, because the log was not read or could not be written.
+    LogLinesDropped(u64),
 }
 
 /// What the operator asks for.

@@ -143,6 +143,10 @@ notices! {
     "left-late" Warn HandoverTimedOut { held: u32 } [held] => "no other node took {held} addresses in time";
     /// The host was suspended.
     "woke" Info Woke { slept: Duration } [slept] => "after {slept}";
+    /// A write of the node list has not ended for so long.
+    "disk-stalled" Warn DiskStalled { since: Duration } [since] =>
+        "the disk has not stored the node list for {since}; addresses are not affected, but this node agrees to no change \
+         of `nodes` meanwhile";
 }
 
 words! {

@@ -38,6 +38,8 @@ pub struct Status {
     pub configured_fence: Option<Fence>,
     /// What this node knows of the cluster key.
     pub key: Option<KeyStatus>,
+    /// How many log lines this node has dropped since it started.
+    pub log_lines_dropped: u64,
 }
 
 /// One node. Of a node that is down only `number`, `address`, `witness`, `votes` and `problems` are known.

@@ -15,6 +15,7 @@ mod move_address;
 mod nodes;
 pub mod other_programs;
 mod plan;
+mod read_timeout;
 pub mod rehearsal;
 mod rehearse;
 mod reload;

@@ -8,6 +8,7 @@ use standin_core::cluster::{Request, Response, Status};
 
 use super::client::Client;
 use super::failure::{CONFIG, Failure, Outcome, well_if};
+use super::read_timeout::read_within;
 use super::{nodes, table};
 use crate::cluster::{self, host::Host};
 
@@ -20,7 +21,7 @@ pub(crate) fn reload(client: &mut Client, as_json: bool) -> Outcome {
             "the daemon on this host does not use a standin.toml, or is too old to reload it",
         ));
     };
-    let file = cluster::read(Path::new(&path)).map_err(Failure::config)?;
+    let file = read_within(Path::new(&path), cluster::read).and_then(|file| file.map_err(Failure::config))?;
     if client.is_read_only() {
         return Err(Failure::no_daemon("permission denied: only root may reload"));
     }

@@ -139,9 +139,7 @@ pub fn main() -> ExitCode {
     match begin() {
         Ok(status) => ExitCode::from(status),
         Err(StartupError { status, what }) => {
-            for line in what.lines() {
-                let _ = writeln!(io::stderr(), "standind: {line}");
-            }
+            log::stderr::write_last(what.lines().map(|line| format!("standind: {line}\n")).collect());
             ExitCode::from(status as u8)
         }
     }
@@ -173,6 +171,7 @@ fn begin() -> Result<u8, StartupError> {
         return fence::clear().map(|()| 0);
     }
     process_one::stand_aside().map_err(|errno| system("cannot start a process")(errno.into()))?;
+    log::stderr::report_panics();
     // If this fails, the old limit holds.
     let _ = fd_limit::raise();
     if let Some(file) = &arguments.config {

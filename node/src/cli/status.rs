@@ -10,7 +10,7 @@ use crate::config::words::joined;
 /// Prints all nodes and addresses, and what is wrong.
 pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
     if as_json {
-        table::print_json(json!({
+        let mut object = json!({
             "well": status.is_healthy(),
             "this_node": status.this_node,
             "majority": status.majority,
@@ -20,7 +20,11 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
             "troubles": Value::from_iter(status.warnings.iter().map(Warning::to_string)),
             "risks": status.risks(),
             "key": key::to_json(status),
-        }));
+        });
+        if status.log_lines_dropped > 0 {
+            object["log_lines_dropped"] = status.log_lines_dropped.into();
+        }
+        table::print_json(object);
     } else {
         print_nodes(status);
         table::say("");
@@ -30,6 +34,11 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
         status.warnings.iter().for_each(|warning| table::say(format_args!("Problem: {warning}.")));
         nodes::print_risks(status);
         key::advice(status).iter().for_each(table::say);
+        if let lines @ 1.. = status.log_lines_dropped {
+            table::say(format_args!(
+                "This node has dropped {lines} log lines: its log was not read, or could not be written."
+            ));
+        }
         table::say(summary(status));
     }
     well_if(status.is_healthy())

@@ -10,6 +10,7 @@ use standin_core::cluster::Status;
 
 use super::client::{Client, sockets};
 use super::failure::{Failure, Outcome, well_if};
+use super::read_timeout::read_within;
 use super::{nodes, table};
 
 /// Moves that are shown.
@@ -26,7 +27,8 @@ pub(crate) fn why(address: IpAddr, socket: Option<&Path>, as_json: bool) -> Outc
     };
     let sockets = client.map_or_else(|_| sockets(socket), |client| vec![client.socket]);
     let file = sockets.first().map(|socket| moves::file_of(socket)).unwrap_or_default();
-    let all = moves::read(&file).map_err(|error| Failure::refused(format!("{}: {error}", file.display())))?;
+    let all = read_within(&file, moves::read)?
+        .map_err(|error| Failure::refused(format!("{}: {error}", file.display())))?;
     let mut all: Vec<_> = all.into_iter().filter(|one| one.address == address).collect();
     theirs.into_iter().for_each(|one| complete(&mut all, one));
     let moves = all.split_off(all.len().saturating_sub(SHOWN));

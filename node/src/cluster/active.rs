@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use standin_core::cluster::{Config, RouteSet};
-use tokio::task::{spawn_blocking, spawn_local};
+use tokio::task::spawn_local;
 
 use super::host::Host;
 use super::last_reload::LastReload;
@@ -17,6 +17,7 @@ use super::{Address, ClusterFile};
 use crate::config::toml_value::text_of;
 use crate::net::Net;
 use crate::net::routes::worker::WithAddress;
+use crate::os::worker::Worker;
 use crate::runtime::cluster_key::{ClusterKey, Key, Keys};
 use crate::runtime::metrics::Metrics;
 
@@ -109,14 +110,15 @@ impl Active {
         }
         let label = |one: &Address| Some((one.public.address, one.label.clone()?));
         self.net.label(file.addresses.iter().filter_map(label).collect());
-        self.last_reload.activated(&file, &bytes, sections);
+        self.last_reload.activated(&file, bytes, sections);
         self.file = file;
     }
 
     /// Opens the read-only sockets to `status-group`, after this turn, whose effects may create them.
     pub(super) fn grant_status_access(&self) {
+        static GROUPS: Worker = Worker::new("status-group");
         let (file, sockets) = (Arc::clone(&self.file), self.read_only_sockets.clone());
-        spawn_local(async move { spawn_blocking(move || file.grant_status_access(&sockets)).await });
+        spawn_local(async { GROUPS.submit("access", move || file.grant_status_access(&sockets)) });
     }
 
     /// The parsed form of routes and rules, which the machine knows by their text.

@@ -5,6 +5,7 @@ use std::path::Path;
 use standin_core::cluster::{CheckStatus, Cluster};
 
 use super::RUN;
+use crate::os::worker::RUN_FILES;
 use crate::runtime::jobs::files::write_json;
 
 pub use crate::compat::cluster_file::checks::*;
@@ -21,10 +22,8 @@ pub(super) struct ChecksFile {
 impl ChecksFile {
     pub(super) fn follow(&mut self, cluster: &Cluster) {
         if !self.written.as_ref().is_some_and(|written| written.iter().eq(cluster.checks())) {
-            write_json(
-                &Path::new(RUN).join(STATES),
-                self.written.insert(cluster.checks().cloned().collect()),
-            );
+            let checks = self.written.insert(cluster.checks().cloned().collect()).clone();
+            RUN_FILES.submit(STATES, move || write_json(&Path::new(RUN).join(STATES), &checks));
         }
     }
 }

@@ -10,12 +10,14 @@ mod tests;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
-use std::{fs, io};
 
 use standin_core::cluster::{Request, RequestId, Response};
 use tokio::sync::{mpsc, oneshot, watch};
+
+use crate::os::daemon::remove_at_exit;
 
 /// The name of the socket that accepts every request.
 pub(crate) const SOCKET: &str = "control.socket";
@@ -59,9 +61,14 @@ impl Control {
 
     /// Answers a request. The response is dropped if its client no longer waits.
     pub(crate) fn respond(&self, id: RequestId, response: Response) {
-        if let Some(reply) = self.pending.borrow_mut().remove(&id) {
+        if let Some(reply) = self.take_reply(id) {
             let _ = reply.send(response);
         }
+    }
+
+    /// The channel for a request's response, to send it later.
+    pub(crate) fn take_reply(&self, id: RequestId) -> Option<oneshot::Sender<Response>> {
+        self.pending.borrow_mut().remove(&id)
     }
 
     /// Tells subscribers that the status may have changed.
@@ -77,8 +84,6 @@ impl Control {
 
 impl Drop for Control {
     fn drop(&mut self) {
-        for name in [SOCKET, READ_ONLY_SOCKET] {
-            let _ = fs::remove_file(self.run_dir.join(name));
-        }
+        remove_at_exit([SOCKET, READ_ONLY_SOCKET].map(|name| self.run_dir.join(name)));
     }
 }

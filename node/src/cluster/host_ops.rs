@@ -6,12 +6,14 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::UNIX_EPOCH;
 
-use standin_core::cluster::{CommandEnd, Done, Fact, Job, MoveRecord, Notice, PEER_PORT, Probe, RouteSet};
+use standin_core::cluster::{
+    CommandEnd, Done, Fact, Job, MoveRecord, Notice, PEER_PORT, Probe, RequestId, Response, RouteSet,
+};
 use standin_core::host;
 use standin_core::machine::{Datagram, Endpoint, JobId, Machine as _, PortId};
 use standin_core::time::Duration;
 use tokio::sync::mpsc::UnboundedSender;
-use tokio::task::{AbortHandle, spawn_blocking, spawn_local};
+use tokio::task::{AbortHandle, spawn_local};
 
 use super::active::{Active, Loaded};
 use super::control::Control;
@@ -22,7 +24,9 @@ use super::start::Extension;
 use super::views::Views;
 use super::{STATE, commands, log};
 use crate::net::routes::worker::RouteWorker;
-use crate::os::realtime;
+use crate::os::blocking::on_file;
+use crate::os::worker::RUN_FILES;
+use crate::os::{self, realtime};
 use crate::runtime::clock::Clock;
 use crate::runtime::cluster_key::guard::KeyGuard;
 use crate::runtime::driver::{ClockFacts, HostEvent, HostOps};
@@ -62,6 +66,8 @@ pub(super) struct Work {
     routes: Option<RouteWorker>,
     /// The revision of the status that the control server knows of.
     status_revision: u64,
+    /// The number of dropped log lines that the machine knows of.
+    log_lines_dropped: u64,
     /// Limits the time spent on views.
     pace: Pace,
 }
@@ -77,7 +83,7 @@ impl<E: Extension> ClusterHostOps<E> {
     fn load_config(&self) -> impl Future<Output = Done> + use<E> {
         let (path, slot) = (self.active.path().to_owned(), Rc::clone(&self.work.loaded));
         async move {
-            let read = spawn_blocking(move || Loaded::read(&path)).await;
+            let read = on_file(&path, Loaded::read).await;
             Done::Config(match read.unwrap_or_else(|panicked| Err(panicked.to_string())) {
                 Ok((loaded, config)) => {
                     slot.set(Some(loaded));
@@ -120,6 +126,18 @@ impl<E: Extension> ClusterHostOps<E> {
         self.spawn(job, async move {
             let (end, line) = commands::run(&command, &environment, timeout).await;
             Done::Command(end, line)
+        });
+    }
+
+    /// After a reload its requester finds the new files in the run directory, unless that hangs.
+    fn respond(&self, request: RequestId, response: Response) {
+        if !matches!(response, Response::Reloaded { .. }) {
+            return self.control.respond(request, response);
+        }
+        let Some(reply) = self.control.take_reply(request) else { return };
+        spawn_local(async {
+            RUN_FILES.flushed().await;
+            let _ = reply.send(response);
         });
     }
 
@@ -191,7 +209,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 self.run_command(job, command, environment, timeout);
             }
             Job::RecordMoves(moves) => self.record_moves(moves),
-            Job::Respond(request, response) => self.control.respond(request, response),
+            Job::Respond(request, response) => self.respond(request, response),
             other => unreachable!("the daemon does not know this job of its own machine: {other:?}"),
         }
     }
@@ -259,6 +277,10 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
         }
         self.work.pace.look(|| {
             self.views.follow(cluster, self.clock.now());
+            let dropped = os::log::dropped_lines();
+            if std::mem::replace(&mut self.work.log_lines_dropped, dropped) != dropped {
+                let _ = self.facts.send(Fact::LogLinesDropped(dropped));
+            }
             if let Some(fact) = self.duplicates.follow(cluster) {
                 let _ = self.facts.send(fact);
             }
@@ -266,9 +288,10 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
     }
 
     fn ended(&mut self) {
-        self.views.service.stops();
         std::mem::take(&mut self.work.running).values().for_each(AbortHandle::abort);
         self.fencing.end();
+        self.views.service.stops();
+        RUN_FILES.flush();
         self.extension.ended();
     }
 }

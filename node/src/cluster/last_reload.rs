@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::{ClusterFile, RUN};
+use crate::os::worker::RUN_FILES;
 use crate::runtime::jobs::files::{read_json, write_json};
 
 const NAME: &str = "reload.json";
@@ -44,18 +45,14 @@ impl LastReload {
     pub(super) fn activated(
         &mut self,
         cluster: &ClusterFile,
-        bytes: &[u8],
+        bytes: Vec<u8>,
         sections: BTreeMap<String, String>,
     ) {
-        let copy = fs::File::options()
-            .write(true)
-            .create(true)
-            .truncate(true)
-            .mode(0o600)
-            .open(Path::new(RUN).join(IN_FORCE));
-        if let Err(error) = copy.and_then(|mut copy| copy.write_all(bytes)) {
-            tracing::debug!("{RUN}/{IN_FORCE} cannot be written: {error}");
-        }
+        RUN_FILES.submit(IN_FORCE, move || {
+            if let Err(error) = write_copy(&bytes) {
+                tracing::debug!("{RUN}/{IN_FORCE} cannot be written: {error}");
+            }
+        });
         (self.wrong, self.needs_restart, self.sections) = (Vec::new(), self.needs_restart(cluster), sections);
         self.write();
     }
@@ -69,7 +66,8 @@ impl LastReload {
     }
 
     pub(super) fn write(&self) {
-        write_json(&Path::new(RUN).join(NAME), self);
+        let copy = self.clone();
+        RUN_FILES.submit(NAME, move || write_json(&Path::new(RUN).join(NAME), &copy));
     }
 
     /// What of this file would count from the next start only, a line each.
@@ -78,6 +76,11 @@ impl LastReload {
         let is_other = fence(cluster) != self.fence;
         is_other.then(|| "changing `fence` requires a restart".to_owned()).into_iter().collect()
     }
+}
+
+fn write_copy(bytes: &[u8]) -> io::Result<()> {
+    let path = Path::new(RUN).join(IN_FORCE);
+    fs::File::options().write(true).create(true).truncate(true).mode(0o600).open(path)?.write_all(bytes)
 }
 
 fn fence(cluster: &ClusterFile) -> Option<String> {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
 use std::os::fd::{FromRawFd as _, OwnedFd};
+use std::path::Path;
 
 use nix::errno::Errno;
 use nix::libc;
@@ -13,6 +14,8 @@ use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::AbortHandle;
+
+use crate::os::blocking::on_file;
 
 /// What the kernel keeps of a process's name.
 const NAME_MAX: usize = 15;
@@ -45,10 +48,14 @@ impl Processes {
     /// Whether a process of this name runs; its exit is then reported as [`Fact::ProcessExited`]. All processes are
     /// searched only if the one found before has exited.
     pub(super) async fn runs(&self, check: String, name: String) -> bool {
-        if self.found.borrow().get(&check).is_some_and(|found| is_called(found.id, &name)) {
+        let before = self.found.borrow().get(&check).map(|found| found.id);
+        // Reading a process's `stat` blocks while that process loads its program from a hung disk.
+        let search = move |_: &Path| before.filter(|id| is_called(*id, &name)).or_else(|| find(&name));
+        let id =
+            on_file(&Path::new("/proc").join(before.unwrap_or(0).to_string()), search).await.ok().flatten();
+        if id.is_some() && id == before {
             return true;
         }
-        let id = tokio::task::spawn_blocking(move || find(&name)).await.ok().flatten();
         let Some(id) = id else {
             self.found.borrow_mut().remove(&check);
             return false;

@@ -29,6 +29,7 @@ use crate::os::log::{self, Form};
 use crate::os::realtime;
 use crate::os::services::service_port;
 use crate::os::startup_error::{StartupError, Status, system};
+use crate::os::worker::RUN_FILES;
 use crate::runtime::clock::Clock;
 use crate::runtime::cluster_key::guard::KeyGuard;
 use crate::runtime::driver::{Driver, HostEvent};
@@ -145,6 +146,8 @@ async fn drive<E: Extension>(
     extension.activated(&loaded.file, loaded.is_witness);
     let read_only_sockets = vec![control.read_only_socket(), extension.read_only_socket()];
     let active = Active::new(path, loaded, kernel.net.clone(), read_only_sockets);
+    // Programs that find the daemon running also find its files.
+    RUN_FILES.flush();
     let machine = extension.wrap(Cluster::new(startup));
     let host = ClusterHostOps {
         key: KeyGuard::new(active.key.clone(), RUN.into()),

@@ -12,8 +12,10 @@ use standin_core::cluster::{Cluster, WithCtdbTools};
 
 use crate::cluster::start::{self, Extension};
 use crate::cluster::{Address, ClusterFile, RUN};
+use crate::os::daemon::remove_at_exit;
 use crate::os::log::Form;
 use crate::os::startup_error::StartupError;
+use crate::os::worker::RUN_FILES;
 
 /// The socket for CTDB's tools that only answers questions, next to the daemon's.
 pub const STATUS_SOCKET: &str = "status.socket";
@@ -44,9 +46,16 @@ impl Extension for CtdbTools {
     fn activated(&self, file: &ClusterFile, is_witness: bool) {
         let (new, base) = (in_run("base.new"), in_run("base"));
         let addresses: &[Address] = if is_witness { &[] } else { &file.addresses };
-        if let Err(error) = write_base(&new, file, addresses).and_then(|()| replace(&new, &base)) {
-            tracing::warn!("{}: {error}: CTDB's tools may see outdated nodes and addresses", base.display());
-        }
+        let nodes: String = file.nodes.iter().map(|node| format!("{node}\n")).collect();
+        let addresses: String = addresses.iter().map(|address| format!("{}\n", address.public)).collect();
+        RUN_FILES.submit("base", move || {
+            if let Err(error) = write_base(&new, &nodes, &addresses).and_then(|()| replace(&new, &base)) {
+                tracing::warn!(
+                    "{}: {error}: CTDB's tools may see outdated nodes and addresses",
+                    base.display()
+                );
+            }
+        });
     }
 
     fn read_only_socket(&self) -> PathBuf {
@@ -54,9 +63,7 @@ impl Extension for CtdbTools {
     }
 
     fn ended(&self) {
-        for socket in [SOCKET, STATUS_SOCKET, EVENT_SOCKET] {
-            let _ = fs::remove_file(in_run(socket));
-        }
+        remove_at_exit([SOCKET, STATUS_SOCKET, EVENT_SOCKET].map(in_run));
     }
 }
 
@@ -64,13 +71,12 @@ fn in_run(name: &str) -> PathBuf {
     Path::new(RUN).join(name)
 }
 
-fn write_base(base: &Path, file: &ClusterFile, addresses: &[Address]) -> io::Result<()> {
+fn write_base(base: &Path, nodes: &str, addresses: &str) -> io::Result<()> {
     remove(base)?;
     let events = base.join("events/legacy");
     DirBuilder::new().recursive(true).mode(0o755).create(&events)?;
-    fs::write(base.join("nodes"), file.nodes.iter().map(|node| format!("{node}\n")).collect::<String>())?;
-    let lines = addresses.iter().map(|address| format!("{}\n", address.public));
-    fs::write(base.join("public_addresses"), lines.collect::<String>())?;
+    fs::write(base.join("nodes"), nodes)?;
+    fs::write(base.join("public_addresses"), addresses)?;
     let script = events.join(SCRIPT);
     fs::write(&script, "#!/bin/sh\n# standind itself runs what standin.toml says for each event.\n")?;
     fs::set_permissions(&script, fs::Permissions::from_mode(0o755))

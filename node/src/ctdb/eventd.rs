@@ -19,6 +19,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{debug, warn};
 
+use crate::os::blocking::on_file;
 use crate::runtime::jobs::scripts::{EventEnd, Run, Scripts, stem};
 use crate::runtime::streams::socket_file::SocketFile;
 
@@ -134,14 +135,14 @@ impl Components {
     async fn answer(&self, request: EventRequest) -> io::Result<EventReply> {
         Ok(match request {
             EventRequest::Run { component, event, arguments, timeout, flags } => {
-                let result = match self.component(component.as_ref()) {
+                let result = match self.component(component.as_ref()).await {
                     Some(it) => it.run(event.as_ref(), arguments.as_ref(), timeout, flags & 1 != 0).await,
                     None => Errno::ENOENT as i32,
                 };
                 EventReply::Run { result }
             }
             EventRequest::Status { component, event } => {
-                EventReply::Status(match self.component(component.as_ref()) {
+                EventReply::Status(match self.component(component.as_ref()).await {
                     Some(it) => {
                         let run = text(event.as_ref()).and_then(|event| it.scripts.last(event));
                         run.map(status).ok_or(Errno::EINVAL as i32)
@@ -155,7 +156,7 @@ impl Components {
                     1 => true,
                     _ => return Err(io::Error::new(io::ErrorKind::InvalidData, "no such action")),
                 };
-                let result = match (self.component(component.as_ref()), text(script.as_ref())) {
+                let result = match (self.component(component.as_ref()).await, text(script.as_ref())) {
                     (Some(it), Some(script)) => switch(&it.directory, script, on).await,
                     _ => Err(Errno::ENOENT),
                 };
@@ -165,14 +166,14 @@ impl Components {
     }
 
     /// A component, if there is a folder for it.
-    fn component(&self, name: Option<&Text>) -> Option<Component> {
+    async fn component(&self, name: Option<&Text>) -> Option<Component> {
         let name = name?.as_str()?;
         if self.own.directory.file_name()? == name {
             return Some(self.own.clone());
         }
         let directory = self.own.directory.with_file_name(name);
         // A name, and no way elsewhere.
-        if directory.file_name()? != name || !directory.is_dir() {
+        if directory.file_name()? != name || !on_file(&directory, Path::is_dir).await.ok()? {
             return None;
         }
         let mut others = self.others.lock().unwrap_or_else(PoisonError::into_inner);
@@ -235,14 +236,14 @@ async fn switch(directory: &Path, script: &str, on: bool) -> Result<(), Errno> {
     }
     let path = directory.join(&name);
     let errno = |error: io::Error| error.raw_os_error().map_or(Errno::EIO, Errno::from_raw);
-    let file = tokio::fs::symlink_metadata(&path).await.map_err(errno)?;
+    let file = on_file(&path, Path::symlink_metadata).await.flatten().map_err(errno)?;
     if !file.is_file() || stem(&name).is_none() {
         return Err(Errno::EINVAL);
     }
     let mut permissions = file.permissions();
     let mode = permissions.mode() & 0o7777;
     permissions.set_mode(if on { mode | 0o111 } else { mode & !0o111 });
-    tokio::fs::set_permissions(&path, permissions).await.map_err(errno)
+    on_file(&path, |path| std::fs::set_permissions(path, permissions)).await.flatten().map_err(errno)
 }
 
 /// As [`EventFraming`](standin_core::ctdb::wire::EventFraming), for what we are sent.

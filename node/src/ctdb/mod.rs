@@ -31,6 +31,7 @@ use crate::net::guard::Guard;
 use crate::net::guard_supervisor::GuardSupervisor;
 use crate::os::log::{self, LevelControl};
 use crate::os::realtime;
+use crate::os::worker::Worker;
 use crate::runtime::clock::Clock;
 use crate::runtime::driver::{ClockFacts, HostEvent, HostOps};
 use crate::runtime::jobs::scripts::Scripts;
@@ -121,10 +122,14 @@ impl CtdbHostOps {
 
     /// The machine has read several files as one text: what is wrong is told with its own file and line.
     fn tunables_refused(&self) {
-        for (path, problems) in settings::tunables_problems(&self.base) {
-            let (name, fault) = (path.to_string_lossy().into(), FileFault::Wrong(problems));
-            log::notice(&Notice::TunablesRefused(Box::new(BadFile { name, fault })));
-        }
+        static READER: Worker = Worker::new("tunables");
+        let base = self.base.clone();
+        READER.submit("problems", move || {
+            for (path, problems) in settings::tunables_problems(&base) {
+                let (name, fault) = (path.to_string_lossy().into(), FileFault::Wrong(problems));
+                log::notice(&Notice::TunablesRefused(Box::new(BadFile { name, fault })));
+            }
+        });
     }
 
     /// Other hosts that answer for an address of this node are named in the log.
@@ -248,12 +253,12 @@ impl HostOps<Ctdb> for CtdbHostOps {
     }
 
     fn ended(&mut self) {
-        self.service.stops();
         self.jobs.cancel_all();
         self.packet_fence = None;
         if let Some(guard) = self.guard.take() {
             guard.end();
         }
+        self.service.stops();
     }
 }
 

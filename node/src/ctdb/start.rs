@@ -243,14 +243,13 @@ async fn run(
     };
     let machine = Ctdb::new(config, daemon::seed());
     let status = daemon::as_task(Driver::new(machine, host, clock, observed, news).run()).await;
-    let _ = std::fs::remove_file(&paths.socket);
-    let _ = std::fs::remove_file(&paths.event_socket);
+    daemon::remove_at_exit([paths.socket, paths.event_socket]);
     Ok(status)
 }
 
 /// SIGHUP is for the files that may have changed, and for the log that may have been moved away.
 /// SIGUSR1 means nothing to ctdbd either, and shall not end a node.
-fn listen_to_signals(tell: &UnboundedSender<HostEvent<Ctdb>>, log: Option<LogFile>) -> io::Result<()> {
+fn listen_to_signals(tell: &UnboundedSender<HostEvent<Ctdb>>, file: Option<LogFile>) -> io::Result<()> {
     on_signal(SignalKind::user_defined1(), || ())?;
     for kind in [SignalKind::terminate(), SignalKind::interrupt()] {
         let tell = tell.clone();
@@ -258,7 +257,9 @@ fn listen_to_signals(tell: &UnboundedSender<HostEvent<Ctdb>>, log: Option<LogFil
     }
     let tell = tell.clone();
     on_signal(SignalKind::hangup(), move || {
-        log.iter().for_each(LogFile::reopen);
+        if let Some(file) = file.clone() {
+            log::on_log_thread(move || file.reopen());
+        }
         let _ = tell.send(HostEvent::Order(Order::Reload));
     })
 }

@@ -156,10 +156,10 @@ impl ArpListener {
 
     /// Follows for ever. `is_own` says whether a hardware address is this host's; `answer` tells the neighbours after
     /// a time who has an address, and asks later who else does.
-    pub(super) async fn follow(
+    pub(super) async fn follow<F: Future<Output = bool>>(
         self,
         held: &Held,
-        is_own: impl Fn([u8; 6]) -> bool,
+        is_own: impl Fn([u8; 6]) -> F,
         answer: impl Fn(Ipv4Addr, String, Duration),
     ) {
         let mut rivals: BTreeMap<Ipv4Addr, Option<Rival>> = BTreeMap::new();
@@ -176,7 +176,7 @@ impl ArpListener {
                             rivals.remove(&claim.address);
                             continue;
                         };
-                        if is_own(claim.mac) {
+                        if is_own(claim.mac).await {
                             continue;
                         }
                         let rival = rivals.entry(claim.address).or_default();

@@ -14,7 +14,7 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
-use std::io::{self, Write as _};
+use std::io;
 use std::net::IpAddr;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::os::unix::process::CommandExt;
@@ -38,7 +38,7 @@ use standin_core::host::Placed;
 #[doc(hidden)]
 pub use crate::compat::guard::*;
 use crate::net::{Kernel, drop_everywhere, routes};
-use crate::os::realtime;
+use crate::os::{log, realtime};
 use crate::runtime::clock::{a_tenth_early, steady_now};
 
 /// The argument that makes this program a guard.
@@ -70,6 +70,7 @@ pub struct Guard {
     socket: OwnedFd,
     child: Child,
     known: BTreeSet<IpAddr>,
+    waits_for_exit: bool,
     /// For the former `hold` and `known` alone.
     pub(crate) placed: BTreeSet<Placed>,
 }
@@ -101,7 +102,8 @@ impl Guard {
             .stdin(Stdio::from(theirs))
             .stdout(Stdio::null())
             .spawn()?;
-        let mut guard = Self { socket, child, known: BTreeSet::new(), placed: BTreeSet::new() };
+        let mut guard =
+            Self { socket, child, known: BTreeSet::new(), waits_for_exit: true, placed: BTreeSet::new() };
         let mut answer = [0; READY.len()];
         let said = recv(guard.socket.as_raw_fd(), &mut answer, MsgFlags::empty());
         if said.is_err() || answer != READY {
@@ -187,9 +189,23 @@ impl Guard {
         let _ = shutdown(self.socket.as_raw_fd(), Shutdown::Both);
     }
 
+    /// From now on no method waits longer than `limit` for room in the socket, nor at all for a killed guard to exit.
+    pub(super) fn limit_waits(&mut self, limit: Duration) -> io::Result<()> {
+        self.waits_for_exit = false;
+        socket2::SockRef::from(&self.socket).set_write_timeout(Some(limit))
+    }
+
+    /// Kills the guard, and collects it on another thread: its exit can hang with the file system of its log.
+    pub(super) fn end_in_background(mut self) {
+        let _ = self.child.kill();
+        let _ = std::thread::Builder::new().name("guard".into()).spawn(move || self.child.wait());
+    }
+
     fn stop(&mut self) {
         let _ = self.child.kill();
-        let _ = self.child.wait();
+        if self.waits_for_exit {
+            let _ = self.child.wait();
+        }
     }
 
     /// Sends a message, or else stops the guard.
@@ -223,7 +239,7 @@ pub fn is_asked_for() -> bool {
 /// Is the guard, over standard input, until the daemon is gone.
 pub fn run() -> ! {
     if let Err(error) = guard(io::stdin().as_fd()) {
-        let _ = writeln!(io::stderr(), "{NAME}: {error}");
+        log::stderr::write_last(format!("{NAME}: {error}\n"));
         exit(1);
     }
     exit(0)
@@ -305,12 +321,13 @@ fn hears_within(socket: BorrowedFd<'_>, milliseconds: u16) -> io::Result<bool> {
 }
 
 fn release(kernel: &mut Kernel, held: &BTreeSet<IpAddr>) {
-    // Standard error may have gone with the daemon.
-    let _ = match drop_everywhere(kernel, held) {
-        Ok(0) => Ok(()),
-        Ok(failed) => writeln!(io::stderr(), "{NAME}: {failed} addresses could not be released"),
-        Err(error) => writeln!(io::stderr(), "{NAME}: addresses could not be released: {error}"),
+    let problem = match drop_everywhere(kernel, held) {
+        Ok(0) => return,
+        Ok(failed) => format!("{NAME}: {failed} addresses could not be released\n"),
+        Err(error) => format!("{NAME}: addresses could not be released: {error}\n"),
     };
+    // The next attempt must not wait for the log's reader.
+    log::stderr::write_within(Duration::from_millis(20), problem);
 }
 
 /// What a guard is told: one change a line, `+10.0.0.1` or `-10.0.0.1`.

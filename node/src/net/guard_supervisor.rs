@@ -10,15 +10,20 @@ use std::time::Duration;
 use standin_core::time;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
+use tokio::sync::Notify;
 use tokio::task::{AbortHandle, spawn_local};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, timeout};
 
 use crate::net::guard::Guard;
 use crate::net::local_addresses;
+use crate::os::blocking;
 use crate::runtime::clock::Clock;
 
 /// Shortest time between two starts of a guard.
 const RESTART_INTERVAL: Duration = Duration::from_secs(10);
+
+/// How long the heartbeat thread waits for a guard whose socket is full, which takes thousands of new addresses.
+const SEND_TIMEOUT: Duration = Duration::from_millis(25);
 
 /// The guard's deadline stays at least this far ahead: a daemon that stalls for less loses no address.
 const GUARD_AHEAD: time::Duration = time::Duration::from_millis(250);
@@ -37,7 +42,8 @@ pub(crate) struct GuardSupervisor {
 impl GuardSupervisor {
     /// Takes over a guard that runs. To be called inside a `LocalSet` or a `LocalRuntime`.
     pub(crate) fn new(guard: Guard) -> Self {
-        let current = Rc::new(RefCell::new(Current { guard: Some(guard), ..Current::default() }));
+        let current = Rc::new(RefCell::new(Current::default()));
+        current.borrow_mut().adopt(guard);
         let restarts = spawn_local(restart_on_exit(Rc::downgrade(&current))).abort_handle();
         Self { current, restarts, lease_end: None }
     }
@@ -87,6 +93,8 @@ struct Current {
     until: Option<u64>,
     /// When the last restart was.
     restarted: Option<Instant>,
+    /// Wakes the task that restarts it, when the guard has not responded.
+    failed: Rc<Notify>,
 }
 
 impl Current {
@@ -94,29 +102,26 @@ impl Current {
     fn tell(&mut self, say: impl FnOnce(&mut Guard) -> io::Result<()>) {
         if let Some(Err(error)) = self.guard.as_mut().map(say) {
             tracing::warn!(%error, "guard process does not respond; restarting");
-            self.restart();
+            self.discard();
+            self.failed.notify_one();
         }
     }
 
-    fn restart(&mut self) {
-        if let Some(before) = self.guard.take() {
-            before.end();
-        }
-        self.restarted = Some(Instant::now());
-        let informed = |mut guard: Guard| {
-            guard.hold_addresses(&self.public)?;
-            self.until.map_or(Ok(()), |until| guard.hold_until(until)).map(|()| guard)
-        };
-        match Guard::spawn().and_then(informed) {
-            Ok(guard) => self.guard = Some(guard),
-            Err(error) => {
-                tracing::error!(%error, "no guard process: public addresses stay if this daemon is killed");
-            }
+    fn discard(&mut self) {
+        if let Some(guard) = self.guard.take() {
+            guard.end_in_background();
         }
     }
 
-    fn pid(&self) -> Option<u32> {
-        self.guard.as_ref().map(Guard::id)
+    /// Uses a new guard, and tells it what has changed while it was starting.
+    fn adopt(&mut self, guard: Guard) {
+        self.guard = Some(guard);
+        let (public, until) = (self.public.clone(), self.until);
+        self.tell(|guard| {
+            guard.limit_waits(SEND_TIMEOUT)?;
+            guard.hold_addresses(&public)?;
+            until.map_or(Ok(()), |until| guard.hold_until(until))
+        });
     }
 
     /// Waits until the guard exits; done at once where none runs.
@@ -132,32 +137,58 @@ impl Current {
     }
 }
 
-/// Starts another guard when one exits, for as long as the supervisor lives.
+/// Starts another guard when one exits or does not respond, for as long as the supervisor lives.
 async fn restart_on_exit(supervised: Weak<RefCell<Current>>) {
     loop {
         let Some(now) = supervised.upgrade() else { return };
-        let (watched, exited) = (now.borrow().pid(), now.borrow().exited());
+        let (was_running, exited) = (now.borrow().guard.is_some(), now.borrow().exited());
+        let failed = Rc::clone(&now.borrow().failed);
         drop(now);
-        if let Err(error) = exited.await {
-            tracing::warn!(%error, "cannot monitor the guard process");
-            sleep(RESTART_INTERVAL).await;
-            continue;
+        let exited = tokio::select! {
+            biased;
+            () = failed.notified() => None,
+            exited = exited => Some(exited),
+        };
+        match exited {
+            None => {}
+            Some(Err(error)) => {
+                tracing::warn!(%error, "cannot monitor the guard process");
+                if timeout(RESTART_INTERVAL, failed.notified()).await.is_err() {
+                    continue;
+                }
+            }
+            Some(Ok(())) => {
+                let Some(pause) = supervised.upgrade().map(|now| now.borrow().pause()) else { return };
+                if was_running {
+                    tracing::warn!("guard process exited; restarting in {} s", pause.as_secs());
+                }
+                // A message for the guard ends the pause.
+                let _ = timeout(pause, failed.notified()).await;
+            }
         }
-        let Some(now) = supervised.upgrade() else { return };
-        if now.borrow().pid() != watched {
-            continue;
-        }
-        let pause = now.borrow().pause();
-        if watched.is_some() {
-            tracing::warn!("guard process exited; restarting in {} s", pause.as_secs());
-        }
-        drop(now);
-        sleep(pause).await;
-        let Some(now) = supervised.upgrade() else { return };
+        restart(&supervised).await;
+    }
+}
+
+/// Replaces the guard. Another thread starts it: loading the program can hang with its disk.
+async fn restart(supervised: &Weak<RefCell<Current>>) {
+    let Some(public) = supervised.upgrade().map(|now| {
         let mut now = now.borrow_mut();
-        // `hold` may have restarted it in the meantime.
-        if now.pid() == watched {
-            now.restart();
+        now.discard();
+        now.restarted = Some(Instant::now());
+        now.public.clone()
+    }) else {
+        return;
+    };
+    let start = move || {
+        let mut guard = Guard::spawn()?;
+        guard.hold_addresses(&public).map(|()| guard)
+    };
+    match (blocking::spawning(start).await, supervised.upgrade()) {
+        (Ok(guard), Some(now)) => now.borrow_mut().adopt(guard),
+        (Ok(_), None) => {}
+        (Err(error), _) => {
+            tracing::error!(%error, "no guard process: public addresses stay if this daemon is killed")
         }
     }
 }

@@ -17,6 +17,8 @@ use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::socket::{MsgFlags, recv, setsockopt, sockopt};
+use tokio::sync::{Mutex, OwnedMutexGuard};
+use tokio::task::spawn_blocking;
 
 use super::netlink::{
     ANSWER_BYTES, Link, Message, Netlink, flags, local, messages, peer, read_address, subscribe,
@@ -62,6 +64,8 @@ pub(crate) struct Kernel {
     datagram: Vec<u8>,
     /// Reports were lost, or there are none.
     is_stale: bool,
+    /// Unset while the heartbeat thread reads: a listing waits for any program that is changing an interface.
+    may_list: bool,
     pub(super) state: KernelState,
     /// Addresses are put on for a while only, and have to be renewed.
     pub(super) expiring: bool,
@@ -80,6 +84,7 @@ impl Kernel {
             reports: None,
             datagram: Vec::new(),
             is_stale: true,
+            may_list: true,
             state,
             expiring: false,
             fence: None,
@@ -102,6 +107,28 @@ impl Kernel {
         Ok((kernel, socket))
     }
 
+    /// Locks a shared connection and calls `read` on it; on another thread if everything has to be listed anew.
+    pub(super) async fn read_shared<T: Send + 'static>(
+        shared: &Arc<Mutex<Self>>,
+        read: fn(&mut Self) -> Result<T, Errno>,
+    ) -> (OwnedMutexGuard<Self>, Result<T, Errno>) {
+        let mut kernel = Arc::clone(shared).lock_owned().await;
+        kernel.may_list = false;
+        let result = read(&mut kernel);
+        kernel.may_list = true;
+        if !matches!(result, Err(Errno::ESTALE)) {
+            return (kernel, result);
+        }
+        let list = move || {
+            let result = read(&mut kernel);
+            (kernel, result)
+        };
+        match spawn_blocking(list).await {
+            Ok(listed) => listed,
+            Err(_) => (Arc::clone(shared).lock_owned().await, result),
+        }
+    }
+
     /// Takes in all that the kernel has reported.
     pub(super) fn refresh(&mut self) -> Result<(), Errno> {
         for _ in 0..BACKLOG_READS {
@@ -116,7 +143,9 @@ impl Kernel {
     /// Takes in some reports. After a loss everything is listed anew; an error means that this did not work.
     pub(super) fn read_batch(&mut self) -> Result<Backlog, Errno> {
         for _ in 0..BATCH {
-            if self.is_stale {
+            if self.is_stale && !self.may_list {
+                return Err(Errno::ESTALE);
+            } else if self.is_stale {
                 return self.list_anew().map(|()| Backlog::Empty);
             }
             match self.read_one() {

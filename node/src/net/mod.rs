@@ -9,9 +9,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
-use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::errno::Errno;
 use socket2::{Domain, Socket, Type};
 use standin_core::host::{AddressError, Fact, Placed};
@@ -44,7 +43,7 @@ mod tickle;
 pub(crate) use addresses::{drop_everywhere, local_addresses};
 pub use duplicate_address::{OtherHolder, sender as arp_sender};
 pub(crate) use kernel_state::Kernel;
-use netlink::Netlink;
+use kernel_state::KernelState;
 pub use netlink_monitor::facts_of;
 use packet_fence::FencedInterfaces;
 use request_thread::{Request, RequestThread};
@@ -195,11 +194,14 @@ impl Net {
         }
         if self.shared.arp_listener.get().is_none() {
             let (listener, held) = (duplicate_address::ArpListener::open()?, Arc::clone(&self.shared.held));
-            // A socket of its own: a caller with the shared one could wait for this task.
-            let links = Mutex::new(Netlink::open(NETLINK_ROUTE)?);
+            let shared = Arc::downgrade(&self.shared);
             let is_own = move |mac| {
-                let links = links.lock().unwrap_or_else(PoisonError::into_inner).links();
-                links.is_ok_and(|links| links.iter().any(|link| link.mac == Some(mac)))
+                let net = shared.upgrade().map(|shared| Self { shared });
+                async move {
+                    let Some(net) = net else { return true };
+                    net.look_up(|state| state.links.values().any(|link| link.mac == Some(mac))).await
+                        == Ok(true)
+                }
             };
             let shared = Arc::downgrade(&self.shared);
             let answer = move |address: Ipv4Addr, interface: String, after| {
@@ -240,15 +242,17 @@ impl Net {
     async fn answer_rival(self, address: Ipv4Addr, interface: String, after: std::time::Duration) {
         tokio::time::sleep(after).await;
         // An address is held from before the kernel has it until after it has gone.
-        let is_here = || local_addresses().is_ok_and(|here| here.contains(&address.into()));
-        if is_here() {
+        if self.has_address(address).await {
             let _ = self.announce(&interface, address.into()).await;
         }
         let (held, shared) = (Arc::clone(&self.shared.held), Arc::downgrade(&self.shared));
         drop(self);
         tokio::time::sleep(duplicate_address::LEFTOVER).await;
-        if let Some(shared) = shared.upgrade().filter(|_| held.interface(address).is_some() && is_here()) {
-            Self { shared }.probe(&interface, address).await;
+        if let Some(net) = shared.upgrade().map(|shared| Self { shared })
+            && held.interface(address).is_some()
+            && net.has_address(address).await
+        {
+            net.probe(&interface, address).await;
         }
     }
 
@@ -274,12 +278,21 @@ impl Net {
     }
 
     async fn link(&self, interface: &str) -> io::Result<netlink::Link> {
-        let mut kernel = self.shared.kernel.lock().await;
-        kernel.refresh()?;
+        Ok(self.look_up(|state| state.link(interface).cloned()).await?.ok_or(Errno::ENODEV)?)
+    }
+
+    async fn has_address(&self, address: Ipv4Addr) -> bool {
+        self.look_up(|state| state.addresses.keys().any(|key| key.1 == address)).await == Ok(true)
+    }
+
+    /// Answers a question from the kernel's reports. Asking the kernel itself could block this thread.
+    async fn look_up<T>(&self, question: impl FnOnce(&KernelState) -> T) -> Result<T, Errno> {
+        let (kernel, refreshed) = Kernel::read_shared(&self.shared.kernel, Kernel::refresh).await;
+        refreshed?;
         if kernel.state.has_news() {
             // The monitor was to hear of what has been read here.
             let _ = self.shared.ask.send(oneshot::channel().0);
         }
-        Ok(kernel.state.link(interface).cloned().ok_or(Errno::ENODEV)?)
+        Ok(question(&kernel.state))
     }
 }

@@ -140,15 +140,14 @@ impl NamedState {
     }
 
     /// Has the kernel's state read, until that succeeds, and reports what has changed.
-    async fn update<T>(
+    async fn update<T: Send + 'static>(
         &mut self,
-        kernel: &Mutex<Kernel>,
-        read: impl Fn(&mut Kernel) -> Result<T, Errno>,
+        kernel: &Arc<Mutex<Kernel>>,
+        read: fn(&mut Kernel) -> Result<T, Errno>,
         tell: &UnboundedSender<Fact>,
     ) -> T {
         loop {
-            let mut kernel = kernel.lock().await;
-            let read = read(&mut kernel);
+            let (mut kernel, read) = Kernel::read_shared(kernel, read).await;
             self.report(&mut kernel.state, tell);
             drop(kernel);
             match read {

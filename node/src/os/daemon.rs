@@ -4,14 +4,18 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, Seek as _, SeekFrom, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use nix::fcntl::Flock;
 use tokio::runtime::LocalOptions;
 use tokio::signal::unix::{SignalKind, signal};
 
+use crate::os::blocking;
 use crate::os::lockfile::{self, LockError};
 use crate::os::startup_error::{StartupError, system};
+
+/// How long an exiting daemon waits for a file system.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A pid file, held until it is dropped, when it disappears. A process that is forked holds it
 /// too, and its parent does not have to keep it.
@@ -74,8 +78,13 @@ impl PidFile {
 
 impl Drop for PidFile {
     fn drop(&mut self) {
-        let _ = fs::remove_file(&self.path);
+        remove_at_exit([self.path.clone()]);
     }
+}
+
+/// Removes files of a daemon that exits, unless their file system hangs.
+pub(crate) fn remove_at_exit<const N: usize>(paths: [PathBuf; N]) {
+    let _ = blocking::within(EXIT_TIMEOUT, || paths.map(fs::remove_file));
 }
 
 /// Goes to the background: the caller's parent goes on at once. Standard input and output are
@@ -96,7 +105,10 @@ pub fn in_runtime(daemon: impl Future<Output = Result<u8, StartupError>>) -> Res
     // Sockets are looked at after so many tasks. With the usual 61 a heartbeat waits for thousands of addresses' jobs.
     runtime.enable_all().event_interval(8);
     let runtime = runtime.build_local(LocalOptions::default()).map_err(system("cannot start"))?;
-    runtime.block_on(daemon)
+    let status = runtime.block_on(daemon);
+    // Dropping it would wait for threads that hang with a file system.
+    runtime.shutdown_timeout(EXIT_TIMEOUT);
+    status
 }
 
 /// Does this as a task of its own: to wake the future that the runtime was given takes a system call each time.

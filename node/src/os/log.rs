@@ -1,30 +1,45 @@
 //! Notices and our own words as log lines: text on a terminal or in a file, fields in systemd's
 //! journal, bare text in the system's log, JSON by flag.
+//!
+//! A thread of its own writes them, so that logging never blocks.
 
+mod journal;
 mod json;
+mod queue;
+pub(crate) mod stderr;
 
 use std::env;
 use std::fs::{File, OpenOptions};
 use std::io::{self, IsTerminal as _, Write};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
 
 use clap::ValueEnum;
 use nix::sys::stat::fstat;
 use serde::Serialize;
 use standin_core::machine::{Level, Noticed};
 use tracing_subscriber::filter::Targets;
+use tracing_subscriber::fmt;
 use tracing_subscriber::fmt::format::{Writer, debug_fn};
 use tracing_subscriber::fmt::time::{FormatTime as _, SystemTime};
-use tracing_subscriber::fmt::{self, MakeWriter};
 use tracing_subscriber::layer::{Layered, SubscriberExt as _};
 use tracing_subscriber::reload::{self, Handle};
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{Layer, Registry};
 
+use self::journal::{Entries, Journal};
+use self::queue::{DROPPED, Queue};
 use crate::os::syslog::Syslog;
 
 pub use crate::compat::log::*;
+
+/// How long an exiting process waits for its last lines to be written.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Set once logging has begun.
+static QUEUE: OnceLock<Queue> = OnceLock::new();
 
 /// Where lines go.
 #[derive(Debug)]
@@ -76,7 +91,7 @@ impl LogFile {
     }
 
     /// Opens what is at its path by now, or makes it. Where that cannot be, lines go where they
-    /// went, and say so.
+    /// went, and say so. It blocks while the file system does.
     pub fn reopen(&self) {
         match Self::at(&self.path) {
             Ok(file) => *self.held.lock().unwrap_or_else(PoisonError::into_inner) = file,
@@ -144,7 +159,8 @@ fn only(level: Level) -> Targets {
     })
 }
 
-/// Begins to log; `STANDIN_LOG`, in tracing's words, overrules the level.
+/// Begins to log; `STANDIN_LOG`, in tracing's words, overrules the level. It starts a thread, so a daemon has to go to
+/// the background before.
 #[must_use]
 pub fn begin(to: To, form: Form, level: Level) -> LevelControl {
     let told = env::var("STANDIN_LOG").ok();
@@ -156,9 +172,19 @@ pub fn begin(to: To, form: Form, level: Level) -> LevelControl {
     let lines = match to {
         To::Stderr => to_stderr(form),
         // A journal that cannot be reached reads standard error.
-        To::Journal => tracing_journald::layer().map_or_else(|_| to_stderr(form), |journal| journal.boxed()),
-        To::File(file) => lines(form, Decoration::Plain, Arc::new(file)),
-        To::Syslog(log) => lines(form, Decoration::Bare, log),
+        To::Journal => match Journal::open() {
+            Ok(journal) => Entries::new(start_queue(move |_, entry| journal.send(entry))).boxed(),
+            Err(_) => to_stderr(form),
+        },
+        To::File(file) => lines(form, Decoration::Plain, start_queue(move |_, line| (&file).write_all(line))),
+        To::Syslog(log) => {
+            let write = move |level, line: &[u8]| {
+                // Syslog reports its own losses.
+                DROPPED.fetch_add(log.write(level, line), Ordering::Relaxed);
+                Ok(())
+            };
+            lines(form, Decoration::Bare, start_queue(write))
+        }
     };
     tracing_subscriber::registry().with(filter).with(lines).init();
     tracing::info!("standind {}", crate::VERSION);
@@ -168,12 +194,45 @@ pub fn begin(to: To, form: Form, level: Level) -> LevelControl {
     LevelControl { filter: handle, level, file }
 }
 
+fn start_queue(write: impl FnMut(tracing::Level, &[u8]) -> io::Result<()> + Send + 'static) -> Queue {
+    extern "C" fn flush_at_exit() {
+        flush();
+    }
+    // SAFETY: the function takes no arguments, does not unwind, and uses only a static that is never dropped.
+    unsafe { nix::libc::atexit(flush_at_exit) };
+    QUEUE.get_or_init(|| Queue::start(write, report_dropped)).clone()
+}
+
+/// An error, so that no log level hides the gap.
+fn report_dropped(lines: u64) {
+    let message = format!("log-dropped {lines} lines: the log was not read, or could not be written");
+    event(Level::Error, "log-dropped", &serde_json::json!({ "lines": lines }), None, &message);
+}
+
+/// How many lines this process has dropped or failed to write.
+pub(crate) fn dropped_lines() -> u64 {
+    DROPPED.load(Ordering::Relaxed)
+}
+
+/// Has the log's thread call a function, after it has written the lines that wait now.
+pub(crate) fn on_log_thread(function: impl FnOnce() + Send + 'static) {
+    if let Some(queue) = QUEUE.get() {
+        queue.call(function);
+    }
+}
+
+fn flush() {
+    if let Some(queue) = QUEUE.get() {
+        queue.flush(FLUSH_TIMEOUT);
+    }
+}
+
 /// What writes lines, behind the filter.
 type Lines = Box<dyn Layer<Layered<reload::Layer<Targets, Registry>, Registry>> + Send + Sync>;
 
 fn to_stderr(form: Form) -> Lines {
     let decoration = if io::stderr().is_terminal() { Decoration::Coloured } else { Decoration::Plain };
-    lines(form, decoration, io::stderr)
+    lines(form, decoration, start_queue(|_, line| stderr::write_all(line)))
 }
 
 /// What a readable line has besides its text.
@@ -187,11 +246,7 @@ enum Decoration {
     Bare,
 }
 
-fn lines(
-    form: Form,
-    decoration: Decoration,
-    writer: impl for<'w> MakeWriter<'w> + Send + Sync + 'static,
-) -> Lines {
+fn lines(form: Form, decoration: Decoration, queue: Queue) -> Lines {
     // The words are in the line already.
     let words = debug_fn(|line, field, value| match field.name() {
         "message" => write!(line, "{value:?}"),
@@ -200,7 +255,7 @@ fn lines(
     });
     // A complaint about the log would go to standard error, and where that cannot be written
     // either, panic.
-    let layer = fmt::layer().with_target(false).log_internal_errors(false).with_writer(writer);
+    let layer = fmt::layer().with_target(false).log_internal_errors(false).with_writer(queue);
     match form {
         Form::Text if decoration == Decoration::Bare => {
             layer.fmt_fields(words).with_ansi(false).without_time().with_level(false).boxed()

@@ -1,5 +1,6 @@
 //! The daemon as a process of the operating system: systemd, logging, scheduling, pid and lock files, child processes.
 
+pub(crate) mod blocking;
 pub mod daemon;
 mod descendants;
 pub mod lockfile;
@@ -11,3 +12,4 @@ pub(crate) mod services;
 pub mod startup_error;
 pub mod syslog;
 pub mod systemd;
+pub(crate) mod worker;

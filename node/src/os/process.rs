@@ -1,6 +1,8 @@
 //! A child process with a group of its own. It ends with its owner.
 
-use std::io;
+use std::fs::{self, File};
+use std::io::{self, Read as _};
+use std::path::Path;
 use std::process::ExitStatus;
 use std::time::Duration;
 
@@ -9,12 +11,16 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use tokio::process::{Child, Command};
 use tokio::runtime::Handle;
-use tokio::task::spawn_blocking;
+use tokio::time::timeout;
 
+use super::blocking;
 use super::descendants::{self, Descendant};
 
 /// What a process gets to tidy up in, between SIGTERM and SIGKILL.
 const GRACE: Duration = Duration::from_secs(2);
+
+/// How long the search for descendants may take: `/proc` blocks on a process that loads its program from a hung disk.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A script that is being written cannot be run (`ETXTBSY`); that is over in a moment.
 const BUSY_TRIES: u32 = 20;
@@ -28,28 +34,43 @@ pub(crate) struct Process {
     child: Option<Child>,
     /// What gets the same signals as its group.
     descendants: Vec<Descendant>,
+    /// Where it is ended: it may be dropped on the thread that has started it.
+    runtime: Handle,
 }
 
 impl Process {
-    /// Starts it in a process group of its own.
-    pub(crate) async fn start(command: &mut Command) -> io::Result<Self> {
+    /// Starts it in a process group of its own. That takes for ever if the program's file system hangs.
+    pub(crate) async fn start(mut command: Command) -> io::Result<Self> {
         command.process_group(0);
         // What systemd wants to hear it hears from the daemon alone.
         for name in ["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"] {
             command.env_remove(name);
         }
+        // A child that hangs in `exec` would keep the daemon's sockets and locks open. Errors show when it is started.
+        let _ = blocking::on_file(command.as_std().get_program().as_ref(), probe).await?;
+        let runtime = Handle::current();
+        blocking::spawning(move || Self::spawn(&mut command, runtime)).await
+    }
+
+    fn spawn(command: &mut Command, runtime: Handle) -> io::Result<Self> {
+        let _entered = runtime.enter();
         let mut tries = 0;
         let child = loop {
             match command.spawn() {
                 Err(error) if error.raw_os_error() == Some(Errno::ETXTBSY as i32) && tries < BUSY_TRIES => {
                     tries += 1;
-                    tokio::time::sleep(BUSY_PAUSE).await;
+                    std::thread::sleep(BUSY_PAUSE);
                 }
                 result => break result?,
             }
         };
         let id = child.id().and_then(|id| id.try_into().ok()).expect("a process just started has an id");
-        Ok(Self { id: Pid::from_raw(id), child: Some(child), descendants: Vec::new() })
+        Ok(Self {
+            id: Pid::from_raw(id),
+            child: Some(child),
+            descendants: Vec::new(),
+            runtime: runtime.clone(),
+        })
     }
 
     /// Its id, which is its group's too.
@@ -65,7 +86,9 @@ impl Process {
     /// Ends it with all that it has started, also what has left its group.
     pub(crate) async fn end_all(mut self) {
         let id = self.id;
-        self.descendants = spawn_blocking(move || descendants::of(id)).await.unwrap_or_default();
+        let search = blocking::on_file(Path::new("/proc"), move |_| descendants::of(id));
+        self.descendants =
+            timeout(SEARCH_TIMEOUT, search).await.ok().and_then(Result::ok).unwrap_or_default();
     }
 
     /// Waits for its end. What it has started lives on. May be given up and called again.
@@ -78,21 +101,34 @@ impl Process {
     }
 }
 
+/// Returns once the file systems of a program and of its interpreter have answered.
+fn probe(program: &Path) -> io::Result<()> {
+    let read_start = |path: &Path| {
+        let mut start = Vec::new();
+        if fs::metadata(path)?.is_file() {
+            File::open(path)?.take(256).read_to_end(&mut start)?;
+        }
+        io::Result::Ok(String::from_utf8_lossy(&start).into_owned())
+    };
+    match read_start(program)?.strip_prefix("#!").and_then(|line| line.split_whitespace().next()) {
+        Some(interpreter) => read_start(interpreter.as_ref()).map(drop),
+        None => Ok(()),
+    }
+}
+
 impl Drop for Process {
     fn drop(&mut self) {
         let Some(child) = self.child.take() else { return };
         let _ = killpg(self.id, Signal::SIGTERM);
-        let descendants = std::mem::take(&mut self.descendants);
-        descendants.iter().for_each(|one| one.signal(Signal::SIGTERM));
-        let ending = Ending { id: self.id, child, descendants };
-        if let Ok(runtime) = Handle::try_current() {
-            // The process is not waited for before its group has got the last signal, so the id stays
-            // its own; members of the group may outlive their leader.
-            runtime.spawn(async move {
-                tokio::time::sleep(GRACE).await;
-                drop(ending);
-            });
-        }
+        let mut ending = Ending { id: self.id, child, descendants: std::mem::take(&mut self.descendants) };
+        // The process is not waited for before its group has got the last signal, so the id stays
+        // its own; members of the group may outlive their leader.
+        self.runtime.spawn(async move {
+            ending.signal_descendants(Signal::SIGTERM).await;
+            tokio::time::sleep(GRACE).await;
+            ending.signal_descendants(Signal::SIGKILL).await;
+            ending.descendants.clear();
+        });
     }
 }
 
@@ -103,10 +139,26 @@ struct Ending {
     descendants: Vec<Descendant>,
 }
 
+impl Ending {
+    async fn signal_descendants(&self, signal: Signal) {
+        if !self.descendants.is_empty() {
+            let all = self.descendants.clone();
+            let send = move |_: &Path| all.iter().for_each(|one| one.signal(signal));
+            let _ = timeout(SEARCH_TIMEOUT, blocking::on_file(Path::new("/proc"), send)).await;
+        }
+    }
+}
+
 impl Drop for Ending {
     fn drop(&mut self) {
         let _ = killpg(self.id, Signal::SIGKILL);
-        self.descendants.iter().for_each(|one| one.signal(Signal::SIGKILL));
+        // Some are left only if the daemon exits.
+        let left = std::mem::take(&mut self.descendants);
+        if !left.is_empty() {
+            let _ = blocking::within(SEARCH_TIMEOUT, move || {
+                left.iter().for_each(|one| one.signal(Signal::SIGKILL))
+            });
+        }
         // The rest is the runtime's: it collects what was dropped alive.
         let _ = self.child.start_kill();
     }

@@ -49,7 +49,11 @@ pub(crate) fn claim_resources(scheduling: bool, memory: bool, alternative: &str)
             error.desc()
         );
     }
-    if memory && let Err(error) = lock_memory() {
+    if is_realtime() {
+        // Else a busy host could delay it until its queue overflows.
+        super::log::on_log_thread(|| _ = enable_realtime());
+    }
+    if memory && let Err(error) = lock_memory().and_then(|()| load_program()) {
         tracing::info!(
             "memory is not locked and may be swapped out: {} (expected CAP_IPC_LOCK, or no limit on locked memory)",
             error.desc()
@@ -155,6 +159,25 @@ pub fn lock_memory() -> Result<(), Errno> {
     }
     let on_touch = MlockAllFlags::from_bits_retain(libc::MCL_ONFAULT);
     mlockall(MlockAllFlags::MCL_CURRENT | MlockAllFlags::MCL_FUTURE | on_touch)
+}
+
+/// Reads all of the program's code and constants into locked memory. What runs for the first time during a failover must
+/// not have to come from a disk that may hang.
+fn load_program() -> Result<(), Errno> {
+    let (Ok(program), Ok(maps)) = (fs::read_link("/proc/self/exe"), fs::read_to_string("/proc/self/maps"))
+    else {
+        return Ok(());
+    };
+    let range = |line: &str| {
+        let (range, rest) = line.strip_suffix(program.to_str()?)?.split_once(' ')?;
+        let (start, end) = range.split_once('-').filter(|_| rest.starts_with('r'))?;
+        usize::from_str_radix(start, 16).ok().zip(usize::from_str_radix(end, 16).ok())
+    };
+    for (start, end) in maps.lines().filter_map(range) {
+        // SAFETY: it changes no memory, and the kernel checks the range.
+        Errno::result(unsafe { libc::mlock(std::ptr::without_provenance(start), end - start) })?;
+    }
+    Ok(())
 }
 
 /// Whether this process has `CAP_NET_ADMIN` (12) and `CAP_NET_RAW` (13).

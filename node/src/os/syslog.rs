@@ -86,7 +86,19 @@ impl Syslog {
         Self { way, name, socket: Mutex::new(Socket { to, lost: 0 }) }
     }
 
-    fn send(&self, severity: u8, text: &str) {
+    /// Sends the lines of one event. Returns how many were lost.
+    pub(super) fn write(&self, level: Level, event: &[u8]) -> u64 {
+        self.send_lines(severity(level), event)
+    }
+
+    fn send_lines(&self, severity: u8, event: &[u8]) -> u64 {
+        let text = String::from_utf8_lossy(event);
+        let lines = text.lines().filter(|line| !line.trim().is_empty());
+        lines.map(|line| u64::from(!self.send(severity, line))).sum()
+    }
+
+    /// Returns whether the line was sent.
+    fn send(&self, severity: u8, text: &str) -> bool {
         let mut socket = self.socket.lock().unwrap_or_else(PoisonError::into_inner);
         if socket.lost > 0 {
             let lost = format!("lines lost here: {}", socket.lost);
@@ -94,9 +106,9 @@ impl Syslog {
                 socket.lost = 0;
             }
         }
-        if socket.to.send(self.line(severity, text).as_bytes()).is_err() {
-            socket.lost += 1;
-        }
+        let sent = socket.to.send(self.line(severity, text).as_bytes()).is_ok();
+        socket.lost += u64::from(!sent);
+        sent
     }
 
     fn line(&self, severity: u8, text: &str) -> String {
@@ -144,9 +156,7 @@ pub struct Lines<'s> {
 
 impl Write for Lines<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let text = String::from_utf8_lossy(bytes);
-        let lines = text.lines().filter(|line| !line.trim().is_empty());
-        lines.for_each(|line| self.log.send(self.severity, line));
+        self.log.send_lines(self.severity, bytes);
         Ok(bytes.len())
     }
 
@@ -211,8 +221,7 @@ mod tests {
         let path = folder.path().join("log");
         let log = local(&path);
         let hung = UnixDatagram::bind(&path).unwrap();
-        (0..10_000).for_each(|_| log.send(NOTICE, "much"));
-        let lost = log.socket.lock().unwrap().lost;
+        let lost = log.write(Level::INFO, "much\n".repeat(10_000).as_bytes());
         assert!((1..10_000).contains(&lost), "{lost}");
         drop(hung);
     }

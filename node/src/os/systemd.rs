@@ -1,14 +1,19 @@
 //! What systemd is told of the daemon: that it has joined its cluster, how it is, that it is alive, that it stops.
 //! Without systemd this does nothing.
 
+use std::env;
 use std::time::Duration;
-use std::{env, io};
 
 use sd_notify::NotifyState;
+
+use super::worker::Worker;
 
 /// How long a service waits at boot for its network, and how often it checks.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
 pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(200);
+
+/// Sends the messages: that blocks while systemd does not read its socket.
+static NOTIFIER: Worker = Worker::new("sd-notify");
 
 /// The daemon as a service.
 #[derive(Debug, Default)]
@@ -25,7 +30,7 @@ impl Service {
         if let Some(patience) = sd_notify::watchdog_enabled() {
             tokio::task::spawn_local(async move {
                 loop {
-                    told(sd_notify::notify(&[NotifyState::Watchdog]));
+                    NOTIFIER.submit("watchdog", || notify(&[NotifyState::Watchdog]));
                     tokio::time::sleep(patience / 3).await;
                 }
             });
@@ -47,26 +52,27 @@ impl Service {
     /// The daemon takes part in its cluster from now on, or has not come so far.
     pub fn joins(&mut self, joined: bool) {
         if joined && !std::mem::replace(&mut self.joined, true) {
-            told(sd_notify::notify(&[NotifyState::Ready]));
+            NOTIFIER.submit("ready", || notify(&[NotifyState::Ready]));
         }
     }
 
     /// The status line of `systemctl status` from now on.
     pub fn shows(&mut self, status: String) {
         if status != self.status {
-            told(sd_notify::notify(&[NotifyState::Status(&status)]));
-            self.status = status;
+            self.status.clone_from(&status);
+            NOTIFIER.submit("status", move || notify(&[NotifyState::Status(&status)]));
         }
     }
 
-    /// The daemon ends.
+    /// The daemon ends. Waits a moment for the message to be sent.
     pub fn stops(&self) {
-        told(sd_notify::notify(&[NotifyState::Stopping, NotifyState::Status("stopped")]));
+        NOTIFIER.submit("stopping", || notify(&[NotifyState::Stopping, NotifyState::Status("stopped")]));
+        NOTIFIER.flush();
     }
 }
 
-fn told(result: io::Result<()>) {
-    if let Err(error) = result {
+fn notify(states: &[NotifyState<'_>]) {
+    if let Err(error) = sd_notify::notify(states) {
         tracing::debug!(%error, "cannot notify systemd");
     }
 }

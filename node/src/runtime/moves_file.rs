@@ -15,11 +15,14 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::mutex::lock;
+use crate::os::blocking;
 
 /// Moves that are kept.
 pub const KEPT: usize = 1000;
 /// Batches that may wait for the disk.
 const WAITING: usize = 64;
+/// How long a starting daemon waits for the history.
+const READ_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long an exiting daemon waits for the disk.
 const FLUSH_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -74,7 +77,8 @@ impl Drop for MovesFile {
 impl MovesFile {
     /// Opens the file, and returns with it the last holder of each address that it names.
     pub(crate) fn open(file: PathBuf) -> io::Result<(Self, BTreeMap<IpAddr, Option<u32>>)> {
-        let known = read(&file).unwrap_or_default();
+        let path = file.clone();
+        let known = blocking::within(READ_TIMEOUT, move || read(&path)).flatten().unwrap_or_default();
         let (lines, (to_disk, moves)) = (known.len(), sync_channel(WAITING));
         let (running, ended) = sync_channel(0);
         thread::Builder::new().name("moves".into()).spawn(move || {

@@ -30,8 +30,9 @@ fn holds(dir: &TestDir) {
 }
 
 fn guard_of(daemon: &Daemon<'_>) -> Option<Pid> {
-    let pid = daemon.pid();
-    let children = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).ok()?;
+    let threads = fs::read_dir(format!("/proc/{}/task", daemon.pid())).ok()?.flatten();
+    let children: String =
+        threads.filter_map(|thread| fs::read_to_string(thread.path().join("children")).ok()).collect();
     let is_guard = |child: &&str| {
         let line = fs::read(PathBuf::from(format!("/proc/{child}/cmdline"))).unwrap_or_default();
         line.starts_with(b"standind-guard")

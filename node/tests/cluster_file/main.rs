@@ -9,6 +9,7 @@ mod interfaces;
 mod manual;
 mod operator;
 mod options;
+mod stalls;
 mod transcript;
 mod upgrade;
 

@@ -9,6 +9,7 @@ mod peer_events;
 mod reload;
 mod shutdown;
 mod snapshot;
+mod stalls;
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -19,6 +20,7 @@ use self::moves::Moves;
 use self::offers::OwnReport;
 use self::reload::Reloads;
 use self::shutdown::Shutdown;
+use self::stalls::WriteWatch;
 use super::Cluster;
 use super::assignment::Assignment;
 use super::checks::Checks;
@@ -56,6 +58,7 @@ struct HostFacts {
     time_of_day: i64,
     other_holders: Vec<OtherHolder>,
     key: Option<KeyStatus>,
+    log_lines_dropped: u64,
 }
 
 /// The times that belong to no part.
@@ -95,6 +98,7 @@ pub(super) struct Node {
     own: OwnReport,
     commands: Commands,
     reloads: Reloads,
+    list_write: WriteWatch,
     moves: Moves,
     shutdown: Shutdown,
     blocked: BTreeSet<IpAddr>,
@@ -144,6 +148,7 @@ impl Node {
             own: OwnReport::new(now),
             commands: Commands::default(),
             reloads: Reloads::default(),
+            list_write: WriteWatch::default(),
             moves: Moves::resume(&startup.last_holders),
             shutdown: Shutdown::Running,
             blocked: BTreeSet::new(),
@@ -200,7 +205,9 @@ impl Node {
             }
             Input::Fact(Fact::ProcessExited(check)) => self.checks.process_exited(cx, &check),
             Input::Fact(Fact::RoutesChanged) => self.routes.mark(),
-            Input::Fact(fact @ Fact::Host(_)) => self.host.note(cx, &mut self.local, fact),
+            Input::Fact(fact @ (Fact::Host(_) | Fact::LogLinesDropped(_))) => {
+                self.host.note(cx, &mut self.local, fact)
+            }
             Input::Fact(fact @ (Fact::OtherHolders(_) | Fact::Key(_))) => {
                 self.host.note(cx, &mut self.local, fact);
                 self.own.mark();
@@ -215,6 +222,7 @@ impl Node {
     fn job_finished(&mut self, cx: &mut Context<'_>, purpose: Purpose, done: Done) {
         match (purpose, done) {
             (Purpose::WriteNodeList(name), Done::Written(result)) => {
+                self.list_write.finished();
                 self.quorum.stored(cx, name, result);
                 self.own.mark();
             }
@@ -254,6 +262,8 @@ impl Node {
             self.clock.last_housekeeping = cx.now;
             self.poll_peers(cx);
             self.poll_commands(cx);
+            self.poll_reload(cx);
+            self.list_write.poll(cx);
             self.poll_ready(cx.now);
             self.record_moves(cx, false);
         }
@@ -300,7 +310,10 @@ impl Node {
                     self.own.unpin(address);
                     self.local.mark(address);
                 }
-                Effect::Keep(list) => Quorum::store(cx, &list),
+                Effect::Keep(list) => {
+                    self.list_write.started(cx.now);
+                    Quorum::store(cx, &list);
+                }
                 // The driver reads the end of the lease after each input.
                 Effect::HoldUntil(_) => {}
             }
@@ -427,6 +440,7 @@ impl HostFacts {
             Fact::Host(fact) => local.kernel_changed(cx, &fact),
             Fact::OtherHolders(all) => self.other_holders = all,
             Fact::Key(key) => self.key = Some(key),
+            Fact::LogLinesDropped(lines) => self.log_lines_dropped = lines,
             Fact::ProcessExited(_) | Fact::RoutesChanged => {}
         }
     }

@@ -1,22 +1,34 @@
 //! Reloads: the file is loaded by a job, and a valid one replaces the configuration as a whole.
 
 use alloc::boxed::Box;
+use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::Node;
+use super::stalls::DISK_TIMEOUT;
 use crate::cluster::config::Config;
 use crate::cluster::context::{Context, Purpose};
 use crate::cluster::control::{RequestId, Response};
 use crate::cluster::host::Job;
 use crate::cluster::notice::Notice;
+use crate::machine::JobId;
+use crate::time::Instant;
 
 /// The reload in flight, and the one that follows it, each with the requests that wait for it.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Reloads {
-    loading: Option<Vec<RequestId>>,
+    loading: Option<Loading>,
     next: Option<Vec<RequestId>>,
+}
+
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Loading {
+    job: JobId,
+    deadline: Instant,
+    requests: Vec<RequestId>,
 }
 
 impl Reloads {
@@ -27,14 +39,29 @@ impl Reloads {
     }
 
     fn start_next(&mut self, cx: &mut Context<'_>) {
-        if self.loading.is_none() && self.next.is_some() {
-            self.loading = self.next.take();
-            cx.start(Purpose::LoadConfig, Job::LoadConfig);
+        if self.loading.is_none()
+            && let Some(requests) = self.next.take()
+        {
+            let job = cx.start(Purpose::LoadConfig, Job::LoadConfig);
+            self.loading = Some(Loading { job, deadline: cx.now + DISK_TIMEOUT, requests });
         }
     }
 }
 
 impl Node {
+    /// Fails a reload whose files do not arrive, so that its requests are answered and the next one is tried.
+    pub(super) fn poll_reload(&mut self, cx: &mut Context<'_>) {
+        if let Some(loading) = self.reloads.loading.as_ref().filter(|loading| cx.now >= loading.deadline) {
+            cx.cancel(loading.job);
+            let error = format!(
+                "{}: it or its key file could not be read within {DISK_TIMEOUT} (does the file system hang? Reload again \
+                 once it answers)",
+                self.config.file
+            );
+            self.config_loaded(cx, Err([error].into()));
+        }
+    }
+
     pub(super) fn config_loaded(&mut self, cx: &mut Context<'_>, result: Result<Box<Config>, Vec<String>>) {
         let (mut errors, mut needs_restart) = (Vec::new(), Vec::new());
         match result {
@@ -52,7 +79,7 @@ impl Node {
                 cx.notice(Notice::ReloadFailed { errors: errors.clone() });
             }
         }
-        for id in self.reloads.loading.take().unwrap_or_default() {
+        for id in self.reloads.loading.take().into_iter().flat_map(|loading| loading.requests) {
             cx.run(Job::Respond(
                 id,
                 Response::Reloaded { errors: errors.clone(), needs_restart: needs_restart.clone() },

@@ -142,6 +142,7 @@ impl Node {
             fence: Some(self.fence.0),
             configured_fence: self.fence.1,
             key: self.host.key.clone(),
+            log_lines_dropped: self.host.log_lines_dropped,
         };
         status.warnings = self.warnings(&status, &views);
         status

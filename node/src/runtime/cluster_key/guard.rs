@@ -10,6 +10,7 @@ use standin_core::machine::Datagram;
 use super::peers::Peers;
 use super::sealed_datagrams::SealedDatagrams;
 use super::{ClusterKey, Keys};
+use crate::os::worker::RUN_FILES;
 use crate::runtime::streams::Handshake;
 use crate::runtime::streams::noise::End;
 
@@ -82,7 +83,8 @@ impl KeyGuard {
     }
 
     fn publish(&mut self) {
-        self.peers.write(&self.run);
+        let (peers, run) = (self.peers.clone(), self.run.clone());
+        RUN_FILES.submit("keys", move || peers.write(&run));
         self.changed = true;
     }
 

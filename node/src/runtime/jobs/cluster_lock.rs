@@ -4,7 +4,7 @@
 //! Our own lock belongs to the open file, not to the process, so that trying it a second time
 //! finds it taken; it excludes the stock helper's, and is kept while the daemon is stopped.
 
-use std::fs::{File, OpenOptions};
+use std::fs::{File, Metadata, OpenOptions};
 use std::io;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ use tokio::io::AsyncReadExt;
 use tokio::process::Command;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 use tracing::warn;
 
 use crate::os::lockfile::lock_range;
@@ -39,11 +39,11 @@ pub async fn hold(name: &str, helper: Option<&Path>, tell: UnboundedSender<LockN
     let news = if let Some(command) = name.strip_prefix('!') {
         let mut words = command.split_whitespace();
         match words.next() {
-            Some(program) => by_helper(Command::new(program).args(words), &tell).await,
+            Some(program) => by_helper(program.as_ref(), words, &tell).await,
             None => LockNews::Failed,
         }
     } else if let Some(helper) = helper {
-        by_helper(Command::new(helper).arg(name), &tell).await
+        by_helper(helper, [name], &tell).await
     } else {
         by_ourselves(name.into(), &tell).await
     };
@@ -51,9 +51,15 @@ pub async fn hold(name: &str, helper: Option<&Path>, tell: UnboundedSender<LockN
 }
 
 /// How it ended.
-async fn by_helper(command: &mut Command, tell: &UnboundedSender<LockNews>) -> LockNews {
-    command.stdin(Stdio::null()).stdout(Stdio::piped());
-    let mut process = match Process::start(command).await {
+async fn by_helper(
+    program: &Path,
+    arguments: impl IntoIterator<Item = &str>,
+    tell: &UnboundedSender<LockNews>,
+) -> LockNews {
+    let (mut command, deadline) = (Command::new(program), Instant::now() + ANSWER_MAX);
+    command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped());
+    let Ok(started) = timeout_at(deadline, Process::start(command)).await else { return LockNews::TimedOut };
+    let mut process = match started {
         Ok(process) => process,
         Err(error) => {
             warn!("cannot start the cluster lock helper: {error}");
@@ -61,7 +67,7 @@ async fn by_helper(command: &mut Command, tell: &UnboundedSender<LockNews>) -> L
         }
     };
     let Some(mut said) = process.take_stdout() else { return LockNews::Failed };
-    let Ok(first) = timeout(ANSWER_MAX, said.read_u8()).await else {
+    let Ok(first) = timeout_at(deadline, said.read_u8()).await else {
         return LockNews::TimedOut;
     };
     match first {
@@ -82,17 +88,14 @@ async fn by_helper(command: &mut Command, tell: &UnboundedSender<LockNews>) -> L
 
 async fn by_ourselves(path: PathBuf, tell: &UnboundedSender<LockNews>) -> LockNews {
     let to_lock = path.clone();
-    let held = match timeout(ANSWER_MAX, on_own_thread(move || lock(&to_lock))).await {
+    let (held, ours) = match timeout(ANSWER_MAX, on_own_thread(move || lock(&to_lock))).await {
         Err(_) => return LockNews::TimedOut,
-        Ok(Ok(Some(file))) => Held(Some(file)),
+        Ok(Ok(Some(locked))) => locked,
         Ok(Ok(None)) => return LockNews::Busy,
         Ok(Err(error)) => {
             warn!(file = %path.display(), "cannot try the cluster lock: {error}");
             return LockNews::Failed;
         }
-    };
-    let Some(ours) = held.0.as_ref().and_then(|file| file.metadata().ok()) else {
-        return LockNews::Failed;
     };
     let _ = tell.send(LockNews::Held);
     loop {
@@ -128,10 +131,11 @@ impl Drop for Held {
 
 /// Locks the first byte of a file, which is made if there is none; `None` if another process
 /// has it.
-fn lock(path: &Path) -> io::Result<Option<File>> {
+fn lock(path: &Path) -> io::Result<Option<(Held, Metadata)>> {
     let file =
         OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(0o600).open(path)?;
-    Ok(lock_range(&file, 1)?.then_some(file))
+    let metadata = file.metadata()?;
+    Ok(lock_range(&file, 1)?.then(|| (Held(Some(file)), metadata)))
 }
 
 /// Runs what may hang with the storage on a thread of its own. The daemon's end does not wait for that

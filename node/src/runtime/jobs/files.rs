@@ -16,9 +16,10 @@ use serde::de::DeserializeOwned;
 use standin_core::host::FileError;
 use standin_core::text::{Problems, decode};
 use tokio::fs;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::AsyncWriteExt as _;
 use tokio::sync::Mutex;
-use tokio::task::spawn_blocking;
+
+use crate::os::blocking::on_file;
 
 /// A configuration file larger than this is none.
 const SIZE_MAX: u64 = 16 * 1024 * 1024;
@@ -78,7 +79,7 @@ pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> io::Result<T> {
     serde_json::from_slice(&std::fs::read(path)?).map_err(io::Error::other)
 }
 
-/// Replaces a file that only other programs read: a full disk costs them the news, and the daemon nothing.
+/// Replaces a file that only other programs read: a full disk costs them the news, and the daemon nothing. Blocks.
 pub(crate) fn write_json(path: &Path, value: &impl Serialize) {
     let new = path.with_extension("json.new");
     let text = serde_json::to_vec(value).map_err(io::Error::other);
@@ -94,15 +95,16 @@ pub(crate) fn write_json(path: &Path, value: &impl Serialize) {
 /// # Errors
 /// As [`FileError`] says; one larger than 16 MiB is [`FileError::Other`].
 pub async fn read(path: &Path) -> Result<Vec<u8>, FileError> {
-    let file = fs::File::open(path).await.map_err(|error| told(path, &error))?;
-    let mut content = Vec::new();
-    let read = file.take(SIZE_MAX + 1).read_to_end(&mut content).await;
-    let size = read.map_err(|error| told(path, &error))?;
-    if size as u64 > SIZE_MAX {
-        tracing::warn!(path = %path.display(), "larger than 16 MiB: not read");
-        return Err(FileError::Other);
-    }
-    Ok(content)
+    on_file(path, read_blocking).await.unwrap_or(Err(FileError::Other))
+}
+
+fn read_blocking(path: &Path) -> Result<Vec<u8>, FileError> {
+    read_now(path).map_err(|error| told(path, &error))
+}
+
+/// Reads `ctdb.tunables` and the files that add to it, as [`read_all`] does.
+pub(crate) async fn read_tunables(base: &Path) -> Result<Vec<u8>, FileError> {
+    read_all(&on_file(base, tunables_files).await.map_err(|_| FileError::Other)?).await
 }
 
 /// The files that set tunables, in the order in which they count: `ctdb.tunables`, and by name those of
@@ -151,8 +153,9 @@ pub async fn read_all(files: &[PathBuf]) -> Result<Vec<u8>, FileError> {
 pub async fn read_printed(command: String) -> Result<Vec<u8>, FileError> {
     static TURN: Mutex<()> = Mutex::const_new(());
     let _turn = TURN.lock().await;
+    let program = PathBuf::from(command.split_whitespace().next().unwrap_or_default());
     let read =
-        spawn_blocking(move || printed(&command, PRINTING_MAX).map_err(|error| (command, error))).await;
+        on_file(&program, move |_| printed(&command, PRINTING_MAX).map_err(|error| (command, error))).await;
     match read {
         Ok(Ok(text)) => Ok(text),
         Ok(Err((command, error))) => {
@@ -233,12 +236,13 @@ pub async fn replace<T>(
     // Beside the old file, under a name that no other program uses.
     aside.push(".standind-new");
     let aside = Path::new(&aside);
+    let (mut directory, mut file) = (None, None);
     let replace = async {
         // Opened while there is nothing to be undone yet.
-        let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
-        let directory = fs::File::open(directory.unwrap_or(Path::new("."))).await?;
-        let mut file = fs::File::create(aside).await?;
-        let marked = mark(&file)?;
+        let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
+        let directory = directory.insert(fs::File::open(parent.unwrap_or(Path::new("."))).await?);
+        let file = file.insert(fs::File::create(aside).await?);
+        let marked = mark(file)?;
         file.write_all(content).await?;
         // What a write beside us could not do is told here; syncing would keep it to itself.
         file.flush().await?;
@@ -249,12 +253,19 @@ pub async fn replace<T>(
         directory.sync_all().await
     };
     let done: io::Result<()> = replace.await;
-    if done.is_err() {
-        let _ = fs::remove_file(aside).await;
-    }
-    done.map_err(|error| told(path, &error))
+    let aside = aside.to_owned();
+    // Closing a file can block, too.
+    let finish = move |path: &Path| {
+        drop((directory, file));
+        done.map_err(|error| {
+            let _ = std::fs::remove_file(aside);
+            told(path, &error)
+        })
+    };
+    on_file(path, finish).await.unwrap_or(Err(FileError::Other))
 }
 
+/// Logs and classifies an error. Blocks.
 #[expect(clippy::wildcard_enum_match_arm, reason = "errors of the system are many")]
 fn told(path: &Path, error: &io::Error) -> FileError {
     let told = match error.kind() {

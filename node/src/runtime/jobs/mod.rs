@@ -14,14 +14,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use standin_core::ctdb::CHECK_OUTPUT;
+use standin_core::ctdb::{CHECK_OUTPUT, MOVES_OF};
 use standin_core::host::{Done, FileError, Job, LockNews};
 use standin_core::machine::JobId;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
-use tokio::task::{AbortHandle, spawn_blocking, spawn_local};
+use tokio::task::{AbortHandle, spawn_local};
 
 use self::scripts::Scripts;
 use crate::net::Net;
+use crate::os::blocking::on_file;
 
 pub use crate::compat::jobs::*;
 
@@ -123,7 +124,7 @@ async fn run(tools: &Tools, what: Job) -> Done {
         Job::ReadFile { name } => Done::Read(match name.strip_prefix('!') {
             Some(command) => files::read_printed(command.to_owned()).await,
             None if path(&name) == tools.base.join("ctdb.tunables") => {
-                files::read_all(&files::tunables_files(&tools.base)).await
+                files::read_tunables(&tools.base).await
             }
             None if path(&name) == tools.base.join("script.options") => {
                 files::read_all(&files::script_options_files(&tools.base)).await
@@ -134,7 +135,9 @@ async fn run(tools: &Tools, what: Job) -> Done {
             None => {
                 // The answer may be on a slow disk.
                 let (host, asked) = (Arc::clone(&tools.host), name.clone());
-                match spawn_blocking(move || host.read(&asked)).await {
+                // The moves of all addresses are in one file.
+                let subject = if name.starts_with(MOVES_OF) { MOVES_OF } else { &name };
+                match on_file(Path::new(subject), move |_| host.read(&asked)).await {
                     Ok(Some(answer)) => answer,
                     _ => files::read(&path(&name)).await,
                 }

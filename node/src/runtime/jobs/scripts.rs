@@ -30,7 +30,7 @@ use tracing::warn;
 
 use self::event_history::EventHistory;
 use self::output::Followed;
-use crate::os::log;
+use crate::os::{blocking, log};
 
 pub use self::event_history::{Outcome, Ran, Run};
 pub use self::output::OUTPUT_MAX;
@@ -331,7 +331,7 @@ impl Scripts {
     ) -> (Outcome, Vec<u8>) {
         let mut command = Command::new(path);
         command.arg(event).args(arguments);
-        let mut script = match self.start(command).await {
+        let mut script = match self.start(command, limit).await {
             Ok(script) => script,
             Err(error) => {
                 return match error.raw_os_error().map(Errno::from_raw) {
@@ -340,7 +340,7 @@ impl Scripts {
                 };
             }
         };
-        let (outcome, output) = script.outcome(limit).await;
+        let (outcome, output) = script.outcome().await;
         if outcome == Outcome::TimedOut {
             let (scripts, event) = (self.clone(), event.to_string());
             // The pipe stays open, lest a late word end the script before it was looked at.
@@ -357,11 +357,11 @@ impl Scripts {
         let Some(path) = &self.shared.setting.debug_script else { return };
         let mut command = Command::new(path);
         command.arg(id.to_string()).arg(event);
-        let mut script = match self.start(command).await {
+        let mut script = match self.start(command, DEBUG_MAX).await {
             Ok(script) => script,
             Err(error) => return warn!(script = %path.display(), "cannot run the debug script: {error}"),
         };
-        let (outcome, output) = script.outcome(DEBUG_MAX).await;
+        let (outcome, output) = script.outcome().await;
         if outcome == Outcome::TimedOut {
             warn!(script = %path.display(), "the debug script hangs");
         }
@@ -370,9 +370,9 @@ impl Scripts {
         }
     }
 
-    async fn start(&self, mut command: Command) -> io::Result<Followed> {
+    async fn start(&self, mut command: Command, limit: Duration) -> io::Result<Followed> {
         command.envs(self.shared.setting.environment.iter().map(|(name, value)| (name, value)));
-        Followed::start(command).await
+        Followed::start(command, limit).await
     }
 
     fn history(&self) -> MutexGuard<'_, EventHistory> {
@@ -394,11 +394,11 @@ pub async fn run_command(
     let adopts = || set_child_subreaper(true).map_err(io::Error::from);
     // SAFETY: it makes one system call, and touches no memory of ours.
     unsafe { shell.pre_exec(adopts) };
-    let mut shell = match Followed::start(shell).await {
+    let mut shell = match Followed::start(shell, limit).await {
         Ok(shell) => shell,
         Err(error) => return (Outcome::not_started(&error), Vec::new()),
     };
-    let (outcome, output) = shell.outcome(limit).await;
+    let (outcome, output) = shell.outcome().await;
     if outcome == Outcome::TimedOut {
         shell.process.end_all().await;
     }
@@ -426,8 +426,7 @@ pub fn is_enabled(script: &Metadata) -> bool {
 /// The files of a directory whose names are UTF-8. A file that cannot be looked at counts as enabled, so that running it
 /// fails: a link to a script that is gone is no script that was switched off.
 async fn names(directory: &Path) -> Result<Vec<Script>, FileError> {
-    let directory = directory.to_path_buf();
-    let read = move || -> io::Result<Vec<Script>> {
+    let read = |directory: &Path| -> io::Result<Vec<Script>> {
         let mut found = Vec::new();
         for entry in std::fs::read_dir(directory)? {
             let entry = entry?;
@@ -437,7 +436,7 @@ async fn names(directory: &Path) -> Result<Vec<Script>, FileError> {
         }
         Ok(found)
     };
-    let found = tokio::task::spawn_blocking(read).await.unwrap_or_else(|error| Err(io::Error::other(error)));
+    let found = blocking::on_file(directory, read).await.flatten();
     found.map_err(|error| match error.raw_os_error().map(Errno::from_raw) {
         Some(Errno::ENOENT) => FileError::Missing,
         Some(Errno::EACCES | Errno::EPERM) => FileError::Denied,

@@ -20,6 +20,7 @@ use tokio::sync::watch;
 pub use self::listen_address::parse as parse_address;
 pub(crate) use self::listen_address::{TAKES, read as read_address};
 use self::page::Page;
+use crate::os::log;
 
 /// How old the copy of the state is when the daemon makes another.
 const COPIED_EVERY: Duration = Duration::from_secs(1);
@@ -81,6 +82,8 @@ impl Metrics {
         let mut page = Page::default();
         page.family("standin_build_info", "gauge", "Always 1; the label names the version.")
             .sample(&[("version", crate::VERSION)], 1);
+        let help = "Log lines that were dropped because the log was not read, or could not be written.";
+        page.family("standin_log_lines_dropped_total", "counter", help).sample(&[], log::dropped_lines());
         let copy = self.0.copy.lock().unwrap_or_else(PoisonError::into_inner).clone();
         if let Some((at, state)) = copy {
             let help =

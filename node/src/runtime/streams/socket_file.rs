@@ -7,10 +7,12 @@
 use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
+use std::os::unix::net;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use tokio::net::{UnixListener, UnixStream};
+use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::sleep;
 
 /// How often it is looked whether the file is there.
@@ -22,7 +24,12 @@ pub struct SocketFile {
     path: PathBuf,
     listener: UnixListener,
     file: Identity,
+    /// The check of the file that is running. Clients are accepted while it waits for the file system.
+    check: Option<JoinHandle<Checked>>,
 }
+
+/// What the file is now, and a new listener if it was gone.
+type Checked = (Identity, Option<net::UnixListener>);
 
 /// What the file is, and which users may open it.
 #[derive(Clone, Copy, Debug, Default)]
@@ -35,7 +42,7 @@ struct Identity {
 /// A socket that the caller has opened: its file is not looked after.
 impl From<UnixListener> for SocketFile {
     fn from(listener: UnixListener) -> Self {
-        Self { path: PathBuf::new(), listener, file: Identity::default() }
+        Self { path: PathBuf::new(), listener, file: Identity::default(), check: None }
     }
 }
 
@@ -45,16 +52,8 @@ impl SocketFile {
     /// # Errors
     /// [`io::ErrorKind::AddrInUse`] if a program answers there; any other as the system says.
     pub fn open(path: &Path) -> io::Result<Self> {
-        if std::os::unix::net::UnixStream::connect(path).is_ok() {
-            return Err(io::ErrorKind::AddrInUse.into());
-        }
-        if let Some(folder) = path.parent() {
-            fs::create_dir_all(folder)?;
-        }
-        let _ = fs::remove_file(path);
-        let listener = UnixListener::bind(path)?;
-        fs::set_permissions(path, Permissions::from_mode(0o700))?;
-        Ok(Self { path: path.to_owned(), listener, file: identity(path)? })
+        let (file, listener) = bind(path)?;
+        Ok(Self { path: path.to_owned(), listener: UnixListener::from_std(listener)?, file, check: None })
     }
 
     /// The next connection. Safe to be given up and asked again.
@@ -63,35 +62,62 @@ impl SocketFile {
     /// As the system says.
     pub async fn accept(&mut self) -> io::Result<UnixStream> {
         loop {
+            let is_due = self.check.is_none() && !self.path.as_os_str().is_empty();
+            let running = async { Some(self.check.as_mut()?.await) };
             tokio::select! {
                 accepted = self.listener.accept() => return accepted.map(|(stream, _)| stream),
-                () = sleep(LOOK_EVERY), if !self.path.as_os_str().is_empty() => self.look(),
+                () = sleep(LOOK_EVERY), if is_due => {
+                    let (path, known) = (self.path.clone(), self.file);
+                    self.check = Some(spawn_blocking(move || check(&path, known)));
+                }
+                Some(checked) = running => {
+                    self.check = None;
+                    let (file, reopened) = checked?;
+                    if let Some(listener) = reopened {
+                        self.listener = UnixListener::from_std(listener)?;
+                    }
+                    self.file = file;
+                }
             }
         }
     }
+}
 
-    fn look(&mut self) {
-        if let Ok(file) = identity(&self.path)
-            && file.device_and_inode == self.file.device_and_inode
-        {
-            self.file = file;
-            return;
+fn bind(path: &Path) -> io::Result<(Identity, net::UnixListener)> {
+    if net::UnixStream::connect(path).is_ok() {
+        return Err(io::ErrorKind::AddrInUse.into());
+    }
+    if let Some(folder) = path.parent() {
+        fs::create_dir_all(folder)?;
+    }
+    let _ = fs::remove_file(path);
+    let listener = net::UnixListener::bind(path)?;
+    listener.set_nonblocking(true)?;
+    fs::set_permissions(path, Permissions::from_mode(0o700))?;
+    Ok((identity(path)?, listener))
+}
+
+/// Opens the socket again, with the same permissions, if its file is no longer the `known` one.
+fn check(path: &Path, known: Identity) -> Checked {
+    if let Ok(file) = identity(path)
+        && file.device_and_inode == known.device_and_inode
+    {
+        return (file, None);
+    }
+    let shown = path.display();
+    match bind(path) {
+        Ok((file, listener)) => {
+            tracing::warn!("another program removed the socket {shown}; it has been recreated");
+            let allowed = chown(path, None, Some(known.group))
+                .and_then(|()| fs::set_permissions(path, Permissions::from_mode(known.mode)));
+            if let Err(error) = allowed {
+                tracing::warn!("{shown}: {error}: only root can use it");
+            }
+            (file, Some(listener))
         }
-        let path = self.path.display();
-        match Self::open(&self.path) {
-            Ok(new) => {
-                tracing::warn!("another program removed the socket {path}; it has been recreated");
-                let Identity { group, mode, .. } = self.file;
-                let allowed = chown(&self.path, None, Some(group))
-                    .and_then(|()| fs::set_permissions(&self.path, Permissions::from_mode(mode)));
-                if let Err(error) = allowed {
-                    tracing::warn!("{path}: {error}: only root can use it");
-                }
-                *self = new;
-            }
-            Err(error) => {
-                tracing::warn!(%error, "another program removed the socket {path}; cannot open it again");
-            }
+        Err(error) => {
+            tracing::warn!(%error, "another program removed the socket {shown}; cannot open it again");
+            (known, None)
         }
     }
 }

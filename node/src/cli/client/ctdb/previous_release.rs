@@ -18,6 +18,7 @@ use standin_core::cluster::{
 use super::status::NodeReplies;
 use crate::cli::failure::{Failure, Outcome};
 use crate::cli::nodes;
+use crate::cli::read_timeout::read_within;
 use crate::cluster::{self, RUN};
 use crate::runtime::jobs::files::read_json;
 
@@ -60,7 +61,7 @@ pub(super) fn complete(status: &mut Status, replies: &BTreeMap<u32, NodeReplies>
     let record_of = |node: u32| replies.get(&node)?.host.file.as_ref();
     let Some(here) = record_of(status.this_node) else { return };
     (status.config_file, status.configured_fence) = (Some(here.file.clone()), here.fence);
-    if let Ok(file) = cluster::read(Path::new(&here.file)) {
+    if let Ok(Ok(file)) = read_within(Path::new(&here.file), cluster::read) {
         let warnings = compare_with_config(status, &file.to_config());
         status.warnings.extend(warnings);
     }

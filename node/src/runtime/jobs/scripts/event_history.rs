@@ -55,7 +55,10 @@ impl Outcome {
     }
 
     pub(super) fn not_started(error: &std::io::Error) -> Self {
-        Self::NotStarted(error.raw_os_error().unwrap_or(Errno::EIO as i32))
+        match error.raw_os_error() {
+            None if error.kind() == std::io::ErrorKind::TimedOut => Self::TimedOut,
+            errno => Self::NotStarted(errno.unwrap_or(Errno::EIO as i32)),
+        }
     }
 
     pub(super) const fn is_failure(self) -> bool {

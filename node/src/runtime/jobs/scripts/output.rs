@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::net::unix::pipe::Receiver;
 use tokio::process::Command;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::Outcome;
 use crate::os::process::Process;
@@ -60,20 +60,25 @@ pub(super) struct Followed {
     pub(super) process: Process,
     pipe: Receiver,
     tail: Tail,
+    /// What its start has left of its time limit.
+    time_left: Duration,
 }
 
 impl Followed {
-    pub(super) async fn start(mut command: Command) -> io::Result<Self> {
+    /// Starts a process that has `limit` to start and run. A start that takes longer is [`io::ErrorKind::TimedOut`].
+    pub(super) async fn start(mut command: Command, limit: Duration) -> io::Result<Self> {
+        let begin = Instant::now();
         let (reader, writer) = io::pipe()?;
         let pipe = Receiver::from_owned_fd(reader.into())?;
         command.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer);
-        Ok(Self { process: Process::start(&mut command).await?, pipe, tail: Tail::default() })
+        let process = timeout(limit, Process::start(command)).await??;
+        Ok(Self { process, pipe, tail: Tail::default(), time_left: limit.saturating_sub(begin.elapsed()) })
     }
 
-    /// Follows the process to its end, or for so long; how it went, and what it printed.
-    pub(super) async fn outcome(&mut self, limit: Duration) -> (Outcome, Vec<u8>) {
+    /// Follows the process to its end or its time limit; how it went, and what it printed.
+    pub(super) async fn outcome(&mut self) -> (Outcome, Vec<u8>) {
         let narrow = |number: i32| u8::try_from(number).unwrap_or(u8::MAX);
-        let outcome = match timeout(limit, self.follow()).await {
+        let outcome = match timeout(self.time_left, self.follow()).await {
             Ok(Ok(status)) => match status.code() {
                 Some(code) => Outcome::Exited(narrow(code)),
                 None => Outcome::Signalled(narrow(status.signal().unwrap_or_default())),
