@@ -53,6 +53,7 @@ fn targets(world: &World<Cluster>, verb: &Verb) -> Vec<HostId> {
         | Verb::Routes(who, _)
         | Verb::FlushRoutes(who)
         | Verb::KillGuard(who)
+        | Verb::Log(who, _)
         | Verb::Udp(who, _) => hosts(world, *who),
     }
 }
@@ -111,6 +112,7 @@ fn act_on(layout: &Layout, world: &mut World<Cluster>, host: HostId, verb: &Verb
             host::activity_mut(world, host).routes.clear();
             world.report(host, Fact::RoutesChanged);
         }
+        Verb::Log(_, is_read) => host::faults_mut(world, host).log_stalled = !is_read,
         Verb::KillGuard(_) => world.set_guard_killed(host, true),
         Verb::Udp(_, passes) => world.drop_datagrams(Target::One(host), !passes),
     }

@@ -47,6 +47,7 @@ pub(super) const FACTS: &[&str] = &[
     "problem",
     "warning",
     "status-ok",
+    "log-dropped",
     "response",
     "noticed",
 ];
@@ -126,6 +127,7 @@ pub(crate) enum Claim {
     Problem(HostId, HostId, fn(&NodeProblem) -> bool),
     Warning(HostId, fn(&Warning) -> bool),
     StatusOk(HostId),
+    LogDropped(HostId),
     Response(HostId, fn(&Response) -> bool),
     Noticed(HostId, String),
     /// Each of these claims holds (true) or does not.
@@ -211,6 +213,7 @@ fn claim(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Claim, Problem> 
         }
         "problem" => Claim::Problem(words.host()?, words.host()?, words.one_of("a problem", &PROBLEMS)?),
         "warning" => Claim::Warning(words.host()?, words.one_of("a warning", &WARNINGS)?),
+        "log-dropped" => Claim::LogDropped(words.host()?),
         "status-ok" => Claim::StatusOk(words.host()?),
         "response" => Claim::Response(words.host()?, words.one_of("a response", &RESPONSES)?),
         "noticed" => Claim::Noticed(words.host()?, words.notice_kind(Notice::KINDS)?),
@@ -331,6 +334,7 @@ impl View<'_> {
             }
             Claim::Warning(host, is) => status(host).is_some_and(|status| status.warnings.iter().any(is)),
             Claim::StatusOk(host) => status(host).is_some_and(|status| status.is_healthy()),
+            Claim::LogDropped(host) => status(host).is_some_and(|status| status.log_lines_dropped > 0),
             Claim::Response(host, is) => activity(host).and_then(|it| it.response.as_ref()).is_some_and(is),
             Claim::Noticed(host, kind) => (self.seen)(*host, kind),
             Claim::All(all) => all.iter().all(|(claim, holds)| self.holds(claim) == *holds),

@@ -63,6 +63,8 @@ pub(super) struct Faults {
     /// The checks whose service has stopped.
     pub(super) stopped: BTreeSet<String>,
     pub(super) refuses_routes: bool,
+    /// Its log is not read, and the queue before it is full.
+    pub(super) log_stalled: bool,
 }
 
 /// What a host's daemon has done.
@@ -73,6 +75,7 @@ pub(super) struct Activity {
     pub(super) routes: Vec<RouteSet>,
     /// How many connections it has reset.
     pub(super) resets: u32,
+    log_lines_dropped: u64,
     pub(super) last_request: u64,
     /// Its requests in the order of their ids, each with whether it was done, once it is answered.
     pub(super) requests: Vec<(Request, Option<bool>)>,
@@ -242,7 +245,11 @@ impl HostModel<Cluster> for Layout {
                     self.no_packet_fence.contains(&host).then(|| "the kernel has no CLS_BPF".to_owned());
                 Some((world.draw_effort(QUICK), Done::PacketFence(refused.map_or(Ok(()), Err))))
             }
-            Job::LoadConfig => Some((world.draw_effort(QUICK), load_config(files(world, host)))),
+            Job::LoadConfig => {
+                let (takes, done) = (world.draw_effort(QUICK), load_config(files(world, host)));
+                world.finish_read_after(host, job, takes, done);
+                None
+            }
             Job::SyncRoutes(sets) => Some((world.draw_effort(QUICK), sync_routes(world, host, sets))),
             Job::AddAddress(_) => {
                 let Some(after) = leases_only::refuses_addresses(&world.host(host).scripts) else {
@@ -277,6 +284,15 @@ impl HostModel<Cluster> for Layout {
             world.finish_after(host, job, takes, done);
         }
         None
+    }
+
+    fn logged(&self, world: &mut World<Cluster>, host: HostId) {
+        if faults(world, host).log_stalled {
+            let dropped = &mut activity_mut(world, host).log_lines_dropped;
+            *dropped += 1;
+            let fact = Fact::LogLinesDropped(*dropped);
+            world.report_soon(host, fact);
+        }
     }
 
     fn fence<'m>(&self, machine: &'m Cluster) -> Fencing<'m> {

@@ -49,6 +49,8 @@ pub(super) const VERBS: &[&str] = &[
     "routes-flush",
     "kill-guard",
     "udp",
+    "log-stall",
+    "log-resume",
 ];
 
 const STATES: [(Maintenance, &str); 3] =
@@ -110,6 +112,8 @@ pub(crate) enum Verb {
     FlushRoutes(Target),
     KillGuard(Target),
     Udp(Target, bool),
+    /// Whether the log is read.
+    Log(Target, bool),
 }
 
 /// The nodes that a request is about.
@@ -199,6 +203,7 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         "routes-refuse" | "routes-accept" => Verb::Routes(words.who()?, first.text == "routes-accept"),
         "routes-flush" => Verb::FlushRoutes(words.who()?),
         "kill-guard" => Verb::KillGuard(words.who()?),
+        "log-stall" | "log-resume" => Verb::Log(words.who()?, first.text == "log-resume"),
         "udp" => Verb::Udp(words.who()?, words.one_of("on or off", &SWITCH)?),
         _ => return Err(not_a_verb(first)),
     })
@@ -302,6 +307,7 @@ impl Verb {
             Self::Hook(who, name, Some(_)) => Self::Hook(who, name, None),
             Self::Service(who, name, false) => Self::Service(who, name, true),
             Self::Routes(who, false) => Self::Routes(who, true),
+            Self::Log(who, false) => Self::Log(who, true),
             Self::Udp(who, false) => Self::Udp(who, true),
             _ => return None,
         })
@@ -372,6 +378,7 @@ impl fmt::Display for Verb {
             }
             Self::FlushRoutes(who) => write!(f, "routes-flush {who}"),
             Self::KillGuard(who) => write!(f, "kill-guard {who}"),
+            Self::Log(who, is_read) => write!(f, "log-{} {who}", if *is_read { "resume" } else { "stall" }),
             Self::Udp(who, passes) => write!(f, "udp {who} {}", word_of(&SWITCH, passes)),
         }
     }

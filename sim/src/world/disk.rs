@@ -33,6 +33,8 @@ pub enum DiskFault {
     WritesFail,
     /// A sync reports success and does nothing.
     SyncsLie,
+    /// Reads and writes do not end until the fault does.
+    Stalls,
 }
 
 /// Work on a log, by its file's name. A host does these in order, and answers with [`Done::Read`] or [`Done::Wrote`].
@@ -97,7 +99,7 @@ impl Disk {
         match self.fault {
             Some(DiskFault::WritesFail) => return Err(FileError::Other),
             Some(DiskFault::SyncsLie) => return Ok(()),
-            Some(DiskFault::ReadsFail) | None => file.appended = 0,
+            Some(DiskFault::ReadsFail | DiskFault::Stalls) | None => file.appended = 0,
         }
         if let Some(written) = file.unsynced.take() {
             file.durable = Some(written);
@@ -176,7 +178,11 @@ impl Disk {
 
     /// Whether files can be written.
     pub(crate) const fn works(&self) -> bool {
-        self.room().is_ok()
+        self.room().is_ok() && !self.is_stalled()
+    }
+
+    pub(crate) const fn is_stalled(&self) -> bool {
+        matches!(self.fault, Some(DiskFault::Stalls))
     }
 
     const fn room(&self) -> Result<(), FileError> {

@@ -244,6 +244,9 @@ impl<M: Machine> World<M> {
                 Effect::Notice(notice) => {
                     noticed = true;
                     self.news.push(News::Notice(host, notice));
+                    if let Some(model) = self.model.clone() {
+                        model.logged(self, host);
+                    }
                 }
                 Effect::Dial { link, from, to } => {
                     assert!(link.0.is_multiple_of(2), "{host} dialled with the driver's number {link:?}");

@@ -228,6 +228,8 @@ macro_rules! fault_table {
                 undone by [Disk(who, None)] in "disks";
             "disk-skip-syncs {who}" (who) [Disk(who, Some(DiskFault::SyncsLie))]
                 undone by [Disk(who, None)] in "disks";
+            "disk-stall {who}" (who) [Disk(who, Some(DiskFault::Stalls))]
+                undone by [Disk(who, None)] in "disks";
             "disk-fine {who}" (who) [Disk(who, None)] in "disks";
             "disk-damage {who}" (who) [DiskDamage(who)] in "disks";
             "disk-full {who}" (who) [DiskFull(who)] undone by [DiskFree(who)] in "disks";

@@ -26,6 +26,9 @@ pub(crate) trait HostModel<M: Machine>: Debug {
     /// Starts a job, or returns it to be translated. It must not deliver an input itself.
     fn start_job(&self, world: &mut World<M>, host: HostId, job: JobId, what: M::Job) -> Option<M::Job>;
 
+    /// A daemon has logged a line. It must not deliver an input itself.
+    fn logged(&self, world: &mut World<M>, host: HostId);
+
     /// The fence that a machine has chosen.
     fn fence<'m>(&self, machine: &'m M) -> Fencing<'m>;
 }
@@ -102,9 +105,35 @@ impl<M: Machine> World<M> {
     where
         M::Done: Send + Sync,
     {
+        self.prepare_result(host, job, takes, (Work::Modelled, Attachment::of(done)));
+    }
+
+    /// The same for a job that reads a file: it does not end while the disk is stalled.
+    pub(crate) fn finish_read_after(&mut self, host: HostId, job: JobId, takes: Duration, done: M::Done)
+    where
+        M::Done: Send + Sync,
+    {
+        self.prepare_result(host, job, takes, (Work::ModelledRead, Attachment::of(done)));
+    }
+
+    fn prepare_result(
+        &mut self,
+        host: HostId,
+        job: JobId,
+        takes: Duration,
+        (work, done): (Work, Attachment),
+    ) {
         let Some(process) = &mut self.hosts[host.index()].process else { return };
-        process.results.insert(job, Attachment::of(done));
-        self.schedule_job(host, job, takes, Work::Modelled);
+        process.results.insert(job, done);
+        self.schedule_job(host, job, takes, work);
+    }
+
+    /// Reports a fact after the effects of the present input.
+    pub(crate) fn report_soon(&mut self, host: HostId, fact: M::Fact)
+    where
+        M::Fact: Send + Sync,
+    {
+        self.deliver_soon(host, QueuedInput::OwnFact(Attachment::of(fact)));
     }
 
     /// Reports a fact to a host's daemon, if it runs.

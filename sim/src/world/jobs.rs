@@ -20,6 +20,8 @@ const WRITE: (Duration, Duration) = (Duration::from_millis(1), Duration::from_mi
 const NETLINK: (Duration, Duration) = (Duration(100), Duration(900));
 /// How often a job of a suspended host checks whether it has woken.
 const ASLEEP: Duration = Duration::from_millis(500);
+/// How often a job checks whether its disk is still stalled.
+const STALLED: Duration = Duration::from_millis(50);
 /// How long the lock's helper takes to start and try.
 const LOCK: (Duration, Duration) = (Duration::from_millis(3), Duration::from_millis(15));
 
@@ -61,7 +63,9 @@ impl<M: Machine> World<M> {
         let Some(process) = &mut self.hosts[host.index()].process else { return };
         let running = match &work {
             Work::Do(Job::HoldLock { name }) => Running::WaitsForLock(name.clone()),
-            Work::Do(_) | Work::Script(..) | Work::Disk | Work::Modelled => Running::Plain,
+            Work::Do(_) | Work::Script(..) | Work::Disk | Work::Modelled | Work::ModelledRead => {
+                Running::Plain
+            }
         };
         let former = process.jobs.insert(job, running);
         assert!(former.is_none(), "{host} started {job:?} while a job of that number was under way");
@@ -84,10 +88,17 @@ impl<M: Machine> World<M> {
             // The job sleeps with its host, and ends when that wakes.
             return self.schedule.push(self.now + ASLEEP, again(work));
         }
+        let uses_disk = matches!(
+            work,
+            Work::Disk | Work::ModelledRead | Work::Do(Job::ReadFile { .. } | Job::WriteFile { .. })
+        );
+        if uses_disk && there.disk.is_stalled() {
+            return self.schedule.push(self.now + STALLED, again(work));
+        }
         let done = match work {
             Work::Script(acts, end) => Some(Done::Script(self.script_ends(host, acts, end))),
             Work::Do(what) => self.perform(host, what),
-            Work::Modelled => {
+            Work::Modelled | Work::ModelledRead => {
                 let Some(process) = &mut there.process else { return };
                 process.jobs.remove(&job);
                 let Some(done) = process.results.remove(&job) else { return };
@@ -270,4 +281,6 @@ pub(super) enum Work {
     Disk,
     /// The result that the kit has prepared.
     Modelled,
+    /// The same, once the disk answers.
+    ModelledRead,
 }

@@ -217,6 +217,10 @@ impl Observer {
         let (now, there, it) = (world.now(), world.host(host), &mut self.hosts.all[host.index()]);
         let daemon = match there.runs() {
             false => Daemon::Down,
+            // It cannot start without its stored node list.
+            true if there.disk.is_stalled() && there.machine().and_then(Cluster::node_list).is_none() => {
+                Daemon::Unreliable
+            }
             true if there.brisk() && there.clock.drift_ppm().unsigned_abs() <= DRIFT_MAX => Daemon::Running,
             true => Daemon::Unreliable,
         };

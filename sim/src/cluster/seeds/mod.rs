@@ -8,6 +8,7 @@ mod membership;
 mod operations;
 mod script;
 mod settings;
+mod stalls;
 #[cfg(test)]
 mod tests;
 
@@ -44,7 +45,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 20] = [
+const SEQUENCES: [Sequence; 23] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -85,6 +86,13 @@ const SEQUENCES: [Sequence; 20] = [
     ),
     sequence("wrong-clock-rate", |it| when(it.nodes.len() > 1, 1), operations::wrong_clock_rate),
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
+    sequence("stall-disks", |_| 4, stalls::stall_disks),
+    sequence(
+        "stall-node-list",
+        |it| when(it.nodes.len() > 2 || !it.spares().is_empty(), 3),
+        stalls::stall_node_list,
+    ),
+    sequence("stall-logs", |_| 2, stalls::stall_logs),
 ];
 
 pub(super) const SEQUENCE_NAMES: [&str; SEQUENCES.len()] = {
