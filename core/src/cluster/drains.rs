@@ -3,7 +3,7 @@
 use core::net::IpAddr;
 
 use super::control::Maintenance;
-use super::heartbeat::NodeFlags;
+use super::heartbeat::{FlagsCause, NodeFlags, RequestOrigin};
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 
@@ -14,6 +14,8 @@ pub(super) struct Drains {
     ends: SortedMap<Maintenance, Instant>,
     /// The other node from which this one was last drained.
     from: Option<IpAddr>,
+    /// Why a state last began or ended.
+    cause: FlagsCause,
 }
 
 impl Drains {
@@ -23,22 +25,31 @@ impl Drains {
         now: Instant,
         state: Maintenance,
         duration: Option<Duration>,
-        from: Option<IpAddr>,
+        (origin, from): (RequestOrigin, Option<IpAddr>),
     ) {
+        self.cause = if state == Maintenance::Banned { FlagsCause::Ban } else { FlagsCause::Told(origin) };
         self.ends.insert(state, duration.map_or(Instant::NEVER, |duration| now + duration));
         if state == Maintenance::Drained {
             self.from = from;
         }
     }
 
-    pub(super) fn end(&mut self, state: Maintenance) {
+    pub(super) fn end(&mut self, state: Maintenance, origin: RequestOrigin) {
+        self.cause = FlagsCause::Told(origin);
         self.ends.remove(&state);
     }
 
     /// Ends the states whose time is over. Returns whether there was one.
     pub(super) fn poll(&mut self, now: Instant) -> bool {
         let before = self.ends.len();
-        self.ends.retain(|_, end| now < *end);
+        self.ends.retain(|state, end| {
+            if now >= *end {
+                let is_ban = *state == Maintenance::Banned;
+                self.cause =
+                    if is_ban { FlagsCause::BanEnd } else { FlagsCause::Told(RequestOrigin::Client) };
+            }
+            now < *end
+        });
         self.ends.len() != before
     }
 
@@ -48,6 +59,11 @@ impl Drains {
 
     pub(super) fn flags(&self) -> NodeFlags {
         self.ends.keys().map(|state| NodeFlags::of(*state)).collect()
+    }
+
+    /// Why these flags of this node have just changed.
+    pub(super) fn cause_of(&self, changed: NodeFlags) -> FlagsCause {
+        if changed == NodeFlags::UNHEALTHY { FlagsCause::Monitor } else { self.cause }
     }
 
     /// How much is left of a drain that ends by itself.

@@ -46,6 +46,35 @@ impl NodeFlags {
     }
 }
 
+/// Why a node's [`NodeFlags`] have changed. The JSON log has the variants' names, which are those of earlier releases.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum FlagsCause {
+    /// This node's health checks or links.
+    #[default]
+    Monitor,
+    /// This node was banned.
+    Ban,
+    /// Its ban has expired.
+    BanEnd,
+    /// Another node has reported its own flags.
+    Itself,
+    /// An operator's request, or the end of the time that it has specified.
+    Told(RequestOrigin),
+}
+
+/// Where an operator has made a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum RequestOrigin {
+    /// On this node.
+    Client,
+    /// On the node with this number.
+    Node(u32),
+}
+
 /// What a node reports of itself in every heartbeat.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

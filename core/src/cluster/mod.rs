@@ -52,7 +52,7 @@ pub use self::config::{
 };
 use self::context::{Context, Jobs};
 pub use self::control::{Maintenance, Request, RequestId, Response};
-pub use self::heartbeat::NodeFlags;
+pub use self::heartbeat::{FlagsCause, NodeFlags, RequestOrigin};
 pub use self::host::{CommandEnd, Connection, Done, Fact, Job, MoveRecord, Order, RouteSet};
 use self::node::Node;
 pub use self::notice::Notice;

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 
 use super::config::Fence;
-use super::heartbeat::NodeFlags;
+use super::heartbeat::{FlagsCause, NodeFlags};
 use crate::bytes::DecodeError;
 use crate::host::FileError;
 use crate::kinds::{notices, words};
@@ -49,8 +49,8 @@ notices! {
     /// A node's stream cannot be decoded, and is closed.
     "frame-refused" Warn FrameRefused { node: u32, at: IpAddr, error: DecodeError } [node] => "node {at}: {error}";
     /// A node's health or maintenance state has changed.
-    "flags-changed" Info FlagsChanged { node: u32, at: IpAddr, from: NodeFlags, to: NodeFlags } [node, from, to] =>
-        "node {at} {}", to.describe();
+    "flags-changed" Info FlagsChanged { node: u32, at: IpAddr, from: NodeFlags, to: NodeFlags, cause: FlagsCause }
+        [node, from, to] => "node {at} {}", to.describe();
     /// Another node leads, or none.
     "leader" Info LeaderChanged { from: Option<u32>, to: Option<u32>, at: Option<IpAddr> } [from, to] =>
         "{}", at.map_or_else(|| "there is no leader".into(), |at| format!("node {at} is now the leader"));

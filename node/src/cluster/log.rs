@@ -4,22 +4,24 @@ use serde_json::{Value, json};
 use standin_core::cluster::Notice;
 use standin_core::machine::Noticed as _;
 
-use crate::os::log::{event, facts_of};
+use crate::os::log::{About, event, facts_of};
 
 /// Logs a notice. Each line of a failed reload's errors comes first.
 #[expect(clippy::wildcard_enum_match_arm, reason = "most notices are logged alike")]
 pub(super) fn notice(notice: &Notice) {
     let kind = Notice::KINDS[notice.kind()];
-    let (mut check, mut separator) = (None, " ");
+    let (mut check, mut address, mut separator) = (None, None, " ");
     match notice {
         Notice::ReloadFailed { errors } => errors.iter().for_each(|line| tracing::error!("{line}")),
         Notice::CheckUp { check: name } | Notice::CheckDown { check: name, .. } => {
             check = Some(name.as_str());
         }
+        Notice::HookFailed { address: of, .. } => address = of.map(|of| of.to_string()),
         Notice::FenceChosen { .. } => separator = ": ",
         _ => {}
     }
-    event(notice.severity(), kind, &facts(notice), check, &format!("{kind}{separator}{notice}"));
+    let about = About { check, address: address.as_deref() };
+    event(notice.severity(), kind, &facts(notice), about, &format!("{kind}{separator}{notice}"));
 }
 
 /// The `facts` of the JSON log, including the names that earlier releases used.
@@ -33,6 +35,11 @@ fn facts(notice: &Notice) -> Value {
     match notice {
         Notice::Moved { .. } => drop(fields.remove("text")),
         Notice::NodeDown { .. } => drop(fields.insert("cause".into(), json!("Silence"))),
+        // With leases a node never knows the next holder when it releases an address.
+        Notice::Released { .. } => drop(fields.insert("holder".into(), Value::Null)),
+        // Only CTDB's scripts had other statuses; -1 is the kernel's refusal.
+        Notice::AcquireFailed { .. } => drop(fields.insert("status".into(), json!(-1))),
+        Notice::AddressMissing { .. } => drop(fields.insert("fault".into(), json!("Missing"))),
         Notice::Stopping => drop(fields.insert("what".into(), json!("Ordered"))),
         _ => {}
     }

@@ -206,7 +206,7 @@ fn start_queue(write: impl FnMut(tracing::Level, &[u8]) -> io::Result<()> + Send
 /// An error, so that no log level hides the gap.
 fn report_dropped(lines: u64) {
     let message = format!("log-dropped {lines} lines: the log was not read, or could not be written");
-    event(Level::Error, "log-dropped", &serde_json::json!({ "lines": lines }), None, &message);
+    event(Level::Error, "log-dropped", &serde_json::json!({ "lines": lines }), About::default(), &message);
 }
 
 /// How many lines this process has dropped or failed to write.
@@ -318,9 +318,16 @@ pub(crate) fn facts_of(notice: &impl Serialize) -> serde_json::Value {
     json::facts(serde_json::to_value(notice).unwrap_or_default())
 }
 
-/// An event with its own facts and message. The JSON log also has the `check` that it is about as a field.
-pub(crate) fn event(level: Level, kind: &str, facts: &serde_json::Value, check: Option<&str>, message: &str) {
-    at!(level, kind, %facts, check, "{message}");
+/// What an [`event`] is about.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct About<'a> {
+    pub(crate) check: Option<&'a str>,
+    pub(crate) address: Option<&'a str>,
+}
+
+/// An event with its own facts and message. The `check` or `address` that it is about is a field of its own, too.
+pub(crate) fn event(level: Level, kind: &str, facts: &serde_json::Value, about: About<'_>, message: &str) {
+    at!(level, kind, %facts, check = about.check, address = about.address, "{message}");
 }
 
 /// A line that a script printed.

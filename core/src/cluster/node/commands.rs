@@ -11,6 +11,7 @@ use super::Node;
 use crate::cluster::connections::PER_ADDRESS_MAX;
 use crate::cluster::context::Context;
 use crate::cluster::control::{Request, RequestId, Response};
+use crate::cluster::heartbeat::RequestOrigin;
 use crate::cluster::host::{Connection, Job};
 use crate::cluster::status::summarise;
 use crate::cluster::streams::Release;
@@ -123,17 +124,19 @@ impl Node {
 
     /// Carries out a command that concerns this node.
     fn execute(&mut self, cx: &mut Context<'_>, requester: Requester, command: Command) {
+        let from = if let Requester::Peer(from, _) = requester { Some(from) } else { None };
+        let peer = from.and_then(|from| self.peers.get(from));
+        let origin = peer.map_or(RequestOrigin::Client, |peer| RequestOrigin::Node(peer.member.0));
         match command {
             Command::Drain { state, seconds } => {
-                let from = if let Requester::Peer(from, _) = requester { Some(from) } else { None };
                 self.drains.begin(
                     cx.now,
                     state,
                     seconds.map(|seconds| Duration::from_secs(seconds.into())),
-                    from,
+                    (origin, from),
                 );
             }
-            Command::Undrain { state } => self.drains.end(state),
+            Command::Undrain { state } => self.drains.end(state, origin),
             Command::MoveHere { address } => return self.move_here(cx, requester, address),
         }
         self.own.mark();

@@ -29,6 +29,7 @@ use super::connections::Connections;
 use super::context::{Context, Purpose};
 use super::control::Maintenance;
 use super::drains::Drains;
+use super::heartbeat::RequestOrigin;
 use super::hooks::{Hooks, NodeEvent};
 use super::host::{Done, Fact, Order};
 use super::local::{LocalAddresses, Outcome};
@@ -157,7 +158,7 @@ impl Node {
         };
         cx.notice(Notice::Listening { node: node.quorum.me.0, address: own });
         if startup.drained {
-            node.drains.begin(now, Maintenance::Drained, startup.drained_for, None);
+            node.drains.begin(now, Maintenance::Drained, startup.drained_for, (RequestOrigin::Client, None));
         }
         node.apply_config(cx);
         // What an earlier run has left must go before this node reports that it has nothing.

@@ -163,6 +163,7 @@ impl Node {
                 at: self.endpoint.ip(),
                 from: before.flags,
                 to: flags,
+                cause: self.drains.cause_of(before.flags ^ flags),
             });
             if flags.is_empty() {
                 self.moves.node_eligible(cx.now, self.quorum.me);

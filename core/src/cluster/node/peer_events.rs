@@ -5,7 +5,7 @@ use core::net::{IpAddr, SocketAddr};
 
 use super::Node;
 use crate::cluster::context::Context;
-use crate::cluster::heartbeat::Trailer;
+use crate::cluster::heartbeat::{FlagsCause, Trailer};
 use crate::cluster::notice::Notice;
 use crate::cluster::streams::Event;
 use crate::cluster::wire::Message;
@@ -71,7 +71,7 @@ impl Node {
         }
         let (from, to) = (update.state_before.flags, state.flags);
         if from != to {
-            cx.notice(Notice::FlagsChanged { node, at, from, to });
+            cx.notice(Notice::FlagsChanged { node, at, from, to, cause: FlagsCause::Itself });
         }
         if to.is_empty() && (from != to || update.returned) {
             self.moves.node_eligible(cx.now, member);

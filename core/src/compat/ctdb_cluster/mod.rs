@@ -220,9 +220,7 @@ impl Embedded {
                 }
                 Effect::Notice(notice) => {
                     self.snapshot.noticed(&notice);
-                    notices::translate(notice, address)
-                        .into_iter()
-                        .for_each(|notice| turn.out.notice(notice));
+                    notices::translate(notice).into_iter().for_each(|notice| turn.out.notice(notice));
                 }
                 Effect::Exit { status } => self.exit(turn, status),
             }

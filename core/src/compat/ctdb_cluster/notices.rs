@@ -1,14 +1,12 @@
 //! The cluster machine's notices as CTDB's.
 
-use core::net::IpAddr;
-
-use crate::cluster::{self, Notice as From};
-use crate::ctdb::notice::{AddressFault, Cause, FlagsCause, Notice, Obstacle, Stop};
+use crate::cluster::{self, Notice as From, RequestOrigin};
+use crate::ctdb::notice::{AddressFault, By, Cause, FlagsCause, Notice, Obstacle, Stop};
 use crate::ctdb::types::{NodeFlags, Pnn, RunState};
 
-/// A notice of the node with the address `own`; `None` if CTDB has no such notice.
+/// `None` if CTDB has no such notice.
 #[expect(clippy::wildcard_enum_match_arm, reason = "a notice that is added later was never CTDB's")]
-pub(super) fn translate(notice: From, own: IpAddr) -> Option<Notice> {
+pub(super) fn translate(notice: From) -> Option<Notice> {
     let flags = |flags: cluster::NodeFlags| NodeFlags::from_bits_retain(flags.bits());
     Some(match notice {
         From::Listening { node, address } => Notice::Listening { pnn: Pnn(node), address },
@@ -21,9 +19,15 @@ pub(super) fn translate(notice: From, own: IpAddr) -> Option<Notice> {
         }
         From::StrangerRefused { from } => Notice::StrangerRefused { from },
         From::FrameRefused { node, error, .. } => Notice::FrameRefused { pnn: Pnn(node), error },
-        From::FlagsChanged { node, at, from, to } => {
-            let by_monitor = at == own && from ^ to == cluster::NodeFlags::UNHEALTHY;
-            let cause = if by_monitor { FlagsCause::Monitor } else { FlagsCause::Itself };
+        From::FlagsChanged { node, from, to, cause, .. } => {
+            let cause = match cause {
+                cluster::FlagsCause::Monitor => FlagsCause::Monitor,
+                cluster::FlagsCause::Ban => FlagsCause::Ban,
+                cluster::FlagsCause::BanEnd => FlagsCause::BanEnd,
+                cluster::FlagsCause::Itself => FlagsCause::Itself,
+                cluster::FlagsCause::Told(RequestOrigin::Client) => FlagsCause::Told(By::Client),
+                cluster::FlagsCause::Told(RequestOrigin::Node(node)) => FlagsCause::Told(By::Node(Pnn(node))),
+            };
             Notice::FlagsChanged { pnn: Pnn(node), from: flags(from), to: flags(to), cause }
         }
         From::LeaderChanged { from, to, .. } => {
