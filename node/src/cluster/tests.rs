@@ -89,7 +89,9 @@ fn readme_and_getting_started_show_the_smallest_cluster_with_a_key() {
     let with_key = SMALL.replacen('\n', "\nkey-file = \"/etc/standin/key\"\n", 1);
     for page in [include_str!("../../../README.md"), include_str!("../../../docs/getting-started.md")] {
         let first = page.split("```toml\n").nth(1).and_then(|text| text.split("```").next()).unwrap();
-        assert_eq!(reads(first), reads(&with_key));
+        // A comment would shift the line numbers, which are part of the result.
+        let first: String = first.split_inclusive('\n').filter(|line| !line.starts_with('#')).collect();
+        assert_eq!(reads(&first), reads(&with_key));
     }
 }
 
@@ -156,7 +158,7 @@ fn mistakes_are_told_with_their_place_and_the_nearest_word() {
         (SMALL.replace("192.0.2.10/24", "127.0.0.1/8"), &["3:11: `127.0.0.1/8` is a loopback address"]),
         (SMALL.replace("192.0.2.10/24", "::1/128"), &["3:11: `::1/128` is a loopback address"]),
         (SMALL.replace("10.0.0.3", "fd00::3"), &["1:34: fd00::3 cannot reach 10.0.0.1"]),
-        (SMALL.replace("/24", "/33"), &["3:11: `33` network bits"]),
+        (SMALL.replace("/24", "/33"), &["3:11: prefix length `33` is invalid"]),
         (SMALL.replace("2.10/24", "2.0/24"), &["3:11: `192.0.2.0/24` is the network address"]),
         (SMALL.replace("192.0.2.10/", "10.0.0.1/"), &["3:11: 10.0.0.1 is a node's own address"]),
         (SMALL.replace("\"eth0\"", "eth0"), &["4:13: "]),

@@ -295,7 +295,7 @@ public_addresses:7:11: `255.255.255.0` is a netmask, not a prefix length
             match PublicAddresses::parse(sent.to_string().as_bytes()) {
                 Ok(read) => prop_assert_eq!(read, sent),
                 Err(problems) => {
-                    let ours = ["already", "one host", "written as IPv6"];
+                    let ours = ["already", "unicast address", "written as IPv6"];
                     let known = |what: &str| ours.iter().any(|end| what.ends_with(end));
                     prop_assert!(problems.iter().all(|problem| known(&problem.what)), "{}", problems);
                 }

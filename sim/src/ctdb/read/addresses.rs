@@ -22,7 +22,7 @@ pub(super) fn interface(words: &mut Words<'_, '_>) -> Result<String, Problem> {
 
 /// `10.1.0.10/16 eth1,eth2`.
 pub(super) fn two_words(words: &mut Words<'_, '_>) -> Result<PublicAddress, Problem> {
-    let address = words.take("an address with its network bits: `10.1.0.10/16`")?;
+    let address = words.take("an address with its prefix length: `10.1.0.10/16`")?;
     // What is wrong with the address comes before what is missing behind it.
     let blank = Piece { text: "eth1", ..address.end() };
     entry(address, blank)?;
