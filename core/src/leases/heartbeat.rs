@@ -134,8 +134,8 @@ impl Leases {
             requested if requested >= EXTERNAL_GRANT => EXTERNAL_GRANT,
             // The start-up silence would not cover such a grant. In a pair no lease depends on it.
             requested if requested > self.timing.longest() && !self.voters.one_suffices() => {
-                if report.leased {
-                    // A majority has such a timing, and one of its nodes can reach them all.
+                if report.leased && report.reaches.contains(self.me) {
+                    // A majority has such a timing, and the sender is ready to lead it.
                     self.resign(out);
                 }
                 return;

@@ -24,7 +24,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use self::adoption::Adoption;
+use self::adoption::{Adoption, Answer};
 use self::changes::Proposal;
 use self::storage::Storage;
 use super::lists::digest;
@@ -68,8 +68,8 @@ pub struct Membership {
     peers: BTreeMap<IpAddr, Peer>,
     /// The last heartbeat, if its sender is neither listed nor configured.
     stranger: Option<(IpAddr, Peer)>,
-    /// When each configured node last sent its committed list.
-    answers: BTreeMap<IpAddr, Instant>,
+    /// The committed list that each configured node has sent lately.
+    answers: BTreeMap<IpAddr, Answer>,
     /// The nodes that have been sent the committed list since the last poll.
     informed: BTreeSet<IpAddr>,
     /// Nodes removed since this node started, which may not know it.
@@ -394,7 +394,7 @@ impl Membership {
         match message {
             Message::Nodes { list, in_use: true } => {
                 if self.configured.contains(&from) {
-                    self.answers.insert(from, now);
+                    self.answers.insert(from, Answer { at: now, cluster: list.identity, version: list.made });
                 }
                 if let Some(adoption) = self.adoption(now, from, list, leases) {
                     self.activate(now, NodeList::clone(list), adoption, leases, out);
@@ -512,7 +512,7 @@ impl Membership {
         self.polled_at = now;
         self.informed.clear();
         self.peers.retain(|_, peer| now.since(peer.at) < PEER_TIMEOUT);
-        self.answers.retain(|_, at| now.since(*at) < PEER_TIMEOUT);
+        self.answers.retain(|_, answer| now.since(answer.at) < PEER_TIMEOUT);
         self.had_lease |= leases.lease_end().is_some();
         self.constrain(leases);
         self.store(now, leases, out);

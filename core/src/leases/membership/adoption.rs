@@ -4,7 +4,7 @@ use core::cmp::Reverse;
 use core::net::IpAddr;
 
 use super::Membership;
-use crate::leases::node_list::{ListVersion, NodeList};
+use crate::leases::node_list::{Identity, ListVersion, NodeList};
 use crate::leases::{Leases, Plant};
 use crate::time::Instant;
 
@@ -17,6 +17,15 @@ pub(super) enum Adoption {
     First,
     /// It is another cluster's.
     Foreign,
+}
+
+/// Which committed list a node has sent, and when.
+#[derive(Clone, Copy, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Answer {
+    pub(super) at: Instant,
+    pub(super) cluster: Option<Identity>,
+    pub(super) version: ListVersion,
 }
 
 impl Membership {
@@ -42,8 +51,11 @@ impl Membership {
                 // One from the middle of a change matches the configuration too, but has other majorities.
                 let is_current = is_configured && is_settled(list)
                     || self.hears_configured_majority(now, leases)
-                        && (is_configured || self.can_revive(now, from, list));
-                is_current || sender_has_lease || list.made == self.promised || !own?.votes
+                        && (is_configured || self.can_revive(now, from, list, leases));
+                is_current && !self.knows_later(list)
+                    || sender_has_lease
+                    || list.made == self.promised
+                    || !own?.votes
             };
             return own
                 .filter(|_| adopts)
@@ -71,10 +83,16 @@ impl Membership {
             let answers = |node: &IpAddr| self.answers.contains_key(node) && self.peer(now, *node).is_none();
             !has_lease
                 && self.configured.iter().all(|node| agrees(node) || answers(node))
-                && self.can_revive(now, from, list)
+                && self.can_revive(now, from, list, leases)
+                && !self.knows_later(list)
         };
         let joins = own.is_some() && name != self.name && (is_configured || is_stuck());
         (joins && rank(list, sender_has_lease) > rank(&self.list, has_lease)).then_some(Adoption::Foreign)
+    }
+
+    /// Whether a configured node has sent a later list of the same cluster.
+    fn knows_later(&self, list: &NodeList) -> bool {
+        self.answers.values().any(|answer| answer.cluster == list.identity && answer.version > list.made)
     }
 
     /// Whether so many other configured nodes are heard that one of them would know a later list.
@@ -90,13 +108,14 @@ impl Membership {
     }
 
     /// Whether a configured node's list would have a majority with this node. If no list names the configured nodes, that
-    /// is the only way to a leader who can change one.
-    fn can_revive(&self, now: Instant, from: IpAddr, list: &NodeList) -> bool {
+    /// is the only way to a leader who can change one, unless other nodes serve.
+    fn can_revive(&self, now: Instant, from: IpAddr, list: &NodeList, leases: &Leases) -> bool {
         let name = list.name();
         let uses_it = |voter: &IpAddr| {
             *voter == self.me || self.peer(now, *voter).is_some_and(|peer| peer.list == name)
         };
         self.configured.contains(&from)
+            && !leases.defers_to_foreign_list(now)
             && list.voter_addresses().filter(uses_it).count() > list.voters().count() / 2
     }
 }

@@ -57,8 +57,8 @@ pub(super) struct Membership {
     former: Vec<Former>,
     /// Hosts that trust their file may have founded a second cluster.
     has_rival: bool,
-    /// That has been so at some time, and the hosts of that cluster may still have its list.
-    had_rival: bool,
+    /// The nodes of all such clusters so far, which may still have their list.
+    rivals: HostSet,
     /// When a cluster was last founded, or two have merged.
     founded: Moment,
     /// A change may have begun, even if it has touched no vote yet.
@@ -172,7 +172,7 @@ impl Membership {
     }
 
     fn add_rival(&mut self, now: Moment, voters: HostSet) {
-        (self.has_rival, self.had_rival, self.grown) = (true, true, now);
+        (self.has_rival, self.rivals, self.grown) = (true, self.rivals | voters, now);
         if !self.possible.contains(&voters) {
             self.possible.push(voters);
         }
@@ -331,9 +331,9 @@ impl Membership {
         self.has_rival
     }
 
-    /// Whether that has been so at any time.
-    pub(super) const fn had_rival(&self) -> bool {
-        self.had_rival
+    /// Whether a host may ever have been a node of such a cluster.
+    pub(super) fn was_rival(&self, host: HostId) -> bool {
+        self.rivals.contains(host)
     }
 
     /// Whether there has been exactly one cluster since `from`.

@@ -144,6 +144,8 @@ pub(super) struct Observer {
     pub(super) changed: Moment,
     /// When a daemon last logged a change of its node list.
     pub(super) lists_changed: Moment,
+    /// When the last fault was injected.
+    stepped: Moment,
     /// The nodes that files name and that are no hosts.
     absent: Vec<IpAddr>,
     network_revision: u64,
@@ -163,6 +165,7 @@ impl Observer {
             holders: Vec::new(),
             changed: Moment::START,
             lists_changed: Moment::START,
+            stepped: Moment::START,
             absent: Vec::new(),
             network_revision: 0,
             kernels: Default::default(),
@@ -187,6 +190,7 @@ impl Observer {
     /// Follows a fault or an operator's action, which may leave no other trace.
     pub(super) fn stepped(&mut self, world: &World<Cluster>) {
         self.refresh(world);
+        self.stepped = world.now();
         for (host, it) in world.members().zip(&mut self.hosts.all) {
             it.disk_fails.set(world.now(), !world.host(host).disk.works());
             it.eligibility.follow_faults(world, host, it.file.checks_of(self.layout.address(host)));
@@ -199,8 +203,9 @@ impl Observer {
             self.load(world, host);
         } else if matches!(notice, Notice::NodesChanged { .. } | Notice::LeftCluster) {
             (self.changed, self.lists_changed) = (world.now(), world.now());
-        } else if matches!(notice, Notice::FrameRefused { .. }) {
-            // A damaged stream is closed, and commands fail until it is open again.
+        } else if matches!(notice, Notice::FrameRefused { .. }) && world.now().since(self.stepped) < REACTION
+        {
+            // A stream that a fault has damaged is closed, and commands fail until it is open again.
             self.hosts.disturbed = world.now();
         } else if matches!(notice, Notice::Stopping) && world.host(host).runs() {
             self.hosts.all[host.index()].stopping.get_or_insert(world.now());

@@ -45,7 +45,7 @@ impl Recovery {
 /// Whether a second cluster serves from a host that the file does not name. The nodes wait until an operator stops it.
 fn rival_serves(seen: &Observer, world: &World<Cluster>, file: &Config) -> bool {
     let mut holders = file.addresses.iter().flat_map(|one| world.public_holders(one.address));
-    seen.membership.had_rival() && holders.any(|host| !file.nodes.contains(&seen.layout.address(host)))
+    holders.any(|host| seen.membership.was_rival(host) && !file.nodes.contains(&seen.layout.address(host)))
 }
 
 fn check_nodes(world: &World<Cluster>, host: HostId, file: &Config) -> Verdict {
