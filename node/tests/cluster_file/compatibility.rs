@@ -34,7 +34,9 @@ fn the_node_list_and_the_moves_of_earlier_releases_open_whole() {
         assert_eq!(status["nodes"][at]["number"], number, "{status}");
         assert_eq!(status["nodes"][at]["address"], address, "{status}");
     }
-    assert_eq!(shell(&bed, 0, "cat /var/lib/standin/nodes"), LIST);
+    // The first line changes as soon as a leader gives the cluster its identity.
+    let list = shell(&bed, 0, "cat /var/lib/standin/nodes");
+    assert!(list.lines().skip(1).eq(LIST.lines().skip(1)), "{list}");
     let stored = || shell(&bed, 0, "cat /var/lib/standin/moves.json");
     wait(LIMIT, || stored().strip_prefix(MOVES).is_some_and(|new| new.contains("10.78.1.1")), stored);
     let why = shell(&bed, 0, &format!("{STANDIN} why 192.0.2.10"));

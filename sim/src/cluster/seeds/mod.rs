@@ -85,7 +85,6 @@ const SEQUENCES: [Sequence; 23] = [
         operations::hasty_restarts,
     ),
     sequence("wrong-clock-rate", |it| when(it.nodes.len() > 1, 1), operations::wrong_clock_rate),
-    sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
     sequence("stall-disks", |_| 4, stalls::stall_disks),
     sequence(
         "stall-node-list",
@@ -93,6 +92,8 @@ const SEQUENCES: [Sequence; 23] = [
         stalls::stall_node_list,
     ),
     sequence("stall-logs", |_| 2, stalls::stall_logs),
+    // Seed 42 draws the last one.
+    sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];
 
 pub(super) const SEQUENCE_NAMES: [&str; SEQUENCES.len()] = {
