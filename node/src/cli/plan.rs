@@ -43,7 +43,7 @@ pub(crate) fn plan(status: &Status, path: &Path, as_json: bool) -> Outcome {
         return Ok(WELL);
     }
     added.iter().for_each(|node| {
-        table::say(format_args!("Node {node} is new: it gets no address until its daemon runs."))
+        table::say(format_args!("Node {node} is new: it gets no address until its daemon runs."));
     });
     removed.iter().for_each(|node| table::say(format_args!("Node {node} leaves the cluster.")));
     if let Some(what) = &restart {

@@ -85,7 +85,7 @@ fn print(address: IpAddr, cluster: Option<&Status>, node: Option<u32>, moves: &[
     };
     match (cluster, node) {
         (None, _) => {
-            table::say("No daemon answers here, or permission was denied; showing the moves on disk.")
+            table::say("No daemon answers here, or permission was denied; showing the moves on disk.");
         }
         (_, Some(_)) => table::say(format_args!("{address} is served by node {}.", name(node))),
         (Some(cluster), None) if cluster.address(address).is_some() => {
