@@ -106,7 +106,7 @@ fn print_nodes(status: &Status) {
     let row = |node: &NodeStatus| {
         let served = status.served_by(node.number).count().to_string();
         let notes = [
-            (status.leader == Some(node.number), "leader"),
+            (status.leader == Some(node.number), "leads"),
             (node.witness, "witness"),
             (node.number == status.this_node, "this host"),
         ];
