@@ -58,7 +58,7 @@ fn every_bug_planted_in_gossip_is_found_within_its_seeds() {
 }
 
 /// For each bug that is planted in a cluster, a seed that finds it. `sim --protocol cluster --seeds 2000 --plant NAME` names one.
-const CLUSTER_SEEDS: [(&str, u64); 15] = [
+const CLUSTER_SEEDS: [(&str, u64); 17] = [
     ("lease-without-margin", 7),
     ("majority-of-the-living", 18),
     ("gives-unheard", 14),
@@ -74,6 +74,8 @@ const CLUSTER_SEEDS: [(&str, u64); 15] = [
     ("stop-releases-at-once", 32),
     ("silent-node-gets-a-vote", 24),
     ("first-move-of-a-group-wins", 237),
+    ("failed-fence-is-trusted", 1),
+    ("unannounced-address-is-kept", 1),
 ];
 
 /// Whether a seed breaks a promise with a planted bug, and none without it.

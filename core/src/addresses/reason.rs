@@ -59,6 +59,7 @@ pub(crate) enum Obstacle {
     },
     KernelRefused,
     ScriptFailed,
+    AnnouncementsDropped,
     /// The node does not offer the address, and has not said why.
     Unknown,
 }
@@ -77,7 +78,9 @@ impl Reason {
                 Obstacle::NoQuorum => "no_majority",
                 Obstacle::Unhealthy { .. } => "unhealthy",
                 Obstacle::NoLink { .. } => "no_link",
-                Obstacle::KernelRefused | Obstacle::ScriptFailed => "refused",
+                Obstacle::KernelRefused | Obstacle::ScriptFailed | Obstacle::AnnouncementsDropped => {
+                    "refused"
+                }
                 Obstacle::Unknown => "unknown",
             },
             Self::Manual => "by_hand",
@@ -130,6 +133,7 @@ impl Obstacle {
             Self::NoLink { interfaces } => format!("had no link on {}", interfaces.join(", ")),
             Self::KernelRefused => "could not add it to an interface: its kernel refused".into(),
             Self::ScriptFailed => "could not serve it: an event script failed there".into(),
+            Self::AnnouncementsDropped => "could not announce it: its own kernel dropped the packets".into(),
             Self::Unknown => "reported that it cannot serve it".into(),
         }
     }

@@ -7,6 +7,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use super::dropped::DroppedAnnouncements;
 use crate::host::{AddressError, Placed};
 use crate::leases::message::Lists;
 use crate::time::{Duration, Instant};
@@ -70,6 +71,8 @@ pub(crate) struct Reconciler {
     /// Addresses that could not be removed, and when that is retried.
     stuck: BTreeMap<IpAddr, Instant>,
     revision: u64,
+    /// Its addresses are withheld like refused ones.
+    pub(crate) dropped: DroppedAnnouncements,
 }
 
 impl Reconciler {
@@ -82,6 +85,7 @@ impl Reconciler {
     pub(crate) fn reset(&mut self) {
         self.dirty.clear();
         self.stuck.clear();
+        self.dropped.reset();
         self.refusal_due = None;
         self.revision += u64::from(!core::mem::take(&mut self.refusals).is_empty());
     }
@@ -103,12 +107,13 @@ impl Reconciler {
 
     /// Grows whenever [`offers`](Self::offers) may return something else.
     pub(crate) const fn revision(&self) -> u64 {
-        self.revision
+        self.revision + self.dropped.revision()
     }
 
-    /// When [`poll`](Self::poll) has work.
+    /// When [`poll`](Self::poll) or [`DroppedAnnouncements::poll`] has work.
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
-        self.refusal_due.into_iter().chain(self.stuck.values().copied()).min()
+        let retries = self.refusal_due.into_iter().chain(self.stuck.values().copied());
+        retries.chain(self.dropped.next_deadline()).min()
     }
 
     /// Schedules the retries that are due, and offers again what has been withheld long enough.
@@ -177,7 +182,7 @@ impl Reconciler {
 
     /// Whether an address is withheld because this host has refused it.
     pub(crate) fn refuses(&self, address: IpAddr) -> bool {
-        self.refusal(address).is_some()
+        self.refusal(address).is_some() || self.dropped.withholds(address)
     }
 
     fn refusal(&self, address: IpAddr) -> Option<&Refusal> {
@@ -216,6 +221,7 @@ impl Reconciler {
         let (mut offers, mut refused, mut failed) = (Vec::new(), Vec::new(), Vec::new());
         for address in available {
             match self.refusal(address) {
+                _ if self.dropped.withholds(address) => refused.push(address),
                 None if !degraded => offers.push(address),
                 None | Some(Refusal { by_script: true, .. }) => failed.push(address),
                 Some(_) => refused.push(address),

@@ -85,6 +85,8 @@ impl Boot {
                         self.use_fence(cx, Fence::Packets, None);
                     }
                     (Purpose::PacketFence, Done::PacketFence(Err(why))) => {
+                        // Before any later report about the fence.
+                        self.facts.insert(0, Fact::PacketFence(Err(why.clone())));
                         self.use_fence(cx, Fence::Guard, Some(why));
                     }
                     _ => return None,

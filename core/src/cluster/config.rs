@@ -144,6 +144,18 @@ pub enum Fence {
     Kernel,
 }
 
+impl Fence {
+    /// Its name as a value of the option `fence`.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Packets => "packets",
+            Self::Guard => "guard",
+            Self::Kernel => "kernel",
+        }
+    }
+}
+
 /// One floating address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

@@ -21,7 +21,7 @@ pub enum Job {
     ReadNodeList,
     /// Replace the stored node list atomically and durably: [`Done::Written`].
     WriteNodeList(String),
-    /// Attach the packet fence, closed: [`Done::PacketFence`].
+    /// Attach the packet fence, closed: [`Done::PacketFence`]. Later changes are reported as [`Fact::PacketFence`].
     AttachPacketFence {
         /// The interfaces that floating addresses may be on.
         interfaces: Vec<String>,
@@ -34,7 +34,7 @@ pub enum Job {
     AddAddress(Placed),
     /// Remove an address from an interface, with every prefix, and destroy its connections: [`Done::Address`].
     RemoveAddress(Placed),
-    /// Announce an address to its neighbours, once.
+    /// Announce an address to its neighbours, once: [`Done::AnnouncementDropped`] if it does not leave the host.
     Announce {
         /// The interface that it is on.
         interface: String,
@@ -81,7 +81,7 @@ pub enum Done {
     Read(Result<Vec<u8>, FileError>),
     /// Whether a file is durable.
     Written(Result<(), FileError>),
-    /// Whether the packet fence is attached, or why not.
+    /// Whether the packet fence is effective, or why not.
     PacketFence(Result<(), String>),
     /// The configuration, or one line for each error.
     Config(Result<Box<Config>, Vec<String>>),
@@ -91,6 +91,8 @@ pub enum Done {
     Routes(Vec<String>),
     /// How a check or hook ended, and the last line that it printed, shortened and without control characters.
     Command(CommandEnd, String),
+    /// The host's own kernel has dropped an announcement of this address.
+    AnnouncementDropped(IpAddr),
     /// A job without a result has ended.
     Finished,
 }
@@ -154,6 +156,8 @@ pub enum Fact {
     Key(KeyStatus),
     /// So many log lines have been dropped since the start, because the log was not read or could not be written.
     LogLinesDropped(u64),
+    /// The packet fence has failed for this reason and cannot be repaired, or is effective again.
+    PacketFence(Result<(), String>),
 }
 
 /// What the operator asks for.

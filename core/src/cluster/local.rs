@@ -335,6 +335,31 @@ impl LocalAddresses {
         }
     }
 
+    /// The kernel has dropped an announcement. If that goes on, the address is left to other nodes.
+    pub(super) fn announcement_dropped(&mut self, cx: &mut Context<'_>, address: IpAddr) {
+        let Some(held) = self.held.get(&address) else { return };
+        if !self.reconciler.dropped.record(cx.now, address) {
+            return;
+        }
+        cx.notice(Notice::AnnouncementsDropped { address, interface: held.place.interface.clone() });
+        if self.unannounced().len() == 1 {
+            // The others may be affected too, and their next announcement may be a minute away.
+            self.held.keys().for_each(|address| self.announce_once(cx, *address));
+        }
+    }
+
+    /// An announcement outside of the rounds.
+    fn announce_once(&self, cx: &mut Context<'_>, address: IpAddr) {
+        if let Some(held) = self.held.get(&address).filter(|held| held.announcement.is_some()) {
+            cx.run(Job::Announce { interface: held.place.interface.clone(), address });
+        }
+    }
+
+    /// The addresses that are withheld because their announcements were dropped.
+    pub(super) fn unannounced(&self) -> impl ExactSizeIterator<Item = IpAddr> {
+        self.reconciler.dropped.withheld()
+    }
+
     /// Schedules the retries that are due.
     pub(super) fn poll_retries(&mut self, now: Instant) {
         self.reconciler.poll(now);
@@ -348,6 +373,11 @@ impl LocalAddresses {
             self.stop_announcing(address);
             if is_assigned(address) {
                 self.announce_round(cx, address, round);
+            }
+        }
+        for address in self.reconciler.dropped.poll(cx.now) {
+            if is_assigned(address) {
+                self.announce_once(cx, address);
             }
         }
     }

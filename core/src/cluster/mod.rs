@@ -10,7 +10,7 @@
 //! | `plan` | a dry run of the placement, from a status |
 //! | `boot` | from the first input until the node takes part |
 //! | `node` | the running node: routes each input to a part, then settles what follows from it |
-//! | `node/*` | what concerns several parts: lease messages, offers, commands, reloads, moves, snapshots, shutdown |
+//! | `node/*` | what concerns several parts: lease messages, offers, the fence, commands, reloads, moves, snapshots, shutdown |
 //! | `quorum` `assignment` | parts: this node's leases and node list; the leader's placement |
 //! | `peers` `heartbeat` `datagram` `streams` `wire` | parts: what other nodes report, and how it travels |
 //! | `local` `routes` `connections` | parts: addresses on this host, and what follows them |
@@ -141,10 +141,16 @@ impl Cluster {
         self.node().map(Node::quorum).is_some_and(|quorum| quorum.leader() == Some(quorum.me))
     }
 
-    /// The fence that this node uses; none until it takes part.
+    /// The fence that this node relies on now; none until it takes part.
     #[must_use]
     pub fn fence(&self) -> Option<Fence> {
         self.node().map(Node::fence)
+    }
+
+    /// Why this node relies on the guard although it would use the packet fence.
+    #[must_use]
+    pub fn fence_fallback(&self) -> Option<&str> {
+        self.node()?.fence_fallback()
     }
 
     /// The addresses that the guard and the packet fence must know before any job of this input runs.

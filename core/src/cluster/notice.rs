@@ -29,7 +29,8 @@ notices! {
     "listening" Info Listening { node: u32, address: IpAddr } [node, address] => "on {address}";
     /// This node cannot start, and exits.
     "start-refused" Warn StartRefused(reason: String) [reason] => "{reason}";
-    /// Which fence this node uses, and why not the packet fence if that was tried.
+    /// Which fence this node uses from now on, and why not the packet fence if that was tried. `required`: the file
+    /// asks for a fence, or the node has started with another.
     "fence" Info FenceChosen { fence: Fence, packets_failed: Option<String>, required: bool } [fence] =>
         "{}{}", describe(*fence), packets_failed.as_ref().map(|why| format!("; packets cannot be dropped: {why}")).unwrap_or_default();
     /// This node's checks have all run once (`Running`), or it is exiting (`Shutdown`).
@@ -147,6 +148,9 @@ notices! {
     "disk-stalled" Warn DiskStalled { since: Duration } [since] =>
         "the disk has not stored the node list for {since}; addresses are not affected, but this node agrees to no change \
          of `nodes` meanwhile";
+    /// This host's own kernel keeps dropping the announcements of an address.
+    "announcements-dropped" Warn AnnouncementsDropped { address: IpAddr, interface: String } [address, interface] =>
+        "this host drops its own announcements of {address} on {interface}: leaving the address to other nodes";
 }
 
 words! {

@@ -65,6 +65,10 @@ pub struct NodeStatus {
     pub checks: Vec<CheckStatus>,
     /// The interfaces that its floating addresses may be on.
     pub interfaces: Vec<InterfaceStatus>,
+    /// The fence that it relies on now.
+    pub fence: Option<Fence>,
+    /// Why it relies on the guard although it would use the packet fence.
+    pub fence_fallback: Option<String>,
 }
 
 impl NodeStatus {
@@ -81,6 +85,8 @@ impl NodeStatus {
             problems: Vec::new(),
             checks: Vec::new(),
             interfaces: Vec::new(),
+            fence: None,
+            fence_fallback: None,
         }
     }
 
@@ -320,6 +326,14 @@ with_texts! {
             node: NodeName,
         } => "node {node} cannot write /var/lib/standin/nodes, which blocks changes of `nodes`: see its log, and \
             free space there";
+        /// A node's own kernel has dropped its announcements lately, so it serves these addresses only if no other can.
+        AnnouncementsDropped {
+            /// That node.
+            node: NodeName,
+            /// The addresses.
+            addresses: Vec<IpAddr>,
+        } => "node {node} drops its own announcements of {}: look there for a filter on outgoing packets, or a second daemon",
+            summarise(addresses.iter().copied()).unwrap_or_default();
     }
 }
 

@@ -8,6 +8,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 
+use super::config::Fence;
 use super::control::Maintenance;
 use super::host::Connection;
 use super::status::{CheckStatus, InterfaceStatus, OtherHolder};
@@ -49,6 +50,11 @@ pub(super) struct Details {
     /// The nodes whose heartbeats reach it by TCP only.
     pub(super) udp_blocked: Vec<IpAddr>,
     pub(super) other_holders: Vec<OtherHolder>,
+    /// The fence that it relies on, and why that is not the packet fence.
+    pub(super) fence: Option<Fence>,
+    pub(super) fence_fallback: Option<String>,
+    /// The addresses that it withholds because its kernel has dropped their announcements.
+    pub(super) unannounced: Vec<IpAddr>,
 }
 
 /// An operator's request, as the node that carries it out gets it.
@@ -181,7 +187,8 @@ macro_rules! numbers {
 }
 
 records! {
-    Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders }
+    Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
+        fence, fence_fallback, unannounced }
     CheckStatus { name, up, serves_last, failures, successes, failure }
     InterfaceStatus { name, up }
     OtherHolder { address, mac }
@@ -202,6 +209,11 @@ choices! {
         1 => Drain { state, seconds }
         2 => Undrain { state }
         3 => MoveHere { address }
+    }
+    Fence {
+        1 => Packets {}
+        2 => Guard {}
+        3 => Kernel {}
     }
     Maintenance {
         1 => Drained {}
@@ -316,6 +328,9 @@ mod tests {
             drained_from: "fd00::1".parse().ok(),
             udp_blocked: [address].into(),
             other_holders: [OtherHolder::new(address, text())].into(),
+            fence: Some(Fence::Guard),
+            fence_fallback: Some(text()),
+            unannounced: [address].into(),
         };
         let end = SocketAddr::new(address, 445);
         Vec::from([

@@ -325,9 +325,14 @@ impl Leases {
         self.timing = self.timing.waiting_for(count);
     }
 
-    /// Changes the timing. The current lease keeps its end until it is renewed.
+    /// Changes the timing. The current lease keeps its end until it is renewed, unless only the fence has become slower:
+    /// its grants do not cover that, so it ends earlier by as much, but leaves one heartbeat interval for a renewal.
     pub fn set_timing(&mut self, now: Instant, timing: Timing) {
-        let end = self.lease_end();
+        let slower =
+            timing.fence.0.saturating_sub(self.timing.fence.0) * u64::from(timing.lease == self.timing.lease);
+        let shortened =
+            |end: Instant| Instant(end.0.saturating_sub(slower)).max(end.min(now + timing.heartbeat));
+        let end = self.lease_end().map(shortened);
         self.timing = Timing { many: self.timing.many.max(timing.many), ..timing };
         self.lease.carry_over(end);
         self.heartbeats.send_at(now);

@@ -66,4 +66,8 @@ plants! {
     RemovedNodesAreNotHeard "removed-nodes-are-not-heard",
     /// The leader of a pair excludes a silent partner until its lease expires, which it never does once that is back.
     PartnerStaysExcluded "partner-stays-excluded",
+    /// A node keeps the packet fence's short grants although that fence has failed.
+    FailedFenceIsTrusted "failed-fence-is-trusted",
+    /// A node keeps an address whose announcements its own kernel drops.
+    UnannouncedAddressIsKept "unannounced-address-is-kept",
 }

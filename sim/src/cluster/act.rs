@@ -54,6 +54,8 @@ fn targets(world: &World<Cluster>, verb: &Verb) -> Vec<HostId> {
         | Verb::FlushRoutes(who)
         | Verb::KillGuard(who)
         | Verb::Log(who, _)
+        | Verb::Fence(who, _)
+        | Verb::Announcements(who, _)
         | Verb::Udp(who, _) => hosts(world, *who),
     }
 }
@@ -114,6 +116,12 @@ fn act_on(layout: &Layout, world: &mut World<Cluster>, host: HostId, verb: &Verb
         }
         Verb::Log(_, is_read) => host::faults_mut(world, host).log_stalled = !is_read,
         Verb::KillGuard(_) => world.set_guard_killed(host, true),
+        Verb::Fence(_, works) => {
+            if world.set_fence_defeated(host, !works) {
+                world.report(host, Fact::PacketFence(host::packet_fence_state(layout, world, host)));
+            }
+        }
+        Verb::Announcements(_, pass) => host::faults_mut(world, host).drops_announcements = !pass,
         Verb::Udp(_, passes) => world.drop_datagrams(Target::One(host), !passes),
     }
 }
@@ -186,6 +194,7 @@ pub(super) fn heal(layout: &Layout, world: &mut World<Cluster>) {
         *host::faults_mut(world, host) = Faults::default();
         world.set_service_down(host, false);
         world.set_guard_killed(host, false);
+        act_on(layout, world, host, &Verb::Fence(Target::One(host), true));
         // It may be on its way out.
         world.restart_after_exit(host, true);
     }

@@ -68,7 +68,8 @@ const PROBLEMS: [Named<NodeProblem>; 10] = [
     (|it| matches!(it, NodeProblem::FewerAddresses), "fewer-addresses"),
 ];
 
-const WARNINGS: [Named<Warning>; 4] = [
+const WARNINGS: [Named<Warning>; 5] = [
+    (|it| matches!(it, Warning::AnnouncementsDropped { .. }), "announcements-dropped"),
     (|it| matches!(it, Warning::UdpBlocked { .. }), "udp-blocked"),
     (|it| matches!(it, Warning::NodesPending), "nodes-pending"),
     (|it| matches!(it, Warning::GroupSplit { .. }), "group-split"),

@@ -30,6 +30,8 @@ use crate::world::{News, Translator, World};
 pub(super) const NODE_LIST: &str = "nodes";
 /// The exit status of a daemon whose file has an error.
 const BAD_CONFIG: u8 = 78;
+/// Why a packet fence that was defeated is not effective.
+const FENCE_DEFEATED: &str = "another program's filter runs first";
 /// How many hooks a host remembers.
 const HOOKS_KEPT: usize = 256;
 
@@ -65,6 +67,7 @@ pub(super) struct Faults {
     pub(super) refuses_routes: bool,
     /// Its log is not read, and the queue before it is full.
     pub(super) log_stalled: bool,
+    pub(super) drops_announcements: bool,
 }
 
 /// What a host's daemon has done.
@@ -241,9 +244,10 @@ impl HostModel<Cluster> for Layout {
             Job::Check { name, probe, timeout } => Some(run_check(world, host, &name, &probe, timeout)),
             Job::Hook { name, timeout, .. } => Some(run_hook(world, host, name, timeout)),
             Job::AttachPacketFence { .. } => {
-                let refused =
-                    self.no_packet_fence.contains(&host).then(|| "the kernel has no CLS_BPF".to_owned());
-                Some((world.draw_effort(QUICK), Done::PacketFence(refused.map_or(Ok(()), Err))))
+                Some((world.draw_effort(QUICK), Done::PacketFence(packet_fence_state(self, world, host))))
+            }
+            Job::Announce { address, .. } if faults(world, host).drops_announcements => {
+                Some((world.draw_effort(QUICK), Done::AnnouncementDropped(address)))
             }
             Job::LoadConfig => {
                 let (takes, done) = (world.draw_effort(QUICK), load_config(files(world, host)));
@@ -299,8 +303,29 @@ impl HostModel<Cluster> for Layout {
         match machine.fence() {
             Some(Fence::Packets) => Fencing::Packets(machine.blocked_addresses()),
             Some(Fence::Kernel) => Fencing::Lifetimes,
+            // It stays attached while the daemon does not rely on it.
+            _ if machine.fence_fallback() == Some(FENCE_DEFEATED) => {
+                Fencing::Packets(machine.blocked_addresses())
+            }
             _ => Fencing::Guard,
         }
+    }
+
+    fn guard_delay(&self, machine: &Cluster) -> Duration {
+        machine.config().lease_timing(machine.address(), Fence::Guard).fence
+    }
+}
+
+/// What a daemon finds when it reads its packet fence back.
+pub(super) fn packet_fence_state(
+    layout: &Layout,
+    world: &World<Cluster>,
+    host: HostId,
+) -> Result<(), String> {
+    match () {
+        () if layout.no_packet_fence.contains(&host) => Err("the kernel has no CLS_BPF".to_owned()),
+        () if world.host(host).fence_defeated => Err(FENCE_DEFEATED.to_owned()),
+        () => Ok(()),
     }
 }
 

@@ -95,6 +95,8 @@ impl Kit for ClusterKit {
         (Plant::RivalIgnoresTheVerdict.name(), 2_000),
         (Plant::RemovedNodesAreNotHeard.name(), 2_000),
         (Plant::PartnerStaysExcluded.name(), 2_000),
+        (Plant::FailedFenceIsTrusted.name(), 2_000),
+        (Plant::UnannouncedAddressIsKept.name(), 2_000),
     ];
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {

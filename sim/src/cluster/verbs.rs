@@ -48,6 +48,10 @@ pub(super) const VERBS: &[&str] = &[
     "routes-accept",
     "routes-flush",
     "kill-guard",
+    "fence-defeat",
+    "fence-restore",
+    "announcements-drop",
+    "announcements-pass",
     "udp",
     "log-stall",
     "log-resume",
@@ -111,6 +115,10 @@ pub(crate) enum Verb {
     Routes(Target, bool),
     FlushRoutes(Target),
     KillGuard(Target),
+    /// Whether the packet fence can work.
+    Fence(Target, bool),
+    /// Whether announcements leave the host.
+    Announcements(Target, bool),
     Udp(Target, bool),
     /// Whether the log is read.
     Log(Target, bool),
@@ -204,6 +212,10 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         "routes-flush" => Verb::FlushRoutes(words.who()?),
         "kill-guard" => Verb::KillGuard(words.who()?),
         "log-stall" | "log-resume" => Verb::Log(words.who()?, first.text == "log-resume"),
+        "fence-defeat" | "fence-restore" => Verb::Fence(words.who()?, first.text == "fence-restore"),
+        "announcements-drop" | "announcements-pass" => {
+            Verb::Announcements(words.who()?, first.text == "announcements-pass")
+        }
         "udp" => Verb::Udp(words.who()?, words.one_of("on or off", &SWITCH)?),
         _ => return Err(not_a_verb(first)),
     })
@@ -308,6 +320,8 @@ impl Verb {
             Self::Service(who, name, false) => Self::Service(who, name, true),
             Self::Routes(who, false) => Self::Routes(who, true),
             Self::Log(who, false) => Self::Log(who, true),
+            Self::Fence(who, false) => Self::Fence(who, true),
+            Self::Announcements(who, false) => Self::Announcements(who, true),
             Self::Udp(who, false) => Self::Udp(who, true),
             _ => return None,
         })
@@ -379,6 +393,10 @@ impl fmt::Display for Verb {
             Self::FlushRoutes(who) => write!(f, "routes-flush {who}"),
             Self::KillGuard(who) => write!(f, "kill-guard {who}"),
             Self::Log(who, is_read) => write!(f, "log-{} {who}", if *is_read { "resume" } else { "stall" }),
+            Self::Fence(who, works) => write!(f, "fence-{} {who}", if *works { "restore" } else { "defeat" }),
+            Self::Announcements(who, pass) => {
+                write!(f, "announcements-{} {who}", if *pass { "pass" } else { "drop" })
+            }
             Self::Udp(who, passes) => write!(f, "udp {who} {}", word_of(&SWITCH, passes)),
         }
     }

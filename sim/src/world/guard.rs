@@ -26,8 +26,12 @@ pub(super) struct Guard {
 
 impl<M: Machine> World<M> {
     /// The daemon tells the guard until when addresses may be on; `born` is the daemon's start.
-    pub(super) fn tell_guard(&mut self, host: HostId, born: Instant, lease: AddressLease) {
+    pub(super) fn tell_guard(&mut self, host: HostId, born: Instant, mut lease: AddressLease) {
         let there = &self.hosts[host.index()];
+        if let (true, Some(model), Some(machine)) = (there.fence_defeated, &self.model, there.machine()) {
+            // Whatever the daemon believes, only the guard is left.
+            lease.fence = lease.fence.max(model.guard_delay(machine));
+        }
         if self.model.is_some() {
             self.follow_fence(host, there.clock.read(self.now).since(born).0 < lease.end.0);
         } else if there.expires {
@@ -41,9 +45,11 @@ impl<M: Machine> World<M> {
             return;
         }
         let end = Instant(lease.end.0.saturating_add(born.0));
-        if guard.end.is_none_or(|known| known < end) {
+        // A daemon that falls back on a slower fence shortens its lease.
+        let is_shortened = self.model.is_some() && guard.end.is_some_and(|known| end < known);
+        if is_shortened || guard.end.is_none_or(|known| known < end) {
             (guard.end, guard.fence) = (Some(end), lease.fence);
-            if !guard.due {
+            if is_shortened || !guard.due {
                 self.schedule_guard(host);
             }
         }

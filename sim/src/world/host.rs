@@ -52,6 +52,8 @@ pub struct Host<M: Machine> {
     /// The timer that renews those lifetimes runs.
     pub(super) renews: bool,
     pub(super) packet_fence: Option<PacketFence>,
+    /// Another program keeps the packet fence from seeing packets. It does so again after a reboot.
+    pub(crate) fence_defeated: bool,
     /// The client gets no answers from it.
     pub(super) service_down: bool,
     /// What the kit keeps of it.
@@ -86,6 +88,7 @@ impl<M: Machine> Host<M> {
             expires: false,
             renews: false,
             packet_fence: None,
+            fence_defeated: false,
             service_down: false,
             attachment: Attachment::default(),
             kernel_due: None,

@@ -31,6 +31,9 @@ pub(crate) trait HostModel<M: Machine>: Debug {
 
     /// The fence that a machine has chosen.
     fn fence<'m>(&self, machine: &'m M) -> Fencing<'m>;
+
+    /// How late a machine's guard may remove addresses.
+    fn guard_delay(&self, machine: &M) -> Duration;
 }
 
 /// What keeps addresses off the network after their lease has ended. There is always a guard process.

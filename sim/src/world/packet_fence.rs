@@ -20,16 +20,18 @@ pub(super) struct PacketFence {
 impl<M: Machine> Host<M> {
     /// Whether the packet fence drops the packets of a watched address.
     pub(super) fn drops_packets_of(&self, address: IpAddr) -> bool {
-        self.packet_fence.as_ref().is_some_and(|fence| !fence.open || fence.blocked.contains(&address))
+        let drops = |fence: &PacketFence| !fence.open || fence.blocked.contains(&address);
+        !self.fence_defeated && self.packet_fence.as_ref().is_some_and(drops)
     }
 
+    /// Whether a packet fence is attached and effective.
     pub(crate) const fn has_packet_fence(&self) -> bool {
-        self.packet_fence.is_some()
+        self.packet_fence.is_some() && !self.fence_defeated
     }
 
     /// Whether the kernel keeps addresses off the network without the help of any process.
     pub(crate) const fn has_kernel_fencing(&self) -> bool {
-        self.packet_fence.is_some() || self.expires
+        self.has_packet_fence() || self.expires
     }
 
     /// Whether a watched address answers on the public network.
@@ -57,6 +59,15 @@ impl<M: Machine> World<M> {
                 }
             }
         }
+    }
+
+    /// Another program defeats a host's packet fence, or stops doing so. Returns whether that is a change.
+    pub(crate) fn set_fence_defeated(&mut self, host: HostId, defeated: bool) -> bool {
+        let differs = std::mem::replace(&mut self.hosts[host.index()].fence_defeated, defeated) != defeated;
+        if differs {
+            self.packet_fence_changed(host);
+        }
+        differs
     }
 
     pub(super) fn close_packet_fence(&mut self, host: HostId) {

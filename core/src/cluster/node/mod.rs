@@ -2,6 +2,7 @@
 //! the consequences from part to part, in a fixed order.
 
 mod commands;
+mod fence;
 mod lease_messages;
 mod moves;
 mod offers;
@@ -12,6 +13,7 @@ mod snapshot;
 mod stalls;
 
 use alloc::collections::BTreeSet;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 
@@ -60,6 +62,8 @@ struct HostFacts {
     other_holders: Vec<OtherHolder>,
     key: Option<KeyStatus>,
     log_lines_dropped: u64,
+    /// Why the packet fence is not effective.
+    fence_failure: Option<String>,
 }
 
 /// The times that belong to no part.
@@ -160,6 +164,7 @@ impl Node {
         if startup.drained {
             node.drains.begin(now, Maintenance::Drained, startup.drained_for, (RequestOrigin::Client, None));
         }
+        node.follow_packet_fence(cx);
         node.apply_config(cx);
         // What an earlier run has left must go before this node reports that it has nothing.
         let left: Vec<IpAddr> =
@@ -199,6 +204,7 @@ impl Node {
                 self.streams.link_input(cx, link, input, &mut events);
                 events.into_iter().for_each(|event| self.stream_event(cx, event));
             }
+            Input::Job(_, Done::AnnouncementDropped(address)) => self.announcement_dropped(cx, address),
             Input::Job(job, done) => {
                 if let Some(purpose) = cx.jobs.finish(job) {
                     self.job_finished(cx, purpose, done);
@@ -211,6 +217,11 @@ impl Node {
             }
             Input::Fact(fact @ (Fact::OtherHolders(_) | Fact::Key(_))) => {
                 self.host.note(cx, &mut self.local, fact);
+                self.own.mark();
+            }
+            Input::Fact(fact @ Fact::PacketFence(_)) => {
+                self.host.note(cx, &mut self.local, fact);
+                self.follow_packet_fence(cx);
                 self.own.mark();
             }
             Input::Order(Order::Stop) => self.stop(cx),
@@ -442,6 +453,7 @@ impl HostFacts {
             Fact::OtherHolders(all) => self.other_holders = all,
             Fact::Key(key) => self.key = Some(key),
             Fact::LogLinesDropped(lines) => self.log_lines_dropped = lines,
+            Fact::PacketFence(state) => self.fence_failure = state.err(),
             Fact::ProcessExited(_) | Fact::RoutesChanged => {}
         }
     }

@@ -201,6 +201,9 @@ impl Node {
                 .map(|(at, _)| at)
                 .collect(),
             other_holders: self.host.other_holders.clone(),
+            fence: Some(self.fence.0),
+            fence_fallback: self.fence_fallback().map(Into::into),
+            unannounced: self.local.unannounced().collect(),
         }
     }
 

@@ -98,10 +98,7 @@ impl Node {
         if (&before.addresses, before.return_home) != (&self.config.addresses, self.config.return_home) {
             self.moves.reloaded(cx.now);
         }
-        let timing = self.config.lease_timing(self.endpoint.ip(), self.fence.0);
-        if core::mem::replace(&mut self.timing, timing) != timing {
-            self.quorum.leases.set_timing(cx.now, timing);
-        }
+        self.follow_timing(cx);
         if before.hooks.address_up != self.config.hooks.address_up {
             for place in self.local.held().filter(|place| self.local.configured(place.address).is_some()) {
                 self.hooks.address_event(cx, &self.config.hooks, (place, true), || {

@@ -89,6 +89,8 @@ impl<'a> View<'a> {
             problems,
             checks: self.details().map(|details| details.checks.clone()).unwrap_or_default(),
             interfaces: self.details().map(|details| details.interfaces.clone()).unwrap_or_default(),
+            fence: self.details().and_then(|details| details.fence),
+            fence_fallback: self.details().and_then(|details| details.fence_fallback.clone()),
             ..NodeStatus::new(self.name.number, self.name.address)
         }
     }
@@ -185,6 +187,9 @@ impl Node {
                 mac: other.mac.clone(),
                 node,
             }));
+            if !details.unannounced.is_empty() {
+                warnings.push(Warning::AnnouncementsDropped { node, addresses: details.unannounced.clone() });
+            }
             let names: BTreeSet<&String> = own.keys().chain(details.sections.keys()).collect();
             let sections: Vec<String> = names
                 .into_iter()
@@ -252,6 +257,9 @@ impl Node {
             Some(interfaces) => Obstacle::NoLink { interfaces },
             None if flags.contains(NodeFlags::UNHEALTHY) => {
                 Obstacle::Unhealthy { check: view.failed_check() }
+            }
+            None if view.details().is_some_and(|details| details.unannounced.contains(&address)) => {
+                Obstacle::AnnouncementsDropped
             }
             None if view.lists.refused.contains(&address) => Obstacle::KernelRefused,
             // An address that a reload has removed is no longer offered either.

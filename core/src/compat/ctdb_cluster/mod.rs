@@ -165,6 +165,9 @@ impl Embedded {
                 let due = scripts::CHECKS.map(|name| Input::Fact(cluster::Fact::ProcessExited(name.into())));
                 return turn.inputs.extend(due);
             }
+            Order::AnnouncementDropped(address) => {
+                return turn.answer(JobId(0), cluster::Done::AnnouncementDropped(address));
+            }
             Order::Follow(cluster) => self.config.cluster = Some(cluster),
             Order::SetLeaseTiming(timing) => self.config.quorum = Some(timing),
         }

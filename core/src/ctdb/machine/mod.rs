@@ -110,10 +110,13 @@ pub enum Order {
     /// Replaces [`Config::cluster`], if the machine was built with one.
     #[deprecated(note = "use `cluster::Order::Configure`")]
     Follow(Box<ClusterConfig>),
-    /// Leases last so from now on, the fence being what it was.
+    /// Use this lease timing from now on.
     SetLeaseTiming(Timing),
     /// Run the event `monitor` now: it has something else to say.
     Monitor,
+    /// The host's own kernel has dropped an announcement of this address. By leases, an address for which that goes on is
+    /// left to other nodes.
+    AnnouncementDropped(core::net::IpAddr),
 }
 
 /// The exit status of a node that another version, or its nodes file, drives out.
@@ -150,6 +153,7 @@ impl Ctdb {
             #[expect(deprecated, reason = "only the adapter acts on it")]
             Input::Order(Order::Follow(_)) => {}
             Input::Order(Order::Monitor) => self.daemon.monitor_now(now),
+            Input::Order(Order::AnnouncementDropped(address)) => self.announcement_dropped(now, out, address),
         }
     }
 

@@ -154,7 +154,7 @@ impl Unfit {
             Obstacle::NoLink { interfaces } => {
                 Self::NoLink { interfaces: interfaces.into_iter().map(Into::into).collect() }
             }
-            Obstacle::KernelRefused => Self::Refused,
+            Obstacle::KernelRefused | Obstacle::AnnouncementsDropped => Self::Refused,
             Obstacle::ScriptFailed => Self::ScriptFailed,
             Obstacle::Unknown => Self::Unable,
         }

@@ -33,6 +33,8 @@ pub(super) struct Eligibility {
     checked: Moment,
     refuses: Lingering,
     withholds: Lingering,
+    /// Its kernel drops its announcements.
+    pub(super) is_mute: Since<bool>,
     /// Hooks have been slow at some time, so that some may still wait.
     pub(super) had_slow_hooks: bool,
 }
@@ -65,7 +67,8 @@ impl Eligibility {
         let refuses =
             there.kernel.refuses_addresses || leases_only::refuses_addresses(&there.scripts).is_some();
         self.refuses.update(now, refuses, RETRY_MAX);
-        self.withholds.update(now, refuses, WITHHELD_MAX);
+        self.withholds.update(now, refuses || faults.drops_announcements, WITHHELD_MAX);
+        self.is_mute.set(now, faults.drops_announcements);
         self.had_slow_hooks |= !faults.hooks.is_empty()
             || ["address-up", "address-down", "start"]
                 .iter()

@@ -4,6 +4,7 @@
 //! One [`Observer`] follows the run for all of them, with `eligibility`, `requests` and `membership`. Each of the other
 //! files has one family of promises, as a [`Rule`].
 
+mod announced;
 mod clocks;
 mod eligibility;
 mod history;
@@ -53,6 +54,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("status-matches-kernels", "status", "docs/reference/standin-command.md, `status`"),
     ("recorded-move-happened", "history", "docs/reference/configuration.md, Files"),
     ("clock-drift-is-logged", "clocks", "docs/reference/leases.md, Limits"),
+    ("holder-can-announce", "announcements", "docs/reference/fencing.md, Dropped announcements"),
 ];
 
 /// How often rules look at what has lasted for a while.
@@ -106,6 +108,7 @@ pub(super) fn all(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<Cluster>>> {
         RuleChecker::<status::TrueStatus>::boxed(&observer, false),
         RuleChecker::<history::History>::boxed(&observer, false),
         RuleChecker::<clocks::Clocks>::boxed(&observer, false),
+        RuleChecker::<announced::Announced>::boxed(&observer, false),
     ]
 }
 

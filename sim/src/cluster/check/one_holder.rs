@@ -1,8 +1,9 @@
 //! No address is on two hosts.
 //!
 //! The exceptions are those of the manual: a node of a pair that is cut off; a second cluster, founded by hosts that have no
-//! node list (both until one of the two holders can reach the other); wrong clocks; a host that wakes without a packet fence; and a guard that is killed where the kernel does not
-//! fence. What an operator adds by hand is not the cluster's doing.
+//! node list (both until one of the two holders can reach the other); wrong clocks; a host that wakes without a packet fence;
+//! a guard that is killed where the kernel does not fence; and a packet fence that was defeated so lately that the other nodes
+//! do not wait for the guard yet. What an operator adds by hand is not the cluster's doing.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -12,7 +13,7 @@ use standin_core::time::Duration;
 
 use super::super::host;
 use super::observer::{DRIFT_MAX, Daemon, Holders, Link, Observer};
-use super::timeline::Lingering;
+use super::timeline::{Lingering, Since, before};
 use super::{Rule, Verdict};
 use crate::check::Violation;
 use crate::kit_helpers::hosts_in_sentence;
@@ -22,6 +23,8 @@ use crate::world::time::Moment;
 
 /// How long a wrong clock has effects: until the grants that it has measured are over.
 const CLOCK_AFTERMATH: Duration = Duration::from_secs(4);
+/// The time in which a daemon that runs finds its packet fence defeated.
+const FENCE_CHECK: Duration = Duration::from_secs(1);
 /// How long two nodes of a pair take to notice that both serve.
 const REUNION: Duration = Duration::from_micros(333_334);
 
@@ -31,8 +34,27 @@ struct HostState {
     wrong_clock: Lingering,
     /// Its addresses may outlast its lease.
     unfenced: Lingering,
+    fence_defeated: Since<bool>,
+    /// Its daemon has had time to notice that.
+    knows_of_defeat: bool,
+    /// It may have a lease whose grants count on the defeated fence.
+    trusts_defeated_fence: Lingering,
     /// For each other host, whether this one may serve alone and is cut off from it. Empty until it is in a pair.
     cut_off: Vec<Lingering>,
+}
+
+impl HostState {
+    fn follow_fence(&mut self, seen: &Observer, host: HostId, is_defeated: bool) {
+        let (now, it) = (seen.hosts.now, seen.hosts.get(host));
+        self.knows_of_defeat &= !self.fence_defeated.set(now, is_defeated);
+        if is_defeated || self.trusts_defeated_fence.applies(now) {
+            self.knows_of_defeat |= before(now, FENCE_CHECK).is_some_and(|from| {
+                self.fence_defeated.was(true, from) && it.daemon.was(Daemon::Running, from)
+            });
+            let running_lease = it.file.lease_timing(seen.layout.address(host), Fence::Guard).requested();
+            self.trusts_defeated_fence.update(now, is_defeated && !self.knows_of_defeat, running_lease);
+        }
+    }
 }
 
 #[derive(Default)]
@@ -64,6 +86,8 @@ impl OneHolder {
                 let late = it.file.lease_timing(seen.layout.address(host), fence).fence;
                 state.unfenced.update(now, sleeps || unguarded, late + Duration::from_millis(1));
             }
+
+            state.follow_fence(seen, host, there.fence_defeated);
 
             if !seen.membership.pair(host).is_empty() || !state.cut_off.is_empty() {
                 state.cut_off.resize(count, Lingering::default());
@@ -147,7 +171,10 @@ impl Rule for OneHolder {
                 break;
             }
             let counts = |host: &HostId| {
-                !world.is_added_by_hand(*host, address) && !self.hosts[host.index()].unfenced.applies(now)
+                let state = &self.hosts[host.index()];
+                !world.is_added_by_hand(*host, address)
+                    && !state.unfenced.applies(now)
+                    && !state.trusts_defeated_fence.applies(now)
             };
             let holders: Vec<_> = world.public_holders(address).filter(counts).collect();
             for (at, &one) in holders.iter().enumerate() {

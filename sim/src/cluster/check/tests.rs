@@ -49,6 +49,12 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
         ("rival-ignores-the-verdict", "membership/second_cluster_yields_to_the_older", split),
         ("removed-nodes-are-not-heard", "membership/lost_disk_rejoins_beside_a_removed_node", out),
         ("partner-stays-excluded", "pairs/partner_returns_before_its_lease_expires", out),
+        ("failed-fence-is-trusted", "fences/defeated_fence_falls_back_on_the_guard", split),
+        (
+            "unannounced-address-is-kept",
+            "fences/dropped_announcements_move_the_address",
+            "holder-can-announce",
+        ),
     ] {
         let path = format!("{}/../scenarios/cluster/{scenario}.scn", env!("CARGO_MANIFEST_DIR"));
         let text = std::fs::read_to_string(path).expect(scenario);

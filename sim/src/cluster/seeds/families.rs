@@ -112,4 +112,8 @@ pub(in crate::cluster) const FAMILIES: &[Family<Action>] = &[
         let connection = format!("{server}:445 10.1.200.1:{}", rng.between(50_000, 50_003));
         on_one(rng, setup, "add-connection", &connection)
     }),
+    Family::new("fence", A_WHILE, |rng, setup| {
+        said(setup, &format!("fence-defeat {}", host_or(rng, setup, "all")))
+    }),
+    Family::new("announcements", A_WHILE, |rng, setup| on_one(rng, setup, "announcements-drop", "")),
 ];

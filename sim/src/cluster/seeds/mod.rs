@@ -45,7 +45,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 23] = [
+const SEQUENCES: [Sequence; 25] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -92,6 +92,8 @@ const SEQUENCES: [Sequence; 23] = [
         stalls::stall_node_list,
     ),
     sequence("stall-logs", |_| 2, stalls::stall_logs),
+    sequence("defeat-fence", |it| when(it.nodes.len() > 2, 3), operations::defeat_fence),
+    sequence("drop-announcements", |it| when(it.nodes.len() > 1, 2), operations::drop_announcements),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];

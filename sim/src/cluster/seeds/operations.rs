@@ -147,3 +147,25 @@ pub(super) fn host_failures(it: &mut Script<'_>) {
         it.wait(3_000, 4_500);
     }
 }
+
+/// Other programs defeat the packet fences, and daemons hang: some before their longer grants have arrived.
+pub(super) fn defeat_fence(it: &mut Script<'_>) {
+    it.during("fence-defeat all", |it| {
+        it.wait(1, 3_000);
+        for host in it.some(&it.servers(), 2, 3) {
+            it.during(&format!("pause {host}"), |it| it.wait(800, 2_000));
+            it.wait(1_500, 3_000);
+        }
+    });
+}
+
+/// A host drops its own announcements, and the others are drained for a moment so that it gets addresses.
+pub(super) fn drop_announcements(it: &mut Script<'_>) {
+    let host = it.pick(&it.servers());
+    it.during(&format!("announcements-drop {host}"), |it| {
+        for other in without(&it.servers(), &[host]) {
+            it.during(&format!("drain {other}"), |it| it.wait(100, 1_500));
+        }
+        it.rest();
+    });
+}

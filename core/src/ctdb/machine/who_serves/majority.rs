@@ -153,6 +153,19 @@ impl Ctdb {
         }
     }
 
+    /// The kernel has dropped an announcement. If that goes on, the address is left to other nodes.
+    pub(in super::super) fn announcement_dropped(&mut self, now: Instant, out: Out<'_>, address: IpAddr) {
+        let (daemon, quorum) = (&mut self.daemon, self.quorum.as_ref());
+        if daemon.rules.are_leases()
+            && quorum.is_some_and(|quorum| quorum.leases.serves(address))
+            && daemon.reconciler.dropped.record(now, address)
+            && daemon.reconciler.dropped.withheld().len() == 1
+        {
+            // The others may be affected too.
+            daemon.addresses.announce_all_held(&mut cx!(daemon, now, out), |one| daemon.kernel.holds(one));
+        }
+    }
+
     /// Until when this node may have public addresses on by its lease; for ever while CTDB's rules hold instead.
     #[must_use]
     pub fn lease_end(&self) -> Option<Instant> {
@@ -248,6 +261,12 @@ impl Ctdb {
         }
         quorum.input(via, Input::Wake);
         quorum.attend_addresses(via);
+        let daemon = &mut *via.daemon;
+        for address in
+            daemon.reconciler.dropped.poll(now).into_iter().filter(|one| quorum.leases.serves(*one))
+        {
+            daemon.addresses.announce_again(&mut cx!(daemon, now, via.out), address);
+        }
         via.daemon.answer_once_empty(via.out);
         quorum.hand_over(via);
         quorum.look_for_silent(via);
