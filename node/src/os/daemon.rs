@@ -2,7 +2,7 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Seek as _, SeekFrom, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -35,19 +35,28 @@ impl PidFile {
         if let Some(folder) = path.parent() {
             fs::create_dir_all(folder)?;
         }
-        let how = OpenOptions::new().create(true).truncate(false).write(true).mode(0o644).clone();
+        let held = match Self::lock(path) {
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse && !is_of_a_daemon(path) => {
+                fs::remove_file(path).and_then(|()| Self::lock(path))?
+            }
+            locked => locked?,
+        };
+        held.set_permissions(fs::Permissions::from_mode(0o644))?;
+        let mut file = Self { path: path.to_owned(), held };
+        file.renew()?;
+        Ok(file)
+    }
+
+    /// A new file is not readable by others until it is locked.
+    fn lock(path: &Path) -> io::Result<Flock<File>> {
+        let how = OpenOptions::new().create(true).truncate(false).write(true).mode(0o600).clone();
         let held = lockfile::take(path, &how).map_err(|refused| match refused {
             LockError::Open(error) => error,
             LockError::Lock(errno) => errno.into(),
             LockError::Held => io::ErrorKind::AddrInUse.into(),
         })?;
         // As ctdbd locks it, so that neither starts beside the other.
-        if !lockfile::lock_range(&held, 0)? {
-            return Err(io::ErrorKind::AddrInUse.into());
-        }
-        let mut file = Self { path: path.to_owned(), held };
-        file.renew()?;
-        Ok(file)
+        if lockfile::lock_range(&held, 0)? { Ok(held) } else { Err(io::ErrorKind::AddrInUse.into()) }
     }
 
     /// [`take`](Self::take), with its errors as reasons not to start.
@@ -74,6 +83,15 @@ impl PidFile {
         self.held.write_all(text.as_bytes())?;
         self.held.set_len(text.len() as u64)
     }
+}
+
+/// Any user can lock a pid file for reading. A daemon locks it for writing, or in the first release is named in it.
+fn is_of_a_daemon(pid_file: &Path) -> bool {
+    let pid = fs::read_to_string(pid_file).ok().and_then(|text| text.trim().parse::<u32>().ok());
+    let runs = |pid: u32| {
+        pid != std::process::id() && Path::new(&format!("/proc/{pid}/exe")).try_exists().unwrap_or(true)
+    };
+    lockfile::has_writer(pid_file) || pid.is_some_and(runs)
 }
 
 impl Drop for PidFile {

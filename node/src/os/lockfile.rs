@@ -67,6 +67,14 @@ pub(crate) fn lock_range(file: &File, length: libc::off_t) -> io::Result<bool> {
     }
 }
 
+/// Whether a process has locked bytes of a file for writing, which takes the permission to write it; true if that is unknown.
+pub(crate) fn has_writer(path: &Path) -> bool {
+    let (l_type, l_whence) = (libc::F_RDLCK as libc::c_short, libc::SEEK_SET as libc::c_short);
+    let mut range = libc::flock { l_type, l_whence, l_start: 0, l_len: 0, l_pid: 0 };
+    let is_known = File::open(path).is_ok_and(|file| fcntl(&file, FcntlArg::F_OFD_GETLK(&mut range)).is_ok());
+    !is_known || range.l_type != libc::F_UNLCK as libc::c_short
+}
+
 fn is(held: &File, path: &Path) -> bool {
     match (held.metadata(), fs::metadata(path)) {
         (Ok(ours), Ok(there)) => (ours.dev(), ours.ino()) == (there.dev(), there.ino()),
