@@ -13,7 +13,8 @@ use std::time::{Duration, Instant};
 use standin_testbed::{Client, Network, Observer, Options, Program, Testbed, assert_in_time};
 use standin_testbed::{has_ctdb, test_has, usable};
 
-use self::common::bed::{others, out_less_than, served_by_each, standind, unique};
+use self::common::bed::{log, others, out_less_than, served_by_each, standind, unique, wait};
+use self::common::tcx::{programs_by_tcx, without_tcx};
 
 const NODES: usize = 3;
 /// Each is hit in turn, the leader among them.
@@ -223,10 +224,10 @@ impl Cluster {
         assert_in_time!(!self.bed.addresses_on(node).unwrap().is_empty(), "released before the fault");
     }
 
-    /// How many filters of the packet fence a node's public interface has.
+    /// How many programs of the packet fence a node's public interface has.
     fn fences_on(&self, node: usize) -> usize {
         let shown = self.bed.shell(node, "tc filter show dev eth1 ingress; tc filter show dev eth1 egress");
-        shown.unwrap().out.matches("standin-fence").count()
+        shown.unwrap().out.matches("standin-fence").count() + programs_by_tcx(&self.bed, node)
     }
 }
 
@@ -259,6 +260,25 @@ fn the_kernel_drops_packets_when_daemon_and_guard_are_killed() {
     assert_eq!((cluster.fences_on(0), cluster.bed.addresses_on(0).unwrap().len()), (0, 0));
     cluster.bed.stop(2).unwrap();
     assert_eq!(cluster.fences_on(2), 0, "an orderly stop leaves nothing");
+}
+
+#[test]
+fn a_node_falls_back_on_the_guard_and_gives_up_what_it_cannot_announce() {
+    let Some(cluster) = without_tcx(|| Cluster::up("q-fallback", &[])) else { return };
+    // The daemon may get between the two commands.
+    let replace = "printf 'qdisc del dev eth1 clsact\\nqdisc add dev eth1 ingress\\n' | tc -batch -";
+    wait(MOVED, || cluster.bed.shell(0, replace).unwrap().ok(), || "no ingress qdisc".into());
+    let logged = || log(&cluster.bed, 0);
+    wait(
+        MOVED,
+        || logged().contains("(guard); packets cannot be dropped: eth1: its `ingress` qdisc"),
+        logged,
+    );
+    cluster.bed.pause(0, true).unwrap();
+    let drop_arp = "tc filter add dev eth1 egress prio 9 protocol arp bpf da bytecode '1,6 0 0 2'";
+    assert!(cluster.bed.shell(1, drop_arp).unwrap().ok());
+    // Node 1 gets an address of node 0, and finds that it cannot announce it.
+    cluster.served_by(&[2], MOVED);
 }
 
 /// While it deletes many interfaces the kernel changes no address. A node that wakes then has a lease again before it

@@ -111,9 +111,7 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Status>) -> Fi
         let why = "cannot check the permission to change addresses: run this command as root";
         findings.warnings.push(why.to_owned());
     } else {
-        let interfaces = file.addresses.iter().flat_map(|address| address.public.interfaces.iter().cloned());
-        let (fence, why) = Fence::here(file.fence, &interfaces.collect());
-        findings.fence = Some(FenceHere { uses: fence.name(), why });
+        findings.fence = Some(fence_here(file, &host, running));
     }
     let role = file.role_of(&host);
     let Some(own) = role.node else {
@@ -144,6 +142,19 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Status>) -> Fi
         }
     }
     findings
+}
+
+/// The fence that a daemon would use with this file, judged by the interfaces as they are. A daemon that runs and has fallen
+/// back knows better: what keeps displacing the fence cannot be seen at one moment.
+fn fence_here(file: &ClusterFile, host: &Host, running: Option<&Status>) -> FenceHere {
+    let addresses = if file.role_of(host).is_witness { &[] } else { &file.addresses[..] };
+    let interfaces = addresses.iter().flat_map(|address| address.public.interfaces.iter().cloned());
+    let fallback = running.and_then(|status| status.node(status.this_node)?.fence_fallback.clone());
+    let (fence, why) = match Fence::here(file.fence, &interfaces.collect()) {
+        (Fence::Packets, _) if fallback.is_some() => (Fence::Guard, fallback),
+        found => found,
+    };
+    FenceHere { uses: fence.name(), why }
 }
 
 /// An address had better have an interface with a link. A missing interface is misspelt, or another host's.

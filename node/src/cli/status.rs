@@ -20,6 +20,7 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
             "troubles": Value::from_iter(status.warnings.iter().map(Warning::to_string)),
             "risks": status.risks(),
             "key": key::to_json(status),
+            "fence": status.node(status.this_node).map(fence_json),
         });
         if status.log_lines_dropped > 0 {
             object["log_lines_dropped"] = status.log_lines_dropped.into();
@@ -31,6 +32,7 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
         print_addresses(status);
         table::say("");
         table::say(majority(status));
+        print_fences(status);
         status.warnings.iter().for_each(|warning| table::say(format_args!("Problem: {warning}.")));
         nodes::print_risks(status);
         key::advice(status).iter().for_each(table::say);
@@ -91,7 +93,29 @@ fn node_json(status: &Status, node: &NodeStatus) -> Value {
         "drained_seconds_left": node.drained().flatten(),
         "leads": status.leader == Some(node.number),
         "problems": nodes::problems(status, node),
+        "fence": fence_json(node),
     })
+}
+
+/// As `standin check` has it; null if the node has not reported it.
+fn fence_json(node: &NodeStatus) -> Value {
+    node.fence.map_or(Value::Null, |fence| json!({ "uses": fence.name(), "why": node.fence_fallback }))
+}
+
+/// The fence of this node, and of each node that has fallen back or uses another.
+fn print_fences(status: &Status) {
+    let Some(own) = status.fence else { return };
+    table::say(format_args!("Fence: {}.", own.name()));
+    for node in &status.nodes {
+        if let Some(why) = &node.fence_fallback {
+            table::say(format_args!(
+                "Fence of node {}: guard; packets cannot be dropped: {why}.",
+                node.name()
+            ));
+        } else if let Some(other) = node.fence.filter(|fence| *fence != own) {
+            table::say(format_args!("Fence of node {}: {}.", node.name(), other.name()));
+        }
+    }
 }
 
 fn address_json(address: &AddressStatus) -> Value {

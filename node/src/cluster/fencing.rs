@@ -2,14 +2,16 @@
 
 use std::net::IpAddr;
 
-use standin_core::cluster::{Cluster, Fence};
+use standin_core::cluster::{Cluster, Fact, Fence};
 use standin_core::time::Instant;
+use tokio::sync::mpsc::UnboundedSender;
+use tokio::task::spawn_local;
 
 use crate::net::Net;
 use crate::net::fence::{self, Deadline, Lifetimes};
 use crate::net::guard::Guard;
 use crate::net::guard_supervisor::GuardSupervisor;
-use crate::net::packet_fence::Owner;
+use crate::net::packet_fence::{Owner, Started, Verdict};
 use crate::runtime::clock::Clock;
 
 /// What keeps addresses off the network after the lease has ended.
@@ -33,13 +35,23 @@ impl Fencing {
         Self { net, clock, guard, packets: None, lifetimes, revision: None, lease_end: None, owner }
     }
 
-    /// Attaches the packet fence, closed.
-    pub(super) fn attach(&mut self, interfaces: Vec<String>) -> Result<(), String> {
-        let fence = fence::attach(self.owner.as_ref(), &interfaces.into_iter().collect());
-        let fence = fence.map_err(|error| error.to_string())?;
+    /// Attaches the packet fence, closed. Later verdicts on it go to `facts`.
+    pub(super) fn attach(&mut self, interfaces: Vec<String>, facts: UnboundedSender<Fact>) -> Verdict {
+        let started = fence::attach(self.owner.as_ref(), &interfaces.into_iter().collect());
+        let Started { fence, verdict, mut verdicts } = started.map_err(|error| error.to_string())?;
         self.net.put_behind(fence.interfaces());
         (self.packets, self.revision) = (Some(Deadline::new(fence, self.clock)), None);
-        Ok(())
+        spawn_local(async move {
+            while let Some(verdict) = verdicts.recv().await {
+                let _ = facts.send(Fact::PacketFence(verdict));
+            }
+        });
+        verdict
+    }
+
+    /// How often the packet fence was repaired.
+    pub(super) fn repairs(&self) -> u64 {
+        self.packets.as_ref().map_or(0, |packets| packets.fence.repairs())
     }
 
     /// To be called after each input, before its jobs run. If the lease was renewed, returns when it would have ended.
@@ -47,13 +59,18 @@ impl Fencing {
         let revision = cluster.guarded_revision();
         if self.revision.replace(revision) != Some(revision) {
             let all: Vec<IpAddr> = cluster.guarded_addresses().collect();
-            self.packets.iter_mut().for_each(|packets| packets.hold(&all));
+            if let Some(packets) = &mut self.packets {
+                packets.hold(&all);
+                let configured = cluster.config().addresses_of(cluster.address());
+                packets.fence.configure(configured.iter().flat_map(|one| &one.interfaces).cloned().collect());
+            }
             if let Some(guard) = &self.guard {
                 guard.hold(all);
             }
         }
         if let Some(packets) = &mut self.packets {
             packets.set(cluster.lease_end(), cluster.blocked_addresses());
+            packets.fence.rely(cluster.fence() == Some(Fence::Packets));
         }
         let end = cluster.lease_end()?;
         let before = self.lease_end.replace(end);

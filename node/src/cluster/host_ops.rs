@@ -168,7 +168,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 );
             }
             Job::AttachPacketFence { interfaces } => {
-                let attached = self.fencing.attach(interfaces);
+                let attached = self.fencing.attach(interfaces, self.facts.clone());
                 self.spawn(job, async { Done::PacketFence(attached) });
             }
             Job::LoadConfig => self.spawn(job, self.load_config()),
@@ -184,7 +184,12 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 Done::Address(removed)
             }),
             Job::Announce { interface, address } => {
-                spawn_local(async move { addresses::announce(&kernel.net, &interface, address).await });
+                let results = self.results.clone();
+                spawn_local(async move {
+                    if addresses::announce(&kernel.net, &interface, address).await {
+                        let _ = results.send(HostEvent::Job(job, Done::AnnouncementDropped(address)));
+                    }
+                });
             }
             Job::Tickle(connection) => {
                 spawn_local(async move {
@@ -220,8 +225,8 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
         }
     }
 
-    fn counts(&mut self, job: JobId, _: &Done) -> bool {
-        self.work.running.remove(&job).is_some()
+    fn counts(&mut self, job: JobId, done: &Done) -> bool {
+        self.work.running.remove(&job).is_some() || matches!(done, Done::AnnouncementDropped(_))
     }
 
     fn noticed(&mut self, _: &E::Machine, notice: &Notice) {
@@ -276,6 +281,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             self.control.status_changed();
         }
         self.work.pace.look(|| {
+            self.views.metrics.fence_repairs = self.fencing.repairs();
             self.views.follow(cluster, self.clock.now());
             let dropped = os::log::dropped_lines();
             if std::mem::replace(&mut self.work.log_lines_dropped, dropped) != dropped {

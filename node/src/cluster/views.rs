@@ -66,5 +66,6 @@ fn snapshot(status: &Status, lease_left: Duration) -> Snapshot {
         states: states.unwrap_or_default(),
         checks: checks.filter_map(|check| Some((check.name.clone(), check.up?))).collect(),
         lease_left: Some(lease_left),
+        fence: status.fence.map(|fence| (fence.name(), this.and_then(|node| node.fence_fallback.clone()))),
     }
 }

@@ -7,6 +7,7 @@ use standin_core::ctdb::moves::{Reason, Unfit};
 use standin_core::ctdb::types::{NodeFlags, Pnn};
 use standin_core::time::{Duration, Instant};
 
+use super::fencing::Fencing;
 use crate::runtime::jobs::scripts::Scripts;
 use crate::runtime::metrics::node::Snapshot;
 
@@ -39,7 +40,12 @@ pub(super) const fn cause(reason: &Reason) -> &'static str {
     }
 }
 
-pub(super) fn snapshot(machine: &Ctdb, scripts: &Scripts, now: Instant) -> Snapshot {
+pub(super) fn snapshot(
+    machine: &Ctdb,
+    scripts: &Scripts,
+    fencing: Option<&Fencing>,
+    now: Instant,
+) -> Snapshot {
     let of_node = |pnn: Pnn| Some((pnn.0, machine.address(pnn)?, machine.hears(now, pnn)));
     let nodes: Vec<_> = (0..machine.node_count()).map(Pnn).filter_map(of_node).collect();
     let heard: BTreeSet<u32> = nodes.iter().filter(|node| node.2).map(|node| node.0).collect();
@@ -57,5 +63,6 @@ pub(super) fn snapshot(machine: &Ctdb, scripts: &Scripts, now: Instant) -> Snaps
         states: STATES.map(|flag| flags.contains(flag)),
         checks: scripts.checks(),
         lease_left: machine.leases_in_force().map(|_| left()),
+        fence: fencing.map(Fencing::state),
     }
 }

@@ -2,6 +2,7 @@
 //! host do.
 
 pub mod eventd;
+mod fencing;
 pub mod host_state;
 mod metrics;
 pub mod moves;
@@ -17,16 +18,17 @@ use std::path::PathBuf;
 
 use standin_core::ctdb::notice::{BadFile, FileFault, Notice};
 use standin_core::ctdb::wire::DebugLevel;
-use standin_core::ctdb::{Ctdb, has_script_place_address};
+use standin_core::ctdb::{Ctdb, Order, has_script_place_address};
 use standin_core::host::{Done, Fact, Job, Placed, ScriptEnd};
 use standin_core::machine::{Endpoint, JobId, Level, PortId};
 use standin_core::time::{Duration, Instant};
 use tokio::sync::mpsc::UnboundedSender;
 
+use self::fencing::Fencing;
 use self::moves::MoveRecord;
 use self::service_state::ServiceState;
 use crate::net::Net;
-use crate::net::fence::{Deadline, Lifetimes};
+use crate::net::fence::Lifetimes;
 use crate::net::guard::Guard;
 use crate::net::guard_supervisor::GuardSupervisor;
 use crate::os::log::{self, LevelControl};
@@ -35,7 +37,7 @@ use crate::os::worker::Worker;
 use crate::runtime::clock::Clock;
 use crate::runtime::driver::{ClockFacts, HostEvent, HostOps};
 use crate::runtime::jobs::scripts::Scripts;
-use crate::runtime::jobs::{Jobs, Tools};
+use crate::runtime::jobs::{Jobs, Tools, addresses};
 use crate::runtime::metrics::node::NodeMetrics;
 use crate::runtime::pace::Pace;
 use crate::runtime::streams::fd_limit::Caller;
@@ -81,14 +83,18 @@ pub struct CtdbHostOps {
     pace: Pace,
     /// Renews the addresses' lifetimes in the kernel, where it is to take them off when we cannot.
     pub(crate) kernel_fence: Option<Lifetimes>,
-    /// Has the kernel drop packets of public addresses when the lease ends.
-    packet_fence: Option<Deadline>,
+    /// With `--quorum`.
+    fencing: Option<Fencing>,
+    /// For announcements by leases, of which the machine has to know whether they leave.
+    net: Option<Net>,
+    orders: UnboundedSender<HostEvent<Ctdb>>,
 }
 
 impl CtdbHostOps {
     /// Without a job yet. Answers go to `tell`.
     #[must_use]
     pub fn new(tools: Tools, guard: Option<Guard>, tell: UnboundedSender<HostEvent<Ctdb>>) -> Self {
+        let (net, orders) = (tools.net.clone(), tell.clone());
         let (answers, mut answered) = tokio::sync::mpsc::unbounded_channel::<(JobId, Done)>();
         tokio::task::spawn_local(async move {
             while let Some((job, done)) = answered.recv().await {
@@ -116,7 +122,9 @@ impl CtdbHostOps {
             metrics: None,
             pace: Pace::default(),
             kernel_fence: None,
-            packet_fence: None,
+            fencing: None,
+            net,
+            orders,
         }
     }
 
@@ -149,6 +157,17 @@ impl HostOps<Ctdb> for CtdbHostOps {
     fn start(&mut self, job: JobId, what: Job) {
         if self.by_leases && has_script_place_address(&what) {
             self.jobs.skip(job, Done::Script(ScriptEnd::Ok));
+        } else if let (true, Job::Announce { interface, address }, Some(net)) =
+            (self.by_leases, &what, &self.net)
+        {
+            let (interface, address, net, orders) =
+                (interface.clone(), *address, net.clone(), self.orders.clone());
+            tokio::task::spawn_local(async move {
+                if addresses::announce(&net, &interface, address).await {
+                    let _ = orders.send(HostEvent::Order(Order::AnnouncementDropped(address)));
+                }
+            });
+            self.jobs.skip(job, Done::Announced);
         } else {
             self.jobs.start(job, what);
         }
@@ -197,9 +216,8 @@ impl HostOps<Ctdb> for CtdbHostOps {
         if let Some(control) = &mut self.log_control {
             control.set(log_level(machine.config().debug_level));
         }
-        if let Some(fence) = &mut self.packet_fence {
-            let unwanted = || machine.unwanted_addresses().collect();
-            fence.follow(machine.lease_end(), unwanted, |address| machine.is_unwanted(address));
+        if let Some(fencing) = &mut self.fencing {
+            fencing.follow(machine);
         }
         self.by_leases = machine.goes_by_leases();
         if let Some(end) = machine.lease_end() {
@@ -223,7 +241,7 @@ impl HostOps<Ctdb> for CtdbHostOps {
             // Before the jobs of this input begin, so before an address is put on. All of them: one that another node
             // holds may have been put here by hand.
             let all: Vec<IpAddr> = machine.public_addresses().map(|public| public.address).collect();
-            if let Some(fence) = &mut self.packet_fence {
+            if let Some(fence) = self.fencing.as_mut().and_then(|fencing| fencing.packets.as_mut()) {
                 fence.hold(&all);
             }
             if let Some(guard) = &self.guard {
@@ -239,7 +257,8 @@ impl HostOps<Ctdb> for CtdbHostOps {
             let moved = self.moves.as_mut().map(|moves| moves.turned(machine)).unwrap_or_default();
             if let Some(metrics) = &mut self.metrics {
                 moved.iter().for_each(|one| metrics.moved(metrics::cause(&one.reason)));
-                metrics.publish(|now| metrics::snapshot(machine, &self.scripts, now));
+                metrics.fence_repairs = self.fencing.as_ref().map_or(0, Fencing::repairs);
+                metrics.publish(|now| metrics::snapshot(machine, &self.scripts, self.fencing.as_ref(), now));
             }
             let changes = machine.public_address_changes();
             if std::mem::replace(&mut self.addresses_seen, changes) != changes
@@ -254,7 +273,7 @@ impl HostOps<Ctdb> for CtdbHostOps {
 
     fn ended(&mut self) {
         self.jobs.cancel_all();
-        self.packet_fence = None;
+        self.fencing = None;
         if let Some(guard) = self.guard.take() {
             guard.end();
         }

@@ -22,15 +22,16 @@ use tokio::net::unix::pipe::Receiver;
 use tokio::signal::unix::SignalKind;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
+use super::fencing::Chosen;
 use super::host_state::HostFiles;
 use super::moves::{self, MoveRecord};
 use super::paths::Paths;
 use super::settings::{self, Settings};
 use super::{CtdbHostOps, eventd, log_level, startup_checks};
 use crate::net::Net;
-use crate::net::fence::{Deadline, LeaseOptions, Lifetimes};
+use crate::net::fence::{LeaseOptions, Lifetimes};
 use crate::net::guard::Guard;
-use crate::net::packet_fence::{Owner, PacketFence};
+use crate::net::packet_fence::Owner;
 use crate::os::daemon::{self, PidFile, on_signal};
 use crate::os::log::{self, Form, LevelControl, LogFile};
 use crate::os::realtime;
@@ -166,12 +167,10 @@ fn start(paths: Paths, options: &StartOptions, mut quorum: Option<LeaseOptions>)
     let owner = for_real.then(Owner::claim).transpose();
     let owner =
         owner.map_err(system("cannot remove the packet fence of a daemon that was killed"))?.flatten();
-    let mut packet_fence = None;
-    if let Some(quorum) = quorum.filter(|_| guarded) {
-        let (timing, packets) = quorum.begin(owner.as_ref(), &interfaces(&config));
-        (config.quorum, packet_fence) = (Some(timing), packets);
-    }
-    let watched = (guard, packet_fence, log_control);
+    let fence =
+        quorum.filter(|_| guarded).map(|quorum| Chosen::new(quorum, owner.as_ref(), &interfaces(&config)));
+    config.quorum = fence.as_ref().map(Chosen::timing).or(config.quorum);
+    let watched = (guard, fence, log_control);
     let metrics = Metrics::default();
     metrics.listen(options.metrics);
     let status = daemon::in_runtime(run(paths, config, scripts, watched, metrics));
@@ -202,7 +201,7 @@ async fn run(
     paths: Paths,
     config: Config,
     setting: Setting,
-    (guard, packet_fence, log_control): (Option<Guard>, Option<PacketFence>, LevelControl),
+    (guard, fence, log_control): (Option<Guard>, Option<Chosen>, LevelControl),
     metrics: Metrics,
 ) -> Result<u8, StartupError> {
     let clock = if config.quorum.is_some() { Clock::start_steady() } else { Clock::start() };
@@ -230,15 +229,13 @@ async fn run(
     let tools = Tools { base: paths.base.clone(), scripts, net, lock_helper, host };
     let has_kernel_fence = config.quorum.is_some_and(|timing| timing.has_kernel_fence());
     let kernel_fence = tools.net.clone().filter(|_| has_kernel_fence).map(|net| Lifetimes::new(net, clock));
-    if let (Some(net), Some(fence)) = (&tools.net, &packet_fence) {
-        net.put_behind(fence.interfaces());
-    }
+    let fencing = fence.map(|fence| fence.run(tools.net.as_ref(), clock, tell.clone()));
     let host = CtdbHostOps {
         clock: Some(clock),
         moves: Some(moves),
         metrics: Some(NodeMetrics::new(metrics, clock)),
         kernel_fence,
-        packet_fence: packet_fence.map(|fence| Deadline::new(fence, clock)),
+        fencing,
         ..CtdbHostOps::new(tools, guard, tell.clone()).watching(watched).logging(log_control)
     };
     let machine = Ctdb::new(config, daemon::seed());

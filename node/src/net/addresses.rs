@@ -99,17 +99,15 @@ pub(super) fn label(kernel: &mut Kernel, all: BTreeMap<IpAddr, String>) {
     }
 }
 
-/// An interface that has just come may not have the packet fence yet. An interface that cannot have it gets no address.
+/// An interface that has just come may not have the packet fence yet. One that cannot have it gets no address until the node
+/// has fallen back on the guard.
 fn fence(fence: Option<&FencedInterfaces>, netlink: &mut Netlink, link: &Link) -> Result<(), AddressError> {
-    let Some(fence) = fence.filter(|fence| !fence.has(link.index)) else { return Ok(()) };
-    fence.fence(netlink, link).map_err(|errno| {
+    fence.map_or(Ok(()), |fence| fence.admit(netlink, link)).map_err(|why| {
         tracing::warn!(
             interface = link.name,
-            "no packet fence, so no public address is put there: {} (expected an Ethernet interface, or `guard` as \
-             the fence)",
-            errno.desc()
+            "no packet fence, so the address has to wait for the fallback: {why}"
         );
-        address_error(errno)
+        AddressError::Other
     })
 }
 

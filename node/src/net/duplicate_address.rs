@@ -140,15 +140,21 @@ pub(super) struct Claim {
     to_all: bool,
 }
 
+/// A socket that receives the ARP packets of all interfaces, and does not block.
+pub(super) fn arp_socket() -> io::Result<Socket> {
+    let arp = u16::try_from(libc::ETH_P_ARP).expect("a small constant").to_be();
+    let socket = Socket::new(Domain::PACKET, Type::DGRAM, Some(Protocol::from(i32::from(arp))))?;
+    socket.set_nonblocking(true)?;
+    Ok(socket)
+}
+
 /// Sees every ARP packet that comes in by any interface.
 #[derive(Debug)]
 pub(super) struct ArpListener(AsyncFd<Socket>);
 
 impl ArpListener {
     pub(super) fn open() -> io::Result<Self> {
-        let arp = u16::try_from(libc::ETH_P_ARP).expect("a small constant").to_be();
-        let socket = Socket::new(Domain::PACKET, Type::DGRAM, Some(Protocol::from(i32::from(arp))))?;
-        socket.set_nonblocking(true)?;
+        let socket = arp_socket()?;
         // SAFETY: the socket owns its descriptor, gives out no other, and is closed only when
         // dropped, which `AsyncFd` does itself.
         Ok(Self(unsafe { AsyncFd::register_with_interest(socket, Interest::READABLE)? }))

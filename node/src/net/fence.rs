@@ -8,7 +8,7 @@ use standin_core::leases::timing::Timing;
 use standin_core::time::{Duration, Instant};
 
 use crate::net::Net;
-use crate::net::packet_fence::{Owner, PacketFence, try_it};
+use crate::net::packet_fence::{Owner, PacketFence, Started, inspect};
 use crate::os::startup_error::{StartupError, system};
 use crate::runtime::clock::Clock;
 
@@ -38,9 +38,9 @@ impl Fence {
     #[must_use]
     pub fn here(asked: Option<Self>, interfaces: &BTreeSet<String>) -> (Self, Option<String>) {
         match asked {
-            None | Some(Self::Packets) => match try_it(interfaces) {
+            None | Some(Self::Packets) => match inspect(interfaces) {
                 Ok(()) => (Self::Packets, None),
-                Err(error) => (Self::Guard, Some(error.to_string())),
+                Err(why) => (Self::Guard, Some(why)),
             },
             Some(other) => (other, None),
         }
@@ -57,39 +57,8 @@ pub struct LeaseOptions {
     pub fence: Option<Fence>,
 }
 
-impl LeaseOptions {
-    /// Puts up the fence, and says in the log which one it is. The intervals are those that the node lives by.
-    pub(crate) fn begin(
-        self,
-        owner: Option<&Owner>,
-        interfaces: &BTreeSet<String>,
-    ) -> (Timing, Option<PacketFence>) {
-        let Self { timing, fence } = self;
-        let why = match fence {
-            Some(Fence::Kernel) => {
-                tracing::info!("fence: addresses have a lifetime in the kernel (kernel)");
-                return (timing.with_kernel_fence(), None);
-            }
-            Some(Fence::Guard) => String::new(),
-            None | Some(Fence::Packets) => match attach(owner, interfaces) {
-                Ok(packets) => {
-                    tracing::info!("fence: the kernel drops packets of addresses without a lease (packets)");
-                    return (timing.with_packet_fence(), Some(packets));
-                }
-                Err(error) => format!("; packets cannot be dropped: {error}"),
-            },
-        };
-        if fence == Some(Fence::Packets) {
-            tracing::warn!("fence: the guard process removes addresses (guard){why}");
-        } else {
-            tracing::info!("fence: the guard process removes addresses (guard){why}");
-        }
-        (timing, None)
-    }
-}
-
 /// Attaches the packet fence, closed. Only the `owner` of this network's addresses can.
-pub(crate) fn attach(owner: Option<&Owner>, interfaces: &BTreeSet<String>) -> io::Result<PacketFence> {
+pub(crate) fn attach(owner: Option<&Owner>, interfaces: &BTreeSet<String>) -> io::Result<Started> {
     match owner {
         Some(_) => PacketFence::start(interfaces),
         None => Err(io::Error::other("another daemon has addresses in this network")),
@@ -112,7 +81,7 @@ pub fn clear() -> Result<(), StartupError> {
 /// Moves the packet fence's deadline with the lease.
 #[derive(Debug)]
 pub(crate) struct Deadline {
-    fence: PacketFence,
+    pub(crate) fence: PacketFence,
     clock: Clock,
     /// What the fence was last told.
     end: Option<Instant>,
@@ -150,7 +119,7 @@ impl Deadline {
             self.blocked.clone_from(blocked);
         }
         if end != self.end {
-            let deadline = end.map_or(0, |end| self.clock.kernel_deadline(end));
+            let deadline = end.map(|end| self.clock.kernel_deadline(end));
             moved = moved.and_then(|()| self.fence.open_until(deadline));
             self.end = end;
         }

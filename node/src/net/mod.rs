@@ -141,7 +141,7 @@ impl Net {
         self.shared.requests.send(Request::Label(all));
     }
 
-    /// From now on puts addresses only on interfaces that have the packet fence.
+    /// From now on attaches the packet fence to an interface before it adds an address there.
     pub(crate) fn put_behind(&self, fence: Arc<FencedInterfaces>) {
         self.shared.requests.send(Request::PutBehind(fence));
     }
@@ -159,7 +159,8 @@ impl Net {
     /// reply and a probe, or an unsolicited neighbour advertisement. On loopback there are no neighbours.
     ///
     /// # Errors
-    /// If it cannot be sent: no such interface, not Ethernet, no privilege, link down.
+    /// If it cannot be sent: no such interface, not Ethernet, no privilege, link down. `ENOBUFS` if a filter or a full
+    /// queue of this host has dropped all of it but the probe.
     pub async fn announce(&self, interface: &str, address: IpAddr) -> io::Result<()> {
         let link = self.link(interface).await?;
         if link.loopback {
@@ -168,9 +169,11 @@ impl Net {
         let mac = link.mac.ok_or(io::ErrorKind::Unsupported)?;
         match address {
             IpAddr::V4(address) => {
-                let [request, reply] = arp::frames(mac, address);
+                let send = |frame| self.shared.packets.frames(link.index, &[frame]);
+                let [request, reply] = arp::frames(mac, address).map(send);
                 // A host that has the address without ever having said so answers this.
-                self.shared.packets.frames(link.index, &[request, reply, arp::probe(mac, address)])
+                let _ = send(arp::probe(mac, address));
+                request.or(reply)
             }
             IpAddr::V6(address) => self.shared.packets.frames(link.index, &[ndp::frame(mac, address)]),
         }

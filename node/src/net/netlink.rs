@@ -37,7 +37,7 @@ const TOGETHER: usize = 100;
 const DUMPS_MAX: usize = 5;
 
 const HEADER: usize = 16;
-const LINK_HEADER: usize = 16;
+pub(super) const LINK_HEADER: usize = 16;
 
 /// A socket for requests.
 #[derive(Debug)]
@@ -242,6 +242,12 @@ pub(super) fn attribute(body: &mut Vec<u8>, kind: u16, value: &[u8]) {
     body.extend(kind.to_ne_bytes());
     body.extend(value);
     body.resize(body.len().next_multiple_of(4), 0);
+}
+
+/// The value of the first attribute of a kind.
+pub(super) fn find_attribute(attributes: &[u8], kind: u16) -> Option<Vec<u8>> {
+    let mut all = NlasIterator::new(attributes).map_while(Result::ok);
+    all.find(|attribute| attribute.kind() == kind).map(|attribute| attribute.value().to_vec())
 }
 
 /// What an error of a socket says, as a number.

@@ -30,7 +30,7 @@ pub(super) enum Request {
     /// Has addresses expire unless they are renewed again, or with `false` stay, if the function says that this is
     /// still wanted then.
     Renew(BTreeSet<IpAddr>, bool, Box<dyn Fn() -> bool + Send>),
-    /// From now on puts addresses only on interfaces that have this fence.
+    /// From now on attaches this fence to an interface before it adds an address there.
     PutBehind(Arc<FencedInterfaces>),
     /// Gives addresses these labels from now on.
     Label(BTreeMap<IpAddr, String>),

@@ -3,6 +3,8 @@
 //! A time daemon that corrects the time of day bends boot time too, chrony by up to 8 %. Leases allow 1 %, so they
 //! go by a steady clock: the raw one, which nothing bends, and the time suspended.
 
+use std::sync::LazyLock;
+
 use nix::time::{ClockId, clock_gettime};
 use standin_core::time::{Duration, Instant};
 
@@ -41,13 +43,31 @@ pub(crate) fn steady_now() -> u64 {
         // A pause between the two readings would count as suspended.
         let took = read(ClockId::CLOCK_MONOTONIC) - before;
         if took < shortest {
-            (shortest, suspended) = (took, boot.saturating_sub(before));
+            (shortest, suspended) = (took, suspended_between(boot, before));
         }
         if took <= READING_MAX {
             break;
         }
     }
     raw + suspended
+}
+
+/// The time suspended, plus a constant, from readings of boot time and of the time awake. A time namespace can set the former
+/// behind the latter, which would hide every suspend that is shorter than the difference.
+fn suspended_between(boot: u64, awake: u64) -> u64 {
+    static BOOT_LAG: LazyLock<u64> =
+        LazyLock::new(|| boot_lag(&std::fs::read_to_string("/proc/self/timens_offsets").unwrap_or_default()));
+    (boot + *BOOT_LAG).saturating_sub(awake)
+}
+
+/// By how many microseconds the `offsets` of a time namespace set boot time behind the time awake.
+fn boot_lag(offsets: &str) -> u64 {
+    let offset = |clock: &str| {
+        let mut numbers = offsets.lines().find_map(|line| line.strip_prefix(clock))?.split_whitespace();
+        let mut next = || numbers.next()?.parse::<i64>().ok();
+        Some(next()? * 1_000_000 + next()? / 1_000)
+    };
+    u64::try_from(offset("monotonic").unwrap_or(0) - offset("boottime").unwrap_or(0)).unwrap_or(0)
 }
 
 pub(crate) fn read(clock: ClockId) -> u64 {
@@ -78,7 +98,7 @@ impl Clock {
     fn begin(steady: bool) -> Self {
         let mut clock = Self { began: 0, steady, slept: 0, offset: 0 };
         clock.began = clock.read();
-        clock.slept = read(ClockId::CLOCK_BOOTTIME).saturating_sub(read(ClockId::CLOCK_MONOTONIC));
+        clock.slept = suspended_between(read(ClockId::CLOCK_BOOTTIME), read(ClockId::CLOCK_MONOTONIC));
         clock.offset = clock.offset_now();
         clock
     }
@@ -110,7 +130,7 @@ impl Clock {
         self.began.saturating_add(at.0)
     }
 
-    /// When this time comes by the clock that programs in the kernel have, boot time in nanoseconds. A time daemon
+    /// When this time comes by boot time, which programs in the kernel have too, in nanoseconds. A time daemon
     /// may bend that one meanwhile: to be asked anew when a lease is renewed.
     #[must_use]
     pub fn kernel_deadline(&self, at: Instant) -> u64 {
@@ -142,7 +162,7 @@ impl Clock {
 
     /// How long the host was suspended since this was last asked, if it was.
     pub fn woke(&mut self) -> Option<Duration> {
-        let asleep = read(ClockId::CLOCK_BOOTTIME).saturating_sub(read(ClockId::CLOCK_MONOTONIC));
+        let asleep = suspended_between(read(ClockId::CLOCK_BOOTTIME), read(ClockId::CLOCK_MONOTONIC));
         let slept = asleep.saturating_sub(self.slept);
         self.slept = asleep;
         (slept >= SLEEP_MIN).then_some(Duration::from_micros(slept))
@@ -156,6 +176,15 @@ mod tests {
     /// A result, and the boot times between which it was made: the thread may stand still anywhere.
     fn between<T>(make: impl FnOnce() -> T) -> (u64, T, u64) {
         (read(ClockId::CLOCK_BOOTTIME), make(), read(ClockId::CLOCK_BOOTTIME))
+    }
+
+    #[test]
+    fn only_a_boot_time_that_is_set_behind_lags() {
+        assert_eq!(
+            boot_lag("monotonic           1         0\nboottime          -60 500000000\n"),
+            60_500_000
+        );
+        assert_eq!([boot_lag("monotonic 0 0\nboottime 3600 0\n"), boot_lag("")], [0, 0]);
     }
 
     #[test]

@@ -5,6 +5,7 @@
 mod common;
 mod compatibility;
 mod control_protocol;
+mod fence;
 mod interfaces;
 mod manual;
 mod operator;

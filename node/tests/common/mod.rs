@@ -4,3 +4,4 @@
 pub(crate) mod bed;
 pub(crate) mod folder;
 pub(crate) mod process;
+pub(crate) mod tcx;

@@ -1,140 +1,230 @@
-//! Programs on interfaces, as filters of traffic control. They stay there when this process ends.
+//! Keeps the two programs first on one interface, by either of the kernel's hooks. Only what is read back counts.
 
-use std::os::fd::{AsRawFd as _, OwnedFd};
+use std::collections::BTreeMap;
+use std::{fmt, io};
 
-use netlink_packet_core::{NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_EXCL, NlasIterator};
 use nix::errno::Errno;
-use nix::libc;
 
-use super::super::netlink::{Message, Netlink, attribute};
-use super::program::Direction;
+use super::super::netlink::Netlink;
+use super::Maps;
+use super::bpf::{self, Program, TCX_PROGRAMS_MAX};
+use super::cls_bpf::{self, HANDLE};
+use super::program::{self, Direction};
 
-/// The qdisc that has filters in both directions and queues nothing (`linux/pkt_sched.h`), and its name.
-const CLSACT: u32 = 0xffff_fff1;
-const CLSACT_HANDLE: u32 = 0xffff_0000;
-const CLSACT_KIND: &[u8] = b"clsact\0";
+/// The index of the loopback interface, in every network namespace.
+pub(super) const LOOPBACK: u32 = 1;
 
-/// Ours come first, before one that accepts what it likes.
-const PRIORITY: u32 = 1;
-/// Tells ours from other filters of that priority, which their makers number from 1.
-const HANDLE: u32 = 4379;
-const KIND: &[u8] = b"bpf\0";
-/// What `tc filter show` calls it.
-const NAME: &[u8] = b"standin-fence\0";
+/// How programs get to see an interface's packets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Hook {
+    /// Needs no qdisc, and runs before all filters. Linux 6.6.
+    Tcx,
+    /// A filter in a `clsact` qdisc.
+    ClsBpf,
+}
 
-/// Attributes of a filter by BPF (`linux/pkt_cls.h`).
-const TCA_BPF_FD: u16 = 6;
-const TCA_BPF_NAME: u16 = 7;
-const TCA_BPF_FLAGS: u16 = 8;
-const TCA_BPF_ID: u16 = 11;
-/// The program says itself what becomes of a packet.
-const DIRECT_ACTION: u32 = 1;
+impl Hook {
+    /// The better one that this kernel has.
+    pub(super) fn of_this_kernel() -> Self {
+        if bpf::tcx_programs(LOOPBACK, Direction::In).is_ok() { Self::Tcx } else { Self::ClsBpf }
+    }
+}
 
-/// `struct tcmsg`.
-const HEADER: usize = 20;
+/// Why an interface is not fenced.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Failure {
+    Kernel(Errno),
+    /// What another program has done.
+    Obstacle(String),
+}
 
-const DIRECTIONS: [Direction; 2] = [Direction::In, Direction::Out];
+impl From<Errno> for Failure {
+    fn from(errno: Errno) -> Self {
+        Self::Kernel(errno)
+    }
+}
 
-impl Direction {
-    const fn parent(self) -> u32 {
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::In => 0xffff_fff2,
-            Self::Out => 0xffff_fff3,
+            Self::Kernel(errno) => write!(f, "the kernel refuses the program: {}", errno.desc()),
+            Self::Obstacle(what) => f.write_str(what),
         }
     }
 }
 
-/// The two programs.
+/// The fence's programs.
 #[derive(Debug)]
 pub(super) struct Programs {
-    pub(super) into: OwnedFd,
-    pub(super) out: OwnedFd,
+    pub(super) hook: Hook,
+    /// Two copies for each direction. A program cannot be moved or attached twice, so the other copy is attached in front
+    /// before the displaced one is detached.
+    copies: [[Program; 2]; 2],
 }
 
 impl Programs {
-    /// Sees to it that an interface has both programs. If it has, that costs two short requests.
-    pub(super) fn attach(&self, netlink: &mut Netlink, interface: u32) -> Result<(), Errno> {
-        DIRECTIONS.into_iter().try_for_each(|direction| {
-            let filter = self.filter(interface, direction);
-            if let Ok(()) | Err(Errno::EEXIST) =
-                netlink.ask(libc::RTM_NEWTFILTER, NLM_F_CREATE | NLM_F_EXCL, &filter)
-            {
-                return Ok(());
+    pub(super) fn load(hook: Hook, maps: &Maps) -> io::Result<Self> {
+        let load = |direction: Direction| {
+            let code = program::fence(direction, maps.state.descriptor(), maps.addresses.descriptor());
+            io::Result::Ok([
+                bpf::load(&code, direction.program_name())?,
+                bpf::load(&code, direction.program_name())?,
+            ])
+        };
+        Ok(Self { hook, copies: [load(Direction::In)?, load(Direction::Out)?] })
+    }
+
+    /// Whether both programs are attached, and run before all others.
+    pub(super) fn run_first(&self, netlink: &mut Netlink, interface: u32) -> Result<bool, Errno> {
+        let mut is_first =
+            |direction| Ok(matches!(self.order(netlink, interface, direction)?[..], [Some(_), ..]));
+        Ok(is_first(Direction::In)? && is_first(Direction::Out)?)
+    }
+
+    /// Fails if it can be seen that [`put_first`](Self::put_first) would. Changes nothing.
+    pub(super) fn check_room(&self, netlink: &mut Netlink, interface: u32) -> Result<(), Failure> {
+        if self.hook == Hook::ClsBpf {
+            return cls_bpf::obstacle(netlink, interface)?
+                .map_or(Ok(()), |what| Err(Failure::Obstacle(what)));
+        }
+        for direction in Direction::BOTH {
+            let order = self.order(netlink, interface, direction)?;
+            if order.len() >= TCX_PROGRAMS_MAX && order[0].is_none() {
+                return Err(Failure::Obstacle("tcx has no room for another program".to_owned()));
             }
-            // Without a qdisc there is no place for it.
-            let mut qdisc = message(interface, CLSACT, CLSACT_HANDLE, 0);
-            attribute(&mut qdisc, libc::TCA_KIND, CLSACT_KIND);
-            match netlink.ask(libc::RTM_NEWQDISC, NLM_F_CREATE | NLM_F_EXCL, &qdisc) {
-                Ok(()) | Err(Errno::EEXIST) => {}
-                Err(errno) => return Err(errno),
+        }
+        Ok(())
+    }
+
+    /// Makes both programs [run first](Self::run_first). Sets `added_qdisc` if that takes a new qdisc.
+    pub(super) fn put_first(
+        &self,
+        netlink: &mut Netlink,
+        interface: u32,
+        added_qdisc: &mut bool,
+    ) -> Result<(), Failure> {
+        self.check_room(netlink, interface)?;
+        *added_qdisc |= self.hook == Hook::ClsBpf && cls_bpf::add_qdisc(netlink, interface)?;
+        // Outgoing packets matter more.
+        for direction in [Direction::Out, Direction::In] {
+            let order = self.order(netlink, interface, direction)?;
+            if matches!(order[..], [Some(_), ..]) {
+                continue;
             }
-            netlink.ask(libc::RTM_NEWTFILTER, NLM_F_CREATE | NLM_F_EXCL, &filter)
+            let mut attached = order.into_iter().flatten();
+            let displaced = attached.next();
+            attached.try_for_each(|spare| self.detach_copy(netlink, interface, direction, spare))?;
+            let copy = displaced.map_or(0, |displaced| 1 - displaced);
+            let program = &self.copies[direction as usize][copy];
+            match self.hook {
+                Hook::Tcx => program.attach_first(interface, direction)?,
+                Hook::ClsBpf => {
+                    cls_bpf::attach(netlink, (interface, direction), HANDLE + copy as u32, program)?;
+                }
+            }
+            displaced
+                .map_or(Ok(()), |displaced| self.detach_copy(netlink, interface, direction, displaced))?;
+        }
+        match self.run_first(netlink, interface)? {
+            true => Ok(()),
+            false => Err(Failure::Obstacle("another program runs before the fence".to_owned())),
+        }
+    }
+
+    /// Removes the programs from an interface, and its qdisc if that was `added_qdisc`.
+    pub(super) fn detach(
+        &self,
+        netlink: &mut Netlink,
+        interface: u32,
+        added_qdisc: bool,
+    ) -> Result<(), Errno> {
+        for direction in Direction::BOTH {
+            for copy in self.order(netlink, interface, direction)?.into_iter().flatten() {
+                self.detach_copy(netlink, interface, direction, copy)?;
+            }
+        }
+        if added_qdisc { cls_bpf::remove_empty_qdisc(netlink, interface) } else { Ok(()) }
+    }
+
+    fn detach_copy(
+        &self,
+        netlink: &mut Netlink,
+        interface: u32,
+        direction: Direction,
+        copy: usize,
+    ) -> Result<(), Errno> {
+        match self.hook {
+            Hook::Tcx => self.copies[direction as usize][copy].detach(interface, direction),
+            Hook::ClsBpf => cls_bpf::detach(netlink, (interface, direction), HANDLE + copy as u32),
+        }
+    }
+
+    /// What runs in a direction, in order: one of the two copies, or something else.
+    fn order(
+        &self,
+        netlink: &mut Netlink,
+        interface: u32,
+        direction: Direction,
+    ) -> Result<Vec<Option<usize>>, Errno> {
+        let copy = |id: u32| self.copies[direction as usize].iter().position(|program| program.id == id);
+        Ok(match self.hook {
+            Hook::Tcx => bpf::tcx_programs(interface, direction)?.into_iter().map(copy).collect(),
+            Hook::ClsBpf => {
+                let all = cls_bpf::filters(netlink, interface, direction)?.into_iter();
+                let running = all.filter(|filter| filter.handle != 0 && filter.is_in_first_chain);
+                running.map(|filter| filter.fence.and_then(copy)).collect()
+            }
         })
     }
-
-    fn filter(&self, interface: u32, direction: Direction) -> Vec<u8> {
-        let program = if direction == Direction::In { &self.into } else { &self.out };
-        let mut options = Vec::new();
-        attribute(&mut options, TCA_BPF_FD, &program.as_raw_fd().to_ne_bytes());
-        attribute(&mut options, TCA_BPF_NAME, NAME);
-        attribute(&mut options, TCA_BPF_FLAGS, &DIRECT_ACTION.to_ne_bytes());
-        let mut filter = ours(interface, direction);
-        attribute(&mut filter, libc::TCA_KIND, KIND);
-        attribute(&mut filter, libc::TCA_OPTIONS, &options);
-        filter
-    }
 }
 
-/// The number of the fence's program on an interface, this process's or one that was left there.
-pub(super) fn program_on(netlink: &mut Netlink, interface: u32) -> Option<u32> {
-    DIRECTIONS.into_iter().find_map(|direction| {
-        let found =
-            netlink.list(libc::RTM_GETTFILTER, NLM_F_ACK, &ours(interface, direction), program_of_filter);
-        // No such filter, or no place for one.
-        found.ok()?.first().copied()
-    })
+/// The fence programs that a killed daemon has left, by either hook and of any release.
+#[derive(Debug, Default)]
+pub(super) struct Leftovers {
+    /// By their numbers.
+    pub(super) programs: BTreeMap<u32, Program>,
+    /// Where tcx runs which of them.
+    tcx: Vec<(u32, Direction, u32)>,
+    /// Where they are filters, with which handle.
+    filters: Vec<(u32, Direction, u32)>,
 }
 
-fn program_of_filter(message: &Message<'_>) -> Option<u32> {
-    let options = find(message.body.get(HEADER..)?, libc::TCA_OPTIONS)?;
-    let ours = find(&options, TCA_BPF_NAME)? == NAME;
-    let id = find(&options, TCA_BPF_ID)?;
-    ours.then_some(u32::from_ne_bytes(*id.first_chunk()?))
-}
-
-/// Takes both programs off an interface, and the qdisc if no filter is left.
-pub(super) fn detach(netlink: &mut Netlink, interface: u32) -> Result<(), Errno> {
-    for direction in DIRECTIONS {
-        match netlink.ask(libc::RTM_DELTFILTER, 0, &ours(interface, direction)) {
-            // A filter may have been deleted by hand.
-            Ok(()) | Err(Errno::ENOENT | Errno::EINVAL) => {}
-            // The interface has gone.
-            Err(Errno::ENODEV) => return Ok(()),
-            Err(errno) => return Err(errno),
+impl Leftovers {
+    /// Adds those of an interface.
+    pub(super) fn search(&mut self, netlink: &mut Netlink, interface: u32) -> Result<(), Errno> {
+        for direction in Direction::BOTH {
+            // A kernel without tcx has none, and a process that may not open programs cannot have attached one.
+            for id in bpf::tcx_programs(interface, direction).unwrap_or_default() {
+                if let Some(program) =
+                    Program::by_id(id).ok().filter(|it| it.is_called(direction.program_name()))
+                {
+                    self.programs.insert(id, program);
+                    self.tcx.push((interface, direction, id));
+                }
+            }
+            // Nor does a kernel without traffic control have filters.
+            for filter in cls_bpf::filters(netlink, interface, direction).unwrap_or_default() {
+                if let Some(id) = filter.fence {
+                    self.programs.insert(id, Program::by_id(id)?);
+                    self.filters.push((interface, direction, filter.handle));
+                }
+            }
         }
+        Ok(())
     }
-    for direction in DIRECTIONS {
-        let all = message(interface, direction.parent(), 0, 0);
-        if !netlink.list(libc::RTM_GETTFILTER, NLM_F_DUMP, &all, |_| Some(()))?.is_empty() {
-            return Ok(());
+
+    /// Detaches them all, and removes the qdiscs that held nothing else.
+    pub(super) fn remove(self, netlink: &mut Netlink) -> Result<(), Errno> {
+        for (interface, direction, id) in self.tcx {
+            match self.programs[&id].detach(interface, direction) {
+                Ok(()) | Err(Errno::ENODEV | Errno::ENOENT) => {}
+                Err(errno) => return Err(errno),
+            }
         }
+        for (interface, direction, handle) in self.filters {
+            cls_bpf::detach(netlink, (interface, direction), handle)?;
+            cls_bpf::remove_empty_qdisc(netlink, interface)?;
+        }
+        Ok(())
     }
-    match netlink.ask(libc::RTM_DELQDISC, 0, &message(interface, CLSACT, CLSACT_HANDLE, 0)) {
-        Err(Errno::ENOENT | Errno::EINVAL | Errno::ENODEV) => Ok(()),
-        other => other,
-    }
-}
-
-fn ours(interface: u32, direction: Direction) -> Vec<u8> {
-    let every_protocol = u32::from((libc::ETH_P_ALL as u16).to_be());
-    message(interface, direction.parent(), HANDLE, PRIORITY << 16 | every_protocol)
-}
-
-fn message(interface: u32, parent: u32, handle: u32, info: u32) -> Vec<u8> {
-    [0, interface, handle, parent, info].into_iter().flat_map(u32::to_ne_bytes).collect()
-}
-
-fn find(attributes: &[u8], kind: u16) -> Option<Vec<u8>> {
-    let mut all = NlasIterator::new(attributes).map_while(Result::ok);
-    all.find(|attribute| attribute.kind() == kind).map(|attribute| attribute.value().to_vec())
 }

@@ -1,4 +1,4 @@
-//! The system call `bpf`: maps, and programs for traffic control.
+//! The system call `bpf`: maps, programs for traffic control, and their attachment by tcx.
 
 use std::ffi::{CStr, c_int};
 use std::io;
@@ -7,21 +7,33 @@ use std::os::fd::{AsRawFd, BorrowedFd, FromRawFd as _, OwnedFd};
 use nix::errno::Errno;
 use nix::libc;
 
+use super::program::Direction;
+
 /// Commands (`enum bpf_cmd`).
 const MAP_CREATE: c_int = 0;
+const MAP_LOOKUP_ELEM: c_int = 1;
 const MAP_UPDATE_ELEM: c_int = 2;
 const MAP_DELETE_ELEM: c_int = 3;
 const MAP_GET_NEXT_KEY: c_int = 4;
 const PROG_LOAD: c_int = 5;
+const PROG_ATTACH: c_int = 8;
+const PROG_DETACH: c_int = 9;
+const PROG_TEST_RUN: c_int = 10;
 const PROG_GET_FD_BY_ID: c_int = 13;
 const MAP_GET_FD_BY_ID: c_int = 14;
 const OBJ_GET_INFO_BY_FD: c_int = 15;
+const PROG_QUERY: c_int = 16;
 
 const MAP_TYPE_HASH: u32 = 1;
 const MAP_TYPE_ARRAY: u32 = 2;
 /// Entries take memory only once they are there.
 const NO_PREALLOC: u32 = 1;
 const PROG_TYPE_SCHED_CLS: u32 = 3;
+/// Without a program to refer to: before all others.
+const BEFORE: u32 = 1 << 3;
+
+/// How many programs tcx runs in one direction of an interface.
+pub(super) const TCX_PROGRAMS_MAX: usize = 63;
 
 /// Some of the kernel's helpers want a program that the GPL allows to be linked.
 const LICENCE: &CStr = c"Dual MIT/GPL";
@@ -95,6 +107,13 @@ impl<const K: usize, const V: usize> Map<K, V> {
         unsafe { bpf(MAP_UPDATE_ELEM, &mut self.entry(key, value.as_ptr())) }.map(drop)
     }
 
+    /// The value of an entry; `ENOENT` if there is none.
+    pub(super) fn get(&self, key: &[u8; K]) -> Result<[u8; V], Errno> {
+        let mut value = [0; V];
+        // SAFETY: both are as long as the map's.
+        unsafe { bpf(MAP_LOOKUP_ELEM, &mut self.entry(key, value.as_mut_ptr())) }.map(|_| value)
+    }
+
     pub(super) fn remove(&self, key: &[u8; K]) -> Result<(), Errno> {
         // SAFETY: the key is as long as the map's.
         unsafe { bpf(MAP_DELETE_ELEM, &mut self.entry(key, std::ptr::null())) }.map(drop)
@@ -133,7 +152,7 @@ impl<const V: usize> Map<4, V> {
 ///
 /// # Errors
 /// The kernel's word, with the verifier's last lines if it refuses the program.
-pub(super) fn load(code: &[u64], called: &str) -> io::Result<OwnedFd> {
+pub(super) fn load(code: &[u64], called: &str) -> io::Result<Program> {
     #[repr(C)]
     struct Attributes {
         kind: u32,
@@ -162,7 +181,7 @@ pub(super) fn load(code: &[u64], called: &str) -> io::Result<OwnedFd> {
     // SAFETY: code and licence live on, and the lengths are theirs.
     let first = match unsafe { open(PROG_LOAD, &mut wanted) } {
         Err(errno @ (Errno::EINVAL | Errno::EACCES)) => errno,
-        other => return Ok(other?),
+        other => return Ok(Program::of(other?)?),
     };
     // Asked for only now: a log that does not fit makes a good program fail.
     let mut log = vec![0; COMPLAINT_BYTES];
@@ -175,33 +194,139 @@ pub(super) fn load(code: &[u64], called: &str) -> io::Result<OwnedFd> {
     Err(io::Error::new(io::Error::from(first).kind(), format!("{}: {last}", first.desc())))
 }
 
-/// The first maps that a loaded program uses, by its number: those with keys of `K` bytes and values of `V`.
-pub(super) fn maps_of<const K: usize, const V: usize>(program: u32) -> Result<Vec<Map<K, V>>, Errno> {
-    const IDS: usize = 8;
-    /// `struct bpf_prog_info`, as far as it matters.
-    #[repr(C)]
-    struct Program {
-        _unused: [u32; 13],
-        map_count: u32,
-        map_ids: *mut u32,
+/// A program in the kernel.
+#[derive(Debug)]
+pub(super) struct Program {
+    descriptor: OwnedFd,
+    /// The kernel's number for it.
+    pub(super) id: u32,
+    name: Name,
+    /// The numbers of its first maps.
+    maps: Vec<u32>,
+}
+
+impl Program {
+    /// The program with this number, whichever process has loaded it. Needs `CAP_SYS_ADMIN`.
+    pub(super) fn by_id(id: u32) -> Result<Self, Errno> {
+        Self::of(by_id(PROG_GET_FD_BY_ID, id)?)
     }
-    let mut ids = [0; IDS];
-    let mut found = Program { _unused: [0; 13], map_count: IDS as u32, map_ids: ids.as_mut_ptr() };
-    let program = by_id(PROG_GET_FD_BY_ID, program)?;
-    // SAFETY: it has room for as many numbers as it says.
-    unsafe { info(&program, &mut found)? };
-    let mut maps = Vec::new();
-    for id in ids.into_iter().take(found.map_count as usize) {
-        let map = by_id(MAP_GET_FD_BY_ID, id)?;
-        // `struct bpf_map_info`: kind, number, key size, value size.
-        let mut sizes = [0_u32; 4];
-        // SAFETY: it points at nothing.
-        unsafe { info(&map, &mut sizes)? };
-        if sizes[2..] == [K as u32, V as u32] {
-            maps.push(Map(map));
+
+    fn of(descriptor: OwnedFd) -> Result<Self, Errno> {
+        /// `struct bpf_prog_info`, as far as it matters.
+        #[derive(Default)]
+        #[repr(C)]
+        struct Info {
+            _kind: u32,
+            id: u32,
+            _unused: [u32; 11],
+            map_count: u32,
+            map_ids: u64,
+            name: Name,
         }
+        let mut maps = vec![0_u32; 8];
+        let mut found =
+            Info { map_count: maps.len() as u32, map_ids: maps.as_mut_ptr() as u64, ..Info::default() };
+        // SAFETY: it has room for as many numbers as it says.
+        unsafe { info(&descriptor, &mut found)? };
+        maps.truncate(found.map_count as usize);
+        Ok(Self { descriptor, id: found.id, name: found.name, maps })
     }
-    Ok(maps)
+
+    pub(super) fn is_called(&self, called: &str) -> bool {
+        self.name == name(called)
+    }
+
+    pub(super) fn descriptor(&self) -> c_int {
+        self.descriptor.as_raw_fd()
+    }
+
+    /// Its maps with keys of `K` bytes and values of `V`. Needs `CAP_SYS_ADMIN`.
+    pub(super) fn maps<const K: usize, const V: usize>(&self) -> Result<Vec<Map<K, V>>, Errno> {
+        let mut maps = Vec::new();
+        for id in &self.maps {
+            let map = by_id(MAP_GET_FD_BY_ID, *id)?;
+            // `struct bpf_map_info`: kind, number, key size, value size.
+            let mut sizes = [0_u32; 4];
+            // SAFETY: it points at nothing.
+            unsafe { info(&map, &mut sizes)? };
+            if sizes[2..] == [K as u32, V as u32] {
+                maps.push(Map(map));
+            }
+        }
+        Ok(maps)
+    }
+
+    /// Runs it once, on a frame of zeros.
+    pub(super) fn run(&self) -> Result<(), Errno> {
+        /// The program, its verdict, the sizes of input and output, the input, and fields that stay zero.
+        #[repr(C)]
+        struct Attributes(c_int, u32, u32, u32, u64, [u64; 7]);
+        let frame = [0_u8; 64];
+        let mut wanted =
+            Attributes(self.descriptor(), 0, frame.len() as u32, 0, frame.as_ptr() as u64, [0; 7]);
+        // SAFETY: the frame is as long as it is said.
+        unsafe { bpf(PROG_TEST_RUN, &mut wanted) }.map(drop)
+    }
+
+    /// Has tcx run it before all other programs. Unlike a BPF link, this outlives the process.
+    pub(super) fn attach_first(&self, interface: u32, direction: Direction) -> Result<(), Errno> {
+        self.change_tcx(PROG_ATTACH, interface, direction, BEFORE)
+    }
+
+    /// Undoes [`attach_first`](Self::attach_first).
+    pub(super) fn detach(&self, interface: u32, direction: Direction) -> Result<(), Errno> {
+        self.change_tcx(PROG_DETACH, interface, direction, 0)
+    }
+
+    fn change_tcx(
+        &self,
+        command: c_int,
+        interface: u32,
+        direction: Direction,
+        flags: u32,
+    ) -> Result<(), Errno> {
+        let mut wanted = [interface, self.descriptor().cast_unsigned(), attach_type(direction), flags];
+        // SAFETY: they point at nothing.
+        unsafe { bpf(command, &mut wanted) }.map(drop)
+    }
+}
+
+/// The numbers of the programs that tcx runs on an interface, in their order. `EINVAL` before Linux 6.6.
+pub(super) fn tcx_programs(interface: u32, direction: Direction) -> Result<Vec<u32>, Errno> {
+    #[derive(Default)]
+    #[repr(C)]
+    struct Attributes {
+        interface: u32,
+        attach_type: u32,
+        _flags: [u32; 2],
+        ids: u64,
+        count: u32,
+        /// The kernel writes a revision to the end, however short the attributes are said to be.
+        _rest: [u32; 9],
+    }
+    let mut ids = vec![0_u32; TCX_PROGRAMS_MAX];
+    let mut wanted = Attributes {
+        interface,
+        attach_type: attach_type(direction),
+        ids: ids.as_mut_ptr() as u64,
+        count: ids.len() as u32,
+        ..Attributes::default()
+    };
+    // SAFETY: it has room for as many numbers as it says.
+    match unsafe { bpf(PROG_QUERY, &mut wanted) } {
+        // With `ENOSPC` these are the first ones.
+        Ok(_) | Err(Errno::ENOSPC) => ids.truncate(wanted.count as usize),
+        Err(errno) => return Err(errno),
+    }
+    Ok(ids)
+}
+
+/// `enum bpf_attach_type`.
+const fn attach_type(direction: Direction) -> u32 {
+    match direction {
+        Direction::In => 46,
+        Direction::Out => 47,
+    }
 }
 
 fn by_id(command: c_int, id: u32) -> Result<OwnedFd, Errno> {

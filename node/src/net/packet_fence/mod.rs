@@ -1,100 +1,74 @@
 //! The packet fence: the kernel lets packets of public addresses pass only until a deadline, which the daemon moves with
 //! each renewal of its lease. No process has to act when the lease ends.
 //!
-//! Reading order: `program` (which packets it drops), `bpf` (how the kernel gets it), `attach` (how interfaces do).
+//! Reading order: `program` (which packets it drops), `bpf` and `cls_bpf` (how the kernel gets it), `attach` (how one
+//! interface does), `interfaces` (which do), `monitor` (when that is checked), `owner` (which daemon may do all this).
 
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, Ipv6Addr};
-use std::os::fd::AsRawFd as _;
-use std::os::linux::net::SocketAddrExt as _;
-use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
-use std::sync::{Arc, Mutex, MutexGuard, Weak};
+use std::sync::{Arc, mpsc};
 use std::thread;
-use std::time::{Duration, Instant};
 
 use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::errno::Errno;
-use nix::libc;
 use nix::sched::{CloneFlags, unshare};
-use nix::sys::socket::{MsgFlags, getsockopt, recv, setsockopt, sockopt};
-use nix::sys::time::TimeVal;
+use nix::time::ClockId;
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
-use self::attach::{Programs, detach, program_on};
+use self::attach::{Hook, LOOPBACK, Leftovers, Programs};
 use self::bpf::Map;
-use self::program::Direction;
+pub(crate) use self::interfaces::FencedInterfaces;
+use self::interfaces::{Interface, Scope, check_kind};
+use self::monitor::Monitor;
+pub(crate) use self::owner::Owner;
 use super::addresses::drop_everywhere;
 use super::kernel_state::Kernel;
-use super::netlink::{ANSWER_BYTES, Link, Netlink, messages, subscribe};
+use super::netlink::Netlink;
 use crate::os::realtime::has_capabilities;
+use crate::runtime::clock;
 
 mod attach;
 mod bpf;
+mod cls_bpf;
+mod interfaces;
+mod monitor;
+mod owner;
 mod program;
 
 /// Public addresses that it has room for.
 const ADDRESSES_MAX: u32 = 1 << 16;
 
-/// How often every interface is looked at: a program may have been deleted by hand.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
-
 /// `CAP_SYS_ADMIN`: to find the addresses of a fence that a killed daemon left.
 const CAPABILITIES: u64 = 1 << 21;
 
-/// A name that one daemon of a network has at a time.
-const OWNER: &[u8] = b"standin-addresses";
-/// While its last owner is dying it is not free yet.
-const DYING: Duration = Duration::from_millis(500);
+/// How often the kernel's clock is compared with this process's; the reading with the least delay counts.
+const CLOCK_READINGS: usize = 8;
 
-/// The right to put public addresses on in this network, and to take off what a former daemon left.
+/// Whether the fence runs first on every interface that needs it, or why not.
+pub(crate) type Verdict = Result<(), String>;
+
+/// A fence that has just been attached.
 #[derive(Debug)]
-pub(crate) struct Owner {
-    _name: Option<UnixListener>,
+pub(crate) struct Started {
+    pub(crate) fence: PacketFence,
+    pub(crate) verdict: Verdict,
+    /// Each later verdict that differs from the one before.
+    pub(crate) verdicts: UnboundedReceiver<Verdict>,
 }
 
-impl Owner {
-    /// Takes it, and removes a fence that a killed daemon left; none if another daemon has it.
-    ///
-    /// # Errors
-    /// If the kernel does not let go of that fence.
-    pub(crate) fn claim() -> io::Result<Option<Self>> {
-        let owner = Self::of_name()?;
-        if owner.is_some() {
-            clear()?;
-        }
-        Ok(owner)
-    }
-
-    fn of_name() -> io::Result<Option<Self>> {
-        let name = SocketAddr::from_abstract_name(OWNER)?;
-        let begin = Instant::now();
-        loop {
-            match UnixListener::bind_addr(&name) {
-                Err(error) if error.kind() == io::ErrorKind::AddrInUse => {}
-                other => return Ok(Some(Self { _name: Some(other?) })),
-            }
-            let owner = UnixStream::connect_addr(&name)
-                .and_then(|owner| Ok(getsockopt(&owner, sockopt::PeerCredentials)?.uid()));
-            if owner.is_ok_and(|user| user != 0) {
-                // Any user may take a name. That is no daemon.
-                return Ok(Some(Self { _name: None }));
-            }
-            if begin.elapsed() >= DYING {
-                return Ok(None);
-            }
-            thread::sleep(Duration::from_millis(20));
-        }
-    }
-}
-
-/// The fence of this network: on its interfaces until it is dropped, and left there, shut, if the process dies.
+/// The fence of this network: on its interfaces until it is dropped, and left there if the process dies.
 #[derive(Debug)]
 pub(crate) struct PacketFence {
-    maps: Maps,
+    maps: Arc<Maps>,
     known: BTreeSet<IpAddr>,
     marked: BTreeSet<IpAddr>,
+    /// By the kernel's clock.
     deadline: u64,
+    /// How far that clock is ahead of this process's boot time, in nanoseconds: a time namespace shifts only the latter.
+    clock_offset: i64,
     interfaces: Arc<FencedInterfaces>,
+    reloads: mpsc::Sender<BTreeSet<String>>,
 }
 
 #[derive(Debug)]
@@ -106,35 +80,32 @@ struct Maps {
 }
 
 impl PacketFence {
-    /// Puts it on every interface, shut; to be called by the [`Owner`]. Public addresses may be on those that are named.
+    /// Attaches it, closed, and keeps it attached; to be called by the [`Owner`]. Public addresses may be on the
+    /// `configured` interfaces.
     ///
     /// # Errors
-    /// If one of those cannot have it, or the kernel has none.
-    pub(crate) fn start(public: &BTreeSet<String>) -> io::Result<Self> {
-        let (maps, programs) = Maps::load()?;
-        let mut netlink = Netlink::open(NETLINK_ROUTE)?;
-        let news = listen_to_links()?;
-        let links = netlink.links()?;
-        are_fit(&links, public)?;
-        let interfaces = Arc::new(FencedInterfaces { programs, on: Mutex::new(Some(BTreeSet::new())) });
-        // Dropped, it leaves no interface with it.
-        let fence = Self { maps, known: BTreeSet::new(), marked: BTreeSet::new(), deadline: 0, interfaces };
-        for link in links {
-            if let Err(errno) = fence.interfaces.fence(&mut netlink, &link)
-                && public.contains(&link.name)
-            {
-                return Err(io::Error::other(format!("{}: {}", link.name, errno.desc())));
-            }
-        }
-        let kept = Arc::downgrade(&fence.interfaces);
-        let keep = move || keep_fenced(&kept, &news, &mut netlink);
-        thread::Builder::new().name("packet-fence".into()).spawn(keep)?;
-        Ok(fence)
+    /// If this process or this kernel can have none.
+    pub(crate) fn start(configured: &BTreeSet<String>) -> io::Result<Started> {
+        Self::start_with(Hook::of_this_kernel(), configured)
     }
 
-    /// Lets packets pass until then, by [`Clock::kernel_deadline`](crate::runtime::clock::Clock::kernel_deadline).
-    pub(crate) fn open_until(&mut self, deadline: u64) -> Result<(), Errno> {
-        self.deadline = deadline;
+    fn start_with(hook: Hook, configured: &BTreeSet<String>) -> io::Result<Started> {
+        let (maps, programs, clock_offset) = load(hook)?;
+        let ((reports, mut verdicts), (reloads, reloaded)) = (unbounded_channel(), mpsc::channel());
+        let interfaces = Arc::new(FencedInterfaces::new(programs, configured.clone(), reports));
+        let (maps, known, marked) = (Arc::new(maps), BTreeSet::new(), BTreeSet::new());
+        // Dropped, it leaves no interface with it.
+        let fence = Self { maps, known, marked, deadline: 0, clock_offset, interfaces, reloads };
+        let monitor = Monitor::start(fence.interfaces(), Arc::clone(&fence.maps), reloaded)?;
+        let verdict = std::iter::from_fn(|| verdicts.try_recv().ok()).last().unwrap_or(Ok(()));
+        thread::Builder::new().name("packet-fence".into()).spawn(|| monitor.run())?;
+        Ok(Started { fence, verdict, verdicts })
+    }
+
+    /// Lets packets pass until then, by [`Clock::kernel_deadline`](crate::runtime::clock::Clock::kernel_deadline). With
+    /// none it is closed.
+    pub(crate) fn open_until(&mut self, deadline: Option<u64>) -> Result<(), Errno> {
+        self.deadline = deadline.map_or(0, |deadline| deadline.saturating_add_signed(self.clock_offset));
         self.set_state()
     }
 
@@ -170,34 +141,61 @@ impl PacketFence {
     pub(crate) fn interfaces(&self) -> Arc<FencedInterfaces> {
         Arc::clone(&self.interfaces)
     }
+
+    /// Public addresses may be on these interfaces from now on.
+    pub(crate) fn configure(&self, interfaces: BTreeSet<String>) {
+        // The thread lives as long as this does.
+        let _ = self.reloads.send(interfaces);
+    }
+
+    /// Says whether other nodes are told to count on it. If so, only interfaces that have it get addresses.
+    pub(crate) fn rely(&self, is_relied_on: bool) {
+        self.interfaces.rely(is_relied_on);
+    }
+
+    /// How often it was found displaced or removed, and was attached again.
+    pub(crate) fn repairs(&self) -> u64 {
+        self.interfaces.repairs()
+    }
+
+    fn remove(&mut self) -> io::Result<()> {
+        let interfaces = self.interfaces();
+        let detach = interfaces.stop();
+        remove_addresses(&self.known)?;
+        // The programs may stay on an interface that was moved to another namespace. They drop nothing from now on.
+        self.hold(BTreeSet::new())?;
+        Ok(detach(&mut Netlink::open(NETLINK_ROUTE)?)?)
+    }
 }
 
 impl Drop for PacketFence {
     fn drop(&mut self) {
-        *self.interfaces.lock() = None;
-        if let Err(error) = clear() {
+        if let Err(error) = self.remove() {
             tracing::warn!(%error, "the packet fence stays on the interfaces");
         }
     }
 }
 
-impl Maps {
-    fn load() -> io::Result<(Self, Programs)> {
-        let maps = Self {
-            state: Map::single("standin_state")?,
-            addresses: Map::hash(ADDRESSES_MAX, "standin_public")?,
-        };
-        let load = |direction, name| {
-            let (state, addresses) = (maps.state.descriptor(), maps.addresses.descriptor());
-            bpf::load(&program::fence(direction, state, addresses), name)
-        };
-        let programs =
-            Programs { into: load(Direction::In, "standin_in")?, out: load(Direction::Out, "standin_out")? };
-        if !has_capabilities(CAPABILITIES) {
-            return Err(io::Error::new(io::ErrorKind::PermissionDenied, "CAP_SYS_ADMIN is missing"));
-        }
-        Ok((maps, programs))
+/// The maps, the programs, and the offset of their clock.
+fn load(hook: Hook) -> io::Result<(Maps, Programs, i64)> {
+    let maps =
+        Maps { state: Map::single("standin_state")?, addresses: Map::hash(ADDRESSES_MAX, "standin_public")? };
+    let programs = Programs::load(hook, &maps)?;
+    if !has_capabilities(CAPABILITIES) {
+        return Err(io::Error::new(io::ErrorKind::PermissionDenied, "CAP_SYS_ADMIN is missing"));
     }
+    Ok((maps, programs, measure_clock_offset()?))
+}
+
+/// Asks a program in the kernel for its time. A delay makes the offset too small, so the fence closes early, not late.
+fn measure_clock_offset() -> io::Result<i64> {
+    let time = Map::<4, 8>::single("standin_time")?;
+    let program = bpf::load(&program::clock(time.descriptor()), "standin_clock")?;
+    (0..CLOCK_READINGS).try_fold(i64::MIN, |best, _| {
+        program.run()?;
+        let own = (clock::read(ClockId::CLOCK_BOOTTIME) + 1) * 1_000;
+        Ok(best.max(i64::from_ne_bytes(time.get(&[0; 4])?) - own.cast_signed()))
+    })
 }
 
 fn key(address: IpAddr) -> [u8; 16] {
@@ -207,118 +205,54 @@ fn key(address: IpAddr) -> [u8; 16] {
     }
 }
 
-/// Removes the fence, whichever daemon it is of. Its addresses are taken off before: they would answer again.
+/// Removes the fence that a killed daemon has left.
 fn clear() -> io::Result<()> {
-    let mut netlink = Netlink::open(NETLINK_ROUTE)?;
-    let (mut interfaces, mut programs) = (Vec::new(), BTreeSet::new());
+    let (mut netlink, mut leftovers) = (Netlink::open(NETLINK_ROUTE)?, Leftovers::default());
     for link in netlink.links()? {
-        if let Some(program) = program_on(&mut netlink, link.index) {
-            interfaces.push(link.index);
-            programs.insert(program);
-        }
+        leftovers.search(&mut netlink, link.index)?;
     }
     let mut addresses = BTreeSet::new();
-    for program in programs {
-        for map in bpf::maps_of::<16, 1>(program)? {
+    for program in leftovers.programs.values() {
+        for map in program.maps::<16, 1>()? {
             addresses.extend(map.keys()?.into_iter().map(|key| Ipv6Addr::from(key).to_canonical()));
         }
     }
-    if !addresses.is_empty() && drop_everywhere(&mut Kernel::open()?, &addresses)? > 0 {
-        return Err(io::Error::other("public addresses cannot be taken off"));
-    }
-    Ok(interfaces.into_iter().try_for_each(|interface| detach(&mut netlink, interface))?)
+    remove_addresses(&addresses)?;
+    Ok(leftovers.remove(&mut netlink)?)
 }
 
-/// Why this host cannot have a packet fence, if public addresses are on these interfaces; changes nothing.
-pub(crate) fn try_it(public: &BTreeSet<String>) -> io::Result<()> {
-    are_fit(&Netlink::open(NETLINK_ROUTE)?.links()?, public)?;
-    let (_maps, programs) = Maps::load()?;
+/// To be done before a fence is detached: its addresses would answer again.
+fn remove_addresses(addresses: &BTreeSet<IpAddr>) -> io::Result<()> {
+    if !addresses.is_empty() && drop_everywhere(&mut Kernel::open()?, addresses)? > 0 {
+        return Err(io::Error::other("public addresses cannot be removed"));
+    }
+    Ok(())
+}
+
+/// The verdict that a fence would get now, if public addresses may be on the `configured` interfaces. Changes nothing.
+pub(crate) fn inspect(configured: &BTreeSet<String>) -> Verdict {
+    inspect_with(Hook::of_this_kernel(), configured)
+}
+
+fn inspect_with(hook: Hook, configured: &BTreeSet<String>) -> Verdict {
+    let (_maps, programs, _) = load(hook).map_err(|error| error.to_string())?;
+    let mut netlink = Netlink::open(NETLINK_ROUTE).map_err(|error| error.to_string())?;
+    let all = Interface::all(&mut netlink).map_err(Errno::desc)?;
+    let mut scope = Scope { configured: configured.clone(), ..Scope::default() };
+    all.values().for_each(|interface| scope.learn(interface));
+    for Interface { link, .. } in all.values().filter(|interface| scope.includes(interface, hook)) {
+        check_kind(link)?;
+        programs
+            .check_room(&mut netlink, link.index)
+            .map_err(|failure| format!("{}: {failure}", link.name))?;
+    }
+    // Only an attachment shows whether the kernel has the hook: in a namespace that ends with this thread.
     let tried = thread::spawn(move || {
-        // With a loopback interface of its own, the first of its network.
-        unshare(CloneFlags::CLONE_NEWNET)?;
-        programs.attach(&mut Netlink::open(NETLINK_ROUTE)?, 1).map_err(io::Error::from)
+        unshare(CloneFlags::CLONE_NEWNET).map_err(Errno::desc)?;
+        let mut netlink = Netlink::open(NETLINK_ROUTE).map_err(|error| error.to_string())?;
+        programs.put_first(&mut netlink, LOOPBACK, &mut false).map_err(|failure| failure.to_string())
     });
-    tried.join().unwrap_or_else(|_| Err(io::ErrorKind::Other.into()))
-}
-
-/// Packets of tunnels and the like have no Ethernet header: the programs would read the wrong bytes. On a loopback
-/// interface an address has no neighbours.
-fn are_fit(links: &[Link], public: &BTreeSet<String>) -> io::Result<()> {
-    let unfit = |link: &&Link| public.contains(&link.name) && link.mac.is_none() && !link.loopback;
-    match links.iter().find(unfit) {
-        Some(link) => Err(io::Error::other(format!("{} is no Ethernet interface", link.name))),
-        None => Ok(()),
-    }
-}
-
-/// The interfaces that have the programs.
-#[derive(Debug)]
-pub(crate) struct FencedInterfaces {
-    programs: Programs,
-    /// By index; none once the fence goes.
-    on: Mutex<Option<BTreeSet<u32>>>,
-}
-
-impl FencedInterfaces {
-    fn lock(&self) -> MutexGuard<'_, Option<BTreeSet<u32>>> {
-        crate::runtime::mutex::lock(&self.on)
-    }
-
-    /// Whether an interface has had them when it was last looked at.
-    pub(super) fn has(&self, index: u32) -> bool {
-        self.lock().as_ref().is_some_and(|on| on.contains(&index))
-    }
-
-    /// Sees to it that an interface has them, if it is to. Another than an Ethernet one or loopback is refused.
-    pub(super) fn fence(&self, netlink: &mut Netlink, link: &Link) -> Result<(), Errno> {
-        let mut on = self.lock();
-        let Some(on) = on.as_mut().filter(|_| !link.loopback) else { return Ok(()) };
-        if link.mac.is_none() {
-            return Err(Errno::EOPNOTSUPP);
-        }
-        on.remove(&link.index);
-        self.programs.attach(netlink, link.index)?;
-        on.insert(link.index);
-        Ok(())
-    }
-}
-
-/// A socket that hears of new interfaces, and waits at most until all are to be looked at.
-fn listen_to_links() -> io::Result<netlink_sys::Socket> {
-    let socket = subscribe(&[libc::RTNLGRP_LINK])?;
-    setsockopt(&socket, sockopt::ReceiveTimeout, &TimeVal::new(LOOK_EVERY.as_secs() as i64, 0))?;
-    Ok(socket)
-}
-
-/// Fences new interfaces as they come, and once a second all.
-fn keep_fenced(interfaces: &Weak<FencedInterfaces>, news: &netlink_sys::Socket, netlink: &mut Netlink) {
-    let (mut datagram, mut looked) = (vec![0; ANSWER_BYTES], Instant::now());
-    loop {
-        let heard = recv(news.as_raw_fd(), &mut datagram, MsgFlags::empty());
-        let Some(interfaces) = interfaces.upgrade().filter(|all| all.lock().is_some()) else { return };
-        let fence = |netlink: &mut Netlink, link: &Link| {
-            if link.mac.is_some()
-                && let Err(errno) = interfaces.fence(netlink, link)
-                && errno != Errno::ENODEV
-            {
-                tracing::debug!(interface = link.name, "no packet fence: {}", errno.desc());
-            }
-        };
-        for message in messages(&datagram[..heard.unwrap_or(0)]) {
-            match Link::read(&message) {
-                Some(link) if message.kind == libc::RTM_DELLINK => {
-                    interfaces.lock().iter_mut().for_each(|on| _ = on.remove(&link.index));
-                }
-                Some(link) if !interfaces.has(link.index) => fence(netlink, &link),
-                _ => {}
-            }
-        }
-        if looked.elapsed() >= LOOK_EVERY {
-            // If the kernel does not say, it is asked again in a second.
-            netlink.links().unwrap_or_default().iter().for_each(|link| fence(netlink, link));
-            looked = Instant::now();
-        }
-    }
+    tried.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
 #[cfg(test)]

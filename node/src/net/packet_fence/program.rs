@@ -1,18 +1,33 @@
 //! The fence's two programs, one for each direction, as instructions of BPF.
 //!
 //! Once the deadline has passed nothing leaves from a public address: no IP packet, no ARP packet that says who has it, no
-//! neighbour advertisement. Nothing that is sent to one comes in. What this host has to do with public addresses of
-//! others passes. Before the deadline that holds for marked addresses alone.
+//! neighbour advertisement. Nothing that is sent to one comes in. Before the deadline that holds for marked addresses
+//! alone. What this host exchanges with another holder passes, and so does what it routes to or from one: the programs ask
+//! the kernel's routing table whether the address is elsewhere, so that needs no process either.
 
 use std::os::fd::{AsRawFd as _, BorrowedFd};
 
-use Register::{R0, R1, R2, R3, R4, R6, R7, R8, Stack};
+use nix::libc;
+
+use self::Register::{R0, R1, R2, R3, R4, R6, R7, R8, Stack};
 
 /// Which way packets go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Direction {
     In,
     Out,
+}
+
+impl Direction {
+    pub(super) const BOTH: [Self; 2] = [Self::In, Self::Out];
+
+    /// What its program is called in the kernel, in every release.
+    pub(super) const fn program_name(self) -> &'static str {
+        match self {
+            Self::In => "standin_in",
+            Self::Out => "standin_out",
+        }
+    }
 }
 
 /// Arguments are in R1 to R4, a result in R0; calls leave R6 to R8 alone.
@@ -37,6 +52,8 @@ enum Label {
     Ipv4,
     Arp,
     Ipv6,
+    Public4,
+    Public6,
     Pass,
     Drop,
 }
@@ -44,6 +61,7 @@ enum Label {
 /// Functions of the kernel (`enum bpf_func_id`).
 const MAP_LOOKUP_ELEM: i32 = 1;
 const SKB_LOAD_BYTES: i32 = 26;
+const FIB_LOOKUP: i32 = 69;
 const KTIME_GET_BOOT_NS: i32 = 125;
 
 /// Instructions (`linux/bpf.h`): class, operation, and whether the operand is a register.
@@ -55,6 +73,9 @@ const LOAD_8: u8 = 0x79;
 const LOAD_1: u8 = 0x71;
 const STORE_4: u8 = 0x62;
 const STORE_8: u8 = 0x7a;
+const STORE_1: u8 = 0x72;
+const STORE_4_REGISTER: u8 = 0x63;
+const STORE_8_REGISTER: u8 = 0x7b;
 const LOAD_MAP: u8 = 0x18;
 const JUMP: u8 = 0x05;
 const JUMP_EQUAL: u8 = 0x15;
@@ -73,6 +94,13 @@ const SHOT: i32 = 2;
 
 /// Where `struct __sk_buff` has the protocol, in the network's order.
 const PROTOCOL: i16 = 16;
+/// Where it has the interface that the packet came in by, 0 if this host made it, and the interface that it is at.
+const INGRESS_INTERFACE: i16 = 36;
+const INTERFACE: i16 = 40;
+
+/// Results of a route lookup that mean "through another host": with a neighbour, by a tunnel, without a neighbour yet, and
+/// too long for the way. A local address has another.
+const ROUTED: [i32; 4] = [0, 6, 7, 8];
 
 /// Where packets have what matters, from the Ethernet header's first byte.
 const ETHERNET: i32 = 14;
@@ -91,6 +119,12 @@ const NEIGHBOUR_ADVERTISEMENT: i32 = 136;
 /// On the stack: the address looked for, 16 bytes, and a byte of the packet.
 const ADDRESS: i16 = -16;
 const BYTE: i16 = -24;
+/// Below them a `struct bpf_fib_lookup`, which begins with the address family.
+const ROUTE: i16 = BYTE - ROUTE_BYTES;
+const ROUTE_BYTES: i16 = 64;
+const ROUTE_INTERFACE: i16 = ROUTE + 8;
+const ROUTE_SOURCE: i16 = ROUTE + 16;
+const ROUTE_DESTINATION: i16 = ROUTE + 32;
 
 /// The program for a direction. `state` has two numbers, the deadline and how many addresses are marked; `addresses` has
 /// the public ones as keys, and whether each is marked.
@@ -118,28 +152,47 @@ pub(super) fn fence(direction: Direction, state: BorrowedFd<'_>, addresses: Borr
     }
     code.jump(Label::Pass);
 
+    // This host's end of the packet, and the other.
+    let (near4, far4) = if into { (IPV4_DESTINATION, IPV4_SOURCE) } else { (IPV4_SOURCE, IPV4_DESTINATION) };
+    let (near6, far6) = if into { (IPV6_DESTINATION, IPV6_SOURCE) } else { (IPV6_SOURCE, IPV6_DESTINATION) };
     code.label(Label::Ipv4);
-    code.drop_if_public(if into { IPV4_DESTINATION } else { IPV4_SOURCE }, 4, addresses);
+    code.jump_if_public(near4, 4, addresses, Label::Public4);
     code.jump(Label::Pass);
 
     if !into {
         code.label(Label::Arp);
-        code.drop_if_public(ARP_SENDER, 4, addresses);
+        code.jump_if_public(ARP_SENDER, 4, addresses, Label::Drop);
         code.jump(Label::Pass);
     }
 
     code.label(Label::Ipv6);
-    code.drop_if_public(if into { IPV6_DESTINATION } else { IPV6_SOURCE }, 16, addresses);
+    code.jump_if_public(near6, 16, addresses, Label::Public6);
     if !into {
         code.pass_unless_byte(IPV6_NEXT, ICMPV6);
         code.pass_unless_byte(ICMPV6_TYPE, NEIGHBOUR_ADVERTISEMENT);
-        code.drop_if_public(NDP_TARGET, 16, addresses);
+        code.jump_if_public(NDP_TARGET, 16, addresses, Label::Drop);
     }
+    code.jump(Label::Pass);
+
+    code.label(Label::Public4);
+    code.drop_unless_routed(direction, libc::AF_INET, (near4, far4), 4);
+    code.label(Label::Public6);
+    code.drop_unless_routed(direction, libc::AF_INET6, (near6, far6), 16);
 
     code.label(Label::Pass);
     code.exit(UNSPEC);
     code.label(Label::Drop);
     code.exit(SHOT);
+    code.finish()
+}
+
+/// A program that writes the time of the fence's clock into `time`.
+pub(super) fn clock(time: BorrowedFd<'_>) -> Vec<u64> {
+    let mut code = Assembler::default();
+    code.call(KTIME_GET_BOOT_NS);
+    code.map(R1, MAP_VALUE, time);
+    code.push(STORE_8_REGISTER, R1, R0 as u8, 0, 0);
+    code.exit(UNSPEC);
     code.finish()
 }
 
@@ -228,8 +281,8 @@ impl Assembler {
         self.jump_if(JUMP_NOT_EQUAL, R0, 0, Label::Pass);
     }
 
-    /// Drops the packet if it has a public address there that counts, of 4 bytes or 16.
-    fn drop_if_public(&mut self, at: i32, length: i32, addresses: BorrowedFd<'_>) {
+    /// Jumps if the packet has a public address there that counts, of 4 bytes or 16.
+    fn jump_if_public(&mut self, at: i32, length: i32, addresses: BorrowedFd<'_>, to: Label) {
         if length == 4 {
             // As IPv6 has it: ::ffff:192.0.2.1.
             self.store(STORE_8, ADDRESS, 0);
@@ -241,9 +294,36 @@ impl Assembler {
         self.call(MAP_LOOKUP_ELEM);
         // The address is not public: the next three instructions do not matter.
         self.push(JUMP_EQUAL, R0, 0, 3, 0);
-        self.jump_if(JUMP_EQUAL, R8, 0, Label::Drop);
+        self.jump_if(JUMP_EQUAL, R8, 0, to);
         self.load(LOAD_1, R1, R0, 0);
-        self.jump_if(JUMP_NOT_EQUAL, R1, 0, Label::Drop);
+        self.jump_if(JUMP_NOT_EQUAL, R1, 0, to);
+    }
+
+    /// Passes the packet only if this host routes from its `far` address to the `public` one, which is then not here.
+    fn drop_unless_routed(
+        &mut self,
+        direction: Direction,
+        family: i32,
+        (public, far): (i32, i32),
+        length: i32,
+    ) {
+        if direction == Direction::Out {
+            self.load(LOAD_4, R1, R6, INGRESS_INTERFACE);
+            self.jump_if(JUMP_EQUAL, R1, 0, Label::Drop);
+        }
+        (ROUTE..ROUTE + ROUTE_BYTES).step_by(8).for_each(|at| self.store(STORE_8, at, 0));
+        self.store(STORE_1, ROUTE, family);
+        self.load(LOAD_4, R1, R6, INTERFACE);
+        self.push(STORE_4_REGISTER, Stack, R1 as u8, ROUTE_INTERFACE, 0);
+        self.copy(far, ROUTE_SOURCE, length);
+        self.copy(public, ROUTE_DESTINATION, length);
+        self.register(MOVE_REGISTER, R1, R6);
+        self.address_of(R2, ROUTE);
+        self.number(MOVE, R3, ROUTE_BYTES.into());
+        self.number(MOVE, R4, 0);
+        self.call(FIB_LOOKUP);
+        ROUTED.into_iter().for_each(|result| self.jump_if(JUMP_EQUAL, R0, result, Label::Pass));
+        self.jump(Label::Drop);
     }
 
     fn pass_unless_byte(&mut self, at: i32, is: i32) {

@@ -1,10 +1,15 @@
 //! Jobs on addresses that have a part whose failure is only logged.
 
+use std::cell::Cell;
 use std::net::{IpAddr, SocketAddr};
+use std::time::{Duration, Instant};
 
+use nix::libc;
 use standin_core::host::{AddressError, Placed};
 
 use crate::net::Net;
+
+const DROP_LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Removes an address and destroys its connections, so that servers do not wait for answers that cannot come.
 pub(crate) async fn remove(net: &Net, placed: &Placed) -> Result<(), AddressError> {
@@ -15,10 +20,19 @@ pub(crate) async fn remove(net: &Net, placed: &Placed) -> Result<(), AddressErro
     Ok(())
 }
 
-pub(crate) async fn announce(net: &Net, interface: &str, address: IpAddr) {
-    if let Err(error) = net.announce(interface, address).await {
+/// Announces an address. Returns true if this host's own kernel has dropped the packets; the machine repeats those, so that
+/// is logged only now and then.
+pub(crate) async fn announce(net: &Net, interface: &str, address: IpAddr) -> bool {
+    thread_local!(static DROP_LOGGED: Cell<Option<Instant>> = const { Cell::new(None) });
+    let Err(error) = net.announce(interface, address).await else { return false };
+    let is_dropped = error.raw_os_error() == Some(libc::ENOBUFS);
+    if !is_dropped {
         tracing::warn!(%address, interface, %error, "cannot announce an address");
+    } else if DROP_LOGGED.get().is_none_or(|at| at.elapsed() >= DROP_LOG_INTERVAL) {
+        DROP_LOGGED.set(Some(Instant::now()));
+        tracing::warn!(%address, interface, "cannot announce an address: a filter or a full queue here drops the packets");
     }
+    is_dropped
 }
 
 pub(crate) async fn tickle(net: &Net, from: SocketAddr, to: SocketAddr) {

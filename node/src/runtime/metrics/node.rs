@@ -7,6 +7,7 @@ use standin_core::time::{Duration, Instant};
 
 use super::page::Page;
 use super::{Metrics, State};
+use crate::net::fence::Fence;
 use crate::runtime::clock::Clock;
 
 /// The least that was left of a lease is that of this time at least, and of twice as much at most.
@@ -49,6 +50,8 @@ pub(crate) struct NodeMetrics {
     delays: Delays,
     /// By cause.
     moves: BTreeMap<&'static str, u64>,
+    /// How often the packet fence was repaired.
+    pub(crate) fence_repairs: u64,
 }
 
 /// How much was left of the lease when it was renewed: the least since a time, and of the minute before.
@@ -78,6 +81,8 @@ pub(crate) struct Snapshot {
     pub(crate) checks: Vec<(String, bool)>,
     /// The time left of this node's lease, zero without one; none by CTDB's rules.
     pub(crate) lease_left: Option<Duration>,
+    /// The fence that this node relies on, and why that is not the packet fence; none without leases.
+    pub(crate) fence: Option<(&'static str, Option<String>)>,
 }
 
 /// The copy that the server's thread reads.
@@ -86,6 +91,7 @@ struct NodeState {
     margin: Option<Duration>,
     delays: Delays,
     moves: BTreeMap<&'static str, u64>,
+    fence_repairs: u64,
 }
 
 impl LeaseMargin {
@@ -114,7 +120,7 @@ impl NodeMetrics {
     pub(crate) fn new(metrics: Metrics, clock: Clock) -> Self {
         let (margin, delays) = (LeaseMargin::new(Instant::START), Delays::default());
         let moves = CAUSES.map(|cause| (cause, 0)).into();
-        Self { metrics, clock, margin, delays, moves }
+        Self { metrics, clock, margin, delays, moves, fence_repairs: 0 }
     }
 
     /// Counts a move.
@@ -140,7 +146,13 @@ impl NodeMetrics {
         self.metrics.copy(|| {
             let snapshot = snapshot(self.clock.now());
             let margin = snapshot.lease_left.map(|left| self.margin.least.min(self.margin.before).min(left));
-            NodeState { snapshot, margin, delays: self.delays, moves: self.moves.clone() }
+            NodeState {
+                snapshot,
+                margin,
+                delays: self.delays,
+                moves: self.moves.clone(),
+                fence_repairs: self.fence_repairs,
+            }
         });
     }
 }
@@ -186,6 +198,16 @@ impl State for NodeState {
         if let Some(margin) = self.margin {
             let help = "Minimum remaining time of this node's lease during the last minute; 0 without one.";
             page.gauge("standin_lease_margin_seconds", help, seconds(margin));
+        }
+        if let Some((used, fallback)) = &self.snapshot.fence {
+            let fences = Fence::NAMES.map(|name| (name, name == *used));
+            page.flags("standin_fence", "Whether this node relies on this fence now.", "fence", fences);
+            let help =
+                "Whether this node relies on the guard because the packet fence is not effective, and why.";
+            let reason = fallback.as_deref().unwrap_or_default();
+            page.flags("standin_fence_fallback", help, "reason", [(reason, fallback.is_some())]);
+            let help = "How often the packet fence was found displaced or removed, and was attached again.";
+            page.family("standin_fence_repairs_total", "counter", help).sample(&[], self.fence_repairs);
         }
         self.delays.write(page);
     }
@@ -240,8 +262,15 @@ mod tests {
             states: [false; 4],
             checks: Vec::new(),
             lease_left: None,
+            fence: None,
         };
-        let state = NodeState { snapshot, margin: None, delays: Delays::default(), moves: BTreeMap::new() };
+        let state = NodeState {
+            snapshot,
+            margin: None,
+            delays: Delays::default(),
+            moves: BTreeMap::new(),
+            fence_repairs: 0,
+        };
         let (mut page, begin) = (Page::default(), std::time::Instant::now());
         state.write(&mut page);
         let (took, bytes) = (begin.elapsed(), page.into_text().len());

@@ -1,0 +1,173 @@
+//! The thread that checks the fence: on each interface as it changes, and on all at intervals, because the kernel does not
+//! report changes of tcx.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::net::Ipv4Addr;
+use std::os::fd::{AsFd as _, AsRawFd as _};
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, TryRecvError};
+use std::time::{Duration, Instant};
+
+use netlink_sys::protocols::NETLINK_ROUTE;
+use nix::libc;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::sys::socket::{LinkAddr, MsgFlags, recv, recvfrom};
+use socket2::Socket;
+
+use super::super::duplicate_address::arp_socket;
+use super::super::netlink::{ANSWER_BYTES, Netlink, messages, subscribe};
+use super::attach::Hook;
+use super::interfaces::{FencedInterfaces, Interface};
+use super::{Maps, key};
+
+/// How often the configured interfaces are checked, and how often all.
+const CONFIGURED_EVERY: Duration = Duration::from_millis(250);
+const ALL_EVERY: Duration = Duration::from_secs(1);
+/// How long a start waits for interfaces that are not configured. Each attachment by tcx takes milliseconds, and a host may
+/// have hundreds of containers.
+const START_MAX: Duration = Duration::from_millis(250);
+/// How many messages are read from a socket before anything else has its turn.
+const BATCH: usize = 64;
+/// Where an ARP packet has the address that it asks for.
+const ARP_TARGET: usize = 24;
+
+pub(super) struct Monitor {
+    fenced: Arc<FencedInterfaces>,
+    maps: Arc<Maps>,
+    /// The configured interfaces after each reload. Closed when the fence is dropped.
+    reloads: Receiver<BTreeSet<String>>,
+    netlink: Netlink,
+    link_changes: netlink_sys::Socket,
+    /// Without tcx: shows where neighbours ask for public addresses.
+    arp: Option<Socket>,
+    interfaces: BTreeMap<u32, Interface>,
+    /// The interfaces whose check is due. Low indexes come first: physical interfaces have those.
+    due: BTreeSet<u32>,
+    buffer: Vec<u8>,
+}
+
+impl Monitor {
+    /// Fences the configured interfaces, and as many others as there is time for.
+    pub(super) fn start(
+        fenced: Arc<FencedInterfaces>,
+        maps: Arc<Maps>,
+        reloads: Receiver<BTreeSet<String>>,
+    ) -> io::Result<Self> {
+        let (mut netlink, link_changes) = (Netlink::open(NETLINK_ROUTE)?, subscribe(&[libc::RTNLGRP_LINK])?);
+        let arp = (fenced.hook() == Hook::ClsBpf).then(arp_socket).transpose()?;
+        let interfaces = Interface::all(&mut netlink)?;
+        let (due, buffer) = (interfaces.keys().copied().collect(), vec![0; ANSWER_BYTES]);
+        let mut monitor = Self { fenced, maps, reloads, netlink, link_changes, arp, interfaces, due, buffer };
+        monitor.check_configured();
+        let begin = Instant::now();
+        while !monitor.due.is_empty() && begin.elapsed() < START_MAX {
+            monitor.check_next();
+        }
+        Ok(monitor)
+    }
+
+    /// Runs until the fence is dropped.
+    pub(super) fn run(mut self) {
+        let (mut configured_checked, mut all_checked) = (Instant::now(), Instant::now());
+        loop {
+            if self.due.is_empty() {
+                self.wait(CONFIGURED_EVERY.saturating_sub(configured_checked.elapsed()));
+            }
+            match self.reloads.try_recv() {
+                Ok(configured) => drop(self.fenced.with_scope(|scope| scope.configured = configured)),
+                Err(TryRecvError::Empty) => {}
+                Err(TryRecvError::Disconnected) => return,
+            }
+            self.read_link_changes();
+            self.read_arp();
+            if configured_checked.elapsed() >= CONFIGURED_EVERY {
+                configured_checked = Instant::now();
+                if all_checked.elapsed() >= ALL_EVERY {
+                    all_checked = configured_checked;
+                    self.list_interfaces();
+                }
+                self.check_configured();
+            }
+            self.check_next();
+        }
+    }
+
+    fn wait(&self, at_most: Duration) {
+        let sockets = [Some(self.link_changes.as_fd()), self.arp.as_ref().map(Socket::as_fd)];
+        let mut sockets: Vec<_> =
+            sockets.into_iter().flatten().map(|fd| PollFd::new(fd, PollFlags::POLLIN)).collect();
+        // A signal only ends the wait early.
+        let _ = poll(&mut sockets, PollTimeout::from(at_most.as_micros().div_ceil(1_000) as u16));
+    }
+
+    fn read_link_changes(&mut self) {
+        for _ in 0..BATCH {
+            // What the kernel could not queue is made up for by the next list.
+            let Ok(length) = recv(self.link_changes.as_raw_fd(), &mut self.buffer, MsgFlags::MSG_DONTWAIT)
+            else {
+                return;
+            };
+            for message in messages(&self.buffer[..length]) {
+                let Some(interface) = Interface::read(&message) else { continue };
+                let index = interface.link.index;
+                if message.kind == libc::RTM_DELLINK {
+                    self.interfaces.remove(&index);
+                    self.fenced.forget(index);
+                } else {
+                    self.interfaces.insert(index, interface);
+                    self.due.insert(index);
+                }
+            }
+        }
+    }
+
+    /// Each holder's announcements ask for its address too, so an interface on its network is soon found.
+    fn read_arp(&mut self) {
+        let Some(socket) = &self.arp else { return };
+        for _ in 0..BATCH {
+            let Ok((length, Some(from))) = recvfrom::<LinkAddr>(socket.as_raw_fd(), &mut self.buffer) else {
+                return;
+            };
+            let target = self.buffer[..length].get(ARP_TARGET..).and_then(<[u8]>::first_chunk::<4>);
+            let index = from.ifindex() as u32;
+            if target
+                .is_some_and(|target| self.maps.addresses.get(&key(Ipv4Addr::from(*target).into())).is_ok())
+                && self.fenced.with_scope(|scope| scope.neighbouring.insert(index)) == Some(true)
+            {
+                self.due.insert(index);
+            }
+        }
+    }
+
+    fn list_interfaces(&mut self) {
+        // Before the list: an interface that gets an address meanwhile may be newer than that.
+        let known = self.fenced.known();
+        // If the kernel does not answer, those that are known are checked.
+        if let Ok(all) = Interface::all(&mut self.netlink) {
+            known
+                .into_iter()
+                .filter(|index| !all.contains_key(index))
+                .for_each(|index| self.fenced.forget(index));
+            self.interfaces = all;
+        }
+        // A round that takes longer than the interval is finished first.
+        if self.due.is_empty() {
+            self.due.extend(self.interfaces.keys());
+        }
+    }
+
+    fn check_configured(&mut self) {
+        let configured = self.fenced.with_scope(|scope| scope.configured.clone()).unwrap_or_default();
+        for interface in self.interfaces.values().filter(|one| configured.contains(&one.link.name)) {
+            self.due.remove(&interface.link.index);
+            self.fenced.check(&mut self.netlink, interface);
+        }
+    }
+
+    fn check_next(&mut self) {
+        if let Some(interface) = self.due.pop_first().and_then(|index| self.interfaces.get(&index)) {
+            self.fenced.check(&mut self.netlink, interface);
+        }
+    }
+}
