@@ -188,7 +188,7 @@ async fn restart(supervised: &Weak<RefCell<Current>>) {
         (Ok(guard), Some(now)) => now.borrow_mut().adopt(guard),
         (Ok(_), None) => {}
         (Err(error), _) => {
-            tracing::error!(%error, "no guard process: public addresses stay if this daemon is killed")
+            tracing::error!(%error, "no guard process: public addresses stay if this daemon is killed");
         }
     }
 }

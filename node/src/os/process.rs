@@ -156,7 +156,7 @@ impl Drop for Ending {
         let left = std::mem::take(&mut self.descendants);
         if !left.is_empty() {
             let _ = blocking::within(SEARCH_TIMEOUT, move || {
-                left.iter().for_each(|one| one.signal(Signal::SIGKILL))
+                left.iter().for_each(|one| one.signal(Signal::SIGKILL));
             });
         }
         // The rest is the runtime's: it collects what was dropped alive.

@@ -213,7 +213,7 @@ impl Node {
             Input::Fact(Fact::ProcessExited(check)) => self.checks.process_exited(cx, &check),
             Input::Fact(Fact::RoutesChanged) => self.routes.mark(),
             Input::Fact(fact @ (Fact::Host(_) | Fact::LogLinesDropped(_))) => {
-                self.host.note(cx, &mut self.local, fact)
+                self.host.note(cx, &mut self.local, fact);
             }
             Input::Fact(fact @ (Fact::OtherHolders(_) | Fact::Key(_))) => {
                 self.host.note(cx, &mut self.local, fact);
