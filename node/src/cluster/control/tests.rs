@@ -132,7 +132,7 @@ fn with_server(client: impl FnOnce(&Path) + Send + 'static) {
         let path = directory.path().to_owned();
         tokio::task::spawn_blocking(move || client(&path)).await.unwrap();
     });
-    assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 0, "the sockets are removed");
+    assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0, "the sockets are removed");
 }
 
 #[test]
