@@ -79,6 +79,7 @@ const STORE_8_REGISTER: u8 = 0x7b;
 const LOAD_MAP: u8 = 0x18;
 const JUMP: u8 = 0x05;
 const JUMP_EQUAL: u8 = 0x15;
+const JUMP_EQUAL_REGISTER: u8 = 0x1d;
 const JUMP_NOT_EQUAL: u8 = 0x55;
 const JUMP_GREATER_REGISTER: u8 = 0x2d;
 const CALL: u8 = 0x85;
@@ -98,9 +99,11 @@ const PROTOCOL: i16 = 16;
 const INGRESS_INTERFACE: i16 = 36;
 const INTERFACE: i16 = 40;
 
-/// Results of a route lookup that mean "through another host": with a neighbour, by a tunnel, without a neighbour yet, and
-/// too long for the way. A local address has another.
-const ROUTED: [i32; 4] = [0, 6, 7, 8];
+/// Results of a route lookup that mean "through another host", and name the interface: with a neighbour, without one yet,
+/// and too long for the link. A local address has another.
+const ROUTED: [i32; 3] = [0, 7, 8];
+/// The result for a route through a tunnel, which names no interface.
+const TUNNELLED: i32 = 6;
 
 /// Where packets have what matters, from the Ethernet header's first byte.
 const ETHERNET: i32 = 14;
@@ -136,7 +139,7 @@ pub(super) fn fence(direction: Direction, state: BorrowedFd<'_>, addresses: Borr
     code.load(LOAD_8, R8, R7, 8);
     code.load(LOAD_8, R7, R7, 0);
     code.call(KTIME_GET_BOOT_NS);
-    code.jump_if_greater(R7, R0, Label::Open);
+    code.compare(JUMP_GREATER_REGISTER, R7, R0, Label::Open);
     // From here on: 0 if every public address counts, not only marked ones.
     code.number(MOVE, R8, 0);
     code.jump(Label::Look);
@@ -252,9 +255,9 @@ impl Assembler {
         self.number(operation, register, number);
     }
 
-    fn jump_if_greater(&mut self, one: Register, other: Register, to: Label) {
+    fn compare(&mut self, operation: u8, one: Register, other: Register, to: Label) {
         self.jumps.push((self.code.len(), to));
-        self.register(JUMP_GREATER_REGISTER, one, other);
+        self.register(operation, one, other);
     }
 
     fn label(&mut self, label: Label) {
@@ -299,7 +302,7 @@ impl Assembler {
         self.jump_if(JUMP_NOT_EQUAL, R1, 0, to);
     }
 
-    /// Passes the packet only if this host routes from its `far` address to the `public` one, which is then not here.
+    /// Passes the packet only if this host routes from its `far` address to the `public` one, through another interface.
     fn drop_unless_routed(
         &mut self,
         direction: Direction,
@@ -322,6 +325,11 @@ impl Assembler {
         self.number(MOVE, R3, ROUTE_BYTES.into());
         self.number(MOVE, R4, 0);
         self.call(FIB_LOOKUP);
+        self.jump_if(JUMP_EQUAL, R0, TUNNELLED, Label::Pass);
+        // On the address's own network this is a client with a stale ARP entry, which a DNAT rule would still serve.
+        self.load(LOAD_4, R1, Stack, ROUTE_INTERFACE);
+        self.load(LOAD_4, R2, R6, INTERFACE);
+        self.compare(JUMP_EQUAL_REGISTER, R1, R2, Label::Drop);
         ROUTED.into_iter().for_each(|result| self.jump_if(JUMP_EQUAL, R0, result, Label::Pass));
         self.jump(Label::Drop);
     }
