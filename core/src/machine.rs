@@ -52,6 +52,12 @@ pub trait Machine: Clone + Debug + 'static {
         None
     }
 
+    /// Additional paths for datagrams, to peers that have several addresses. Asked whenever
+    /// [`datagrams_at`](Self::datagrams_at) is, whose port they use.
+    fn datagram_paths(&self) -> &[DatagramPath] {
+        &[]
+    }
+
     /// Takes a datagram, as [`handle`](Self::handle) takes an input. It may come twice, late, out of order,
     /// or from any host.
     fn datagram(&mut self, now: Instant, datagram: &Datagram, out: &mut Outbox<Self>) {
@@ -93,6 +99,28 @@ pub struct Datagram {
     pub peer: SocketAddr,
     /// What it says; no more than some 60,000 bytes, and better fewer than 1,400.
     pub bytes: Vec<u8>,
+}
+
+/// An additional path to a peer. Datagrams to `remote` are sent from `local`, and at `local` only those of its paths'
+/// remote ends are received.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct DatagramPath {
+    /// This host's address on the path.
+    pub local: IpAddr,
+    /// The peer's address on the path.
+    pub remote: IpAddr,
+    /// The address that identifies the peer.
+    pub peer: IpAddr,
+}
+
+impl DatagramPath {
+    /// The path from `local` to the address `remote` of `peer`.
+    #[must_use]
+    pub const fn new(local: IpAddr, remote: IpAddr, peer: IpAddr) -> Self {
+        Self { local, remote, peer }
+    }
 }
 
 /// How thoroughly [`Machine::check`] looks.

@@ -27,6 +27,14 @@ groups:
         annotations:
           summary: "Other hosts receive no heartbeats from {{ $labels.node }}"
           description: "The host, its daemon or its network is down. Other nodes serve its addresses if they have a majority."
+      - alert: StandinPathDown
+        expr: standin_path_up == 0 and ignoring(remote) standin_node_heard == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The heartbeat path from {{ $labels.instance }} to {{ $labels.remote }} is down"
+          description: "Another path to {{ $labels.node }} still works. `standin status` names both ends: check that link and its firewall."
       - alert: StandinHostCannotServe
         expr: standin_node_state{state=~"unhealthy|banned"} == 1
         for: 1m

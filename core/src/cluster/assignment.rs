@@ -66,7 +66,7 @@ impl Assignment {
             withdraw_superseded_moves(report);
         }
         if membership.is_pair() {
-            prefer_own_claims(&mut reports);
+            resolve_claims(&mut reports, |address| leases.partner_keeps(address));
         }
         self.failback.hold_back(now, config.return_home_after, &mut reports);
         let policy = Policy {
@@ -87,13 +87,16 @@ fn has_arrived(report: &Report) -> bool {
     report.leased && (NodeState::decode(report.word, None).witness || !report.lists().offers.is_empty())
 }
 
-/// Where both nodes of a pair hold an address after a partition, the leader, whose report is the last, keeps it.
-fn prefer_own_claims(reports: &mut [(Member, Report)]) {
-    if let [(_, Report { lists: Some(partner), .. }), (_, own)] = reports {
-        let is_own = |address: &IpAddr| own.lists().holds.contains(address);
-        if partner.holds.iter().any(is_own) {
-            Arc::make_mut(partner).holds.retain(|address| !is_own(address));
-        }
+/// Where both nodes of a pair hold an address after a partition, only one claim counts: the partner's if
+/// `partner_keeps` it, else that of the leader, whose report is the last.
+fn resolve_claims(reports: &mut [(Member, Report)], partner_keeps: impl Fn(IpAddr) -> bool) {
+    if let [(_, Report { lists: Some(partner), .. }), (_, Report { lists: Some(own), .. })] = reports
+        && partner.holds.iter().any(|address| own.holds.contains(address))
+    {
+        Arc::make_mut(own)
+            .holds
+            .retain(|address| !(partner.holds.contains(address) && partner_keeps(*address)));
+        Arc::make_mut(partner).holds.retain(|address| !own.holds.contains(address));
     }
 }
 

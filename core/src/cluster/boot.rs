@@ -9,6 +9,7 @@ use core::net::SocketAddr;
 use super::config::{Fence, Startup};
 use super::context::{Context, Purpose};
 use super::host::{Done, Fact, Job, Order};
+use super::listeners::Listeners;
 use super::node::Node;
 use super::notice::Notice;
 use super::{Cluster, PEER_PORT};
@@ -95,6 +96,10 @@ impl Boot {
                     self.listen(cx);
                 }
             }
+            // The first address may be missing while its link is down; the other paths do not wait for it.
+            Input::Port(_, Err(Why::NoAddress)) if self.has_several_addresses() => {
+                return self.join(cx, false);
+            }
             Input::Port(_, Err(Why::NoAddress))
                 if self.startup.address.is_ipv6() && self.listen_retries < LISTEN_RETRIES =>
             {
@@ -104,7 +109,7 @@ impl Boot {
             Input::Port(_, Err(why)) => {
                 self.refuse(cx, format!("cannot listen on {}: {why}", self.endpoint()));
             }
-            Input::Port(_, Ok(_)) => return self.join(cx),
+            Input::Port(_, Ok(_)) => return self.join(cx, true),
         }
         None
     }
@@ -153,9 +158,12 @@ impl Boot {
         self.refuse(cx, format!("the stored node list (/var/lib/standin/nodes) {problem}: {remedy}"));
     }
 
-    fn join(&mut self, cx: &mut Context<'_>) -> Option<Node> {
-        let facts = core::mem::take(&mut self.facts);
-        let Some(mut node) = Node::start(cx, &self.startup, self.fence?, self.stored.take(), facts) else {
+    fn join(&mut self, cx: &mut Context<'_>, is_listening: bool) -> Option<Node> {
+        let (facts, listeners) =
+            (core::mem::take(&mut self.facts), Listeners::new(cx.now, self.endpoint(), is_listening));
+        let Some(mut node) =
+            Node::start(cx, &self.startup, self.fence?, self.stored.take(), facts, listeners)
+        else {
             self.refuse(cx, format!("{} is not one of the nodes", self.startup.address));
             return None;
         };
@@ -163,6 +171,10 @@ impl Boot {
             node.turn(cx, |node, cx| node.input(cx, Input::Order(order)));
         }
         Some(node)
+    }
+
+    fn has_several_addresses(&self) -> bool {
+        self.startup.config.additional_addresses.contains_key(&self.startup.address)
     }
 
     const fn endpoint(&self) -> SocketAddr {

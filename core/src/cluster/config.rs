@@ -15,13 +15,18 @@ use crate::time::Duration;
 /// The port, TCP and UDP, on which nodes reach each other.
 pub const PORT: u16 = 4379;
 
+/// The most addresses that a node may have, and so the most heartbeat paths between two nodes.
+pub const PATHS_MAX: usize = 4;
+
 /// A cluster's configuration; the same on all its nodes. [`Default`] has the manual's defaults, and no nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub struct Config {
-    /// The nodes' own addresses.
+    /// The nodes, each by its first address, which is its identity.
     pub nodes: Vec<IpAddr>,
+    /// The other addresses of the nodes that have several: one for each additional heartbeat path.
+    pub additional_addresses: BTreeMap<IpAddr, Vec<IpAddr>>,
     /// Nodes that vote, but serve no address and run no check.
     pub witnesses: Vec<IpAddr>,
     /// How soon a silent node counts as lost.
@@ -48,6 +53,7 @@ impl Default for Config {
     fn default() -> Self {
         Self {
             nodes: Vec::new(),
+            additional_addresses: BTreeMap::new(),
             witnesses: Vec::new(),
             timing: TimingProfile::Normal,
             fence: None,
@@ -63,6 +69,12 @@ impl Default for Config {
 }
 
 impl Config {
+    /// The heartbeat paths between two nodes, as an address of each: first with first, second with second, and so on.
+    pub fn paths_between(&self, one: IpAddr, other: IpAddr) -> impl Iterator<Item = (IpAddr, IpAddr)> {
+        let additional = |node| self.additional_addresses.get(&node).into_iter().flatten().copied();
+        [(one, other)].into_iter().chain(additional(one).zip(additional(other))).take(PATHS_MAX)
+    }
+
     /// The addresses that a node may serve: none for a witness.
     #[must_use]
     pub fn addresses_of(&self, node: IpAddr) -> &[AddressConfig] {

@@ -13,6 +13,7 @@
 //! | `node/*` | what concerns several parts: lease messages, offers, the fence, commands, reloads, moves, snapshots, shutdown |
 //! | `quorum` `assignment` | parts: this node's leases and node list; the leader's placement |
 //! | `peers` `heartbeat` `datagram` `streams` `wire` | parts: what other nodes report, and how it travels |
+//! | `paths` `listeners` | parts: the heartbeat paths of nodes that have several addresses, and their ports |
 //! | `local` `routes` `connections` | parts: addresses on this host, and what follows them |
 //! | `checks` `hooks` `drains` | parts: health, hooks and maintenance |
 //!
@@ -30,9 +31,11 @@ mod drains;
 mod heartbeat;
 mod hooks;
 mod host;
+mod listeners;
 mod local;
 mod node;
 mod notice;
+mod paths;
 mod peers;
 mod plan;
 mod quorum;
@@ -48,7 +51,7 @@ use core::net::{IpAddr, SocketAddr};
 
 use self::boot::Boot;
 pub use self::config::{
-    AddressConfig, CheckConfig, Config, Fence, HookConfig, PORT, Probe, Startup, TimingProfile,
+    AddressConfig, CheckConfig, Config, Fence, HookConfig, PATHS_MAX, PORT, Probe, Startup, TimingProfile,
 };
 use self::context::{Context, Jobs};
 pub use self::control::{Maintenance, Request, RequestId, Response};
@@ -58,18 +61,24 @@ use self::node::Node;
 pub use self::notice::Notice;
 pub use self::plan::plan;
 pub use self::status::{
-    AddressStatus, CheckStatus, InterfaceStatus, KeyStatus, NodeName, NodeStatus, OtherHolder, PeerKey,
-    Problem, Status, Warning, rounded_up, summarise,
+    AddressStatus, CheckStatus, InterfaceStatus, KeyStatus, NodeName, NodeStatus, OtherHolder, PathStatus,
+    PeerKey, Problem, Status, Warning, rounded_up, summarise,
 };
 pub use crate::compat::ctdb_tools::WithCtdbTools;
 use crate::host::Placed;
 use crate::leases::Leases;
 use crate::leases::node_list::NodeList;
-use crate::machine::{AddressLease, Datagram, Deadline, Depth, Input, Machine, Outbox, PortId};
+use crate::machine::{AddressLease, Datagram, DatagramPath, Deadline, Depth, Input, Machine, Outbox, PortId};
 use crate::time::Instant;
 
-/// The port on which the machine accepts other nodes' streams; the only one that it listens on.
+/// The port on which the machine accepts other nodes' streams at its first address.
 pub const PEER_PORT: PortId = PortId(0);
+
+/// Whether a port is one on which the machine accepts other nodes' streams, at any of its addresses.
+#[must_use]
+pub const fn is_peer_port(port: PortId) -> bool {
+    port.0 == PEER_PORT.0 || port.0 >= listeners::FIRST_ADDITIONAL_PORT
+}
 
 /// One node of a cluster that `standin.toml` configures.
 #[derive(Clone, Debug)]
@@ -170,6 +179,14 @@ impl Cluster {
     pub fn blocked_addresses(&self) -> &BTreeSet<IpAddr> {
         static NONE: BTreeSet<IpAddr> = BTreeSet::new();
         self.node().map_or(&NONE, Node::blocked)
+    }
+
+    /// The addresses that this node of a pair has taken over without hearing its partner, which may still serve them.
+    /// The driver must not answer another host's announcements of these.
+    #[must_use]
+    pub fn provisional_addresses(&self) -> &BTreeSet<IpAddr> {
+        static NONE: BTreeSet<IpAddr> = BTreeSet::new();
+        self.node().map_or(&NONE, Node::provisional)
     }
 
     /// The addresses that the leader has assigned to this node, whether the kernel has them yet or not.
@@ -293,6 +310,10 @@ impl Machine for Cluster {
 
     fn datagrams_at(&self) -> Option<SocketAddr> {
         self.node().map(Node::endpoint)
+    }
+
+    fn datagram_paths(&self) -> &[DatagramPath] {
+        self.node().map_or(&[], Node::additional_paths)
     }
 
     fn datagram(&mut self, now: Instant, datagram: &Datagram, out: &mut Outbox<Self>) {

@@ -151,6 +151,15 @@ notices! {
     /// This host's own kernel keeps dropping the announcements of an address.
     "announcements-dropped" Warn AnnouncementsDropped { address: IpAddr, interface: String } [address, interface] =>
         "this host drops its own announcements of {address} on {interface}: leaving the address to other nodes";
+    /// Nothing arrives on one of several heartbeat paths to a node. `local` and `remote` are the path's two addresses.
+    "path-down" Warn PathDown { node: u32, at: IpAddr, local: IpAddr, remote: IpAddr } [node, remote] =>
+        "no heartbeats of node {at} arrive from {remote} at {local}; another path still works";
+    /// Heartbeats arrive on that path again.
+    "path-up" Info PathUp { node: u32, at: IpAddr, local: IpAddr, remote: IpAddr } [node, remote] =>
+        "heartbeats of node {at} arrive from {remote} at {local} again";
+    /// A node with several addresses cannot listen on one of them. Logged once.
+    "listen-failed" Warn ListenFailed { on: SocketAddr, why: Why } [why] =>
+        "cannot listen on {on}: {why}; retrying every second";
 }
 
 words! {

@@ -42,7 +42,7 @@ pub struct Status {
     pub log_lines_dropped: u64,
 }
 
-/// One node. Of a node that is down only `number`, `address`, `witness`, `votes` and `problems` are known.
+/// One node. Of a node that is down only `number`, `address`, `witness`, `votes`, `problems` and `paths` are known.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
@@ -69,6 +69,9 @@ pub struct NodeStatus {
     pub fence: Option<Fence>,
     /// Why it relies on the guard although it would use the packet fence.
     pub fence_fallback: Option<String>,
+    /// The heartbeat paths to it from the node that took the snapshot; empty unless there are several.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub paths: Vec<PathStatus>,
 }
 
 impl NodeStatus {
@@ -87,6 +90,7 @@ impl NodeStatus {
             interfaces: Vec::new(),
             fence: None,
             fence_fallback: None,
+            paths: Vec::new(),
         }
     }
 
@@ -181,6 +185,19 @@ pub struct InterfaceStatus {
     /// Its name.
     pub name: String,
     /// Whether it exists, is up and has a carrier.
+    pub up: bool,
+}
+
+/// One of several heartbeat paths to another node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct PathStatus {
+    /// This node's address on the path.
+    pub local: IpAddr,
+    /// The other node's.
+    pub remote: IpAddr,
+    /// Whether heartbeats pass in both directions.
     pub up: bool,
 }
 
@@ -283,6 +300,14 @@ with_texts! {
             /// Their receiver.
             to: NodeName,
         } => "heartbeats of node {from} do not arrive at node {to}: open UDP port 4379 between them";
+        /// One of several heartbeat paths between two nodes is down, in one direction or both.
+        PathDown {
+            /// The two nodes.
+            nodes: [NodeName; 2],
+            /// Their addresses on that path.
+            addresses: [IpAddr; 2],
+        } => "the heartbeat path between {} and {} is down; nodes {} and {} still have another: check its link, \
+              and that UDP port 4379 is open", addresses[0], addresses[1], nodes[0], nodes[1];
         /// Another device answers for a floating address.
         OtherHolder {
             /// The address.

@@ -1,8 +1,12 @@
 //! The TCP streams between nodes. Each node dials every other, and writes only on the link that it has dialled.
 //!
+//! There is a stream on each path to a peer. If there are several, each gets a numbered copy of every message, and the
+//! first copy that arrives counts: a path that fails loses nothing.
+//!
 //! A node of an earlier release speaks another protocol on the same port. Its links are kept open, because it hands its
 //! addresses over at a shutdown only while they are; but nothing is written to it, and what it sends is discarded.
 
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 
@@ -67,6 +71,9 @@ struct Incoming {
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Stream {
+    /// The two ends of its path.
+    local: IpAddr,
+    remote: IpAddr,
     outgoing: Outgoing,
     incoming: Option<Incoming>,
     release: Release,
@@ -76,6 +83,19 @@ struct Stream {
 }
 
 impl Stream {
+    const fn new(now: Instant, (local, remote): (IpAddr, IpAddr)) -> Self {
+        let (outgoing, release) = (Outgoing::Idle { until: now }, Release::Unknown);
+        Self { local, remote, outgoing, incoming: None, release, pause: REDIAL_MIN, failing_since: None }
+    }
+
+    fn links(&self) -> impl Iterator<Item = LinkId> {
+        self.outgoing_link().into_iter().chain(self.incoming.as_ref().map(|incoming| incoming.link))
+    }
+
+    const fn ready_link(&self) -> Option<LinkId> {
+        if let Outgoing::Ready { link } = self.outgoing { Some(link) } else { None }
+    }
+
     const fn outgoing_link(&self) -> Option<LinkId> {
         match self.outgoing {
             Outgoing::Idle { .. } => None,
@@ -93,12 +113,89 @@ impl Stream {
             Outgoing::Ready { .. } => Instant::NEVER,
         }
     }
+
+    fn dial_failed(&mut self, now: Instant, why: Why, events: &mut Vec<Event>) {
+        let since = now.since(*self.failing_since.get_or_insert(now));
+        if since >= UNREACHABLE_AFTER {
+            self.failing_since = Some(Instant::NEVER);
+            events.push(Event::Unreachable(self.remote, since, why));
+        }
+    }
+
+    /// Gives the outgoing link up, and returns the time of the next dial. The peer may be of another release by then.
+    fn redial(&mut self, cx: &mut Context<'_>, close: bool) -> Instant {
+        if let Some(link) = self.outgoing_link().filter(|_| close) {
+            cx.out.push(Effect::Close { link, how: How::Abort });
+        }
+        let until = cx.now + self.pause;
+        (self.outgoing, self.release) = (Outgoing::Idle { until }, Release::Unknown);
+        self.pause = self.pause.times(2).min(REDIAL_MAX);
+        until
+    }
+
+    fn close_incoming(&mut self, cx: &mut Context<'_>) {
+        if let Some(Incoming { link, .. }) = self.incoming.take() {
+            cx.out.push(Effect::Close { link, how: How::Abort });
+        }
+    }
+
+    /// Decodes what has arrived. Returns the peer's release, if the link has shown it.
+    fn receive(
+        &mut self,
+        cx: &mut Context<'_>,
+        mut bytes: &[u8],
+        last_copy: &mut (u64, u64),
+        events: &mut Vec<Event>,
+    ) -> Option<Release> {
+        let incoming = self.incoming.as_mut()?;
+        while incoming.release != Release::Previous {
+            let frame = incoming.frames.next_frame(&mut bytes);
+            match frame.and_then(|frame| frame.map(|frame| first_copy(&frame, last_copy)).transpose()) {
+                Ok(None) => break,
+                Ok(Some(message)) => {
+                    incoming.release = Release::Current;
+                    events.extend(message.map(|message| Event::Received(self.remote, message)));
+                }
+                Err(DecodeError::BadValue { field: "magic", .. }) if incoming.release == Release::Unknown => {
+                    incoming.release = Release::Previous;
+                }
+                Err(error) => {
+                    self.close_incoming(cx);
+                    events.push(Event::Undecodable(self.remote, error));
+                    return None;
+                }
+            }
+        }
+        Some(incoming.release).filter(|release| *release != Release::Unknown)
+    }
 }
 
-/// What has happened on the streams.
+/// The message of a frame; none if it is of an unknown kind, or a copy that is no later than `last`.
+fn first_copy(frame: &[u8], last: &mut (u64, u64)) -> Result<Option<Message>, DecodeError> {
+    match Message::decode(frame)? {
+        Some(Message::Copy { run, number, .. }) if run == last.0 && number <= last.1 => Ok(None),
+        Some(Message::Copy { run, number, frame }) => {
+            *last = (run, number);
+            Message::decode(&frame)
+        }
+        other => Ok(other),
+    }
+}
+
+/// The streams with one peer.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Peer {
+    /// One for each path.
+    streams: Vec<Stream>,
+    /// The run and the number of the last [`Message::Copy`] received.
+    last_copy: (u64, u64),
+}
+
+/// What has happened on the streams. But for `Ready`, each names the peer's address on the stream's path.
 #[derive(Debug)]
 pub(super) enum Event {
-    /// Messages can be sent to a peer from now on.
+    /// Messages can be sent to a peer from now on, or on one more path.
     Ready(IpAddr),
     Received(IpAddr, Message),
     Undecodable(IpAddr, DecodeError),
@@ -110,82 +207,125 @@ pub(super) enum Event {
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Streams {
-    own: SocketAddr,
-    peers: SortedMap<IpAddr, Stream>,
+    port: u16,
+    peers: SortedMap<IpAddr, Peer>,
     last_link: u64,
+    /// The run and the number of the last [`Message::Copy`] sent.
+    last_copy: (u64, u64),
     due: Instant,
     stranger_logged: Option<Instant>,
 }
 
 impl Streams {
-    pub(super) const fn new(own: SocketAddr) -> Self {
-        Self { own, peers: SortedMap::new(), last_link: 0, due: Instant::NEVER, stranger_logged: None }
+    /// `run` differs at each start of the daemon.
+    pub(super) const fn new(port: u16, run: u64) -> Self {
+        let peers = SortedMap::new();
+        Self { port, peers, last_link: 0, last_copy: (run, 0), due: Instant::NEVER, stranger_logged: None }
     }
 
-    /// Keeps streams with these peers, and with no others.
-    pub(super) fn set_peers(&mut self, cx: &mut Context<'_>, peers: &[IpAddr]) {
-        self.peers.retain(|address, stream| {
-            let stays = peers.contains(address);
-            let links = stream
-                .outgoing_link()
-                .into_iter()
-                .chain(stream.incoming.as_ref().map(|incoming| incoming.link));
-            links.filter(|_| !stays).for_each(|link| cx.out.push(Effect::Close { link, how: How::Orderly }));
-            stays
+    /// Keeps streams with these peers on these paths, each given by its local and remote address, and no others.
+    pub(super) fn set_peers(
+        &mut self,
+        cx: &mut Context<'_>,
+        peers: &BTreeMap<IpAddr, Vec<(IpAddr, IpAddr)>>,
+    ) {
+        self.peers.retain(|address, peer| {
+            let paths = peers.get(address).map_or(&[][..], Vec::as_slice);
+            for gone in peer.streams.extract_if(.., |one| !paths.contains(&(one.local, one.remote))) {
+                gone.links().for_each(|link| cx.out.push(Effect::Close { link, how: How::Orderly }));
+            }
+            !paths.is_empty()
         });
-        for address in peers {
-            let (outgoing, release) = (Outgoing::Idle { until: cx.now }, Release::Unknown);
-            let new = Stream { outgoing, incoming: None, release, pause: REDIAL_MIN, failing_since: None };
-            self.peers.entry(*address).or_insert(new);
+        for (address, paths) in peers {
+            let streams = &mut self.peers.entry(*address).or_default().streams;
+            for &path in paths {
+                if streams.iter().all(|one| (one.local, one.remote) != path) {
+                    streams.push(Stream::new(cx.now, path));
+                }
+            }
         }
         self.due = cx.now;
     }
 
-    /// A peer is lost. Its host may have lost power, which would leave our link open on this side only.
+    /// A peer is lost. Its host may have lost power, which would leave our links open on this side only.
     pub(super) fn peer_lost(&mut self, cx: &mut Context<'_>, peer: IpAddr) {
-        self.redial(cx, peer, true);
+        for stream in self.peers.get_mut(&peer).into_iter().flat_map(|peer| &mut peer.streams) {
+            self.due = self.due.min(stream.redial(cx, true));
+        }
+    }
+
+    /// The path to a peer's address `remote` is down. TCP would back off for minutes, so both of its links are reset.
+    pub(super) fn path_lost(&mut self, cx: &mut Context<'_>, peer: IpAddr, remote: IpAddr) {
+        let mut streams = self.peers.get_mut(&peer).into_iter().flat_map(|peer| &mut peer.streams);
+        if let Some(stream) = streams.find(|stream| stream.remote == remote) {
+            stream.close_incoming(cx);
+            self.due = self.due.min(stream.redial(cx, true));
+        }
     }
 
     /// A peer has been heard after a silence or a restart: there is no point in waiting to dial it.
     pub(super) fn peer_returned(&mut self, now: Instant, peer: IpAddr) {
-        if let Some(Stream { outgoing: Outgoing::Idle { until }, pause, .. }) = self.peers.get_mut(&peer) {
-            (*until, *pause) = ((*until).min(now + REDIAL_MIN), REDIAL_MIN);
-            self.due = self.due.min(*until);
+        for stream in self.peers.get_mut(&peer).into_iter().flat_map(|peer| &mut peer.streams) {
+            if let Stream { outgoing: Outgoing::Idle { until }, pause, .. } = stream {
+                (*until, *pause) = ((*until).min(now + REDIAL_MIN), REDIAL_MIN);
+                self.due = self.due.min(*until);
+            }
         }
     }
 
     /// A heartbeat has shown a peer's release.
     pub(super) fn set_release(&mut self, now: Instant, peer: IpAddr, release: Release) {
-        if let Some(stream) = self.peers.get_mut(&peer).filter(|stream| stream.release != release) {
-            stream.release = release;
-            self.due = now;
+        for stream in self.peers.get_mut(&peer).into_iter().flat_map(|peer| &mut peer.streams) {
+            if core::mem::replace(&mut stream.release, release) != release {
+                self.due = now;
+            }
         }
     }
 
-    pub(super) fn release(&self, peer: IpAddr) -> Release {
-        self.peers.get(&peer).map_or(Release::Unknown, |stream| stream.release)
+    fn to(&self, peer: IpAddr) -> &[Stream] {
+        self.peers.get(&peer).map_or(&[], |peer| &peer.streams)
     }
 
-    /// Whether the link to a peer is open, whatever its release.
+    pub(super) fn release(&self, peer: IpAddr) -> Release {
+        let mut releases = self.to(peer).iter().map(|stream| stream.release);
+        releases.find(|release| *release != Release::Unknown).unwrap_or_default()
+    }
+
+    /// Whether a link to a peer is open, whatever its release.
     pub(super) fn is_open(&self, peer: IpAddr) -> bool {
-        let outgoing = self.peers.get(&peer).map(|stream| stream.outgoing);
-        matches!(outgoing, Some(Outgoing::Open { .. } | Outgoing::Ready { .. }))
+        self.to(peer).iter().any(|one| matches!(one.outgoing, Outgoing::Open { .. } | Outgoing::Ready { .. }))
     }
 
     /// Sends a message. Returns false if there is no stream to that peer.
-    pub(super) fn send(&self, cx: &mut Context<'_>, peer: IpAddr, message: &Message) -> bool {
-        let Some(Stream { outgoing: Outgoing::Ready { link }, .. }) = self.peers.get(&peer) else {
-            return false;
-        };
-        let mut bytes = cx.out.buffer();
-        message.encode(&mut bytes);
-        cx.out.send(*link, bytes);
-        true
+    pub(super) fn send(&mut self, cx: &mut Context<'_>, peer: IpAddr, message: &Message) -> bool {
+        if self.to(peer).len() < 2 {
+            return self.write(cx, peer, message);
+        }
+        self.last_copy.1 += 1;
+        let ((run, number), mut frame) = (self.last_copy, Vec::new());
+        message.encode(&mut frame);
+        self.write(cx, peer, &Message::Copy { run, number, frame })
     }
 
-    pub(super) fn broadcast(&self, cx: &mut Context<'_>, message: &Message) {
-        for peer in self.peers.keys() {
-            self.send(cx, *peer, message);
+    /// Sends a lease datagram. Its copies are not numbered: each shows the receiver that its path works.
+    pub(super) fn send_lease(&self, cx: &mut Context<'_>, peer: IpAddr, misses_udp: bool, datagram: Vec<u8>) {
+        self.write(cx, peer, &Message::Lease { misses_udp, datagram });
+    }
+
+    fn write(&self, cx: &mut Context<'_>, peer: IpAddr, message: &Message) -> bool {
+        let mut is_sent = false;
+        for link in self.to(peer).iter().filter_map(Stream::ready_link) {
+            let mut bytes = cx.out.buffer();
+            message.encode(&mut bytes);
+            cx.out.send(link, bytes);
+            is_sent = true;
+        }
+        is_sent
+    }
+
+    pub(super) fn broadcast(&mut self, cx: &mut Context<'_>, message: &Message) {
+        for peer in self.peers.keys().copied().collect::<Vec<_>>() {
+            self.send(cx, peer, message);
         }
     }
 
@@ -198,53 +338,31 @@ impl Streams {
         if cx.now < self.due {
             return;
         }
-        let mut timed_out = Vec::new();
-        for (address, stream) in &mut self.peers {
+        self.due = Instant::NEVER;
+        for (address, stream) in all(&mut self.peers) {
             let is_due = cx.now >= stream.deadline();
             match (stream.outgoing, stream.release) {
                 (Outgoing::Idle { .. }, _) if is_due => {
                     self.last_link += 2;
-                    let (link, to) = (LinkId(self.last_link), SocketAddr::new(*address, self.own.port()));
-                    cx.out.push(Effect::Dial { link, from: Some(self.own.ip()), to });
+                    let (link, to) = (LinkId(self.last_link), SocketAddr::new(stream.remote, self.port));
+                    cx.out.push(Effect::Dial { link, from: Some(stream.local), to });
                     stream.outgoing = Outgoing::Dialling { link, until: cx.now + DIAL_TIMEOUT };
                 }
-                (Outgoing::Dialling { .. }, _) if is_due => timed_out.push(*address),
+                (Outgoing::Dialling { .. }, _) if is_due => {
+                    stream.dial_failed(cx.now, Why::TimedOut, events);
+                    stream.redial(cx, true);
+                }
                 (Outgoing::Open { link, .. }, Release::Previous) => {
                     stream.outgoing = Outgoing::Open { link, until: Instant::NEVER };
                 }
                 (Outgoing::Open { link, .. }, release) if is_due || release == Release::Current => {
                     stream.outgoing = Outgoing::Ready { link };
-                    events.push(Event::Ready(*address));
+                    events.push(Event::Ready(address));
                 }
                 _ => {}
             }
+            self.due = self.due.min(stream.deadline());
         }
-        for peer in timed_out {
-            self.dial_failed(cx.now, peer, Why::TimedOut, events);
-            self.redial(cx, peer, true);
-        }
-        self.due = self.peers.values().map(Stream::deadline).min().unwrap_or(Instant::NEVER);
-    }
-
-    fn dial_failed(&mut self, now: Instant, peer: IpAddr, why: Why, events: &mut Vec<Event>) {
-        let Some(stream) = self.peers.get_mut(&peer) else { return };
-        let since = now.since(*stream.failing_since.get_or_insert(now));
-        if since >= UNREACHABLE_AFTER {
-            stream.failing_since = Some(Instant::NEVER);
-            events.push(Event::Unreachable(peer, since, why));
-        }
-    }
-
-    /// Gives the outgoing link up, and schedules the next dial. The peer may be of another release by then.
-    fn redial(&mut self, cx: &mut Context<'_>, peer: IpAddr, close: bool) {
-        let Some(stream) = self.peers.get_mut(&peer) else { return };
-        if let Some(link) = stream.outgoing_link().filter(|_| close) {
-            cx.out.push(Effect::Close { link, how: How::Abort });
-        }
-        let until = cx.now + stream.pause;
-        (stream.outgoing, stream.release) = (Outgoing::Idle { until }, Release::Unknown);
-        stream.pause = stream.pause.times(2).min(REDIAL_MAX);
-        self.due = self.due.min(until);
     }
 
     /// Handles what has happened on a link.
@@ -258,11 +376,11 @@ impl Streams {
         if let LinkInput::Accepted { from, .. } = &input {
             return self.accept(cx, link, from.ip().map(|address| address.to_canonical()));
         }
-        let owns = |stream: &Stream| {
-            stream.outgoing_link() == Some(link)
-                || stream.incoming.as_ref().is_some_and(|incoming| incoming.link == link)
-        };
-        let Some((&peer, stream)) = self.peers.iter_mut().find(|(_, stream)| owns(stream)) else { return };
+        let found = self.peers.iter_mut().find_map(|(address, Peer { streams, last_copy })| {
+            let stream = streams.iter_mut().find(|stream| stream.links().any(|own| own == link))?;
+            Some((*address, stream, last_copy))
+        });
+        let Some((peer, stream, last_copy)) = found else { return };
         match (input, stream.outgoing_link() == Some(link)) {
             (LinkInput::Opened { .. }, true) => {
                 stream.outgoing = Outgoing::Open { link, until: cx.now + RELEASE_TIMEOUT };
@@ -270,18 +388,23 @@ impl Streams {
             }
             (LinkInput::Closed(why), true) => {
                 if matches!(stream.outgoing, Outgoing::Dialling { .. }) {
-                    self.dial_failed(cx.now, peer, why, events);
+                    stream.dial_failed(cx.now, why, events);
                 }
-                self.redial(cx, peer, false);
+                self.due = self.due.min(stream.redial(cx, false));
             }
             (LinkInput::Closed(_), false) => stream.incoming = None,
-            (LinkInput::Bytes(bytes), false) => self.receive(cx, peer, bytes, events),
+            (LinkInput::Bytes(bytes), false) => {
+                if let Some(release) = stream.receive(cx, bytes, last_copy, events) {
+                    self.set_release(cx.now, peer, release);
+                }
+            }
             _ => {}
         }
     }
 
     fn accept(&mut self, cx: &mut Context<'_>, link: LinkId, from: Option<IpAddr>) {
-        let Some((peer, stream)) = from.and_then(|from| Some((from, self.peers.get_mut(&from)?))) else {
+        let Some((peer, stream)) = all(&mut self.peers).find(|(_, stream)| Some(stream.remote) == from)
+        else {
             cx.out.push(Effect::Close { link, how: How::Abort });
             if let Some(from) =
                 from.filter(|_| self.stranger_logged.is_none_or(|at| cx.now.since(at) >= STRANGER_EVERY))
@@ -292,36 +415,13 @@ impl Streams {
             return;
         };
         // A peer that dials again has given its previous link up.
-        let new = Incoming { link, frames: FrameBuffer::new(), release: Release::Unknown };
-        if let Some(Incoming { link, .. }) = stream.incoming.replace(new) {
-            cx.out.push(Effect::Close { link, how: How::Abort });
-        }
+        stream.close_incoming(cx);
+        stream.incoming = Some(Incoming { link, frames: FrameBuffer::new(), release: Release::Unknown });
         self.peer_returned(cx.now, peer);
     }
+}
 
-    fn receive(&mut self, cx: &mut Context<'_>, peer: IpAddr, mut bytes: &[u8], events: &mut Vec<Event>) {
-        let Some(stream) = self.peers.get_mut(&peer) else { return };
-        let Some(incoming) = &mut stream.incoming else { return };
-        while incoming.release != Release::Previous {
-            let frame = incoming.frames.next_frame(&mut bytes);
-            match frame.and_then(|frame| frame.map(|frame| Message::decode(&frame)).transpose()) {
-                Ok(None) => break,
-                Ok(Some(message)) => {
-                    incoming.release = Release::Current;
-                    events.extend(message.map(|message| Event::Received(peer, message)));
-                }
-                Err(DecodeError::BadValue { field: "magic", .. }) if incoming.release == Release::Unknown => {
-                    incoming.release = Release::Previous;
-                }
-                Err(error) => {
-                    cx.out.push(Effect::Close { link: incoming.link, how: How::Abort });
-                    stream.incoming = None;
-                    return events.push(Event::Undecodable(peer, error));
-                }
-            }
-        }
-        if let release @ (Release::Current | Release::Previous) = incoming.release {
-            self.set_release(cx.now, peer, release);
-        }
-    }
+/// Every stream, with its peer.
+fn all(peers: &mut SortedMap<IpAddr, Peer>) -> impl Iterator<Item = (IpAddr, &mut Stream)> {
+    peers.iter_mut().flat_map(|(address, peer)| peer.streams.iter_mut().map(|stream| (*address, stream)))
 }

@@ -55,6 +55,16 @@ pub(super) struct Details {
     pub(super) fence_fallback: Option<String>,
     /// The addresses that it withholds because its kernel has dropped their announcements.
     pub(super) unannounced: Vec<IpAddr>,
+    pub(super) silent_paths: Vec<SilentPath>,
+}
+
+/// A path on which nothing of `node` arrives, although another works. `local` is the reporting node's end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct SilentPath {
+    pub(super) node: IpAddr,
+    pub(super) local: IpAddr,
+    pub(super) remote: IpAddr,
 }
 
 /// An operator's request, as the node that carries it out gets it.
@@ -99,6 +109,12 @@ pub(super) enum Message {
     /// Bytes between adapters that wrap the machine.
     Tunnel {
         bytes: Vec<u8>,
+    },
+    /// The frame of a message that is sent on several paths. `number` grows with each message of one `run` of the daemon.
+    Copy {
+        run: u64,
+        number: u64,
+        frame: Vec<u8>,
     },
 }
 
@@ -188,7 +204,8 @@ macro_rules! numbers {
 
 records! {
     Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
-        fence, fence_fallback, unannounced }
+        fence, fence_fallback, unannounced, silent_paths }
+    SilentPath { node, local, remote }
     CheckStatus { name, up, serves_last, failures, successes, failure }
     InterfaceStatus { name, up }
     OtherHolder { address, mac }
@@ -204,6 +221,7 @@ choices! {
         5 => Connections { open, connections }
         6 => Repaired { address, from, to, downtime }
         7 => Tunnel { bytes }
+        8 => Copy { run, number, frame }
     }
     Command {
         1 => Drain { state, seconds }
@@ -331,6 +349,7 @@ mod tests {
             fence: Some(Fence::Guard),
             fence_fallback: Some(text()),
             unannounced: [address].into(),
+            silent_paths: [SilentPath { node: address, local: address, remote: address }].into(),
         };
         let end = SocketAddr::new(address, 445);
         Vec::from([
@@ -345,6 +364,7 @@ mod tests {
             Message::Connections { open: true, connections: [Connection::new(end, end)].into() },
             Message::Repaired { address, from: text(), to: text(), downtime: 5 },
             Message::Tunnel { bytes: [0].into() },
+            Message::Copy { run: 3, number: 4, frame: [0].into() },
         ])
     }
 
@@ -366,7 +386,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_damaged_frame_is_an_error_or_a_message_that_round_trips(sample in 0_usize..8, at: usize, byte: u8) {
+        fn a_damaged_frame_is_an_error_or_a_message_that_round_trips(sample in 0_usize..9, at: usize, byte: u8) {
             let mut bytes = frame(&samples()[sample]);
             let at = at % bytes.len();
             bytes[at] = byte;

@@ -146,7 +146,12 @@ impl Leases {
         let two_way = hears_me || self.plants.has(Plant::OneWayCounts);
         let is_excluded = self.peers.is_excluded(now, from)
             || self.election.as_leader().is_some_and(|leader| leader.excluded().contains(from));
+        let (was_live, is_spared) = (self.is_live(now, from), self.spares_partner(is_excluded));
+        if is_spared && hears_me && term == self.term() {
+            self.grants.reinstate(from);
+        }
         match self.grants.request(now, from, (report.life, number), length, two_way && !is_excluded) {
+            Verdict::Revoked if is_spared => self.reply(from, 0, report.life, out),
             Verdict::Revoked => out.push(Effect::Send(from, Message::Over { life: report.life })),
             Verdict::Denied => self.reply(from, 0, report.life, out),
             Verdict::Superseded(incarnation) => self.reply(from, 0, incarnation, out),
@@ -156,6 +161,9 @@ impl Leases {
                     self.grants.cut_short(from, now + with_drift(length));
                 }
                 self.reply(from, number, report.life, out);
+                if self.voters.one_suffices() {
+                    self.compare_claims(from, was_live, &report);
+                }
                 self.record_report(now, from, term, report, out);
                 let elapsed = now.since(self.heartbeats.sent_at);
                 if self.aligns_with(from) && elapsed.0 >= self.timing.heartbeat.0 / 2 {

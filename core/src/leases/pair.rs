@@ -1,8 +1,9 @@
 //! When the two nodes of a pair meet again, both may be serving. The one that has the clients should keep them.
 
 use alloc::vec::Vec;
+use core::net::IpAddr;
 
-use super::message::Report;
+use super::message::{Addresses, Report};
 use super::relative::Shift;
 use super::{Effect, Leases, Member, Plant};
 use crate::time::Instant;
@@ -15,9 +16,37 @@ pub(super) struct Pair {
     has_met: bool,
     /// When the partner's messages last began to arrive after a silence.
     resumed_at: Option<Instant>,
+    /// While both nodes hold some addresses: those that the partner has held since before they lost each other.
+    senior: Addresses,
 }
 
 impl Leases {
+    /// Whether the partner keeps an address that both nodes hold, because it has served it since before the split.
+    pub(crate) fn partner_keeps(&self, address: IpAddr) -> bool {
+        self.pair.senior.contains(&address)
+    }
+
+    /// Whether a partner whose incarnation was revoked may go on with it. It has held its lease throughout, since in a
+    /// pair it needs no grant, and a revocation would end its clients' connections.
+    pub(super) fn spares_partner(&self, is_excluded: bool) -> bool {
+        self.voters.one_suffices() && !is_excluded && !self.plants.has(Plant::PairLeaderKeepsAll)
+    }
+
+    /// Compares a granted report of the partner with the last one. `was_live`: the grant for that one had not expired.
+    pub(super) fn compare_claims(&mut self, partner: Member, was_live: bool, report: &Report) {
+        let is_contested = || self.holdings.overlaps(&report.lists().holds);
+        if was_live && self.pair.senior.is_empty() {
+            return;
+        }
+        match self.report_of(partner).filter(|last| last.life == report.life && is_contested()) {
+            None => self.pair.senior.clear(),
+            Some(last) if !was_live && self.pair.senior.is_empty() => {
+                self.pair.senior = last.lists().holds.clone();
+            }
+            Some(_) => {}
+        }
+    }
+
     /// Releases all addresses if the partner holds some of them too and has the better claim. `number` is that of its
     /// heartbeat; `deaf_leader` means that it leads and does not hear this node.
     pub(super) fn resolve_pair_conflict(

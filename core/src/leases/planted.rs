@@ -70,4 +70,8 @@ plants! {
     FailedFenceIsTrusted "failed-fence-is-trusted",
     /// A node keeps an address whose announcements its own kernel drops.
     UnannouncedAddressIsKept "unannounced-address-is-kept",
+    /// Lease messages that arrive on an additional heartbeat path are ignored.
+    FirstPathOnly "first-path-only",
+    /// When a split pair meets again the leader keeps every address, whoever served it before.
+    PairLeaderKeepsAll "pair-leader-keeps-all",
 }

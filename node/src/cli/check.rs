@@ -16,7 +16,7 @@ use crate::os::realtime::may_change_addresses;
 use nix::unistd::geteuid;
 use serde::Serialize;
 use serde_json::json;
-use standin_core::cluster::Status;
+use standin_core::cluster::{Status, Warning};
 use standin_core::ctdb::config::PORT;
 
 use super::client::Client;
@@ -121,6 +121,7 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Status>) -> Fi
     };
     let located = |what: &String| format!("{}:{what}", path.display());
     findings.wrong.extend(role.complaints(&host).iter().map(located));
+    findings.warnings.extend(file.path_warnings(own, &host));
     if !role.is_witness {
         let served = look_for_programs(file, &host, &mut findings);
         findings.warnings.extend(file.gateway_and_prefix_warnings(&host).iter().map(located));
@@ -132,13 +133,18 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Status>) -> Fi
     match running {
         Some(status) => lost(file, status, &mut findings),
         None => {
-            try_ports(own, &mut findings);
+            let is_here = |address: &IpAddr| address.is_loopback() || host.addresses.contains_key(address);
+            file.addresses_of_node(own).filter(is_here).for_each(|own| try_ports(own, &mut findings));
             if let Some(at) = file.metrics
                 && let Err(error) = TcpListener::bind(at)
             {
                 findings.warnings.push(format!("cannot serve metrics at {at}: {error}"));
             }
-            file.nodes.iter().filter(|node| **node != own).for_each(|node| try_node(*node, &mut findings));
+            let config = file.to_config();
+            for node in file.nodes.iter().filter(|node| **node != own) {
+                let paths = config.paths_between(own, *node).filter(|(local, _)| is_here(local));
+                paths.for_each(|(_, remote)| try_node(remote, &mut findings));
+            }
         }
     }
     findings
@@ -247,9 +253,11 @@ fn try_node(node: IpAddr, findings: &mut Findings) {
     }
 }
 
-/// Nodes that the running daemon has no connection with.
+/// Nodes that the running daemon has no connection with, and its paths that are down.
 fn lost(file: &ClusterFile, status: &Status, findings: &mut Findings) {
     for node in status.nodes.iter().filter(|node| !node.up && file.nodes.contains(&node.address)) {
         findings.warnings.push(format!("the local daemon has no connection to node {}", node.name()));
     }
+    let paths = status.warnings.iter().filter(|warning| matches!(warning, Warning::PathDown { .. }));
+    findings.warnings.extend(paths.map(Warning::to_string));
 }

@@ -102,6 +102,14 @@ impl Rehearsal {
         if !file.witnesses.is_empty() {
             new.set("witnesses", joined(numbers(&file.witnesses), ","));
         }
+        let with_paths: Vec<_> = file.additional_addresses.keys().copied().collect();
+        if with_paths.len() > 1 {
+            new.set("second-path", joined(numbers(&with_paths), ","));
+            let is_shared = |all: &Vec<IpAddr>| matches!(all[..], [second] if public.iter().any(|one| is_in_network(second, one)));
+            if !file.additional_addresses.values().all(is_shared) {
+                new.assume("there are two heartbeat paths, and the second uses the cables to the clients");
+            }
+        }
         let some = &file.addresses[..file.addresses.len().min(ADDRESSES_MAX)];
         let preferring = some.iter().filter(|one| !one.prefer.is_empty());
         let prefer: Vec<_> = preferring
@@ -258,6 +266,14 @@ mod tests {
             "{assumed:?}"
         );
         assert!(!simulates_checks);
+    }
+
+    #[test]
+    fn nodes_with_two_addresses_have_a_second_path() {
+        let file = "nodes = [['10.0.0.1', '192.0.2.1'], ['10.0.0.2', '192.0.2.2'], '10.0.0.3']\nfence = 'guard'\n\
+                    [[address]]\naddress = '192.0.2.10/24'\ninterface = 'eth0'\n";
+        let Rehearsal { head, assumed, .. } = Rehearsal::of(&cluster::parse(file).unwrap());
+        assert!(head.contains("set second-path 0,1\n") && assumed.is_empty(), "{head}{assumed:?}");
     }
 
     #[test]

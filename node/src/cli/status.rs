@@ -84,7 +84,7 @@ pub(crate) fn nagios(status: Outcome<Status>) -> u8 {
 }
 
 fn node_json(status: &Status, node: &NodeStatus) -> Value {
-    json!({
+    let mut object = json!({
         "number": node.number,
         "address": node.address,
         "up": node.up,
@@ -94,7 +94,11 @@ fn node_json(status: &Status, node: &NodeStatus) -> Value {
         "leads": status.leader == Some(node.number),
         "problems": nodes::problems(status, node),
         "fence": fence_json(node),
-    })
+    });
+    if !node.paths.is_empty() {
+        object["paths"] = json!(node.paths);
+    }
+    object
 }
 
 /// As `standin check` has it; null if the node has not reported it.

@@ -1,8 +1,10 @@
 //! What the host observes, on its way to the machine as facts.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::future::poll_fn;
 use std::io;
+use std::net::IpAddr;
 use std::rc::Rc;
 
 use standin_core::cluster::{Cluster, Fact, KeyStatus, OtherHolder, PeerKey};
@@ -55,17 +57,22 @@ pub(super) struct DuplicateWatch {
     /// None once listening for ARP has failed.
     net: Option<Net>,
     revision: Option<u64>,
+    provisional: BTreeSet<IpAddr>,
     reported: Vec<net::OtherHolder>,
 }
 
 impl DuplicateWatch {
     pub(super) const fn new(net: Net) -> Self {
-        Self { net: Some(net), revision: None, reported: Vec::new() }
+        Self { net: Some(net), revision: None, provisional: BTreeSet::new(), reported: Vec::new() }
     }
 
     /// Watches the addresses that the node holds now. Returns a fact if other devices have appeared or gone.
     pub(super) fn follow(&mut self, cluster: &Cluster) -> Option<Fact> {
         let (net, revision) = (self.net.as_ref()?, cluster.held_revision());
+        if self.provisional != *cluster.provisional_addresses() {
+            self.provisional.clone_from(cluster.provisional_addresses());
+            net.set_provisional(&self.provisional);
+        }
         if self.revision.replace(revision) != Some(revision)
             && let Err(error) = net.hold(&cluster.held_addresses().cloned().collect::<Vec<_>>())
         {

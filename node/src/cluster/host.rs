@@ -123,11 +123,38 @@ impl ClusterFile {
         self.addresses.iter().filter_map(odd).collect()
     }
 
+    /// What keeps a heartbeat path of `node` from working on its host, or from being independent, a line each.
+    pub(crate) fn path_warnings(&self, node: IpAddr, host: &Host) -> Vec<String> {
+        let mut used = BTreeMap::new();
+        let warning = |address: IpAddr| {
+            let Some(interface) = host.addresses.get(&address) else {
+                return Some(format!(
+                    "{address} is on no interface here: its heartbeat path is down until it is"
+                ));
+            };
+            if host.interfaces.get(interface) == Some(&false) {
+                return Some(format!("{interface} has no link: the heartbeat path from {address} is down"));
+            }
+            let other = used.insert(interface, address)?;
+            Some(format!(
+                "{other} and {address} are both on {interface}: their heartbeat paths fail together"
+            ))
+        };
+        let has_paths = self.additional_addresses.contains_key(&node);
+        self.addresses_of_node(node)
+            .filter(|one| has_paths && !one.is_loopback())
+            .filter_map(warning)
+            .collect()
+    }
+
     /// What a host is to do.
     #[must_use]
     pub fn role_of(&self, host: &Host) -> Role<'_> {
         let is_own = |node: &&IpAddr| node.is_loopback() || host.addresses.contains_key(*node);
-        let node = self.nodes.iter().find(is_own).copied();
+        // The first address may be missing while its link is down.
+        let by_another =
+            || self.nodes.iter().find(|node| self.addresses_of_node(**node).any(|one| is_own(&&one)));
+        let node = self.nodes.iter().find(is_own).or_else(by_another).copied();
         let is_witness = node.is_some_and(|node| self.witnesses.contains(&node));
         let mut role = Role { node, is_witness, unplaced: Vec::new(), absent: BTreeSet::new() };
         let mut seen = BTreeSet::new();
@@ -211,6 +238,23 @@ mod tests {
                 "2: 10.0.0.9 is the gateway of this host (expected an address that no other device has)",
                 "5: 10.0.0.8/16 is in the network of 10.0.0.1/24 (expected 10.0.0.8/24)",
             ]
+        );
+    }
+
+    #[test]
+    fn a_host_is_a_node_by_any_of_its_addresses() {
+        let file = parse("nodes = [['10.0.0.1', '10.1.0.1'], ['10.0.0.2', '10.1.0.2']]").unwrap();
+        let (mut host, node) = (host("10.1.0.2", &["eth0"]), file.nodes[1]);
+        assert_eq!(file.role_of(&host).node, Some(node));
+        let warnings = |host: &Host| file.path_warnings(node, host).join("\n");
+        assert_eq!(
+            warnings(&host),
+            "10.0.0.2 is on no interface here: its heartbeat path is down until it is"
+        );
+        host.addresses.insert(node, "eth0".into());
+        assert_eq!(
+            warnings(&host),
+            "10.0.0.2 and 10.1.0.2 are both on eth0: their heartbeat paths fail together"
         );
     }
 

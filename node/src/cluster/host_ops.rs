@@ -7,10 +7,10 @@ use std::rc::Rc;
 use std::time::UNIX_EPOCH;
 
 use standin_core::cluster::{
-    CommandEnd, Done, Fact, Job, MoveRecord, Notice, PEER_PORT, Probe, RequestId, Response, RouteSet,
+    CommandEnd, Done, Fact, Job, MoveRecord, Notice, Probe, RequestId, Response, RouteSet, is_peer_port,
 };
 use standin_core::host;
-use standin_core::machine::{Datagram, Endpoint, JobId, Machine as _, PortId};
+use standin_core::machine::{Datagram, Endpoint, JobId, PortId};
 use standin_core::time::Duration;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::{AbortHandle, spawn_local};
@@ -239,7 +239,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
     }
 
     fn caller(&self, port: PortId, _: &Endpoint) -> Caller {
-        if port == PEER_PORT { Caller::Peer } else { Caller::Client }
+        if is_peer_port(port) { Caller::Peer } else { Caller::Client }
     }
 
     fn woke_late(&mut self, delay: Duration) {
@@ -247,7 +247,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
     }
 
     fn tls_of(&self, port: PortId) -> Option<Handshake> {
-        (port == PEER_PORT).then(|| self.key.handshake(End::Accepts))
+        is_peer_port(port).then(|| self.key.handshake(End::Accepts))
     }
 
     fn tls_to_dial(&self) -> Option<Handshake> {
@@ -255,7 +255,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
     }
 
     fn seal(&mut self, machine: &E::Machine, datagrams: Vec<Datagram>) -> Vec<Datagram> {
-        machine.datagrams_at().map(|own| self.key.seal(own.ip(), datagrams)).unwrap_or_default()
+        self.key.seal(machine, datagrams)
     }
 
     fn open(
@@ -264,7 +264,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
         datagram: Datagram,
         answers: &mut Vec<Datagram>,
     ) -> Option<Datagram> {
-        self.key.open(machine.datagrams_at()?.ip(), datagram, answers)
+        self.key.open(machine, datagram, answers)
     }
 
     fn turned(&mut self, machine: &E::Machine) {

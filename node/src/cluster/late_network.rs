@@ -34,8 +34,9 @@ fn missing_here(cluster: &ClusterFile) -> Option<String> {
     missing(cluster, &host).or_else(|| {
         let node = cluster.role_of(&host).node?;
         // An IPv6 address is tested for duplicates first.
-        let usable = UdpSocket::bind((node, 0));
-        let late = usable.is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable);
+        let is_late =
+            |own| UdpSocket::bind((own, 0)).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable);
+        let late = cluster.addresses_of_node(node).all(is_late);
         late.then(|| format!("{node} to be usable"))
     })
 }

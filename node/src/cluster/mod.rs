@@ -33,6 +33,7 @@ pub mod start;
 mod status_access;
 mod views;
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
@@ -75,6 +76,8 @@ const CHECKS_MAX: usize = 100;
 pub struct ClusterFile {
     /// The nodes' private addresses. A node's number, which other programs show, is its place here, from 0.
     pub nodes: Vec<IpAddr>,
+    /// The other addresses of the nodes that have several: one for each additional heartbeat path.
+    pub additional_addresses: BTreeMap<IpAddr, Vec<IpAddr>>,
     /// The nodes that only vote: they serve no address.
     pub witnesses: Vec<IpAddr>,
     /// The file with the secret that all nodes share; without one every host that can send from a node's address is heard.
@@ -233,6 +236,16 @@ impl Check {
 }
 
 impl ClusterFile {
+    /// All addresses of a node, its identity first.
+    pub(crate) fn addresses_of_node(&self, node: IpAddr) -> impl Iterator<Item = IpAddr> {
+        [node].into_iter().chain(self.additional_addresses.get(&node).into_iter().flatten().copied())
+    }
+
+    /// The node that has this address, on any path.
+    fn node_at(&self, address: IpAddr) -> Option<IpAddr> {
+        self.nodes.iter().copied().find(|node| self.addresses_of_node(*node).any(|own| own == address))
+    }
+
     /// The keys that count by this file, read from the file that it names.
     ///
     /// # Errors
@@ -247,6 +260,7 @@ impl ClusterFile {
     pub fn to_config(&self) -> Config {
         let mut config = Config::default();
         config.nodes.clone_from(&self.nodes);
+        config.additional_addresses.clone_from(&self.additional_addresses);
         config.witnesses.clone_from(&self.witnesses);
         config.timing = match self.timing {
             Profile::Normal => TimingProfile::Normal,
@@ -271,7 +285,22 @@ impl ClusterFile {
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
-        if self.nodes.len() == 2 {
+        let count = |node: &IpAddr| self.addresses_of_node(*node).count();
+        let has_most =
+            |node: &&IpAddr| self.nodes.iter().all(|other| other == *node || count(other) < count(node));
+        if let Some(node) = self.additional_addresses.keys().find(has_most) {
+            warnings.push(format!(
+                "no other node has as many addresses as {node}, so its last one is not used (expected the same \
+                 number in each entry of `nodes`: a path joins the addresses at one position)"
+            ));
+        }
+        if self.nodes.len() == 2 && self.additional_addresses.len() == 2 {
+            warnings.push(
+                "of two nodes neither is a majority: if all heartbeat paths fail at once, both serve all addresses \
+                 (expected a third node, which may be one of `witnesses`)"
+                    .into(),
+            );
+        } else if self.nodes.len() == 2 {
             warnings.push(
                 "a two-node cluster permits split brain: while the nodes cannot reach each other, both serve all \
                  addresses \

@@ -6,6 +6,7 @@ mod check;
 mod cluster;
 mod commands;
 mod man_page;
+mod nodes;
 mod placement;
 
 use std::net::{IpAddr, Ipv4Addr};
@@ -159,6 +160,10 @@ pub(super) fn of(section: Section) -> impl Iterator<Item = &'static Spec> + Clon
 
 fn one_of_the_nodes(value: &Value<'_>, parsed: &Parsed) -> Result<IpAddr, InvalidValue> {
     let node = node(value)?;
+    if let Some(first) = parsed.file.node_at(node).filter(|first| *first != node) {
+        let what = format!("{node} is not the first address of its node");
+        return Err(InvalidValue::says(what).meant(format!("\"{first}\"")));
+    }
     if parsed.nodes_are_known && !parsed.file.nodes.contains(&node) {
         return Err(InvalidValue::says(format!("{node} is not one of the nodes")));
     }

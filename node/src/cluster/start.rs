@@ -106,14 +106,20 @@ fn own_address(path: &Path, loaded: &Loaded, port: u16) -> Result<IpAddr, String
         let tried: Vec<_> = loaded.file.nodes.iter().map(|node| format!("{node}: on no interface")).collect();
         return Err(none(tried.join("; ")));
     };
-    let at = SocketAddr::new(address, port);
-    match try_to_listen(at) {
-        Ok(()) => Ok(address),
-        Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
-            Err(format!("another daemon runs here: it listens on {at}"))
+    let tried: Vec<_> =
+        loaded.file.addresses_of_node(address).map(|own| SocketAddr::new(own, port)).collect();
+    let mut failures = Vec::new();
+    for at in &tried {
+        match try_to_listen(*at) {
+            Ok(()) => {}
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
+                return Err(format!("another daemon runs here: it listens on {at}"));
+            }
+            Err(error) => failures.push(format!("{}: {error}", at.ip())),
         }
-        Err(error) => Err(none(format!("{address}: {error}"))),
     }
+    // One heartbeat path is enough to start with.
+    if failures.len() < tried.len() { Ok(address) } else { Err(none(failures.join("; "))) }
 }
 
 /// Removes the [`DRAINED`] file. If there was one, returns the time that is left of the drain, if it has a limit.

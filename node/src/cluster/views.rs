@@ -60,9 +60,14 @@ fn snapshot(status: &Status, lease_left: Duration) -> Snapshot {
         [node.healthy != Some(true), node.drained().is_some(), has(Problem::Stopped), has(Problem::Banned)]
     });
     let checks = this.iter().flat_map(|node| &node.checks);
+    let paths = status
+        .nodes
+        .iter()
+        .flat_map(|node| node.paths.iter().map(|path| (node.address, path.remote, path.up)));
     Snapshot {
         addresses: addresses.collect(),
         nodes: status.nodes.iter().map(|node| (node.number, node.address, node.up)).collect(),
+        paths: paths.collect(),
         states: states.unwrap_or_default(),
         checks: checks.filter_map(|check| Some((check.name.clone(), check.up?))).collect(),
         lease_left: Some(lease_left),

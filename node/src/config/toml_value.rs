@@ -27,11 +27,18 @@ pub(crate) struct InvalidValue {
     pub(crate) nearest: Option<String>,
     /// Which bytes of a text are to blame; all of it otherwise.
     pub(crate) part: Option<Range<usize>>,
+    /// Which bytes of the file are to blame, if it is an item of a list.
+    item: Option<Range<usize>>,
 }
 
 impl InvalidValue {
     pub(crate) fn says(what: impl Into<String>) -> Self {
-        Self { what: what.into(), nearest: None, part: None }
+        Self { what: what.into(), nearest: None, part: None, item: None }
+    }
+
+    /// Blames one of a list's [`items`](Value::items).
+    pub(crate) fn at(self, item: &Value<'_>) -> Self {
+        Self { item: Some(item.start..item.start + item.written.len()), ..self }
     }
 
     pub(crate) fn within(self, part: Range<usize>) -> Self {
@@ -54,14 +61,25 @@ impl<'a> Value<'a> {
         Self { value: value.get_ref(), start: span.start, written: &text[span] }
     }
 
+    /// The items of a list; any other value is a list of one.
+    pub(crate) fn items(&self) -> Vec<Self> {
+        let item = |item: &'a Spanned<DeValue<'a>>| {
+            let Range { start, end } = item.span();
+            // A list that is not closed may end before its items do.
+            let written = start.checked_sub(self.start).and_then(|at| self.written.get(at..at + end - start));
+            Self { value: item.get_ref(), start, written: written.unwrap_or_default() }
+        };
+        self.value.as_array().map_or_else(|| vec![Self { ..*self }], |list| list.iter().map(item).collect())
+    }
+
     /// What is wrong with it, where it stands.
     pub(crate) fn problem(&self, text: &str, invalid: InvalidValue, expected: &str) -> Problem {
-        let InvalidValue { what, nearest, part } = invalid;
+        let InvalidValue { what, nearest, part, item } = invalid;
         // Within the quotes, unless something there is not written as itself.
         let plain = self.value.as_str().is_some_and(|inner| inner.len() + 2 == self.written.len());
         let span = match part {
             Some(part) if plain => self.start + 1 + part.start..self.start + 1 + part.end,
-            _ => self.start..self.start + self.written.len(),
+            _ => item.unwrap_or(self.start..self.start + self.written.len()),
         };
         problem(text, span, what, expected).or_nearest(nearest)
     }

@@ -60,6 +60,7 @@ pub(super) fn snapshot(
     Snapshot {
         addresses: addresses.collect(),
         nodes,
+        paths: Vec::new(),
         states: STATES.map(|flag| flags.contains(flag)),
         checks: scripts.checks(),
         lease_left: machine.leases_in_force().map(|_| left()),

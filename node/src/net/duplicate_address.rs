@@ -3,6 +3,9 @@
 //! An ARP probe, which changes no neighbour's table, asks for each address once when this node takes it. Whenever another
 //! host answers or claims the address, this one announces it again, and asks a little later: who still answers then is
 //! named in the log. A former holder's last word, or the next one's first, is no alarm. IPv6 is not watched.
+//!
+//! A *provisional* address is not announced in reply: the other host may be the partner of a split pair, and would answer
+//! in turn. It is announced once that host no longer answers the question.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -24,6 +27,9 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// So long after the first word of another host one more is no leftover of a move.
 pub(super) const LEFTOVER: Duration = Duration::from_secs(2);
+
+/// A host that has an address answers a probe within this time.
+pub(super) const PROBE_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Shortest time between two answers to other hosts about an address.
 const ANSWER_INTERVAL: Duration = Duration::from_secs(1);
@@ -56,9 +62,27 @@ pub(super) struct Held {
     interfaces: Mutex<BTreeMap<Ipv4Addr, String>>,
     /// Devices that go on answering for one of them, and when each was last heard.
     others: Mutex<BTreeMap<Ipv4Addr, (Instant, [u8; 6])>>,
+    /// The provisional ones, and when another host last claimed each.
+    provisional: Mutex<BTreeMap<Ipv4Addr, Option<Instant>>>,
 }
 
 impl Held {
+    /// Replaces the provisional addresses.
+    pub(super) fn set_provisional(&self, all: impl Iterator<Item = Ipv4Addr>) {
+        let mut known = self.provisional.lock().unwrap_or_else(PoisonError::into_inner);
+        *known = all.map(|address| (address, known.get(&address).copied().flatten())).collect();
+    }
+
+    /// Whether an address is provisional, and if so when another host last claimed it.
+    pub(super) fn provisional(&self, address: Ipv4Addr) -> Option<Option<Instant>> {
+        self.provisional.lock().unwrap_or_else(PoisonError::into_inner).get(&address).copied()
+    }
+
+    fn claimed(&self, address: Ipv4Addr) {
+        let mut known = self.provisional.lock().unwrap_or_else(PoisonError::into_inner);
+        known.entry(address).and_modify(|last| *last = Some(Instant::now()));
+    }
+
     /// Replaces them; returns those that are new.
     pub(super) fn set(&self, all: BTreeMap<Ipv4Addr, String>) -> BTreeSet<Ipv4Addr> {
         let mut held = self.interfaces.lock().unwrap_or_else(PoisonError::into_inner);
@@ -185,6 +209,7 @@ impl ArpListener {
                         if is_own(claim.mac).await {
                             continue;
                         }
+                        held.claimed(claim.address);
                         let rival = rivals.entry(claim.address).or_default();
                         let Reaction { answers, warns } = Rival::says(rival, Instant::now(), claim.to_all);
                         if warns {

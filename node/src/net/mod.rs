@@ -226,6 +226,12 @@ impl Net {
         Ok(())
     }
 
+    /// From now on other hosts' claims to these addresses are not answered.
+    pub(crate) fn set_provisional(&self, all: &BTreeSet<IpAddr>) {
+        let v4 = |address: &IpAddr| if let IpAddr::V4(address) = address { Some(*address) } else { None };
+        self.shared.held.set_provisional(all.iter().filter_map(v4));
+    }
+
     /// The devices that answer for addresses of ours now.
     pub(crate) fn other_holders(&self) -> Vec<OtherHolder> {
         self.shared.held.others()
@@ -241,21 +247,30 @@ impl Net {
     }
 
     /// Another host has said that it has an address of ours: the neighbours hear the last word from here, and after a
-    /// while are asked whether it still says so.
+    /// while are asked whether it still says so. A provisional address is announced only if it no longer does.
     async fn answer_rival(self, address: Ipv4Addr, interface: String, after: std::time::Duration) {
         tokio::time::sleep(after).await;
+        let (held, shared) = (Arc::clone(&self.shared.held), Arc::downgrade(&self.shared));
         // An address is held from before the kernel has it until after it has gone.
-        if self.has_address(address).await {
+        if held.provisional(address).is_none() && self.has_address(address).await {
             let _ = self.announce(&interface, address.into()).await;
         }
-        let (held, shared) = (Arc::clone(&self.shared.held), Arc::downgrade(&self.shared));
         drop(self);
+        let if_held =
+            || shared.upgrade().filter(|_| held.interface(address).is_some()).map(|shared| Self { shared });
         tokio::time::sleep(duplicate_address::LEFTOVER).await;
-        if let Some(net) = shared.upgrade().map(|shared| Self { shared })
-            && held.interface(address).is_some()
+        let asked = std::time::Instant::now();
+        if let Some(net) = if_held()
             && net.has_address(address).await
         {
             net.probe(&interface, address).await;
+        }
+        tokio::time::sleep(duplicate_address::PROBE_TIMEOUT).await;
+        if held.provisional(address).is_some_and(|claimed| claimed < Some(asked))
+            && let Some(net) = if_held()
+            && net.has_address(address).await
+        {
+            let _ = net.announce(&interface, address.into()).await;
         }
     }
 

@@ -151,7 +151,7 @@ impl<M: Machine, H: HostOps<M> + ClockFacts<M>> Driver<M, H> {
             link_events,
             facts,
             host_events,
-            datagrams: Datagrams::new(),
+            datagrams: Datagrams::default(),
             out: Outbox::new(),
             now,
             status: None,
@@ -180,9 +180,7 @@ impl<M: Machine, H: HostOps<M> + ClockFacts<M>> Driver<M, H> {
                 continue;
             }
             let due = self.machine.next_deadline().map(|deadline| deadline.at);
-            if self.datagrams.wanted() != self.machine.datagrams_at() {
-                self.datagrams.open(self.machine.datagrams_at()).await;
-            }
+            self.datagrams.follow(self.machine.datagrams_at(), self.machine.datagram_paths()).await;
             let datagrams = self.out.take_datagrams();
             if !datagrams.is_empty() {
                 self.datagrams.send(self.host.seal(&self.machine, datagrams)).await;

@@ -4,7 +4,8 @@
 //! |---|---|
 //! | `driver` | the main loop: passes inputs in and executes effects |
 //! | `clock`, `timer` | the only clock, and its timers |
-//! | `links`, `datagrams` | numbered streams with bounded queues; UDP |
+//! | `links`, `datagrams` | numbered streams with bounded queues; UDP, with a send socket for each peer |
+//! | `priority` | DSCP and socket priority of traffic between nodes |
 //! | `streams` | the kernel's sockets, optionally with TLS or the cluster key, or madsim's |
 //! | `cluster_key` | authenticates traffic between nodes |
 //! | `jobs` | files, scripts and the cluster lock |
@@ -29,6 +30,8 @@ pub(crate) mod moves_file;
 pub(crate) mod mutex;
 #[cfg(any(feature = "tokio", madsim))]
 pub(crate) mod pace;
+#[cfg(feature = "tokio")]
+mod priority;
 #[cfg(any(feature = "tokio", madsim))]
 pub mod streams;
 #[cfg(any(feature = "tokio", madsim))]

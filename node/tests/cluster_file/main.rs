@@ -6,6 +6,7 @@ mod common;
 mod compatibility;
 mod control_protocol;
 mod fence;
+mod heartbeats;
 mod interfaces;
 mod manual;
 mod operator;

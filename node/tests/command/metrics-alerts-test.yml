@@ -30,6 +30,9 @@ tests:
         values: 1x40 stale
       - series: standin_node_heard{job="standin",instance="a",node="10.0.0.3"}
         values: 1x40 0x80
+      # The paths to a lost host are no alert of their own.
+      - series: standin_path_up{job="standin",instance="a",node="10.0.0.3",remote="10.1.0.3"}
+        values: 1x40 0x80
       - series: standin_node_state{job="standin",instance="a",state="unhealthy"}
         values: 0x120
       - series: standin_state_age_seconds{job="standin",instance="a"}
@@ -64,6 +67,10 @@ tests:
         values: 1x40
       - series: standin_address_able{job="standin",instance="b",address="192.0.2.1"}
         values: 0x40
+      - series: standin_node_heard{job="standin",instance="a",node="10.0.0.2"}
+        values: 1x40
+      - series: standin_path_up{job="standin",instance="a",node="10.0.0.2",remote="10.1.0.2"}
+        values: 0x40
       - series: standin_node_state{job="standin",instance="b",state="unhealthy"}
         values: 1x40
       - series: standin_node_state{job="standin",instance="a",state="drained"}
@@ -83,3 +90,4 @@ tests:
           - { labels: '{alertname="StandinAddressesAtRisk"}', value: 1 }
           - { labels: '{alertname="StandinDaemonHangs"}', value: 1 }
           - { labels: '{alertname="StandinHostPauses"}', value: 1 }
+          - { labels: '{alertname="StandinPathDown"}', value: 1 }

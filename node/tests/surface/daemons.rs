@@ -75,6 +75,10 @@ impl Cluster {
     fn start() -> Self {
         let mut bed = Testbed::up(&unique("surface"), &Options::new(4, &standind())).unwrap();
         let mut text = bed.cluster_file(&format!("{}\nmetrics = '{METRICS}'", bed.make_key().unwrap()));
+        for host in 1..=4 {
+            text = text
+                .replace(&format!("\"10.77.0.{host}\""), &format!("['10.77.0.{host}', '10.78.0.{host}']"));
+        }
         let dump = |name: &str| format!("'env >/run/env.$$ && mv /run/env.$$ /run/hook-{name}'");
         text += &format!("[[check]]\nname = 'web'\ncommand = {}\n[commands]\n", dump("check"));
         text.extend(HOOKS.map(|hook| format!("{hook} = {}\n", dump(hook))));
@@ -138,7 +142,7 @@ impl Cluster {
         let text = fs::read_to_string(self.bed.folder(0).join("etc/standin.toml")).unwrap();
         let last = self.bed.addresses().last().unwrap();
         let text = text
-            .replace(", \"10.77.0.4\"", "")
+            .replace(", ['10.77.0.4', '10.78.0.4']", "")
             .replace(&format!("[[address]]\naddress = \"{last}/16\"\ninterface = \"eth1\"\n"), "");
         std::thread::scope(|scope| {
             for node in 0..4 {

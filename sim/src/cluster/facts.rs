@@ -68,8 +68,9 @@ const PROBLEMS: [Named<NodeProblem>; 10] = [
     (|it| matches!(it, NodeProblem::FewerAddresses), "fewer-addresses"),
 ];
 
-const WARNINGS: [Named<Warning>; 5] = [
+const WARNINGS: [Named<Warning>; 6] = [
     (|it| matches!(it, Warning::AnnouncementsDropped { .. }), "announcements-dropped"),
+    (|it| matches!(it, Warning::PathDown { .. }), "path-down"),
     (|it| matches!(it, Warning::UdpBlocked { .. }), "udp-blocked"),
     (|it| matches!(it, Warning::NodesPending), "nodes-pending"),
     (|it| matches!(it, Warning::GroupSplit { .. }), "group-split"),

@@ -10,13 +10,17 @@ use standin_core::leases::lists::digest;
 use standin_core::text::parse_duration;
 use standin_core::time::Duration;
 
-use crate::kit_helpers::{VIPS_MAX, choice, number, switch, usual_vip4, usual_vip6};
-use crate::world::ids::HostId;
+use crate::kit_helpers::{VIPS_MAX, choice, number, switch, usual_address, usual_vip4, usual_vip6};
+use crate::world::ids::{HostId, Net};
 
 /// The options with what each can be, in the order in which settings are applied.
 pub(crate) const OPTIONS: &[(&str, &str)] = &[
     ("nodes", "hosts or IP addresses, each once: `n0 n1 10.0.0.9`"),
     ("witnesses", "hosts, as `n1` or `n1,n3`, or `none`"),
+    (
+        "second-path",
+        "`all`, `none`, or the hosts that have an address on the clients' network in `nodes`: `n0,n1`",
+    ),
     ("timing", "`normal` or `fast`"),
     ("fence", "`packets`, `guard`, `kernel` or `auto`"),
     (
@@ -67,6 +71,13 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
     match option {
         "nodes" => config.nodes = scope.nodes(value).filter(|nodes| !nodes.is_empty())?,
         "witnesses" => config.witnesses = scope.nodes(value)?,
+        "second-path" => {
+            let all = (0..scope.hosts.len() as u32).map(HostId).collect();
+            let hosts = if value == "all" { all } else { host_list(value, scope.hosts.len())? };
+            let entry =
+                |host: HostId| (scope.hosts[host.index()], vec![usual_address(Net::Public, false, host.0)]);
+            config.additional_addresses = hosts.into_iter().map(entry).collect();
+        }
         "timing" => {
             let fast = choice(value, "normal", "fast")?;
             config.timing = if fast { TimingProfile::Fast } else { TimingProfile::Normal };
@@ -128,7 +139,7 @@ pub(super) fn digest_sections(config: &mut Config) {
     let Config { nodes, witnesses, timing, fence, addresses, return_home, return_home_after, hooks, .. } =
         &*config;
     let mut sections = vec![
-        ("nodes".to_owned(), format!("{nodes:?}")),
+        ("nodes".to_owned(), format!("{nodes:?}{:?}", config.additional_addresses)),
         ("witnesses".to_owned(), format!("{witnesses:?}")),
         ("timing".to_owned(), format!("{timing:?}")),
         ("fence".to_owned(), format!("{fence:?}")),

@@ -7,7 +7,7 @@ use super::ClusterKit;
 use super::options::check_in_words;
 use crate::compat::leases_only;
 use crate::rehearsal::advice::{FASTER_CHECKS, SOON, Suggestion};
-use crate::rehearsal::troubles::{AT, LOOSE_CABLE, SERVICE, Service, Times};
+use crate::rehearsal::troubles::{AT, LOOSE_CABLE, SERVICE, SPLIT, Service, Times};
 use crate::rehearsal::{Profile, Rehearsable};
 
 /// The default of `return-home-after`.
@@ -25,6 +25,11 @@ impl Rehearsable for ClusterKit {
         }
         if layout.interfaces.len() == 1 {
             suggestions.push(Suggestion::second_link(&[("interfaces", "2")]));
+        }
+        let has_second_path = !config.additional_addresses.is_empty();
+        if config.nodes.len() == 2 && !has_second_path {
+            let what = "a second heartbeat path, over the clients' network";
+            suggestions.push(Suggestion::new(what, &[SPLIT], &[("second-path", "all")]));
         }
         if config.return_home && config.return_home_after < FAILBACK_DELAY {
             let what = "`return-home-after = \"40s\"`";
@@ -55,6 +60,7 @@ impl Rehearsable for ClusterKit {
                 takes: millis(check.every.times(check.down_after.max(check.up_after).into())),
             }),
             settings: ("node-addresses", "witnesses"),
+            has_second_path,
             suggestions,
         }
     }

@@ -42,6 +42,7 @@ impl Rehearsable for CtdbKit {
             restart: "restart-cleanly",
             service: None,
             settings: ("addresses", "publicless"),
+            has_second_path: false,
             suggestions,
         }
     }

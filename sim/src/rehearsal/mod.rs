@@ -109,6 +109,8 @@ pub struct Profile {
     pub(crate) service: Option<Service>,
     /// The settings for the hosts' own addresses, and for the witnesses.
     pub(crate) settings: (&'static str, &'static str),
+    /// Whether heartbeats use the clients' network too.
+    pub(crate) has_second_path: bool,
     /// Changes that may help, beside more hosts.
     pub(crate) suggestions: Vec<Suggestion>,
 }

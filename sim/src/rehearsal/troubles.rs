@@ -208,6 +208,11 @@ pub(super) fn list(cluster: &Cluster, profile: &Profile, monitor: bool) -> (Vec<
     let several = [one_way(times, &hosts), partitions(times, &hosts, few), pairs(times, cluster, &of_one)];
     let sampled = several.iter().any(|some| !few && some.len() > SAMPLED);
     all.extend(several.into_iter().flat_map(|some| if few { some } else { sample(&some) }));
+    if profile.has_second_path && hosts.len() > 1 {
+        all.extend(
+            hosts.iter().take(SAMPLED).map(|host| all_paths(times.shifted((*host).into()), &hosts, *host)),
+        );
+    }
     if hosts.len() > 1 {
         all.extend([restarts(times, &hosts, profile.restart), blackout(times.shifted(0), &hosts)]);
     }
@@ -268,6 +273,16 @@ fn partitions(times: Times, hosts: &[u32], few: bool) -> Vec<Trouble> {
     let shapes = (1..=count / 2).rev().flat_map(|size| (0..count.min(8)).map(move |first| (size, first)));
     let sides = shapes.map(|(size, first)| (0..count).map(|at| (at + first) % count < size).collect());
     sides.zip(0..).map(split).collect()
+}
+
+/// One host reaches no other on either network, while clients still reach all.
+fn all_paths(times: Times, hosts: &[u32], host: u32) -> Trouble {
+    let others: String =
+        hosts.iter().filter(|other| **other != host).map(|other| format!(" n{other}")).collect();
+    let [does, undo] =
+        ["cut", "mend"].map(|verb| format!("{verb} private n# |{others};{verb} public n# |{others}"));
+    let kind = Kind { name: "both heartbeat paths fail", single: false };
+    times.lasting(kind, format!("n{host} cut off on both paths"), &[(&does, &undo, host)])
 }
 
 /// Two faults soon after each other, each of which lasts.

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use standin_core::machine::{Datagram, Machine};
+use standin_core::machine::{Datagram, DatagramPath, Machine};
 use standin_core::time::Duration;
 
 use super::fault::Target;
@@ -106,8 +106,12 @@ impl<M: Machine> World<M> {
     ) -> Result<(HostId, SocketAddr, Duration), &'static str> {
         const NO_HOST: &str = "no host has that address";
         const NO_LINK: &str = "the sender has no link";
-        let socket =
-            self.host(host).machine().and_then(Machine::datagrams_at).ok_or("the sender has no socket")?;
+        const NO_SOCKET: &str = "the sender has no socket";
+        let machine = self.host(host).machine().ok_or(NO_SOCKET)?;
+        let mut socket = machine.datagrams_at().ok_or(NO_SOCKET)?;
+        if let Some(path) = machine.datagram_paths().iter().find(|path| path.remote == to.ip()) {
+            socket.set_ip(path.local);
+        }
         let far = self.home(to.ip()).ok_or(NO_HOST)?;
         let net = self.hosts[far.index()].kernel.net_of(to.ip()).ok_or(NO_HOST)?;
         let here = &self.hosts[host.index()];
@@ -137,13 +141,21 @@ impl<M: Machine> World<M> {
     pub(super) fn datagram_arrives(&mut self, flight: InFlight) {
         let InFlight { to, on, datagram } = flight;
         let there = &self.hosts[to.index()];
-        let takes =
-            |at: SocketAddr| at.port() == on.port() && (at.ip().is_unspecified() || at.ip() == on.ip());
+        let takes = |machine: &M| {
+            let is_its_path =
+                |path: &DatagramPath| (path.local, path.remote) == (on.ip(), datagram.peer.ip());
+            machine.datagrams_at().is_some_and(|at| {
+                at.port() == on.port()
+                    && (at.ip().is_unspecified()
+                        || at.ip() == on.ip()
+                        || machine.datagram_paths().iter().any(is_its_path))
+            })
+        };
         let why = match &there.process {
             _ if !there.awake() => "the host is off or asleep",
             _ if !there.kernel.usable(on.ip()) => "the receiver has no link",
             Some(process) if process.inbox.len() >= UNREAD_MAX => "the receiver's queue is full",
-            Some(process) if process.machine.datagrams_at().is_some_and(takes) => {
+            Some(process) if takes(&process.machine) => {
                 return self.deliver(to, QueuedInput::Datagram(Box::new(datagram)));
             }
             _ => "no daemon listens",

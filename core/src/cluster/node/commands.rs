@@ -229,7 +229,7 @@ impl Node {
         self.local.configured(connection.server.ip()).is_some() && (!open || self.connections.add(connection))
     }
 
-    fn reply(&self, cx: &mut Context<'_>, requester: Requester, result: Result<(), String>) {
+    fn reply(&mut self, cx: &mut Context<'_>, requester: Requester, result: Result<(), String>) {
         match requester {
             Requester::Client(id) => respond(
                 cx,

@@ -5,11 +5,11 @@ use core::net::{IpAddr, SocketAddr};
 
 use super::Node;
 use crate::cluster::context::Context;
+use crate::cluster::datagram;
 use crate::cluster::heartbeat::{Trailer, advertisement};
 use crate::cluster::notice::Notice;
 use crate::cluster::peers::Peer;
 use crate::cluster::streams::Release;
-use crate::cluster::{datagram, wire};
 use crate::leases::membership::Advertisement;
 use crate::leases::message::{Envelope, Lists, Message, Report, VERSION};
 use crate::leases::{Input, Plant};
@@ -44,13 +44,9 @@ impl Node {
             };
             let is_long = datagram.len() > UNFRAGMENTED_MAX && !self.plants.has(Plant::LongMessagesByUdpOnly);
             if let Some(misses_udp) = self.stream_needed(cx.now, address).or(is_long.then_some(false)) {
-                self.streams.send(
-                    cx,
-                    address,
-                    &wire::Message::Lease { misses_udp, datagram: datagram.clone() },
-                );
+                self.streams.send_lease(cx, address, misses_udp, datagram.clone());
             }
-            cx.out.send_datagram(self.socket_of(address), datagram);
+            self.send_datagram(cx, address, datagram);
             if !peer.speaks_current_version(cx.now) && self.quorum.leases.voters().len() == 2 {
                 self.probe(cx, address, message);
             }
@@ -71,8 +67,16 @@ impl Node {
         if self.peers.get(to).is_some() {
             self.send_lease(cx, message, |address, _| address == to);
         } else {
-            cx.out.send_datagram(self.socket_of(to), self.encode(cx.now, message));
+            self.send_datagram(cx, to, self.encode(cx.now, message));
         }
+    }
+
+    /// Sends a datagram on every path to a node.
+    fn send_datagram(&self, cx: &mut Context<'_>, to: IpAddr, bytes: Vec<u8>) {
+        for path in self.paths.additional_to(to) {
+            cx.out.send_datagram(self.socket_of(path.remote), bytes.clone());
+        }
+        cx.out.send_datagram(self.socket_of(to), bytes);
     }
 
     fn encode(&self, now: Instant, message: &Message) -> Vec<u8> {
@@ -120,27 +124,48 @@ impl Node {
         Datagram { peer, bytes }: &Datagram,
     ) {
         let Some((said, fields)) = datagram::open(bytes) else { return };
-        if self.peers.get_mut(peer.ip()).is_some_and(|peer| peer.path.by_udp(cx.now)) {
+        let (remote, from) = (peer.ip(), self.paths.node_at(peer.ip()));
+        if self.peers.get_mut(from).is_some_and(|peer| peer.path.by_udp(cx.now)) {
             self.own.mark();
         }
-        self.lease_received(cx, peer.ip(), said, Trailer::of(fields));
+        self.path_delivered(cx, from, remote);
+        if !self.is_ignored(remote, false, bytes) {
+            self.lease_received(cx, from, said, Trailer::of(fields));
+        }
     }
 
+    /// `remote` is the sender's address on the stream's path.
     pub(in crate::cluster) fn lease_by_stream(
         &mut self,
         cx: &mut Context<'_>,
-        from: IpAddr,
+        remote: IpAddr,
         misses_udp: bool,
         bytes: &[u8],
     ) {
+        let from = self.paths.node_at(remote);
         let (Some((said, fields)), Some(peer)) = (datagram::open(bytes), self.peers.get_mut(from)) else {
             return;
         };
+        let is_stream_only = peer.path.stream_needed(cx.now, self.timing.lease) == Some(true);
         if peer.path.by_stream(cx.now, misses_udp) {
             cx.notice(Notice::HeartbeatsMissing { node: peer.member.0, at: self.socket_of(from) });
             self.own.mark();
         }
-        self.lease_received(cx, from, said, Trailer::of(fields));
+        // While another path carries datagrams, a stream does not make up for those that this one loses.
+        if is_stream_only {
+            self.path_delivered(cx, from, remote);
+        }
+        if !self.is_ignored(remote, true, bytes) {
+            self.lease_received(cx, from, said, Trailer::of(fields));
+        }
+    }
+
+    /// Only the first copy of a message counts.
+    fn is_ignored(&mut self, remote: IpAddr, by_stream: bool, bytes: &[u8]) -> bool {
+        if self.plants.has(Plant::FirstPathOnly) {
+            return self.paths.node_at(remote) != remote;
+        }
+        self.paths.is_copy(remote, by_stream, bytes)
     }
 
     fn lease_received(

@@ -6,6 +6,8 @@ mod fence;
 mod lease_messages;
 mod moves;
 mod offers;
+mod pair;
+mod path_events;
 mod peer_events;
 mod reload;
 mod shutdown;
@@ -34,8 +36,10 @@ use super::drains::Drains;
 use super::heartbeat::RequestOrigin;
 use super::hooks::{Hooks, NodeEvent};
 use super::host::{Done, Fact, Order};
+use super::listeners::Listeners;
 use super::local::{LocalAddresses, Outcome};
 use super::notice::Notice;
+use super::paths::Paths;
 use super::peers::Peers;
 use super::quorum::{Joining, Quorum};
 use super::routes::Routes;
@@ -93,6 +97,8 @@ pub(super) struct Node {
     quorum: Quorum,
     assignment: Assignment,
     peers: Peers,
+    paths: Paths,
+    listeners: Listeners,
     streams: Streams,
     local: LocalAddresses,
     routes: Routes,
@@ -107,6 +113,8 @@ pub(super) struct Node {
     moves: Moves,
     shutdown: Shutdown,
     blocked: BTreeSet<IpAddr>,
+    /// The held addresses that the partner of a pair may serve too.
+    provisional: BTreeSet<IpAddr>,
     tunneled: Vec<(IpAddr, Vec<u8>)>,
     revision: u64,
 }
@@ -119,6 +127,7 @@ impl Node {
         fence: Fence,
         stored: Option<NodeList>,
         facts: Vec<Fact>,
+        listeners: Listeners,
     ) -> Option<Self> {
         let (now, own, config) = (cx.now, startup.address, &startup.config);
         let (mut host, mut local) = (HostFacts::default(), LocalAddresses::default());
@@ -143,7 +152,9 @@ impl Node {
             quorum: Quorum::new(now, joining)?,
             assignment: Assignment::default(),
             peers: Peers::default(),
-            streams: Streams::new(endpoint),
+            paths: Paths::default(),
+            listeners,
+            streams: Streams::new(startup.port, incarnation),
             local,
             routes: Routes::default(),
             connections: Connections::default(),
@@ -157,6 +168,7 @@ impl Node {
             moves: Moves::resume(&startup.last_holders),
             shutdown: Shutdown::Running,
             blocked: BTreeSet::new(),
+            provisional: BTreeSet::new(),
             tunneled: Vec::new(),
             revision: 0,
         };
@@ -198,7 +210,8 @@ impl Node {
 
     pub(super) fn input(&mut self, cx: &mut Context<'_>, input: Input<'_, Cluster>) {
         match input {
-            Input::Wake | Input::Port(..) => {}
+            Input::Wake | Input::Port(_, Ok(_)) => {}
+            Input::Port(port, Err(why)) => self.listeners.failed(cx, port, why),
             Input::Link(link, input) => {
                 let mut events = Vec::new();
                 self.streams.link_input(cx, link, input, &mut events);
@@ -216,6 +229,9 @@ impl Node {
                 self.host.note(cx, &mut self.local, fact);
             }
             Input::Fact(fact @ (Fact::OtherHolders(_) | Fact::Key(_))) => {
+                if let Fact::OtherHolders(now) = &fact {
+                    self.other_holders_changed(cx, now);
+                }
                 self.host.note(cx, &mut self.local, fact);
                 self.own.mark();
             }
@@ -265,6 +281,7 @@ impl Node {
         if self.drains.poll(cx.now) {
             self.own.mark();
         }
+        self.listeners.poll(cx);
         let mut events = Vec::new();
         self.streams.poll(cx, &mut events);
         events.into_iter().for_each(|event| self.stream_event(cx, event));
@@ -297,7 +314,7 @@ impl Node {
                 break;
             }
         }
-        self.local.poll_announcements(cx, |address| self.quorum.leases.serves(address));
+        self.poll_announcements(cx);
         self.routes.poll(cx, || self.local.routes());
     }
 
@@ -367,6 +384,11 @@ impl Node {
                     leases::Input::IsOn(address)
                 }
             };
+            if matches!(outcome, Outcome::Acquired(_)) && self.is_apart(cx) {
+                self.provisional.insert(address);
+            } else if matches!(outcome, Outcome::Absent(_)) {
+                self.provisional.remove(&address);
+            }
             self.address_changed(cx, outcome);
             if self.quorum.leases.is_relevant(&report) {
                 self.quorum.input(cx.now, report);

@@ -204,6 +204,7 @@ impl Node {
             fence: Some(self.fence.0),
             fence_fallback: self.fence_fallback().map(Into::into),
             unannounced: self.local.unannounced().collect(),
+            silent_paths: self.silent_paths(),
         }
     }
 

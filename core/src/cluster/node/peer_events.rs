@@ -36,7 +36,7 @@ impl Node {
         }
         self.quorum.me = membership.list().find(own).expect("a node only uses lists that name it");
         self.quorum.list_name = membership.list().name();
-        self.update_streams(cx);
+        self.update_paths(cx);
         self.assignment.invalidate();
         self.revision += 1;
         for peer in removed {
@@ -44,9 +44,13 @@ impl Node {
         }
     }
 
-    fn update_streams(&mut self, cx: &mut Context<'_>) {
-        let peers = self.peers.iter().filter(|(_, peer)| !peer.excluded).map(|(address, _)| address);
-        self.streams.set_peers(cx, &peers.collect::<Vec<_>>());
+    pub(super) fn update_streams(&mut self, cx: &mut Context<'_>) {
+        let ends = |peer| {
+            let additional = self.paths.additional_to(peer).iter().map(|path| (path.local, path.remote));
+            (peer, [(self.endpoint.ip(), peer)].into_iter().chain(additional).collect())
+        };
+        let peers = self.peers.iter().filter(|(_, peer)| !peer.excluded).map(|(address, _)| ends(address));
+        self.streams.set_peers(cx, &peers.collect());
     }
 
     /// Takes in a peer's heartbeat that names this node's list.
@@ -86,6 +90,7 @@ impl Node {
         if update.returned || update.lease_changed || update.state_before != state || lists.is_some() {
             self.revision += 1;
         }
+        self.partner_heard(cx, at, update.returned, lists.as_ref().map(|(before, _)| &**before));
         if let Some((before, after)) = lists {
             self.peer_lists_changed(cx, member, &before, &after);
         }
@@ -123,7 +128,7 @@ impl Node {
     }
 
     pub(super) fn stream_event(&mut self, cx: &mut Context<'_>, event: Event) {
-        let number = |at| self.peers.get(at).map_or(u32::MAX, |peer| peer.member.0);
+        let number = |at| self.peers.get(self.paths.node_at(at)).map_or(u32::MAX, |peer| peer.member.0);
         match event {
             Event::Ready(peer) => {
                 self.streams.send(cx, peer, &Message::Details { details: self.details(cx.now) });
@@ -132,7 +137,7 @@ impl Node {
                     self.streams.send(cx, peer, &Message::Connections { open: true, connections });
                 }
             }
-            Event::Received(from, message) => self.message_received(cx, from, message),
+            Event::Received(remote, message) => self.message_received(cx, remote, message),
             Event::Undecodable(at, error) => cx.notice(Notice::FrameRefused { node: number(at), at, error }),
             Event::Unreachable(at, since, why) => {
                 let (node, at) = (number(at), SocketAddr::new(at, self.endpoint.port()));
@@ -141,7 +146,8 @@ impl Node {
         }
     }
 
-    fn message_received(&mut self, cx: &mut Context<'_>, from: IpAddr, message: Message) {
+    fn message_received(&mut self, cx: &mut Context<'_>, remote: IpAddr, message: Message) {
+        let from = self.paths.node_at(remote);
         match message {
             Message::Details { details } => {
                 if let Some(peer) = self.peers.get_mut(from) {
@@ -149,7 +155,9 @@ impl Node {
                     self.revision += 1;
                 }
             }
-            Message::Lease { misses_udp, datagram } => self.lease_by_stream(cx, from, misses_udp, &datagram),
+            Message::Lease { misses_udp, datagram } => {
+                self.lease_by_stream(cx, remote, misses_udp, &datagram);
+            }
             Message::Command { id, command } => self.command_received(cx, from, id, command),
             Message::CommandResult { id, error } => self.result_received(cx, from, id, error),
             Message::Connections { open, connections } => {
@@ -163,10 +171,17 @@ impl Node {
                 }
             }
             Message::Tunnel { bytes } => self.tunneled.push((from, bytes)),
+            // The streams have unwrapped it, and no node sends one within another.
+            Message::Copy { .. } => {}
         }
     }
 
-    pub(in crate::cluster) fn send_tunnel(&self, cx: &mut Context<'_>, to: IpAddr, bytes: Vec<u8>) -> bool {
+    pub(in crate::cluster) fn send_tunnel(
+        &mut self,
+        cx: &mut Context<'_>,
+        to: IpAddr,
+        bytes: Vec<u8>,
+    ) -> bool {
         self.streams.send(cx, to, &Message::Tunnel { bytes })
     }
 }

@@ -92,6 +92,9 @@ impl Node {
     pub(super) fn reconfigure(&mut self, cx: &mut Context<'_>, config: Config) {
         let before = core::mem::replace(&mut self.config, config);
         let (added, removed) = self.apply_config(cx);
+        if !before.additional_addresses.is_empty() || !self.config.additional_addresses.is_empty() {
+            self.update_paths(cx);
+        }
         if added + removed > 0 {
             cx.notice(Notice::AddressesReloaded { added, removed });
         }

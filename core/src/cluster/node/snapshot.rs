@@ -147,6 +147,10 @@ impl Node {
             log_lines_dropped: self.host.log_lines_dropped,
         };
         status.warnings = self.warnings(&status, &views);
+        self.add_paths(
+            &mut status,
+            views.iter().filter_map(|view| Some((view.name.address, view.details()?))),
+        );
         status
     }
 

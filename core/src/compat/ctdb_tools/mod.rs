@@ -24,7 +24,7 @@ use crate::cluster::{Cluster, Done, Fact, Job, Notice, Order, Status};
 use crate::ctdb::wire::TimeVal;
 use crate::host;
 use crate::machine::{
-    AddressLease, Datagram, Deadline, Depth, Effect, Input, LinkId, LinkInput, Machine, Outbox,
+    AddressLease, Datagram, DatagramPath, Deadline, Depth, Effect, Input, LinkId, LinkInput, Machine, Outbox,
 };
 use crate::time::Instant;
 
@@ -187,6 +187,10 @@ impl Machine for WithCtdbTools {
 
     fn datagrams_at(&self) -> Option<SocketAddr> {
         self.cluster.datagrams_at()
+    }
+
+    fn datagram_paths(&self) -> &[DatagramPath] {
+        self.cluster.datagram_paths()
     }
 
     fn datagram(&mut self, now: Instant, datagram: &Datagram, out: &mut Outbox<Self>) {

@@ -15,7 +15,7 @@ pub(super) const ADDRESS: &[Spec] = &[
         .read(|value, parsed| {
             let public = public_address(value)?;
             let address = public.address;
-            if parsed.file.nodes.contains(&address) {
+            if parsed.file.node_at(address).is_some() {
                 return Err(InvalidValue::says(format!("{address} is a node's own address")));
             }
             if parsed.file.addresses.iter().any(|other| other.public.address == address) {

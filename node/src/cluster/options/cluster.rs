@@ -1,35 +1,21 @@
 //! Options that stand above all sections.
 
-use super::super::option_values::{name, node, path};
-use super::super::{NODES_MAX, Profile};
-use super::{Spec, one_of_the_nodes};
-use crate::config::toml_value::InvalidValue;
+use super::super::Profile;
+use super::super::option_values::{name, path};
+use super::{Spec, nodes, one_of_the_nodes};
 use crate::net::fence::Fence;
 use crate::runtime::metrics;
 
 pub(super) const CLUSTER: &[Spec] = &[
     Spec::new("nodes")
-        .takes_list("the private address of each node: [\"10.0.0.1\", \"10.0.0.2\", \"10.0.0.3\"]")
+        .takes_list("the address of each node, or a list of its addresses: [\"10.0.0.1\", \"10.0.0.2\", \"10.0.0.3\"]")
         .required("[\"10.0.0.1\", \"10.0.0.2\", \"10.0.0.3\"]")
         .says(&[
             "All nodes, up to 250. Three or more rule out split brain. They communicate on",
-            "TCP and UDP port 4379.",
+            "TCP and UDP port 4379. For a second heartbeat path, give each node a list of up to 4 addresses:",
+            "[[\"10.0.0.1\", \"192.0.2.1\"], [\"10.0.0.2\", \"192.0.2.2\"]]. The first one names the node.",
         ])
-        .read(|value, parsed| {
-            let node = node(value)?;
-            if parsed.file.nodes.contains(&node) {
-                return Err(InvalidValue::says(format!("{node} is listed twice")));
-            }
-            if let Some(first) = parsed.file.nodes.first().filter(|first| first.is_ipv4() != node.is_ipv4()) {
-                let what = format!("{node} cannot reach {first}: one is IPv4, the other IPv6");
-                return Err(InvalidValue::says(what));
-            }
-            if parsed.file.nodes.len() == NODES_MAX {
-                return Err(InvalidValue::says(format!("{node} is one too many: at most {NODES_MAX} nodes")));
-            }
-            parsed.file.nodes.push(node);
-            Ok(())
-        }),
+        .read(|value, parsed| nodes::add(value, &mut parsed.file)),
     Spec::new("witnesses")
         .takes_list("addresses from `nodes`")
         .unset("all nodes serve", "[\"10.0.0.3\"]")

@@ -1,11 +1,10 @@
 //! What a daemon does with the cluster's key: only nodes that have it are heard.
 
-use std::net::IpAddr;
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Instant;
 
-use standin_core::machine::Datagram;
+use standin_core::machine::{Datagram, Machine};
 
 use super::peers::Peers;
 use super::sealed_datagrams::SealedDatagrams;
@@ -42,9 +41,9 @@ impl KeyGuard {
         Handshake::Node(self.key.clone(), end)
     }
 
-    /// What travels of these datagrams, which are sent from `own`.
-    pub(crate) fn seal(&mut self, own: IpAddr, datagrams: Vec<Datagram>) -> Vec<Datagram> {
-        self.follow(own);
+    /// What travels of these datagrams of a machine.
+    pub(crate) fn seal(&mut self, machine: &impl Machine, datagrams: Vec<Datagram>) -> Vec<Datagram> {
+        self.follow(machine);
         let (now, keys, mut out) = (Instant::now(), self.key.get(), Vec::new());
         if let Some(sessions) = &mut self.datagrams {
             datagrams.into_iter().for_each(|datagram| sessions.seal(now, &keys, datagram, &mut out));
@@ -52,27 +51,31 @@ impl KeyGuard {
         out
     }
 
-    /// What the sender of a datagram to `own` meant, if that is a node.
+    /// What the sender of a datagram to a machine meant, if that is a node.
     pub(crate) fn open(
         &mut self,
-        own: IpAddr,
+        machine: &impl Machine,
         datagram: Datagram,
         answers: &mut Vec<Datagram>,
     ) -> Option<Datagram> {
-        self.follow(own);
+        self.follow(machine);
         let (keys, peer) = (self.key.get(), datagram.peer);
-        let opened = self.datagrams.as_mut()?.open(Instant::now(), &keys, datagram, answers);
-        if opened.has.is_some_and(|has| self.peers.note(peer.ip(), has)) {
+        let sessions = self.datagrams.as_mut()?;
+        let (node, opened) =
+            (sessions.node_at(peer), sessions.open(Instant::now(), &keys, datagram, answers));
+        if opened.has.is_some_and(|has| self.peers.note(node, has)) {
             self.publish();
         }
         opened.bytes.map(|bytes| Datagram { peer, bytes })
     }
 
-    /// Takes over keys that have changed.
-    fn follow(&mut self, own: IpAddr) {
+    /// Takes over addresses and keys that have changed.
+    fn follow(&mut self, machine: &impl Machine) {
+        let Some(own) = machine.datagrams_at().map(|own| own.ip()) else { return self.datagrams = None };
         if self.datagrams.as_ref().is_none_or(|sessions| sessions.own() != own) {
             self.datagrams = Some(SealedDatagrams::new(own));
         }
+        self.datagrams.iter_mut().for_each(|sessions| sessions.set_paths(machine.datagram_paths()));
         let keys = self.key.get();
         if !Rc::ptr_eq(&self.followed, &keys) {
             self.followed = Rc::clone(&keys);

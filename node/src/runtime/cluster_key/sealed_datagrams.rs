@@ -11,6 +11,9 @@
 //! | 3 Data | u64 ticket, u64 counter, the datagram by ChaCha20-Poly1305 |
 //!
 //! The HMAC covers both addresses, too. Numbers are big-endian.
+//!
+//! These addresses are the nodes' identities, whichever path a datagram takes. So two nodes have one session and one replay
+//! window for all their paths, and what was recorded on one path counts on no other.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -19,7 +22,7 @@ use std::time::{Duration, Instant};
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
 use ring::hmac;
 use ring::rand::{SecureRandom as _, SystemRandom};
-use standin_core::machine::Datagram;
+use standin_core::machine::{Datagram, DatagramPath};
 
 use super::peers::Has;
 use super::{Key, Keys, Label};
@@ -61,7 +64,9 @@ pub struct SealedDatagrams {
     life: Random,
     /// The last ticket that was given.
     ticket: u64,
+    /// By identity.
     peers: BTreeMap<IpAddr, Peer>,
+    paths: Vec<DatagramPath>,
 }
 
 #[derive(Debug, Default)]
@@ -70,10 +75,11 @@ struct Peer {
     incoming: Option<Incoming>,
     /// What a ticket has to come with.
     asked: Option<Random>,
-    asked_at: Option<Instant>,
+    /// When it was last asked, at each of its addresses.
+    asked_at: BTreeMap<IpAddr, Instant>,
     /// The peer has begun a new life, or has other keys.
     is_new: bool,
-    held: Vec<(Instant, Vec<u8>)>,
+    held: Vec<(Instant, Datagram)>,
     /// When it last said something that no recording can.
     heard: Option<Instant>,
     /// Since when it has said only what it has no key of ours for.
@@ -174,11 +180,23 @@ pub struct Opened {
 impl SealedDatagrams {
     /// Of a node with this address, which has heard of no other yet.
     pub fn new(own: IpAddr) -> Self {
-        Self { own, life: random(), ticket: 0, peers: BTreeMap::new() }
+        Self { own, life: random(), ticket: 0, peers: BTreeMap::new(), paths: Vec::new() }
     }
 
     pub(crate) const fn own(&self) -> IpAddr {
         self.own
+    }
+
+    /// Peers have these additional addresses from now on.
+    pub(crate) fn set_paths(&mut self, paths: &[DatagramPath]) {
+        if self.paths != paths {
+            self.paths = paths.to_vec();
+        }
+    }
+
+    /// The identity of the node that has this address.
+    pub(crate) fn node_at(&self, address: SocketAddr) -> IpAddr {
+        self.paths.iter().find(|path| path.remote == address.ip()).map_or(address.ip(), |path| path.peer)
     }
 
     /// Other keys count. What came by those that are gone counts no more, and all nodes are asked anew.
@@ -193,8 +211,8 @@ impl SealedDatagrams {
 
     /// What travels for one datagram.
     pub fn seal(&mut self, now: Instant, keys: &Keys, datagram: Datagram, out: &mut Vec<Datagram>) {
-        let (own, to) = (self.own, datagram.peer);
-        let peer = self.peers.entry(to.ip()).or_default();
+        let (own, to, node) = (self.own, datagram.peer, self.node_at(datagram.peer));
+        let peer = self.peers.entry(node).or_default();
         if keys.all.is_empty() {
             return out.push(datagram);
         }
@@ -202,13 +220,13 @@ impl SealedDatagrams {
         let best = peer.outgoing.as_ref().and_then(|session| keys.find(session.label)).map(|(at, _)| at);
         let again =
             if best.is_some_and(|at| at > 0) && !silent && !peer.is_new { ASK_FOR_FIRST } else { ASK_AGAIN };
-        let is_due = peer.asked_at.is_none_or(|asked| now.duration_since(asked) >= again);
+        let is_due = peer.asked_at.get(&to.ip()).is_none_or(|asked| now.duration_since(*asked) >= again);
         if is_due && (silent || peer.is_new || best != Some(0)) {
             let challenge = *peer.asked.get_or_insert_with(random);
-            peer.asked_at = Some(now);
+            peer.asked_at.insert(to.ip(), now);
             for key in &keys.all {
                 let ask = [&header(key.label, ASK)[..], &self.life, &challenge].concat();
-                out.push(Datagram { peer: to, bytes: sign(key, ask, (own, to.ip())) });
+                out.push(Datagram { peer: to, bytes: sign(key, ask, (own, node)) });
             }
         }
         if keys.or_none && (silent || best.is_none()) {
@@ -220,24 +238,24 @@ impl SealedDatagrams {
                 if peer.held.len() == HELD_MAX {
                     peer.held.remove(0);
                 }
-                peer.held.push((now, datagram.bytes));
+                peer.held.push((now, datagram));
             }
         }
     }
 
     /// Takes what came. What is to be answered at once goes to `out`.
     pub fn open(&mut self, now: Instant, keys: &Keys, datagram: Datagram, out: &mut Vec<Datagram>) -> Opened {
-        let from = datagram.peer;
+        let (from, node) = (datagram.peer, self.node_at(datagram.peer));
         let Some(rest) = datagram.bytes.strip_prefix(&MAGIC) else {
             return self.open_plain(now, keys, datagram);
         };
         let Some((label, [kind, ..])) = rest.split_first_chunk::<4>() else { return Opened::default() };
-        let Some((at, key)) = keys.find(*label) else { return self.stranger(now, from.ip(), Has::Other) };
-        let (way, bytes) = ((from.ip(), self.own), &datagram.bytes[..]);
+        let Some((at, key)) = keys.find(*label) else { return self.stranger(now, node, Has::Other) };
+        let (way, bytes) = ((node, self.own), &datagram.bytes[..]);
         let opened = match *kind {
             ASK => self.asked(key, signed(key, bytes, way), from, out).map(|()| None),
-            TELL => self.told(now, key, signed(key, bytes, way), from, out).map(|()| None),
-            DATA => self.data(now, key, bytes, from.ip()).map(Some),
+            TELL => self.told(now, key, signed(key, bytes, way), node, out).map(|()| None),
+            DATA => self.data(now, key, bytes, node).map(Some),
             _ => None,
         };
         let has = if at == 0 { Has::This } else { Has::Older };
@@ -247,7 +265,7 @@ impl SealedDatagrams {
     }
 
     fn open_plain(&mut self, now: Instant, keys: &Keys, datagram: Datagram) -> Opened {
-        let from = datagram.peer.ip();
+        let from = self.node_at(datagram.peer);
         if keys.all.is_empty() {
             if let Some(peer) = self.peers.get_mut(&from) {
                 peer.stranger_since = None;
@@ -289,8 +307,16 @@ impl SealedDatagrams {
         let challenge: &Random = challenge.try_into().ok()?;
         self.ticket += 1;
         let tell = [&header(key.label, TELL)[..], &self.life, &self.ticket.to_be_bytes(), challenge].concat();
-        out.push(Datagram { peer: from, bytes: sign(key, tell, (self.own, from.ip())) });
-        if let Some(peer) = self.peers.get_mut(&from.ip()) {
+        let node = self.node_at(from);
+        let tell = sign(key, tell, (self.own, node));
+        // On every path: the one that brought the request may not work in the other direction.
+        let additional = self.paths.iter().filter(|path| path.peer == node).map(|path| path.remote);
+        for to in [node].into_iter().chain(additional) {
+            let mut peer = from;
+            peer.set_ip(to);
+            out.push(Datagram { peer, bytes: tell.clone() });
+        }
+        if let Some(peer) = self.peers.get_mut(&node) {
             peer.is_new |= peer.outgoing.as_ref().is_some_and(|session| session.life != *life);
         }
         Some(())
@@ -302,21 +328,20 @@ impl SealedDatagrams {
         now: Instant,
         key: &Key,
         says: Option<&[u8]>,
-        from: SocketAddr,
+        from: IpAddr,
         out: &mut Vec<Datagram>,
     ) -> Option<()> {
         let (life, rest) = says?.split_first_chunk::<16>()?;
         let (ticket, challenge) = rest.split_first_chunk::<8>()?;
-        let peer = self.peers.get_mut(&from.ip())?;
+        let peer = self.peers.get_mut(&from)?;
         if peer.asked.is_none_or(|asked| asked != *challenge) {
             return None;
         }
         let ticket = u64::from_be_bytes(*ticket);
         (peer.asked, peer.is_new) = (None, false);
         (peer.heard, peer.stranger_since) = (Some(now), None);
-        let (own, to) = (self.own, from.ip());
         let mut session = Outgoing {
-            key: session_key(key, life, ticket, (own, to)),
+            key: session_key(key, life, ticket, (self.own, from)),
             label: key.label,
             life: *life,
             ticket,
@@ -324,7 +349,7 @@ impl SealedDatagrams {
         };
         let held = std::mem::take(&mut peer.held).into_iter();
         let held = held.filter(|(at, _)| now.duration_since(*at) < SILENT);
-        out.extend(held.map(|(_, bytes)| Datagram { peer: from, bytes: session.seal(bytes) }));
+        out.extend(held.map(|(_, Datagram { peer, bytes })| Datagram { peer, bytes: session.seal(bytes) }));
         peer.outgoing = Some(session);
         Some(())
     }

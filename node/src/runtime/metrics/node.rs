@@ -76,6 +76,8 @@ pub(crate) struct Snapshot {
     pub(crate) addresses: Vec<(IpAddr, Option<u32>, bool)>,
     /// Each node's number and address, and whether it is up.
     pub(crate) nodes: Vec<(u32, IpAddr, bool)>,
+    /// For nodes with several heartbeat paths: the node, its address on one path, and whether that works.
+    pub(crate) paths: Vec<(IpAddr, IpAddr, bool)>,
     /// Whether this node is unhealthy, drained, stopped and banned.
     pub(crate) states: [bool; 4],
     pub(crate) checks: Vec<(String, bool)>,
@@ -190,6 +192,13 @@ impl State for NodeState {
             "node",
             heard,
         );
+        if !self.snapshot.paths.is_empty() {
+            let help = "Whether heartbeats pass both ways between this node and one of several addresses of another.";
+            let mut family = page.family("standin_path_up", "gauge", help);
+            for (node, remote, up) in &self.snapshot.paths {
+                family.sample(&[("node", &node.to_string()), ("remote", &remote.to_string())], u8::from(*up));
+            }
+        }
         let help = "Whether this node is in a state that makes it ineligible for addresses.";
         let states = STATES.into_iter().zip(*states);
         page.flags("standin_node_state", help, "state", states);
@@ -259,6 +268,7 @@ mod tests {
         let snapshot = Snapshot {
             addresses: (0..5000).map(|number| (address(number), Some(1), true)).collect(),
             nodes: (0..3).map(|number| (number, address(0x1_0000 + number), true)).collect(),
+            paths: Vec::new(),
             states: [false; 4],
             checks: Vec::new(),
             lease_left: None,

@@ -20,6 +20,7 @@ use super::fd_limit::{self, Caller, LogLimiter};
 use super::socket_file::SocketFile;
 use super::tls::{Handshake, Stream};
 use super::{Connected, Cut, Sockets, why};
+use crate::runtime::priority::prioritise;
 
 /// Connections the kernel accepts ahead of us.
 const BACKLOG: u32 = 1024;
@@ -57,6 +58,13 @@ impl Plain {
     pub(super) fn ends(&self) -> Option<(SocketAddr, SocketAddr)> {
         let Socket::Tcp(stream) = &self.socket else { return None };
         stream.local_addr().ok().zip(stream.peer_addr().ok())
+    }
+
+    /// Has what is sent from now on go ahead of other traffic.
+    pub(super) fn prioritise(&self) {
+        if let (Socket::Tcp(stream), Some((local, _))) = (&self.socket, self.ends()) {
+            prioritise(&SockRef::from(stream), local.ip());
+        }
     }
 
     /// Looks at the next bytes, which stay to be read.

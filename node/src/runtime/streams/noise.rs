@@ -96,6 +96,8 @@ pub(super) async fn secure(plain: Plain, cluster: &ClusterKey, end: End) -> io::
         // The log says elsewhere which node lacks the key.
         refused(error)
     })?;
+    // Heartbeats take this way where UDP does not pass.
+    plain.prioritise();
     let (label, cipher) = secured.unzip();
     Ok(Stream::Node(Box::new(NodeStream { plain, keys: cluster.clone(), label, cipher })))
 }

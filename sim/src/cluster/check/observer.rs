@@ -12,12 +12,12 @@ use super::super::settings::Layout;
 use super::eligibility::Eligibility;
 use super::host_set::HostSet;
 use super::membership::Membership;
+use super::paths::{self, Paths};
 use super::requests::Requests;
 use super::timeline::{Since, before};
 use crate::world::World;
 use crate::world::datagrams::DatagramFault;
-use crate::world::ids::{HostId, Net};
-use crate::world::network::Weather;
+use crate::world::ids::HostId;
 use crate::world::time::Moment;
 
 /// How wrong a clock may run, in parts per million.
@@ -34,7 +34,7 @@ pub(super) enum Daemon {
     Running,
 }
 
-/// The way between two hosts on the nodes' network, from the best to the worst.
+/// The way between two hosts, or one of their heartbeat paths, from the best to the worst.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Link {
     #[default]
@@ -62,8 +62,8 @@ pub(super) struct Host {
     /// The nodes of that file.
     pub(super) nodes: Since<HostSet>,
     pub(super) disk_fails: Since<bool>,
-    /// The best that its links can be.
-    port: Link,
+    /// The best that each of its paths can be.
+    ports: [Link; 2],
     pub(super) eligibility: Eligibility,
 }
 
@@ -83,7 +83,7 @@ pub(super) struct Hosts {
     all: Vec<Host>,
     pub(super) running: HostSet,
     /// A row for each host, with the links to the hosts before it.
-    links: Vec<Vec<Since<Link>>>,
+    links: Vec<Vec<(Since<Link>, Paths)>>,
     /// Grows when a link or a daemon's state changes.
     pub(super) revision: u64,
     /// When a daemon last ended or changed its pace, or a link between two daemons changed. A start is no disturbance.
@@ -99,7 +99,7 @@ impl Hosts {
 
     pub(super) fn link(&self, one: HostId, other: HostId) -> Since<Link> {
         let (low, high) = (one.index().min(other.index()), one.index().max(other.index()));
-        self.links[high].get(low).copied().unwrap_or_default()
+        self.links[high].get(low).map(|(link, _)| *link).unwrap_or_default()
     }
 
     /// Whether two hosts have been able to talk ever since `from`.
@@ -156,7 +156,7 @@ pub(super) struct Observer {
 impl Observer {
     pub(super) fn new(layout: Rc<Layout>) -> Self {
         let count = layout.hosts.len();
-        let links = (0..count).map(|row| vec![Since::default(); row]).collect();
+        let links = (0..count).map(|row| vec![Default::default(); row]).collect();
         Self {
             hosts: Hosts { all: vec![Host::default(); count], links, ..Hosts::default() },
             membership: Membership::new(count),
@@ -200,7 +200,14 @@ impl Observer {
     pub(super) fn notice(&mut self, world: &World<Cluster>, host: HostId, notice: &Notice) {
         self.hosts.now = world.now();
         if matches!(notice, Notice::Reloaded { .. }) {
+            let before = Rc::clone(&self.hosts.get(host).file);
             self.load(world, host);
+            if !before.additional_addresses.is_empty()
+                || !self.hosts.get(host).file.additional_addresses.is_empty()
+            {
+                self.refresh_host(world, host);
+                self.refresh_links(world);
+            }
         } else if matches!(notice, Notice::NodesChanged { .. } | Notice::LeftCluster) {
             (self.changed, self.lists_changed) = (world.now(), world.now());
         } else if matches!(notice, Notice::FrameRefused { .. }) && world.now().since(self.stepped) < REACTION
@@ -230,7 +237,6 @@ impl Observer {
             true => Daemon::Unreliable,
         };
         let port = match there.datagram_fault() {
-            _ if !there.kernel.usable(self.layout.address(host)) => Link::Severed,
             Some(DatagramFault::Damaged) => Link::Impaired,
             Some(DatagramFault::Limit(_)) => Link::Narrow,
             _ if there.drops_datagrams() => Link::Narrow,
@@ -245,7 +251,8 @@ impl Observer {
             }
             it.daemon = Since { value: daemon, since: now };
         }
-        let port_differs = std::mem::replace(&mut it.port, port) != port;
+        let ports = paths::ports(&self.layout, world, host, host::active_config(world, host), port);
+        let port_differs = std::mem::replace(&mut it.ports, ports) != ports;
         it.eligibility.follow_kernel(now, &there.kernel, &self.layout.interfaces);
         if has_started {
             (it.started, it.stopping) = (now, None);
@@ -292,23 +299,16 @@ impl Observer {
     }
 
     fn refresh_links(&mut self, world: &World<Cluster>) {
-        let (hosts, network) = (&mut self.hosts, world.network());
+        let hosts = &mut self.hosts;
         let were_running = hosts.running;
         hosts.revision += 1;
         hosts.running = world.members().filter(|host| world.host(*host).runs()).collect();
         hosts.are_well = hosts.running.iter().all(|host| hosts.get(host).daemon.value == Daemon::Running);
         for (one, row) in world.members().zip(&mut hosts.links) {
-            for (other, link) in world.members().zip(row) {
-                let way =
-                    match (network.open(Net::Private, one, other), network.open(Net::Private, other, one)) {
-                        (true, true) if network.weather(Net::Private, one, other) == Weather::CALM => {
-                            Link::Clear
-                        }
-                        (false, false) => Link::Severed,
-                        _ => Link::Impaired,
-                    };
+            for (other, (link, paths)) in world.members().zip(row) {
                 let [here, there] = [one, other].map(|host| &hosts.all[host.index()]);
-                let differs = link.set(hosts.now, way.max(here.port).max(there.port));
+                let ends = [(one, here.ports, &*here.file), (other, there.ports, &*there.file)];
+                let differs = paths.update((&*self.layout, world), ends, link);
                 if differs && were_running.contains(one) && were_running.contains(other) {
                     hosts.disturbed = hosts.now;
                 }

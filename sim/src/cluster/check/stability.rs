@@ -1,5 +1,6 @@
 //! No outage and no move without need: starts, reloads and changes of `nodes` end no lease; a daemon that stops serves until
-//! its exit; and without `return-home` an address stays where it is, also when the other node of a pair boots unheard.
+//! its exit; and without `return-home` an address stays where it is, also when the other node of a pair boots unheard, or
+//! the two have been split.
 
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -9,6 +10,7 @@ use standin_core::time::Duration;
 
 use super::observer::{Daemon, Holders, Link, Observer};
 use super::placement::group_of;
+use super::reunion::Reunion;
 use super::{Rule, Verdict};
 use crate::check::Violation;
 use crate::world::World;
@@ -35,6 +37,7 @@ struct HostState {
 #[derive(Default)]
 pub(super) struct Stability {
     hosts: Vec<HostState>,
+    reunion: Reunion,
     looked: u64,
 }
 
@@ -97,7 +100,15 @@ impl Stability {
                 && seen.membership.counts(other)
                 && has_served(there.started)
         });
-        if is_calm || has_met {
+        let was_split =
+            self.reunion.served_since(host, address).zip(partner(seen, host)).is_some_and(|(from, other)| {
+                let there = seen.hosts.get(other);
+                has_served(from)
+                    && seen.hosts.steady(from).contains(other)
+                    && there.loaded <= from
+                    && Rc::ptr_eq(&there.file, &it.file)
+            });
+        if is_calm || has_met || was_split {
             let what = format!(
                 "{host} releases {address} without `return-home`, although it has been eligible throughout"
             );
@@ -162,6 +173,7 @@ impl Rule for Stability {
 
     fn changed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
         self.hosts.resize(seen.layout.hosts.len(), HostState::default());
+        self.reunion.follow(seen, world);
         for (host, state) in world.members().zip(&mut self.hosts) {
             let started = seen.hosts.get(host).started;
             if state.started == started && state.deaf.is_none() {

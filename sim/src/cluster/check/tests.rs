@@ -55,6 +55,8 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
             "fences/dropped_announcements_move_the_address",
             "holder-can-announce",
         ),
+        ("first-path-only", "paths/pair_survives_the_loss_of_its_private_link", split),
+        ("pair-leader-keeps-all", "pairs/split_heals_and_addresses_stay", "address-stays"),
     ] {
         let path = format!("{}/../scenarios/cluster/{scenario}.scn", env!("CARGO_MANIFEST_DIR"));
         let text = std::fs::read_to_string(path).expect(scenario);

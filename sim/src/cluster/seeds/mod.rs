@@ -6,6 +6,7 @@
 mod families;
 mod membership;
 mod operations;
+mod paths;
 mod script;
 mod settings;
 mod stalls;
@@ -45,7 +46,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 25] = [
+const SEQUENCES: [Sequence; 28] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -94,6 +95,9 @@ const SEQUENCES: [Sequence; 25] = [
     sequence("stall-logs", |_| 2, stalls::stall_logs),
     sequence("defeat-fence", |it| when(it.nodes.len() > 2, 3), operations::defeat_fence),
     sequence("drop-announcements", |it| when(it.nodes.len() > 1, 2), operations::drop_announcements),
+    sequence("lose-paths", |it| when(it.has_second_path(), 30), paths::lose_in_turn),
+    sequence("change-paths", |it| when(it.has_second_path(), 6), paths::change),
+    sequence("split-pair", |it| when(it.nodes.len() == 2, 8), paths::split_pair),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];

@@ -178,7 +178,13 @@ impl<'l> Script<'l> {
         if side.is_empty() || others.is_empty() {
             return meanwhile(self);
         }
-        self.during(&format!("cut private {} | {}", joined(side, " "), joined(others, " ")), meanwhile);
+        let [private, public] = ["private", "public"]
+            .map(|net| format!("cut {net} {} | {}", joined(side, " "), joined(&others, " ")));
+        if self.has_second_path() {
+            self.during(&public, |it| it.during(&private, meanwhile));
+        } else {
+            self.during(&private, meanwhile);
+        }
     }
 
     /// Starts a daemon, whether its host has power or not.

@@ -61,7 +61,11 @@ const STAGES: [&[Row]; 3] = [
         }),
         ("rules", 10, |rng, it| it.address(rng).map(|address| format!("{address} from {address} table 100"))),
     ],
-    &[("prefer", 30, preferences)],
+    &[
+        ("prefer", 30, preferences),
+        // It doubles the datagrams, which a pair has the fewest of.
+        ("second-path", 35, |rng, it| (it.nodes.len() == 2 || rng.chance(200_000)).then(|| "all".to_owned())),
+    ],
 ];
 
 /// The options that an operator changes in a running cluster, apart from `nodes` and `timing`.

@@ -225,3 +225,33 @@ proptest! {
         prop_assert_eq!(network.beat(), 6);
     }
 }
+
+#[test]
+fn two_paths_share_one_session_and_one_replay_window() {
+    let second = |node: usize| SocketAddr::from(([10, 1, 0, node as u8 + 1], 4379));
+    let (now, keys) = (Instant::now(), keys(&[1], false));
+    let [mut sender, mut receiver] = [(0, 1), (1, 0)].map(|(own, other)| {
+        let mut node = SealedDatagrams::new(address(own).ip());
+        node.set_paths(&[DatagramPath::new(second(own).ip(), second(other).ip(), address(other).ip())]);
+        node
+    });
+    let [mut asks, mut tells, mut data] = [const { Vec::new() }; 3];
+    for peer in [address(1), second(1)] {
+        sender.seal(now, &keys, Datagram { peer, bytes: b"beat".to_vec() }, &mut asks);
+    }
+    // The first path is down: only what is sent on the second arrives.
+    let on_second = |all: &[Datagram], to: usize| {
+        let bytes = all.iter().find(|one| one.peer == second(to)).expect("it is sent on both").bytes.clone();
+        Datagram { peer: second(1 - to), bytes }
+    };
+    receiver.open(now, &keys, on_second(&asks, 1), &mut tells);
+    sender.open(now, &keys, on_second(&tells, 0), &mut data);
+    let mut arrives = |datagram| receiver.open(now, &keys, datagram, &mut Vec::new()).bytes;
+    assert_eq!(arrives(on_second(&data, 1)), Some(b"beat".to_vec()));
+    assert_eq!(
+        arrives(Datagram { peer: address(0), ..on_second(&data, 1) }),
+        None,
+        "replayed on the other path"
+    );
+    assert_eq!(arrives(Datagram { peer: address(0), ..data[0].clone() }), Some(b"beat".to_vec()));
+}

@@ -1,0 +1,106 @@
+//! The kernel's UDP sockets at one address: one that receives, and one that sends for each peer.
+//!
+//! Datagrams for a dead host wait for its ARP reply, and count against their socket's buffer meanwhile. With one socket
+//! a few dead peers would leave no room for the living. All sockets share the port (`SO_REUSEPORT`, which admits only
+//! the same user), so firewalls and peers see a single one.
+
+use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::io;
+use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::task::Poll;
+
+use nix::libc;
+use nix::sys::socket::{setsockopt, sockopt};
+use socket2::{Domain, SockRef, Type};
+use tokio::io::{Interest, unix::AsyncFd};
+
+use crate::runtime::priority::prioritise;
+
+/// More destinations than a cluster has nodes share the receiving socket.
+const SENDERS_MAX: usize = 256;
+/// A sending socket is closed when [`Socket::close_idle`] has found it unused so often in a row.
+const IDLE_MAX: u8 = 10;
+
+#[derive(Debug)]
+pub(super) struct Socket {
+    /// Wakes us only for what arrives: with tokio's own sockets each datagram that has left is one more wake.
+    receiver: AsyncFd<UdpSocket>,
+    /// Each with how long it has been idle.
+    senders: BTreeMap<IpAddr, (UdpSocket, u8)>,
+    /// Where they are bound; none if the kernel cannot keep arriving datagrams away from them.
+    shared: Option<SocketAddr>,
+}
+
+impl Socket {
+    #[expect(clippy::unused_async, reason = "madsim's has to wait")]
+    pub(super) async fn open(on: SocketAddr) -> io::Result<Self> {
+        // A socket that does not share fails if the port is taken, even by another daemon of this user.
+        let on = UdpSocket::bind(on)?.local_addr()?;
+        let socket = bind_shared(on)?;
+        let shared = receive_all(&socket)
+            .inspect_err(|error| tracing::warn!("UDP {on}: all peers have to share one send buffer: {error}"))
+            .map(|()| on);
+        // SAFETY: the socket owns its descriptor, gives out no other, and is closed only when dropped, which `AsyncFd`
+        // does itself.
+        let receiver = unsafe { AsyncFd::register_with_interest(socket, Interest::READABLE)? };
+        Ok(Self { receiver, senders: BTreeMap::new(), shared: shared.ok() })
+    }
+
+    /// Never waits for room.
+    #[expect(clippy::unused_async, reason = "madsim's has to wait")]
+    pub(super) async fn send(&mut self, to: SocketAddr, bytes: &[u8]) -> io::Result<()> {
+        if !self.senders.contains_key(&to.ip())
+            && self.senders.len() < SENDERS_MAX
+            && let Some(Ok(socket)) = self.shared.map(bind_shared)
+        {
+            self.senders.insert(to.ip(), (socket, 0));
+        }
+        let Some((socket, idle)) = self.senders.get_mut(&to.ip()) else {
+            return self.receiver.get_ref().send_to(bytes, to).map(drop);
+        };
+        *idle = 0;
+        socket.send_to(bytes, to).map(drop)
+    }
+
+    /// Closes the sockets of destinations to which nothing is sent any more.
+    pub(super) fn close_idle(&mut self) {
+        self.senders.retain(|_, (_, idle)| {
+            *idle += 1;
+            *idle < IDLE_MAX
+        });
+    }
+}
+
+/// Waits for a datagram: where it has arrived, its length and its sender.
+pub(super) async fn receive(
+    sockets: &[(SocketAddr, Socket)],
+    buffer: &mut [u8],
+) -> io::Result<(SocketAddr, usize, SocketAddr)> {
+    poll_fn(|cx| {
+        for (on, socket) in sockets {
+            while let Poll::Ready(mut ready) = socket.receiver.poll_read_ready(cx)? {
+                if let Ok(received) = ready.try_io(|socket| socket.get_ref().recv_from(buffer)) {
+                    return Poll::Ready(received.map(|(length, peer)| (*on, length, peer)));
+                }
+            }
+        }
+        Poll::Pending
+    })
+    .await
+}
+
+fn bind_shared(on: SocketAddr) -> io::Result<UdpSocket> {
+    let socket = socket2::Socket::new(Domain::for_address(on), Type::DGRAM.nonblocking(), None)?;
+    socket.set_reuse_port(true)?;
+    socket.bind(&on.into())?;
+    prioritise(&SockRef::from(&socket), on.ip());
+    Ok(socket.into())
+}
+
+/// Has the kernel deliver everything to the first socket of a shared port, which is this one, instead of spreading it.
+fn receive_all(socket: &UdpSocket) -> io::Result<()> {
+    let mut return_0 = libc::sock_filter { code: (libc::BPF_RET | libc::BPF_K) as u16, jt: 0, jf: 0, k: 0 };
+    let program = libc::sock_fprog { len: 1, filter: &raw mut return_0 };
+    Ok(setsockopt(socket, sockopt::AttachReusePortCbpf, &program)?)
+}
