@@ -82,6 +82,19 @@ fn two_nodes() {
 }
 
 #[test]
+fn second_heartbeat_path() {
+    let Some(mut reader) = Reader::new("guide-paths", 2) else { return };
+    for host in 0..2 {
+        // The hosts' own addresses in the clients' network, as this guide has them.
+        shell(&reader.bed, host, &format!("ip address add 192.0.2.{}/24 dev eth0", host + 1));
+    }
+    reader.follow_text(page("guides/two-nodes.md").split_once("## Add a witness").unwrap().0);
+    reader.wait_until_healthy();
+    reader.follow("guides/heartbeat-network.md");
+    reader.wait_until_healthy();
+}
+
+#[test]
 fn maintenance_and_health_checks() {
     let Some(mut reader) = Reader::with_cluster("guide-checks", 3) else { return };
     reader.follow("guides/maintenance.md");
