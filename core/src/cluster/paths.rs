@@ -58,7 +58,14 @@ impl Paths {
         let before = core::mem::take(&mut self.peers);
         let is_leaving = |node: IpAddr| members.contains(&node) && !config.nodes.contains(&node);
         for (node, known) in before.iter().filter(|(node, _)| is_leaving(**node) || is_leaving(own)) {
-            self.peers.insert(*node, known.clone());
+            // The file may have given one of its addresses to its successor.
+            let is_reused = |path: &Path| {
+                let mut others = config.additional_addresses.iter().filter(|(other, _)| *other != node);
+                others.any(|(_, addresses)| addresses.contains(&path.remote))
+            };
+            if !known.paths[1..].iter().any(is_reused) {
+                self.peers.insert(*node, known.clone());
+            }
         }
         for &node in config.nodes.iter().filter(|node| **node != own) {
             let known = before.get(&node).map_or(&[][..], |known| &known.paths);

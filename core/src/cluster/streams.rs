@@ -144,13 +144,13 @@ impl Stream {
         &mut self,
         cx: &mut Context<'_>,
         mut bytes: &[u8],
-        last_copy: &mut (u64, u64),
+        copies: &mut Copies,
         events: &mut Vec<Event>,
     ) -> Option<Release> {
         let incoming = self.incoming.as_mut()?;
         while incoming.release != Release::Previous {
             let frame = incoming.frames.next_frame(&mut bytes);
-            match frame.and_then(|frame| frame.map(|frame| first_copy(&frame, last_copy)).transpose()) {
+            match frame.and_then(|frame| frame.map(|frame| copies.first(&frame)).transpose()) {
                 Ok(None) => break,
                 Ok(Some(message)) => {
                     incoming.release = Release::Current;
@@ -170,15 +170,33 @@ impl Stream {
     }
 }
 
-/// The message of a frame; none if it is of an unknown kind, or a copy that is no later than `last`.
-fn first_copy(frame: &[u8], last: &mut (u64, u64)) -> Result<Option<Message>, DecodeError> {
-    match Message::decode(frame)? {
-        Some(Message::Copy { run, number, .. }) if run == last.0 && number <= last.1 => Ok(None),
-        Some(Message::Copy { run, number, frame }) => {
-            *last = (run, number);
-            Message::decode(&frame)
+/// Which [`Message::Copy`]s of a peer have arrived. A path that has just opened may overtake the others.
+#[derive(Clone, Copy, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Copies {
+    run: u64,
+    highest: u64,
+    /// Bit *n* stands for the number `highest - n`.
+    seen: u64,
+}
+
+impl Copies {
+    /// The message of a frame; none if it is of an unknown kind, has arrived before, or is outdated.
+    fn first(&mut self, frame: &[u8]) -> Result<Option<Message>, DecodeError> {
+        let (run, number, frame) = match Message::decode(frame)? {
+            Some(Message::Copy { run, number, frame }) => (run, number, frame),
+            other => return Ok(other),
+        };
+        let shifted = |bits: u64, by: u64| if by < 64 { bits << by } else { 0 };
+        if run != self.run || number > self.highest {
+            let earlier = if run == self.run { shifted(self.seen, number - self.highest) } else { 0 };
+            *self = Self { run, highest: number, seen: earlier | 1 };
+            return Message::decode(&frame);
         }
-        other => Ok(other),
+        let bit = shifted(1, self.highest - number) & !self.seen;
+        self.seen |= bit;
+        let late = if bit == 0 { None } else { Message::decode(&frame)? };
+        Ok(late.filter(|message| !matches!(message, Message::Details { .. })))
     }
 }
 
@@ -188,8 +206,7 @@ fn first_copy(frame: &[u8], last: &mut (u64, u64)) -> Result<Option<Message>, De
 struct Peer {
     /// One for each path.
     streams: Vec<Stream>,
-    /// The run and the number of the last [`Message::Copy`] received.
-    last_copy: (u64, u64),
+    copies: Copies,
 }
 
 /// What has happened on the streams. But for `Ready`, each names the peer's address on the stream's path.
@@ -376,11 +393,11 @@ impl Streams {
         if let LinkInput::Accepted { from, .. } = &input {
             return self.accept(cx, link, from.ip().map(|address| address.to_canonical()));
         }
-        let found = self.peers.iter_mut().find_map(|(address, Peer { streams, last_copy })| {
+        let found = self.peers.iter_mut().find_map(|(address, Peer { streams, copies })| {
             let stream = streams.iter_mut().find(|stream| stream.links().any(|own| own == link))?;
-            Some((*address, stream, last_copy))
+            Some((*address, stream, copies))
         });
-        let Some((peer, stream, last_copy)) = found else { return };
+        let Some((peer, stream, copies)) = found else { return };
         match (input, stream.outgoing_link() == Some(link)) {
             (LinkInput::Opened { .. }, true) => {
                 stream.outgoing = Outgoing::Open { link, until: cx.now + RELEASE_TIMEOUT };
@@ -394,7 +411,7 @@ impl Streams {
             }
             (LinkInput::Closed(_), false) => stream.incoming = None,
             (LinkInput::Bytes(bytes), false) => {
-                if let Some(release) = stream.receive(cx, bytes, last_copy, events) {
+                if let Some(release) = stream.receive(cx, bytes, copies, events) {
                     self.set_release(cx.now, peer, release);
                 }
             }
@@ -424,4 +441,21 @@ impl Streams {
 /// Every stream, with its peer.
 fn all(peers: &mut SortedMap<IpAddr, Peer>) -> impl Iterator<Item = (IpAddr, &mut Stream)> {
     peers.iter_mut().flat_map(|(address, peer)| peer.streams.iter_mut().map(|stream| (*address, stream)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_that_was_overtaken_arrives_once() {
+        let mut copies = Copies::default();
+        let arrives = [(1, 2), (1, 1), (1, 1), (1, 2), (1, 99), (1, 3), (2, 1)].map(|(run, number)| {
+            let (mut frame, mut copy) = (Vec::new(), Vec::new());
+            Message::Tunnel { bytes: Vec::new() }.encode(&mut frame);
+            Message::Copy { run, number, frame }.encode(&mut copy);
+            copies.first(&copy).expect("it decodes").is_some()
+        });
+        assert_eq!(arrives, [true, true, false, false, true, false, true]);
+    }
 }

@@ -80,6 +80,8 @@ struct Clock {
     peer_timeout: Instant,
     /// After this node has stalled, no peer counts as lost before this: its heartbeats may be waiting to be read.
     grace_ends: Instant,
+    /// When a provisional address was last acquired, or claimed by another host.
+    contested: Instant,
 }
 
 /// A running node.
@@ -148,6 +150,7 @@ impl Node {
                 last_housekeeping: now,
                 peer_timeout: Instant::NEVER,
                 grace_ends: now,
+                contested: now,
             },
             quorum: Quorum::new(now, joining)?,
             assignment: Assignment::default(),
@@ -386,6 +389,7 @@ impl Node {
             };
             if matches!(outcome, Outcome::Acquired(_)) && self.is_apart(cx) {
                 self.provisional.insert(address);
+                self.clock.contested = cx.now;
             } else if matches!(outcome, Outcome::Absent(_)) {
                 self.provisional.remove(&address);
             }

@@ -12,6 +12,10 @@ use super::Node;
 use crate::cluster::context::Context;
 use crate::cluster::status::OtherHolder;
 use crate::leases::message::Lists;
+use crate::time::Duration;
+
+/// If no other host has answered for this long, the partner is down and the clients are this node's.
+const PROVISIONAL_FOR: Duration = Duration::from_secs(30);
 
 impl Node {
     pub(in crate::cluster) const fn provisional(&self) -> &BTreeSet<IpAddr> {
@@ -28,7 +32,12 @@ impl Node {
 
     /// Sends the announcements that are due.
     pub(super) fn poll_announcements(&mut self, cx: &mut Context<'_>) {
-        if !self.quorum.membership.is_pair() {
+        if self.host.other_holders.iter().any(|other| self.provisional.contains(&other.address)) {
+            self.clock.contested = cx.now;
+        }
+        if !self.provisional.is_empty()
+            && (!self.quorum.membership.is_pair() || cx.now.since(self.clock.contested) >= PROVISIONAL_FOR)
+        {
             self.provisional.clear();
         }
         let yields =
