@@ -200,14 +200,16 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             Job::Check { name, probe: Probe::Command(command), timeout } => {
                 self.run_command(job, command, vec![("STANDIN_CHECK".into(), name)], timeout);
             }
-            Job::Check { name, probe: Probe::Process(process), .. } => {
-                let processes = Rc::clone(&self.processes);
+            Job::Check { name, probe: Probe::Process(process), timeout } => {
+                let (processes, limit) =
+                    (Rc::clone(&self.processes), std::time::Duration::from_micros(timeout.0));
                 self.spawn(job, async move {
-                    let runs = processes.runs(name, process).await;
-                    Done::Command(
-                        if runs { CommandEnd::Exited(0) } else { CommandEnd::NoProcess },
-                        String::new(),
-                    )
+                    let end = match tokio::time::timeout(limit, processes.runs(name, process)).await {
+                        Ok(true) => CommandEnd::Exited(0),
+                        Ok(false) => CommandEnd::NoProcess,
+                        Err(_) => CommandEnd::TimedOut,
+                    };
+                    Done::Command(end, String::new())
                 });
             }
             Job::Hook { command, environment, timeout, .. } => {

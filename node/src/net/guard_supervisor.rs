@@ -14,7 +14,9 @@ use tokio::sync::Notify;
 use tokio::task::{AbortHandle, spawn_local};
 use tokio::time::{Instant, timeout};
 
+use crate::net::addresses::drop_everywhere;
 use crate::net::guard::Guard;
+use crate::net::kernel_state::Kernel;
 use crate::net::local_addresses;
 use crate::os::blocking;
 use crate::runtime::clock::Clock;
@@ -74,7 +76,15 @@ impl GuardSupervisor {
     /// The daemon ends: so does the guard, unless public addresses are left for it to remove.
     pub(crate) fn end(self) {
         self.restarts.abort();
-        let Some(guard) = self.current.borrow_mut().guard.take() else { return };
+        let Current { guard, public, .. } = self.current.take();
+        let Some(guard) = guard else {
+            // Its replacement has not started yet.
+            let public = public.into_iter().collect();
+            if let Err(error) = Kernel::open().and_then(|mut kernel| drop_everywhere(&mut kernel, &public)) {
+                tracing::warn!(%error, "no guard process, and public addresses may be left");
+            }
+            return;
+        };
         // If the kernel gives no list, the guard looks for itself.
         if local_addresses().map_or(true, |local| !local.is_disjoint(guard.addresses())) {
             tracing::warn!("public addresses are still on interfaces; guard process removes them");

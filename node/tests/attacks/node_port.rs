@@ -197,7 +197,7 @@ fn ask_without_end(dir: &TestDir) -> bool {
 fn a_client_that_never_reads_is_given_up() {
     attacked(|daemon| {
         assert!(ask_without_end(daemon.dir), "it was answered two million times");
-        assert!(daemon.dir.log().contains("does not read"), "{}", daemon.dir.log());
+        wait_until("it is logged", || daemon.dir.log().contains("does not read"));
         println!("one deaf client: at most {} kB, then {} kB", daemon.memory_peak(), daemon.memory());
         assert!(daemon.memory_peak() < 128 * 1024, "{} kB", daemon.memory_peak());
     });

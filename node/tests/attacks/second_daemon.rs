@@ -83,7 +83,9 @@ fn sockets_whose_files_were_removed_are_opened_anew() {
         both.iter().for_each(|socket| fs::remove_file(socket).unwrap());
         wait_until("they are there again", || both.iter().all(|socket| socket.exists()));
         assert_eq!(dir.tool("pnn").status, 0, "{}", dir.log());
-        assert_eq!(dir.log().matches("another program removed the socket").count(), 2);
+        wait_until("both are logged", || {
+            dir.log().matches("another program removed the socket").count() == 2
+        });
     });
 }
 

@@ -78,9 +78,9 @@ fn a_hangup_takes_over_what_differs_in_addresses_and_tunables() {
         assert!(value("RecoverTimeout").contains("= 40\n"), "an operator's own stays");
         assert!(value("KeepaliveLimit").contains("= 6\n"), "a wrong line changes nothing");
         assert!(value("TakeoverTimeout").contains("= 10\n"), "the folder is read again too");
-        let log = dir.log();
-        assert!(log.contains("ctdb.tunables:2:16"), "{log}");
-        assert!(log.contains("tunables.d/30.tunables:2:1"), "its own file and line: {log}");
+        for place in ["ctdb.tunables:2:16", "tunables.d/30.tunables:2:1"] {
+            wait_until(place, || dir.log().contains(place));
+        }
         dir.write("public_addresses", "192.168.100.2/24 lo\n192.168.100.3/99 lo\n");
         daemon.signal(Signal::SIGHUP);
         wait_until("a complaint", || dir.log().contains("public_addresses:2:"));

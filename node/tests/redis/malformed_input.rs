@@ -98,7 +98,7 @@ fn garbage_on_the_bus_closes_the_connection() {
             let _ = stream.write_all(bytes);
             is_hung_up(&mut stream, &format!("number {number}"));
         }
-        assert!(cluster.log(at).contains("frame-refused"), "{}", cluster.log(at));
+        cluster.wait("it is logged", |it| it.log(at).contains("frame-refused"));
     });
 }
 

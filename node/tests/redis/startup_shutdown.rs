@@ -153,7 +153,7 @@ fn a_state_that_cannot_be_saved_silences_a_node_until_it_can() {
     assert!(cluster.ask(at, "PING").is_some_and(|said| said.starts_with("-MISCONF")));
     fs::rename(&aside, &state).expect("it is ours");
     cluster.wait("it speaks again", |it| it.ask(at, "PING").as_deref() == Some("PONG"));
-    assert!(cluster.log(at).contains("save-recovered"), "{}", cluster.log(at));
+    cluster.wait("it is logged", |it| it.log(at).contains("save-recovered"));
     let saved = fs::read_to_string(state.join("nodes.conf")).expect("it is saved");
     assert!(saved.contains(&id) && saved.contains("currentEpoch 1"), "{saved}");
     cluster.stop(at);
