@@ -35,6 +35,8 @@ struct Stay {
 pub(super) struct History {
     /// For each host: its kernel's changes when it was last looked at, and its addresses.
     hosts: Vec<(u64, BTreeMap<IpAddr, Stay>)>,
+    /// When each host last acquired a lease. It then records what has moved while it had none.
+    leased: BTreeMap<HostId, Moment>,
     looked: u64,
 }
 
@@ -99,10 +101,13 @@ impl Rule for History {
     }
 
     fn notice(&mut self, seen: &Observer, world: &World<Cluster>, host: HostId, notice: &Notice) -> Verdict {
+        if matches!(notice, Notice::LeaseAcquired) {
+            self.leased.insert(host, world.now());
+        }
         let Notice::Moved { addresses, from, to, text, .. } = notice else { return Ok(()) };
         let recent = before(world.now(), RECORDED_WITHIN).filter(|recent| {
             let calm = seen.horizon(*recent).and_then(|from| seen.calm(from));
-            calm.is_some_and(|(nodes, _)| nodes.contains(host))
+            calm.is_some_and(|(nodes, _)| nodes.contains(host)) && self.leased.get(&host) < Some(recent)
         });
         // Records have node numbers, which a change of `nodes` may give to other hosts.
         if recent.is_none() && !(seen.membership.has_never_changed() && seen.membership.counts(host)) {
