@@ -36,7 +36,7 @@ fn gossip_seeds_pass_and_repeat() {
 
 #[test]
 fn cluster_seeds_pass() {
-    parallel::for_each(&(1..=500).collect::<Vec<_>>(), |&seed| {
+    parallel::for_each(&(1..=1_000).collect::<Vec<_>>(), |&seed| {
         passed(seed, &run_seed::<ClusterKit>(seed, &Overrides::default(), false).expect("nothing is set"));
     });
 }
