@@ -58,24 +58,30 @@ fn every_bug_planted_in_gossip_is_found_within_its_seeds() {
 }
 
 /// For each bug that is planted in a cluster, a seed that finds it. `sim --protocol cluster --seeds 2000 --plant NAME` names one.
-const CLUSTER_SEEDS: [(&str, u64); 17] = [
-    ("lease-without-margin", 7),
+const CLUSTER_SEEDS: [(&str, u64); 23] = [
+    ("lease-without-margin", 15),
     ("majority-of-the-living", 18),
-    ("gives-unheard", 14),
-    ("any-two-voters-are-a-pair", 117),
-    ("failed-write-is-acknowledged", 59),
-    ("grant-shrinks", 68),
-    ("one-file-suffices", 74),
-    ("no-cluster-identity", 103),
-    ("proposal-counts-at-a-start", 179),
-    ("pair-keeps-its-incarnation", 73),
-    ("long-messages-by-udp-only", 247),
-    ("booting-partner-stays", 244),
-    ("stop-releases-at-once", 32),
-    ("silent-node-gets-a-vote", 24),
-    ("first-move-of-a-group-wins", 237),
-    ("failed-fence-is-trusted", 1),
-    ("unannounced-address-is-kept", 1),
+    ("gives-unheard", 3),
+    ("any-two-voters-are-a-pair", 41),
+    ("failed-write-is-acknowledged", 256),
+    ("grant-shrinks", 35),
+    ("one-file-suffices", 4),
+    ("no-cluster-identity", 978),
+    ("proposal-counts-at-a-start", 906),
+    ("pair-keeps-its-incarnation", 40),
+    ("long-messages-by-udp-only", 340),
+    ("booting-partner-stays", 381),
+    ("stop-releases-at-once", 16),
+    ("silent-node-gets-a-vote", 235),
+    ("first-move-of-a-group-wins", 157),
+    ("clocks-are-not-compared", 90),
+    ("rival-ignores-the-verdict", 105),
+    ("removed-nodes-are-not-heard", 1),
+    ("partner-stays-excluded", 348),
+    ("failed-fence-is-trusted", 252),
+    ("unannounced-address-is-kept", 10),
+    ("first-path-only", 3),
+    ("pair-leader-keeps-all", 561),
 ];
 
 /// Whether a seed breaks a promise with a planted bug, and none without it.

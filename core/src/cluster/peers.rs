@@ -69,6 +69,8 @@ pub(super) struct Update {
     /// It was down, or is in a new incarnation.
     pub(super) returned: bool,
     pub(super) was_up: bool,
+    /// Its daemon has restarted too quickly to count as down.
+    pub(super) restarted: bool,
     pub(super) state_before: NodeState,
     /// Its previous lists, if they are others now.
     pub(super) lists_before: Option<Arc<Lists>>,
@@ -96,7 +98,8 @@ impl Peer {
         (self.sent, self.late_since) = (trailer.map_or(0, |trailer| trailer.clock), None);
         let returned = !self.up || report.life != self.newest.0;
         // Heartbeats are numbered from the start of the process, whose clock the trailer has.
-        if number < self.newest.1 || !self.up {
+        let restarted = self.up && number < self.newest.1;
+        if restarted || !self.up {
             self.clock = ClockRate::default();
         }
         let new = report.lists.as_ref().filter(|_| report.digest != self.digest);
@@ -112,6 +115,7 @@ impl Peer {
         (self.heard, self.newest) = (Some(now), (report.life, number));
         Some(Update {
             returned,
+            restarted,
             was_up: core::mem::replace(&mut self.up, true),
             state_before: core::mem::replace(&mut self.state, NodeState::decode(report.word, trailer)),
             lists_before,

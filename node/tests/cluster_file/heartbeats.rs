@@ -35,7 +35,11 @@ fn datagrams_for_dead_hosts_leave_room_for_the_living() {
     for node in 0..3 {
         // TCP would make up for the datagrams. Those for the dead wait for as long as the test runs.
         shell(&bed, node, "ip rule add ipproto tcp dport 4379 prohibit");
-        shell(&bed, node, "echo 100 >/proc/sys/net/ipv4/neigh/eth0/mcast_solicit");
+        shell(
+            &bed,
+            node,
+            "cd /proc/sys/net/ipv4/neigh/eth0; echo 100 >mcast_solicit; echo 4000000 >unres_qlen_bytes",
+        );
     }
     bed.start_all().unwrap();
     let is_full = |node| shell(&bed, node, "awk '/^Udp: [0-9]/ { print $7 }' /proc/net/snmp").trim() != "0";

@@ -35,6 +35,7 @@ fn status_tells_who_serves_what_and_what_is_out() {
                 "healthy": true,
                 "drained": false,
                 "drained_seconds_left": null,
+                "fence": null,
                 "leads": leader == Some(number),
                 "problems": [],
             })
@@ -50,6 +51,7 @@ fn status_tells_who_serves_what_and_what_is_out() {
             "troubles": [],
             "risks": [],
             "key": null,
+            "fence": null,
         });
         assert_eq!(status, expected);
         let said = cluster.standin(1, "status --nagios");

@@ -117,6 +117,7 @@ pub(super) struct Node {
     blocked: BTreeSet<IpAddr>,
     /// The held addresses that the partner of a pair may serve too.
     provisional: BTreeSet<IpAddr>,
+    had_stored_list: bool,
     tunneled: Vec<(IpAddr, Vec<u8>)>,
     revision: u64,
 }
@@ -136,6 +137,7 @@ impl Node {
         facts.into_iter().for_each(|fact| host.note(cx, &mut local, fact));
         let (timing, endpoint) = (config.lease_timing(own, fence), SocketAddr::new(own, startup.port));
         let incarnation = host.time_of_day.saturating_add_unsigned(now.0).unsigned_abs();
+        let had_stored_list = stored.is_some();
         let joining =
             Joining { own, file: &config.nodes, stored, timing, incarnation, plants: startup.plants };
         let mut node = Self {
@@ -172,6 +174,7 @@ impl Node {
             shutdown: Shutdown::Running,
             blocked: BTreeSet::new(),
             provisional: BTreeSet::new(),
+            had_stored_list,
             tunneled: Vec::new(),
             revision: 0,
         };
@@ -387,7 +390,7 @@ impl Node {
                     leases::Input::IsOn(address)
                 }
             };
-            if matches!(outcome, Outcome::Acquired(_)) && self.is_apart(cx) {
+            if matches!(outcome, Outcome::Acquired(_)) && self.is_apart(cx) && self.has_had_partner(cx) {
                 self.provisional.insert(address);
                 self.clock.contested = cx.now;
             } else if matches!(outcome, Outcome::Absent(_)) {

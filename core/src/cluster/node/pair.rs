@@ -30,6 +30,12 @@ impl Node {
         self.quorum.membership.is_pair() && leases.others().any(is_silent)
     }
 
+    /// Whether the partner has ever run. If not, another host that answers is the program that this node replaces.
+    pub(super) fn has_had_partner(&self, cx: &Context<'_>) -> bool {
+        let leases = &self.quorum.leases;
+        self.had_stored_list || leases.others().any(|other| leases.silence(cx.now, other).is_some())
+    }
+
     /// Sends the announcements that are due.
     pub(super) fn poll_announcements(&mut self, cx: &mut Context<'_>) {
         if self.host.other_holders.iter().any(|other| self.provisional.contains(&other.address)) {

@@ -69,6 +69,10 @@ impl Node {
         if update.returned {
             self.streams.peer_returned(cx.now, at);
         }
+        if update.restarted {
+            // After a reboot the stream is open on this side only. Writing finds that out before a command is lost.
+            self.streams.send(cx, at, &Message::Details { details: self.details(cx.now) });
+        }
         if !update.was_up {
             let (up, all) = self.peers.counts();
             cx.notice(Notice::NodeUp { node, at, up, all });

@@ -245,18 +245,22 @@ pub(super) fn second_cluster(it: &mut Script<'_>) {
     it.each("stop", &new);
 }
 
-/// Nodes are removed, and all hosts lose power. One comes back with an empty disk, and all with the earlier file.
+/// Nodes are removed, and all hosts lose power. All come back with the earlier file, the last one with an empty disk.
 pub(super) fn undo_removal(it: &mut Script<'_>) {
     let nodes = it.nodes.clone();
     let stay = it.some(&nodes, 1, nodes.len() - 1);
     it.roll_out(&nodes, &it.naming(&stay));
     it.wait(500, 6_000);
     it.each("power-off", &nodes);
-    let (lost, file) = (it.pick(&nodes), it.naming(&nodes));
+    let (lost, file) = (it.pick(&stay), it.naming(&nodes));
     it.say(&format!("delete-node-list {lost}"));
-    for host in nodes {
+    for host in [without(&nodes, &[lost]), vec![lost]].concat() {
         it.edit(host, &file, None);
-        it.wait(1, 500);
+        if host == lost {
+            it.wait(500, 4_000)
+        } else {
+            it.wait(1, 500)
+        }
         it.boot(host);
     }
 }
