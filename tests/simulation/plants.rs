@@ -76,7 +76,7 @@ const CLUSTER_SEEDS: [(&str, u64); 23] = [
     ("first-move-of-a-group-wins", 157),
     ("clocks-are-not-compared", 90),
     ("rival-ignores-the-verdict", 105),
-    ("removed-nodes-are-not-heard", 1),
+    ("removed-nodes-are-not-heard", 25),
     ("partner-stays-excluded", 348),
     ("failed-fence-is-trusted", 252),
     ("unannounced-address-is-kept", 10),
