@@ -257,9 +257,9 @@ pub(super) fn undo_removal(it: &mut Script<'_>) {
     for host in [without(&nodes, &[lost]), vec![lost]].concat() {
         it.edit(host, &file, None);
         if host == lost {
-            it.wait(500, 4_000)
+            it.wait(500, 4_000);
         } else {
-            it.wait(1, 500)
+            it.wait(1, 500);
         }
         it.boot(host);
     }
