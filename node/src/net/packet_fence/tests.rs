@@ -107,17 +107,21 @@ fn programs_on(interface: &str) -> usize {
 
 /// Another program that accepts every packet puts itself first on `left`.
 fn displace(hook: Hook) {
+    Direction::BOTH.into_iter().for_each(|direction| displace_one(hook, direction));
+}
+
+fn displace_one(hook: Hook, direction: Direction) {
+    let way = if direction == Direction::In { "ingress" } else { "egress" };
     match hook {
         Hook::Tcx => {
             // Return 0.
             let code = [[0xb7, 0, 0, 0, 0, 0, 0, 0], [0x95, 0, 0, 0, 0, 0, 0, 0]].map(u64::from_ne_bytes);
             let program = bpf::load(&code, "other").unwrap();
-            Direction::BOTH.into_iter().for_each(|direction| program.attach_first(index("left"), direction).unwrap());
+            program.attach_first(index("left"), direction).unwrap();
         }
-        Hook::ClsBpf => drop(shell(
-            "tc qdisc replace dev left clsact
-             for way in ingress egress; do tc filter add dev left $way prio 1 bpf da bytecode '1,6 0 0 0'; done",
-        )),
+        Hook::ClsBpf => drop(shell(&format!(
+            "tc qdisc replace dev left clsact; tc filter add dev left {way} prio 1 bpf da bytecode '1,6 0 0 0'"
+        ))),
     }
 }
 
@@ -239,8 +243,11 @@ fn a_fence_that_another_program_precedes_or_displaces_runs_first() {
         let mut started = start(hook, "left");
         assert_eq!(started.verdict, Ok(()));
         assert_fenced(&neighbour);
-        displace(hook);
-        wait_until_safe("it is repaired", || started.fence.repairs() == 1);
+        // One at a time: a repair could fall between the two, and would not be the last.
+        for (repairs, direction) in (1..).zip(Direction::BOTH) {
+            displace_one(hook, direction);
+            wait_until_safe("it is repaired", || started.fence.repairs() == repairs);
+        }
         assert_fenced(&neighbour);
         assert_eq!((programs_on("left"), started.verdicts.try_recv().ok()), (2, None));
     });
