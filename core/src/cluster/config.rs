@@ -12,7 +12,7 @@ use crate::leases::Plants;
 use crate::leases::timing::Timing;
 use crate::time::Duration;
 
-/// The port, TCP and UDP, on which nodes reach each other.
+/// The default port, TCP and UDP, on which nodes reach each other.
 pub const PORT: u16 = 4379;
 
 /// The most addresses that a node may have, and so the most heartbeat paths between two nodes.
@@ -29,6 +29,8 @@ pub struct Config {
     pub additional_addresses: BTreeMap<IpAddr, Vec<IpAddr>>,
     /// Nodes that vote, but serve no address and run no check.
     pub witnesses: Vec<IpAddr>,
+    /// The port of all nodes; none for the default.
+    pub port: Option<u16>,
     /// How soon a silent node counts as lost.
     pub timing: TimingProfile,
     /// What keeps addresses off the network after a lease has ended; none for the best that the host has.
@@ -55,6 +57,7 @@ impl Default for Config {
             nodes: Vec::new(),
             additional_addresses: BTreeMap::new(),
             witnesses: Vec::new(),
+            port: None,
             timing: TimingProfile::Normal,
             fence: None,
             addresses: Vec::new(),
@@ -110,6 +113,14 @@ impl Config {
             .then(|| "changing `fence` requires a restart".into())
             .into_iter()
             .collect()
+    }
+
+    /// The same for a node that started with these options `fence` and `port`.
+    #[must_use]
+    pub fn needs_restart_since(&self, fence: Option<Fence>, port: Option<u16>) -> Vec<String> {
+        let mut changes = self.needs_restart(fence);
+        changes.extend((self.port != port).then(|| "changing `port` requires a restart of all nodes".into()));
+        changes
     }
 
     pub(super) fn preferences(&self) -> Vec<Preference> {
@@ -261,6 +272,8 @@ pub struct HookConfig {
     pub fit: Option<String>,
     /// Runs when it has become ineligible.
     pub unfit: Option<String>,
+    /// Runs when a majority has confirmed that the lease of another node has ended, unless that node was stopped gracefully.
+    pub node_lost: Option<String>,
     /// After this a command is killed.
     pub timeout: Duration,
 }
@@ -268,7 +281,15 @@ pub struct HookConfig {
 impl Default for HookConfig {
     fn default() -> Self {
         let timeout = Duration::from_secs(10);
-        Self { address_up: None, address_down: None, start: None, fit: None, unfit: None, timeout }
+        Self {
+            address_up: None,
+            address_down: None,
+            start: None,
+            fit: None,
+            unfit: None,
+            node_lost: None,
+            timeout,
+        }
     }
 }
 
@@ -298,6 +319,7 @@ impl Startup {
     #[must_use]
     pub fn new(address: IpAddr, config: Config) -> Self {
         let (last_holders, plants) = Default::default();
-        Self { address, config, port: PORT, drained: false, drained_for: None, last_holders, plants }
+        let port = config.port.unwrap_or(PORT);
+        Self { address, config, port, drained: false, drained_for: None, last_holders, plants }
     }
 }

@@ -1,14 +1,15 @@
 //! The order in which hooks run. Addresses never wait for them.
 //!
 //! The hooks of one address run one after the other, and so do those of the whole node. An address's hook also waits
-//! for the node's hooks that were queued before it.
+//! for the node's hooks that were queued before it. `node-lost` is queued under the lost node's address, so that it
+//! delays no other hook.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use super::config::HookConfig;
+use super::config::{Config, HookConfig};
 use super::context::{Context, Purpose};
 use super::host::Job;
 use super::notice::Notice;
@@ -82,6 +83,21 @@ impl Hooks {
                 ("REASON", reason()),
             ];
             self.queue(cx, Some(place.address), name, job(config, name, command, variables));
+        }
+    }
+
+    /// Queues `node-lost`, if it is configured.
+    pub(super) fn node_lost(&mut self, cx: &mut Context<'_>, config: &Config, node: IpAddr) {
+        if let Some(command) = &config.hooks.node_lost {
+            let additional = config.additional_addresses.get(&node).into_iter().flatten();
+            let addresses: Vec<String> =
+                [&node].into_iter().chain(additional).map(IpAddr::to_string).collect();
+            let variables = [
+                ("LOST_NODE", node.to_string()),
+                ("LOST_NODE_ADDRESSES", addresses.join(" ")),
+                ("REASON", alloc::format!("the lease of node {node} has ended")),
+            ];
+            self.queue(cx, Some(node), "node-lost", job(&config.hooks, "node-lost", command, variables));
         }
     }
 

@@ -10,7 +10,7 @@
 //! | `plan` | a dry run of the placement, from a status |
 //! | `boot` | from the first input until the node takes part |
 //! | `node` | the running node: routes each input to a part, then settles what follows from it |
-//! | `node/*` | what concerns several parts: lease messages, offers, the fence, commands, reloads, moves, snapshots, shutdown |
+//! | `node/*` | what concerns several parts: lease messages, offers, the fence, commands, reloads, moves, losses, snapshots, shutdown |
 //! | `quorum` `assignment` | parts: this node's leases and node list; the leader's placement |
 //! | `peers` `heartbeat` `datagram` `streams` `wire` | parts: what other nodes report, and how it travels |
 //! | `paths` `listeners` | parts: the heartbeat paths of nodes that have several addresses, and their ports |

@@ -61,6 +61,27 @@ pub(super) struct Peer {
     pub(super) excluded: bool,
     pub(super) path: Path,
     clock: ClockRate,
+    pub(super) loss: Loss,
+}
+
+/// The incarnations of a peer that decide whether its loss is reported; 0 for none.
+#[derive(Clone, Copy, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Loss {
+    /// The last one that was heard with a lease.
+    pub(super) leased: u64,
+    /// The last one that has begun a graceful stop.
+    pub(super) stopped: u64,
+    reported: u64,
+}
+
+impl Loss {
+    /// The lease has ended. Returns whether that is still to be reported.
+    pub(super) fn take(&mut self) -> bool {
+        let is_news = self.leased > self.stopped.max(self.reported);
+        self.reported = self.reported.max(self.leased);
+        is_news
+    }
 }
 
 /// How a heartbeat has changed a peer.

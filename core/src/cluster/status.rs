@@ -36,10 +36,18 @@ pub struct Status {
     pub fence: Option<Fence>,
     /// The option `fence` as it was when this node started.
     pub configured_fence: Option<Fence>,
+    /// The option `port` as it was when this node started.
+    pub configured_port: Option<u16>,
     /// What this node knows of the cluster key.
     pub key: Option<KeyStatus>,
     /// How many log lines this node has dropped since it started.
     pub log_lines_dropped: u64,
+}
+
+/// Earlier daemons do not name the port in their warnings.
+#[cfg(feature = "serde")]
+const fn default_port() -> u16 {
+    super::PORT
 }
 
 /// One node. Of a node that is down only `number`, `address`, `witness`, `votes`, `problems` and `paths` are known.
@@ -299,15 +307,21 @@ with_texts! {
             from: NodeName,
             /// Their receiver.
             to: NodeName,
-        } => "heartbeats of node {from} do not arrive at node {to}: open UDP port 4379 between them";
+            /// The port of the nodes.
+            #[cfg_attr(feature = "serde", serde(default = "default_port"))]
+            port: u16,
+        } => "heartbeats of node {from} do not arrive at node {to}: open UDP port {port} between them";
         /// One of several heartbeat paths between two nodes is down, in one direction or both.
         PathDown {
             /// The two nodes.
             nodes: [NodeName; 2],
             /// Their addresses on that path.
             addresses: [IpAddr; 2],
+            /// The port of the nodes.
+            #[cfg_attr(feature = "serde", serde(default = "default_port"))]
+            port: u16,
         } => "the heartbeat path between {} and {} is down; nodes {} and {} still have another: check its link, \
-              and that UDP port 4379 is open", addresses[0], addresses[1], nodes[0], nodes[1];
+              and that UDP port {port} is open", addresses[0], addresses[1], nodes[0], nodes[1];
         /// Another device answers for a floating address.
         OtherHolder {
             /// The address.

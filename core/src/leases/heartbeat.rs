@@ -38,6 +38,11 @@ impl Leases {
             && self.peers.has_acknowledged(other, digest)
     }
 
+    /// Makes the next heartbeat due now.
+    pub(crate) const fn hasten_heartbeat(&mut self, now: Instant) {
+        self.heartbeats.send_at(now);
+    }
+
     /// This node's current report.
     pub(super) fn report(&mut self, now: Instant) -> Report {
         let Digested { digest, lists } = self.holdings.publish();

@@ -74,4 +74,8 @@ plants! {
     FirstPathOnly "first-path-only",
     /// When a split pair meets again the leader keeps every address, whoever served it before.
     PairLeaderKeepsAll "pair-leader-keeps-all",
+    /// The hook `node-lost` runs as soon as a peer is silent, without a majority's confirmation.
+    SilenceCountsAsLoss "silence-counts-as-loss",
+    /// The hook `node-lost` runs for a node that was stopped gracefully.
+    StopCountsAsLoss "stop-counts-as-loss",
 }

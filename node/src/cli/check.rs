@@ -10,14 +10,12 @@ use crate::cli::other_programs::{self, OtherProgram};
 use crate::cluster::host::{Host, Role};
 use crate::cluster::{self, ClusterFile};
 use crate::config::words::joined;
-use crate::ctdb::settings::service_port;
 use crate::net::fence::Fence;
 use crate::os::realtime::may_change_addresses;
 use nix::unistd::geteuid;
 use serde::Serialize;
 use serde_json::json;
 use standin_core::cluster::{Status, Warning};
-use standin_core::ctdb::config::PORT;
 
 use super::client::Client;
 use super::failure::{CONFIG, Outcome, WELL};
@@ -88,9 +86,11 @@ pub(crate) fn check(file: Option<&Path>, no_host: bool, socket: Option<&Path>, a
     Ok(if right { WELL } else { CONFIG })
 }
 
-/// What the daemon here sees, if one runs.
+/// What the daemon here sees, if one runs. ctdbd answers too, but it is another program.
 fn running(socket: Option<&Path>) -> Option<Status> {
-    Client::open(socket).ok()?.status().ok()
+    let status = Client::open(socket).ok()?.status().ok()?;
+    let has_ctdbd = || other_programs::running().iter().any(|program| program.name == "ctdbd");
+    (status.config_file.is_some() || !has_ctdbd()).then_some(status)
 }
 
 fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Status>) -> Findings {
@@ -130,11 +130,15 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Status>) -> Fi
             look_for_addresses(file, &host, &served, &mut findings);
         }
     }
+    let is_here = |address: &IpAddr| address.is_loopback() || host.addresses.contains_key(address);
+    let port = cluster::effective_port(file.port);
+    // A daemon that runs has its own port, and needs a new one only after its restart.
+    if running.is_none_or(|status| cluster::effective_port(status.configured_port) != port) {
+        file.addresses_of_node(own).filter(is_here).for_each(|own| try_ports(own, port, &mut findings));
+    }
     match running {
         Some(status) => lost(file, status, &mut findings),
         None => {
-            let is_here = |address: &IpAddr| address.is_loopback() || host.addresses.contains_key(address);
-            file.addresses_of_node(own).filter(is_here).for_each(|own| try_ports(own, &mut findings));
             if let Some(at) = file.metrics
                 && let Err(error) = TcpListener::bind(at)
             {
@@ -143,7 +147,7 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Status>) -> Fi
             let config = file.to_config();
             for node in file.nodes.iter().filter(|node| **node != own) {
                 let paths = config.paths_between(own, *node).filter(|(local, _)| is_here(local));
-                paths.for_each(|(_, remote)| try_node(remote, &mut findings));
+                paths.for_each(|(_, remote)| try_node(remote, port, &mut findings));
             }
         }
     }
@@ -190,7 +194,9 @@ fn look_for_programs(file: &ClusterFile, host: &Host, findings: &mut Findings) -
             [] => "currently serves no address here".to_owned(),
             here => format!("serves {}", joined(here, ", ")),
         };
-        if !has_common {
+        if name == "ctdbd" && addresses.is_empty() {
+            // It only keeps Samba's databases.
+        } else if !has_common {
             findings.warnings.push(format!("{name} runs here too, and {serves}"));
         } else {
             findings.wrong.push(format!(
@@ -217,21 +223,15 @@ fn look_for_addresses(file: &ClusterFile, host: &Host, served: &BTreeSet<IpAddr>
     }
 }
 
-/// Where the daemon and its peers listen.
-fn port() -> u16 {
-    service_port().unwrap_or(PORT)
-}
-
 /// The daemon needs its port for TCP and UDP.
-fn try_ports(own: IpAddr, findings: &mut Findings) {
-    let port = port();
+fn try_ports(own: IpAddr, port: u16, findings: &mut Findings) {
     let at = SocketAddr::new(own, port);
     let tried = [("TCP", TcpListener::bind(at).map(drop)), ("UDP", UdpSocket::bind(at).map(drop))];
     for (protocol, tried) in tried {
         match tried {
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::AddrInUse => {
-                findings.wrong.push(format!("another program uses port {port} ({protocol}) of {own}"));
+                findings.wrong.push(format!("another program uses port {port} ({protocol}) of {own}: stop it, or set another `port` on all nodes"));
             }
             Err(error) => findings.wrong.push(format!("port {port} ({protocol}) of {own}: {error}")),
         }
@@ -239,8 +239,7 @@ fn try_ports(own: IpAddr, findings: &mut Findings) {
 }
 
 /// Another node answers, or at least its host does.
-fn try_node(node: IpAddr, findings: &mut Findings) {
-    let port = port();
+fn try_node(node: IpAddr, port: u16, findings: &mut Findings) {
     match TcpStream::connect_timeout(&SocketAddr::new(node, port), PATIENCE) {
         Ok(_) => {}
         Err(error) if error.kind() == ErrorKind::ConnectionRefused => {

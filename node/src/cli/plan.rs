@@ -26,8 +26,8 @@ pub(crate) fn plan(status: &Status, path: &Path, as_json: bool) -> Outcome {
     let running: Vec<_> = status.nodes.iter().map(|node| node.address).collect();
     let added: Vec<_> = config.nodes.iter().filter(|node| !running.contains(node)).collect();
     let removed: Vec<_> = running.iter().filter(|node| !config.nodes.contains(node)).collect();
-    let restart =
-        status.config_file.as_ref().and_then(|_| config.needs_restart(status.configured_fence).pop());
+    let restart = config.needs_restart_since(status.configured_fence, status.configured_port);
+    let restart = (status.config_file.is_some() && !restart.is_empty()).then(|| restart.join("; "));
     let held = |holders: &Holders, address: &IpAddr| holders.get(address).copied().flatten();
     if as_json {
         let one = |address: &IpAddr| {

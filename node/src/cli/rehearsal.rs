@@ -127,13 +127,14 @@ impl Rehearsal {
             new.set("groups", joined(groups.iter().map(members), ","));
         }
         new.set_checks(&file.checks);
-        let Commands { address_up, address_down, start, fit, unfit, timeout } = &file.commands;
+        let Commands { address_up, address_down, start, fit, unfit, node_lost, timeout } = &file.commands;
         let hooks = [
             ("address-up", address_up),
             ("address-down", address_down),
             ("start", start),
             ("fit", fit),
             ("unfit", unfit),
+            ("node-lost", node_lost),
         ];
         let hooks: Vec<_> =
             hooks.into_iter().filter_map(|(name, command)| command.as_ref().map(|_| name)).collect();

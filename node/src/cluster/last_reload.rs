@@ -33,12 +33,15 @@ pub struct LastReload {
     pub sections: BTreeMap<String, String>,
     /// `fence`, as the file had it at the start.
     fence: Option<String>,
+    /// `port`, as the file had it at the start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    port: Option<u16>,
 }
 
 impl LastReload {
     /// Of a daemon that starts with this file.
     pub(super) fn none(file: &Path, cluster: &ClusterFile) -> Self {
-        Self { file: file.into(), fence: fence(cluster), ..Self::default() }
+        Self { file: file.into(), fence: fence(cluster), port: cluster.port, ..Self::default() }
     }
 
     /// The daemon uses a file with this content from now on.
@@ -73,8 +76,11 @@ impl LastReload {
     /// What of this file would count from the next start only, a line each.
     #[must_use]
     pub fn needs_restart(&self, cluster: &ClusterFile) -> Vec<String> {
-        let is_other = fence(cluster) != self.fence;
-        is_other.then(|| "changing `fence` requires a restart".to_owned()).into_iter().collect()
+        let changes = [
+            (fence(cluster) != self.fence, "changing `fence` requires a restart"),
+            (cluster.port != self.port, "changing `port` requires a restart of all nodes"),
+        ];
+        changes.into_iter().filter(|(differs, _)| *differs).map(|(_, change)| change.to_owned()).collect()
     }
 }
 

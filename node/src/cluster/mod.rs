@@ -44,6 +44,7 @@ use standin_core::time::Duration;
 
 use crate::net::fence::Fence;
 use crate::net::routes::{Route, Rule};
+use crate::os::services::service_port;
 use crate::runtime::cluster_key::{Keys, key_file};
 
 pub(crate) use self::options::man_page;
@@ -80,6 +81,8 @@ pub struct ClusterFile {
     pub additional_addresses: BTreeMap<IpAddr, Vec<IpAddr>>,
     /// The nodes that only vote: they serve no address.
     pub witnesses: Vec<IpAddr>,
+    /// The port of all nodes, TCP and UDP; none for the default.
+    pub port: Option<u16>,
     /// The file with the secret that all nodes share; without one every host that can send from a node's address is heard.
     pub key_file: Option<PathBuf>,
     /// Nodes without the key are heard all the same.
@@ -188,8 +191,15 @@ pub struct Commands {
     pub unfit: Option<String>,
     /// Run when it may have some.
     pub fit: Option<String>,
+    /// Run when another node has been lost.
+    pub node_lost: Option<String>,
     /// When such a command is ended.
     pub timeout: Duration,
+}
+
+/// The port on which nodes with this option `port` listen.
+pub(crate) fn effective_port(configured: Option<u16>) -> u16 {
+    configured.or_else(service_port).unwrap_or(machine::PORT)
 }
 
 impl Profile {
@@ -274,10 +284,11 @@ impl ClusterFile {
         config.addresses = self.addresses.iter().map(Address::to_config).collect();
         (config.return_home, config.return_home_after) = (self.return_home, self.return_home_after);
         config.checks = self.checks.iter().map(Check::to_config).collect();
-        let (hooks, Commands { address_up, address_down, start, unfit, fit, timeout }) =
+        let (hooks, Commands { address_up, address_down, start, unfit, fit, node_lost, timeout }) =
             (&mut config.hooks, self.commands.clone());
         (hooks.address_up, hooks.address_down) = (address_up, address_down);
         (hooks.start, hooks.unfit, hooks.fit, hooks.timeout) = (start, unfit, fit, timeout);
+        (hooks.node_lost, config.port) = (node_lost, self.port);
         config
     }
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::{fs, io};
 
-use standin_core::cluster::{Cluster, Done, Fact, Job, Notice, Order, PORT, Startup};
+use standin_core::cluster::{Cluster, Done, Fact, Job, Notice, Order, Startup};
 use standin_core::machine::{Level, Machine};
 use standin_core::time::Duration;
 use tokio::signal::unix::SignalKind;
@@ -19,7 +19,7 @@ use super::host_ops::{ClusterHostOps, Work};
 use super::processes::Processes;
 use super::reader::read_with_bytes;
 use super::views::Views;
-use super::{ClusterFile, DRAINED, RUN, STATE, late_network};
+use super::{ClusterFile, DRAINED, RUN, STATE, effective_port, late_network};
 use crate::net::guard::Guard;
 use crate::net::packet_fence::Owner;
 use crate::net::routes::remove_left_over;
@@ -27,7 +27,6 @@ use crate::net::try_to_listen;
 use crate::os::daemon::{self, PidFile, on_signal};
 use crate::os::log::{self, Form};
 use crate::os::realtime;
-use crate::os::services::service_port;
 use crate::os::startup_error::{StartupError, Status, system};
 use crate::os::worker::RUN_FILES;
 use crate::runtime::clock::Clock;
@@ -68,7 +67,7 @@ fn start(
 ) -> Result<u8, StartupError> {
     let _pid_file = PidFile::take_at_start(&Path::new(RUN).join("standind.pid"))?;
     let (loaded, config) = Loaded::check(path, file, bytes).map_err(StartupError::config)?;
-    let port = service_port().unwrap_or(PORT);
+    let port = effective_port(loaded.file.port);
     let address = own_address(path, &loaded, port).map_err(StartupError::config)?;
     if !realtime::may_change_addresses() {
         let what = "not permitted to add addresses to interfaces: run it as root, or with CAP_NET_ADMIN and CAP_NET_RAW";
@@ -113,7 +112,9 @@ fn own_address(path: &Path, loaded: &Loaded, port: u16) -> Result<IpAddr, String
         match try_to_listen(*at) {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
-                return Err(format!("another daemon runs here: it listens on {at}"));
+                return Err(format!(
+                    "another daemon runs here: it listens on {at} (stop it, or set another `port` on all nodes)"
+                ));
             }
             Err(error) => failures.push(format!("{}: {error}", at.ip())),
         }

@@ -20,7 +20,7 @@ use crate::{STANDIN, STANDIND};
 const METRICS: &str = "127.0.0.1:4380";
 /// `standin.toml`, as a node sees it.
 const FILE: &str = "/etc/ctdb/standin.toml";
-const HOOKS: [&str; 5] = ["address-up", "address-down", "start", "unfit", "fit"];
+const HOOKS: [&str; 6] = ["address-up", "address-down", "start", "unfit", "fit", "node-lost"];
 /// Labels whose values are fixed words, which queries name.
 const WORD_LABELS: [&str; 3] = ["cause", "state", "answer"];
 /// A busy machine is no failure.
@@ -194,7 +194,6 @@ fn json_metrics_log_and_hooks_of_a_standin_toml_cluster_stay() {
 
     cluster.operate();
     expect(0, "address", "from");
-    let hooks = cluster.hook_variables();
     let samples = metrics(&bed.inside(0, || http_get(METRICS, "/metrics")).unwrap());
     cluster.shrink();
     expect(0, "removed", "node");
@@ -207,6 +206,7 @@ fn json_metrics_log_and_hooks_of_a_standin_toml_cluster_stay() {
     let (second, last) = ((leader + 1) % 3, (leader + 2) % 3);
     bed.kill(leader).unwrap();
     expect(last, "leader", "node");
+    let hooks = cluster.hook_variables();
     bed.kill(second).unwrap();
     expect(last, "majority", "majority");
     expect(second, "daemon", "up");

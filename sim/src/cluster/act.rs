@@ -202,7 +202,8 @@ pub(super) fn heal(layout: &Layout, world: &mut World<Cluster>) {
     world.inject(&Fault::Heal);
     for host in world.members() {
         let original = &layout.files[host.index()];
-        if host::status(world, host).is_some_and(|status| status.configured_fence != original.fence) {
+        let options = host::status(world, host).map(|it| (it.configured_fence, it.configured_port));
+        if options.is_some_and(|options| options != (original.fence, original.port)) {
             world.inject(&Fault::Restart(Target::One(host)));
         }
         // It may be in the middle of a graceful shutdown.

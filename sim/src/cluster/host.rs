@@ -75,6 +75,8 @@ pub(super) struct Faults {
 pub(super) struct Activity {
     /// The hooks that it has started, the latest last.
     pub(super) hooks: VecDeque<String>,
+    /// The nodes for which it has started `node-lost`, in that order.
+    pub(super) lost_nodes: Vec<IpAddr>,
     pub(super) routes: Vec<RouteSet>,
     /// How many connections it has reset.
     pub(super) resets: u32,
@@ -242,7 +244,12 @@ impl HostModel<Cluster> for Layout {
     fn start_job(&self, world: &mut World<Cluster>, host: HostId, job: JobId, what: Job) -> Option<Job> {
         let result = match what {
             Job::Check { name, probe, timeout } => Some(run_check(world, host, &name, &probe, timeout)),
-            Job::Hook { name, timeout, .. } => Some(run_hook(world, host, name, timeout)),
+            Job::Hook { name, timeout, environment, .. } => {
+                let lost = environment.iter().filter(|(variable, _)| variable == "STANDIN_LOST_NODE");
+                let lost = lost.filter_map(|(_, node)| node.parse::<IpAddr>().ok());
+                activity_mut(world, host).lost_nodes.extend(lost);
+                Some(run_hook(world, host, name, timeout))
+            }
             Job::AttachPacketFence { .. } => {
                 Some((world.draw_effort(QUICK), Done::PacketFence(packet_fence_state(self, world, host))))
             }

@@ -97,6 +97,8 @@ impl Kit for ClusterKit {
         (Plant::PartnerStaysExcluded.name(), 2_000),
         (Plant::FailedFenceIsTrusted.name(), 2_000),
         (Plant::UnannouncedAddressIsKept.name(), 2_000),
+        (Plant::SilenceCountsAsLoss.name(), 2_000),
+        (Plant::StopCountsAsLoss.name(), 2_000),
         (Plant::FirstPathOnly.name(), 2_000),
         (Plant::PairLeaderKeepsAll.name(), 2_000),
     ];

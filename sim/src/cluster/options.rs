@@ -21,6 +21,7 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
         "second-path",
         "`all`, `none`, or the hosts that have an address on the clients' network in `nodes`: `n0,n1`",
     ),
+    ("port", "a number from 1 to 65535"),
     ("timing", "`normal` or `fast`"),
     ("fence", "`packets`, `guard`, `kernel` or `auto`"),
     (
@@ -42,12 +43,12 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
     ),
     (
         "hooks",
-        "`all`, `none`, or with commas between them: `address-up`, `address-down`, `start`, `fit`, `unfit`",
+        "`all`, `none`, or with commas between them: `address-up`, `address-down`, `start`, `fit`, `unfit`, `node-lost`",
     ),
     ("hook-timeout", "a time from `100ms` to `20s`"),
 ];
 
-pub(crate) const HOOKS: [&str; 5] = ["address-up", "address-down", "start", "fit", "unfit"];
+pub(crate) const HOOKS: [&str; 6] = ["address-up", "address-down", "start", "fit", "unfit", "node-lost"];
 pub(crate) const FENCES: [(Fence, &str); 3] =
     [(Fence::Packets, "packets"), (Fence::Guard, "guard"), (Fence::Kernel, "kernel")];
 
@@ -78,6 +79,7 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
                 |host: HostId| (scope.hosts[host.index()], vec![usual_address(Net::Public, false, host.0)]);
             config.additional_addresses = hosts.into_iter().map(entry).collect();
         }
+        "port" => config.port = Some(number(value, 1..=65_535)? as u16),
         "timing" => {
             let fast = choice(value, "normal", "fast")?;
             config.timing = if fast { TimingProfile::Fast } else { TimingProfile::Normal };
@@ -147,6 +149,7 @@ pub(super) fn digest_sections(config: &mut Config) {
         ("placement".to_owned(), format!("{return_home} {return_home_after}")),
         ("commands".to_owned(), format!("{hooks:?}")),
     ];
+    sections.extend(config.port.map(|port| ("port".to_owned(), port.to_string())));
     sections
         .extend(config.checks.iter().map(|check| (format!("check {}", check.name), format!("{check:?}"))));
     let digested =
@@ -271,7 +274,7 @@ fn check(text: &str) -> Option<CheckConfig> {
 fn set_hooks(hooks: &mut HookConfig, value: &str) -> Option<()> {
     let named: Vec<_> = if value == "all" { HOOKS.to_vec() } else { items(value).collect() };
     named.iter().all(|name| HOOKS.contains(name)).then_some(())?;
-    [hooks.address_up, hooks.address_down, hooks.start, hooks.fit, hooks.unfit] =
+    [hooks.address_up, hooks.address_down, hooks.start, hooks.fit, hooks.unfit, hooks.node_lost] =
         HOOKS.map(|name| named.contains(&name).then(|| format!("on-{name}")));
     Some(())
 }

@@ -33,6 +33,10 @@ impl Node {
         // A heartbeat goes without its lists, which may be long, to each peer that knows them.
         let short = message.without_lists();
         let mut whole = None;
+        // A node that misses the last heartbeats of a graceful stop would run `node-lost`.
+        let must_arrive = self.own.state().stopping
+            && self.config.hooks.node_lost.is_some()
+            && matches!(message, Message::Heartbeat { .. });
         for (address, peer) in self.peers.iter().filter(|(address, peer)| to(*address, peer)) {
             let datagram = match &short {
                 None if self.quorum.leases.voters().contains(&peer.member) => self.encode(cx.now, message),
@@ -43,7 +47,8 @@ impl Node {
                 Some(_) => whole.get_or_insert_with(|| self.encode(cx.now, message)).clone(),
             };
             let is_long = datagram.len() > UNFRAGMENTED_MAX && !self.plants.has(Plant::LongMessagesByUdpOnly);
-            if let Some(misses_udp) = self.stream_needed(cx.now, address).or(is_long.then_some(false)) {
+            let by_stream = (is_long || must_arrive).then_some(false);
+            if let Some(misses_udp) = self.stream_needed(cx.now, address).or(by_stream) {
                 self.streams.send_lease(cx, address, misses_udp, datagram.clone());
             }
             self.send_datagram(cx, address, datagram);
@@ -85,6 +90,8 @@ impl Node {
         if matches!(message, Message::Heartbeat { .. }) {
             let founded = self.quorum.membership.advertisement().founded;
             datagram::finish(&mut bytes, &self.own.state().trailer(now, founded));
+        } else if let Some(field) = self.stop_field(message) {
+            datagram::finish(&mut bytes, &field);
         } else {
             datagram::finish(&mut bytes, &[]);
         }
@@ -130,7 +137,7 @@ impl Node {
         }
         self.path_delivered(cx, from, remote);
         if !self.is_ignored(remote, false, bytes) {
-            self.lease_received(cx, from, said, Trailer::of(fields));
+            self.lease_received(cx, from, said, fields);
         }
     }
 
@@ -156,7 +163,7 @@ impl Node {
             self.path_delivered(cx, from, remote);
         }
         if !self.is_ignored(remote, true, bytes) {
-            self.lease_received(cx, from, said, Trailer::of(fields));
+            self.lease_received(cx, from, said, fields);
         }
     }
 
@@ -168,13 +175,8 @@ impl Node {
         self.paths.is_copy(remote, by_stream, bytes)
     }
 
-    fn lease_received(
-        &mut self,
-        cx: &mut Context<'_>,
-        from: IpAddr,
-        said: Envelope,
-        trailer: Option<Trailer>,
-    ) {
+    fn lease_received(&mut self, cx: &mut Context<'_>, from: IpAddr, said: Envelope, fields: &[u8]) {
+        let trailer = Trailer::of(fields);
         if said.version != VERSION {
             return self.obsolete_message(cx, from, &said);
         }
@@ -206,7 +208,12 @@ impl Node {
         } else {
             None
         };
+        self.stop_field_received(&said.message, fields);
+        let revoked = if let Message::Gone { of, life, .. } = said.message { Some((of, life)) } else { None };
         self.quorum.input(cx.now, Input::Heard(said.from, said.message));
+        if let Some((of, incarnation)) = revoked {
+            self.revocation_seen(cx, of, incarnation);
+        }
         if let Some((number, mut report)) = heartbeat {
             // The leases may have the sender's lists from another message.
             let known = self.quorum.leases.report_of(said.from).filter(|known| known.digest == report.digest);

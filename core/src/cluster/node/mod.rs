@@ -4,6 +4,7 @@
 mod commands;
 mod fence;
 mod lease_messages;
+mod losses;
 mod moves;
 mod offers;
 mod pair;
@@ -89,6 +90,8 @@ struct Clock {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Node {
     endpoint: SocketAddr,
+    /// The option `port` at the start.
+    configured_port: Option<u16>,
     config: Config,
     /// The fence in use, and the option `fence` at the start.
     fence: (Fence, Option<Fence>),
@@ -142,6 +145,7 @@ impl Node {
             Joining { own, file: &config.nodes, stored, timing, incarnation, plants: startup.plants };
         let mut node = Self {
             endpoint,
+            configured_port: config.port,
             config: config.clone(),
             fence: (fence, config.fence),
             timing,
@@ -338,7 +342,12 @@ impl Node {
         for effect in effects.drain(..) {
             match effect {
                 Effect::Send(to, message) => self.send_lease(cx, &message, |_, peer| peer.member == to),
-                Effect::SendAll(message) => self.send_lease(cx, &message, |_, _| true),
+                Effect::SendAll(message) => {
+                    self.send_lease(cx, &message, |_, _| true);
+                    if let leases::message::Message::Gone { of, life, .. } = message {
+                        self.revocation_seen(cx, of, life);
+                    }
+                }
                 Effect::Tell(to, message) => self.send_lease_to(cx, to, &message),
                 Effect::PutOn(address) => self.local.mark(address),
                 Effect::TakeOff(address) => {

@@ -157,6 +157,10 @@ impl Node {
         if before.starting && !state.starting {
             cx.notice(Notice::RunState { to: "Running" });
         }
+        if state.stopping && !before.stopping {
+            // A node without addresses exits before its next regular heartbeat.
+            self.quorum.leases.hasten_heartbeat(cx.now);
+        }
         if before.flags != flags {
             cx.notice(Notice::FlagsChanged {
                 node: self.quorum.me.0,

@@ -71,6 +71,7 @@ impl Node {
         }
         let warning = |&((one, one_address), (other, other_address)): &_| {
             Some(Warning::PathDown {
+                port: self.endpoint.port(),
                 nodes: [name(one)?, name(other)?],
                 addresses: [one_address, other_address],
             })

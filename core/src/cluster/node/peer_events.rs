@@ -66,6 +66,7 @@ impl Node {
         let Some(update) = peer.heartbeat(cx.now, number, report, trailer) else { return };
         let (member, node, state) = (peer.member, peer.member.0, peer.state);
         let lists = update.lists_before.map(|before| (before, peer.lists.clone()));
+        self.watch_for_loss(at, report, trailer.is_some());
         if update.returned {
             self.streams.peer_returned(cx.now, at);
         }
@@ -126,6 +127,7 @@ impl Node {
             let (up, all) = self.peers.counts();
             cx.notice(Notice::NodeDown { node: member.0, at, up, all });
             self.streams.peer_lost(cx, at);
+            self.forget_losses_if_cut_off(cx, at);
             self.revision += 1;
             self.peer_lists_changed(cx, member, &lists, &Lists::default());
         }

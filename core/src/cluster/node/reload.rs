@@ -68,7 +68,7 @@ impl Node {
             Ok(config) => {
                 cx.run(Job::ActivateConfig);
                 cx.notice(Notice::Reloaded { file: config.file.clone() });
-                needs_restart = config.needs_restart(self.fence.1);
+                needs_restart = config.needs_restart_since(self.fence.1, self.configured_port);
                 needs_restart
                     .iter()
                     .for_each(|change| cx.notice(Notice::RestartNeeded { change: change.clone() }));

@@ -143,6 +143,7 @@ impl Node {
             config_file: Some(self.config.file.clone()),
             fence: Some(self.fence.0),
             configured_fence: self.fence.1,
+            configured_port: self.configured_port,
             key: self.host.key.clone(),
             log_lines_dropped: self.host.log_lines_dropped,
         };
@@ -184,7 +185,11 @@ impl Node {
         let own = &self.config.sections;
         for (node, details) in views.iter().filter_map(|view| Some((view.name, view.details()?))) {
             let blocked = views.iter().filter(|from| details.udp_blocked.contains(&from.name.address));
-            warnings.extend(blocked.map(|from| Warning::UdpBlocked { from: from.name, to: node }));
+            warnings.extend(blocked.map(|from| Warning::UdpBlocked {
+                from: from.name,
+                to: node,
+                port: self.endpoint.port(),
+            }));
             let others = details.other_holders.iter();
             warnings.extend(others.map(|other| Warning::OtherHolder {
                 address: other.address,

@@ -144,7 +144,7 @@ fn node_report(status: &Status, own: &NodeStatus) -> NodeReport {
         status.addresses.iter().filter(|one| one.moved_by_hand).map(|one| public_ip(status, one.address));
     let other_nodes = status.nodes.iter().filter(|node| node.problems.contains(&Problem::OtherNodeList));
     let unheard = status.warnings.iter().filter_map(|warning| {
-        let Warning::UdpBlocked { from, to } = warning else { return None };
+        let Warning::UdpBlocked { from, to, .. } = warning else { return None };
         (to.number == own.number).then_some(Pnn(from.number))
     });
     NodeReport {

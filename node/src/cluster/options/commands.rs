@@ -34,6 +34,15 @@ pub(super) const COMMANDS: &[Spec] = &[
         .unset("nothing is run", "\"/usr/local/bin/fit\"")
         .says(&["Run when this node becomes eligible for addresses, after its start or after a problem."])
         .read(|value, parsed| command(value).map(|command| parsed.file.commands.fit = Some(command))),
+    Spec::new("node-lost")
+        .takes("a command for `/bin/sh -c`")
+        .unset("nothing is run", "\"/usr/local/bin/node-lost\"")
+        .says(&[
+            "Run once on each surviving node when a majority has confirmed that another node's lease has ended; never",
+            "for a graceful stop, and never in a two-node cluster. That node's floating addresses are silent, but its",
+            "host may still run. STANDIN_LOST_NODE names it, and STANDIN_LOST_NODE_ADDRESSES has all its addresses.",
+        ])
+        .read(|value, parsed| command(value).map(|command| parsed.file.commands.node_lost = Some(command))),
     Spec::new("timeout")
         .takes("a duration from \"100ms\" to \"20s\"")
         .default("\"10s\"")

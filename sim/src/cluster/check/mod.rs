@@ -9,6 +9,7 @@ mod clocks;
 mod eligibility;
 mod history;
 mod host_set;
+mod losses;
 mod membership;
 mod observer;
 mod one_holder;
@@ -55,6 +56,8 @@ pub(super) const PROMISES: &[Promise] = &[
     ("move-arrives", "placement", "docs/reference/configuration.md, All options"),
     ("status-matches-kernels", "status", "docs/reference/standin-command.md, `status`"),
     ("recorded-move-happened", "history", "docs/reference/configuration.md, Files"),
+    ("lost-node-is-silent", "losses", "docs/guides/addresses.md, When another node is lost"),
+    ("survivors-run-node-lost", "losses", "docs/guides/addresses.md, When another node is lost"),
     ("clock-drift-is-logged", "clocks", "docs/reference/leases.md, Limits"),
     ("holder-can-announce", "announcements", "docs/reference/fencing.md, Dropped announcements"),
 ];
@@ -109,6 +112,7 @@ pub(super) fn all(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<Cluster>>> {
         RuleChecker::<placement::Placement>::boxed(&observer, false),
         RuleChecker::<status::TrueStatus>::boxed(&observer, false),
         RuleChecker::<history::History>::boxed(&observer, false),
+        RuleChecker::<losses::Losses>::boxed(&observer, false),
         RuleChecker::<clocks::Clocks>::boxed(&observer, false),
         RuleChecker::<announced::Announced>::boxed(&observer, false),
     ]

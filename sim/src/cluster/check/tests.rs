@@ -55,6 +55,8 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
             "fences/dropped_announcements_move_the_address",
             "holder-can-announce",
         ),
+        ("silence-counts-as-loss", "hooks/node_lost_runs_on_the_majority_only", "lost-node-is-silent"),
+        ("stop-counts-as-loss", "hooks/node_lost_ignores_a_graceful_stop", "lost-node-is-silent"),
         ("first-path-only", "paths/pair_survives_the_loss_of_its_private_link", split),
         ("pair-leader-keeps-all", "pairs/split_heals_and_addresses_stay", "address-stays"),
     ] {

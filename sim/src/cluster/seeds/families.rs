@@ -89,7 +89,7 @@ pub(in crate::cluster) const FAMILIES: &[Family<Action>] = &[
         on_one(rng, setup, "service-stop", &name)
     }),
     Family::new("hook", A_WHILE, |rng, setup| {
-        let name = pick(rng, &HOOKS);
+        let name = pick(rng, &HOOKS[..5]);
         command_fault(rng, setup, "hook", name)
     }),
     Family::new("reconfigure", A_WHILE, |rng, setup| {

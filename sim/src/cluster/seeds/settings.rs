@@ -39,9 +39,13 @@ const STAGES: [&[Row]; 3] = [
         ("checks", 50, checks),
         ("hooks", 30, |rng, _| {
             let count = rng.between(1, 7) as usize;
-            Some(joined(sample(rng, &HOOKS, count), ","))
+            // The last hook is newer than the recorded seeds, and takes no draw of its own.
+            let mut hooks = sample(rng, &HOOKS[..5], count);
+            hooks.extend((count > 1).then_some(HOOKS[5]));
+            Some(joined(hooks, ","))
         }),
         ("hook-timeout", 25, |rng, _| word(pick(rng, &["100ms", "1s", "5s"]))),
+        ("port", 10, |rng, _| Some(rng.between(1_024, 30_000).to_string())),
     ],
     &[
         ("no-packet-fence", 15, |rng, it| {

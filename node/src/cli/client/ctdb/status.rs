@@ -172,7 +172,8 @@ fn warnings(status: &Status, replies: &BTreeMap<u32, NodeReplies>) -> Vec<Warnin
     {
         let unheard = reply.report.iter().flat_map(|report| &report.unheard);
         let unheard = unheard.filter_map(|other| status.node(other.0));
-        warnings.extend(unheard.map(|other| Warning::UdpBlocked { from: other.name(), to: node }));
+        let port = crate::os::services::service_port().unwrap_or(standin_core::cluster::PORT);
+        warnings.extend(unheard.map(|other| Warning::UdpBlocked { from: other.name(), to: node, port }));
         let other_holder =
             |one: &OtherHolder| Warning::OtherHolder { address: one.address, mac: one.mac.clone(), node };
         warnings.extend(reply.host.other_holders.iter().map(other_holder));
