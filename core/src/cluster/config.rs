@@ -2,11 +2,13 @@
 //!
 //! Options that only concern the host (key file, metrics address, status group) stay with the driver.
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use super::probe::{FileProbe, HttpProbe, ProgramProbe};
 use crate::addresses::placement::Preference;
 use crate::leases::Plants;
 use crate::leases::timing::Timing;
@@ -253,8 +255,26 @@ impl CheckConfig {
 pub enum Probe {
     /// A shell command exits with 0.
     Command(String),
-    /// A process of this name runs.
+    /// A process of this name runs in the daemon's network namespace.
     Process(String),
+    /// A process of this name runs in any network namespace.
+    ProcessAnywhere(String),
+    /// A command with its own user or argument list exits with 0.
+    Program(ProgramProbe),
+    /// A web server answers as expected.
+    Http(Box<HttpProbe>),
+    /// This server, `host:port`, accepts a TCP connection.
+    Tcp(String),
+    /// A file exists, or contains a number within bounds.
+    File(FileProbe),
+}
+
+impl Probe {
+    /// Whether the host reports the exit of what this probe has found, without waiting for the next run.
+    #[must_use]
+    pub const fn watches_process(&self) -> bool {
+        matches!(self, Self::Process(_) | Self::ProcessAnywhere(_))
+    }
 }
 
 /// The shell commands of the section `[commands]`.

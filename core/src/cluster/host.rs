@@ -112,6 +112,8 @@ pub enum CommandEnd {
     NotStarted(String),
     /// The process that a check looks for does not run.
     NoProcess,
+    /// A built-in check got a negative answer, such as a refused connection or a wrong status.
+    Failed(String),
 }
 
 impl CommandEnd {
@@ -120,9 +122,12 @@ impl CommandEnd {
         match self {
             Self::Exited(0) => None,
             _ if output.is_empty() => Some(alloc::format!("{self}")),
-            Self::Exited(_) | Self::Signalled(_) | Self::TimedOut | Self::NotStarted(_) | Self::NoProcess => {
-                Some(alloc::format!("{self}: {output}"))
-            }
+            Self::Exited(_)
+            | Self::Signalled(_)
+            | Self::TimedOut
+            | Self::NotStarted(_)
+            | Self::NoProcess
+            | Self::Failed(_) => Some(alloc::format!("{self}: {output}")),
         }
     }
 }
@@ -135,6 +140,7 @@ impl fmt::Display for CommandEnd {
             Self::TimedOut => f.write_str("timed out"),
             Self::NotStarted(why) => write!(f, "cannot be run: {why}"),
             Self::NoProcess => f.write_str("no such process is running"),
+            Self::Failed(why) => f.write_str(why),
         }
     }
 }

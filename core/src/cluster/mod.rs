@@ -38,6 +38,7 @@ mod notice;
 mod paths;
 mod peers;
 mod plan;
+mod probe;
 mod quorum;
 mod routes;
 mod status;
@@ -60,6 +61,7 @@ pub use self::host::{CommandEnd, Connection, Done, Fact, Job, MoveRecord, Order,
 use self::node::Node;
 pub use self::notice::Notice;
 pub use self::plan::plan;
+pub use self::probe::{FileProbe, HttpProbe, ProgramProbe};
 pub use self::status::{
     AddressStatus, CheckStatus, InterfaceStatus, KeyStatus, NodeName, NodeStatus, OtherHolder, PathStatus,
     PeerKey, Problem, Status, Warning, rounded_up, summarise,

@@ -12,6 +12,7 @@ use crate::cluster::{self, ClusterFile};
 use crate::config::words::joined;
 use crate::net::fence::Fence;
 use crate::os::realtime::may_change_addresses;
+use crate::runtime::jobs::files::read_now;
 use nix::unistd::geteuid;
 use serde::Serialize;
 use serde_json::json;
@@ -123,6 +124,11 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Status>) -> Fi
     findings.wrong.extend(role.complaints(&host).iter().map(located));
     findings.warnings.extend(file.path_warnings(own, &host));
     if !role.is_witness {
+        let unmet =
+            cluster::check_requirements(path, &read_now(path).unwrap_or_default()).err().unwrap_or_default();
+        // Another user may not be permitted to read what the daemon can.
+        let list = if geteuid().is_root() { &mut findings.wrong } else { &mut findings.warnings };
+        list.extend(unmet.lines().map(str::to_owned));
         let served = look_for_programs(file, &host, &mut findings);
         findings.warnings.extend(file.gateway_and_prefix_warnings(&host).iter().map(located));
         look_for_links(file, &host, &role, &mut findings);

@@ -9,7 +9,7 @@ use standin_core::ctdb::files::public_addresses::{PublicAddress, PublicAddresses
 use standin_core::ctdb::files::{ctdb_conf, nodes::Nodes, tunables};
 use standin_core::text::decode;
 
-use crate::cluster::{Check, ClusterFile, Commands, IfDown, Profile, Test};
+use crate::cluster::{Check, ClusterFile, Commands, IfDown, Profile};
 use crate::config::words::joined;
 use crate::runtime::jobs::files::{parsed, parsed_if_there, read_if_there, tunables_files};
 
@@ -205,7 +205,7 @@ impl Rehearsal {
 
 fn check_in_words(check: &Check) -> String {
     let Check { name, test, if_down, every, timeout, down_after, up_after } = check;
-    let process = if matches!(test, Test::Process(_)) { " process" } else { "" };
+    let process = if test.to_probe().watches_process() { " process" } else { "" };
     let last = if *if_down == IfDown::ServeLast { " if-down=serve-last" } else { "" };
     format!(
         "{name}{process}{last} every={every} timeout={timeout} down-after={down_after} up-after={up_after}"

@@ -51,6 +51,9 @@ impl Loaded {
         if !errors.is_empty() {
             return Err(errors.join("\n"));
         }
+        if !role.is_witness {
+            super::check_requirements(path, &bytes)?;
+        }
         let (node, is_witness) = (role.node, role.is_witness);
         let sections = text_of(&bytes).map(|text| sections(&text)).unwrap_or_default();
         let mut config = file.to_config();

@@ -1,4 +1,4 @@
-//! Runs the shell command of a health check or a hook.
+//! Runs the shell command of a hook, and describes how a command ended.
 
 use std::io;
 
@@ -20,6 +20,11 @@ pub(super) async fn run(
         environment.iter().map(|(name, value)| (name.as_str(), value.clone())).collect();
     let timeout = std::time::Duration::from_micros(timeout.as_micros());
     let (outcome, output) = run_command(command, &environment, timeout).await;
+    describe(outcome, &output)
+}
+
+/// How a command ended, and the last line that it printed.
+pub(super) fn describe(outcome: Outcome, output: &[u8]) -> (CommandEnd, String) {
     let end = match outcome {
         Outcome::Exited(status) => CommandEnd::Exited(status),
         Outcome::Signalled(signal) => CommandEnd::Signalled(signal.into()),
@@ -27,11 +32,11 @@ pub(super) async fn run(
         Outcome::Disabled => CommandEnd::NotStarted("not executable".into()),
         Outcome::NotStarted(errno) => CommandEnd::NotStarted(io::Error::from_raw_os_error(errno).to_string()),
     };
-    (end, last_line(&output))
+    (end, last_line(output))
 }
 
 /// The last line that is not blank, shortened, with control characters escaped.
-fn last_line(output: &[u8]) -> String {
+pub(super) fn last_line(output: &[u8]) -> String {
     let escape = |letter: char| match letter {
         '\'' | '"' | '\\' => letter.to_string(),
         _ => letter.escape_debug().to_string(),

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::UNIX_EPOCH;
 
 use standin_core::cluster::{
-    CommandEnd, Done, Fact, Job, MoveRecord, Notice, Probe, RequestId, Response, RouteSet, is_peer_port,
+    Done, Fact, Job, MoveRecord, Notice, RequestId, Response, RouteSet, is_peer_port,
 };
 use standin_core::host;
 use standin_core::machine::{Datagram, Endpoint, JobId, PortId};
@@ -19,7 +19,7 @@ use super::active::{Active, Loaded};
 use super::control::Control;
 use super::facts::{self, DuplicateWatch, Kernel};
 use super::fencing::Fencing;
-use super::processes::Processes;
+use super::probes::Probes;
 use super::start::Extension;
 use super::views::Views;
 use super::{STATE, commands, log};
@@ -48,7 +48,7 @@ pub(super) struct ClusterHostOps<E: Extension> {
     pub(super) key: KeyGuard,
     pub(super) fencing: Fencing,
     pub(super) duplicates: DuplicateWatch,
-    pub(super) processes: Rc<Processes>,
+    pub(super) probes: Rc<Probes>,
     pub(super) moves: MovesFile,
     pub(super) control: Control,
     pub(super) views: Views,
@@ -97,7 +97,7 @@ impl<E: Extension> ClusterHostOps<E> {
     fn activate_config(&mut self) {
         let Some(loaded) = self.work.loaded.take() else { return };
         self.extension.activated(&loaded.file, loaded.is_witness);
-        self.processes.retain(|name| loaded.file.checks.iter().any(|check| check.name == name));
+        self.probes.retain(|name| loaded.file.checks.iter().any(|check| check.name == name));
         self.active.reloaded(loaded);
     }
 
@@ -114,19 +114,6 @@ impl<E: Extension> ClusterHostOps<E> {
                 self.spawn(job, async { Done::Routes(vec![problem]) });
             }
         }
-    }
-
-    fn run_command(
-        &mut self,
-        job: JobId,
-        command: String,
-        environment: Vec<(String, String)>,
-        timeout: Duration,
-    ) {
-        self.spawn(job, async move {
-            let (end, line) = commands::run(&command, &environment, timeout).await;
-            Done::Command(end, line)
-        });
     }
 
     /// After a reload its requester finds the new files in the run directory, unless that hangs.
@@ -156,7 +143,6 @@ fn node_list() -> PathBuf {
 }
 
 impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
-    #[expect(clippy::wildcard_enum_match_arm, reason = "`Job` and `Probe` are non-exhaustive")]
     fn start(&mut self, job: JobId, what: Job) {
         let kernel = self.kernel.clone();
         match what {
@@ -197,24 +183,17 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 });
             }
             Job::SyncRoutes(sets) => self.sync_routes(job, sets),
-            Job::Check { name, probe: Probe::Command(command), timeout } => {
-                self.run_command(job, command, vec![("STANDIN_CHECK".into(), name)], timeout);
-            }
-            Job::Check { name, probe: Probe::Process(process), timeout } => {
-                let (processes, limit) =
-                    (Rc::clone(&self.processes), std::time::Duration::from_micros(timeout.0));
+            Job::Check { name, probe, timeout } => {
+                let (probes, limit) = (Rc::clone(&self.probes), std::time::Duration::from_micros(timeout.0));
                 self.spawn(job, async move {
-                    let end = match tokio::time::timeout(limit, processes.runs(name, process)).await {
-                        Ok(true) => CommandEnd::Exited(0),
-                        Ok(false) => CommandEnd::NoProcess,
-                        Err(_) => CommandEnd::TimedOut,
-                    };
-                    Done::Command(end, String::new())
+                    let (end, line) = probes.run(name, probe, limit).await;
+                    Done::Command(end, line)
                 });
             }
-            Job::Hook { command, environment, timeout, .. } => {
-                self.run_command(job, command, environment, timeout);
-            }
+            Job::Hook { command, environment, timeout, .. } => self.spawn(job, async move {
+                let (end, line) = commands::run(&command, &environment, timeout).await;
+                Done::Command(end, line)
+            }),
             Job::RecordMoves(moves) => self.record_moves(moves),
             Job::Respond(request, response) => self.respond(request, response),
             other => unreachable!("the daemon does not know this job of its own machine: {other:?}"),

@@ -7,7 +7,7 @@
 //! | [`start`] | from the command line to a running driver |
 //! | `host_ops`, `facts` | the machine's jobs and facts |
 //! | `active`, `sections`, `status_access`, [`last_reload`] | loading and activating a configuration |
-//! | `commands`, `processes` | running checks and hooks |
+//! | `probes`, `commands` | running checks and hooks |
 //! | `fencing` | the guard, the packet fence and address lifetimes follow the lease |
 //! | `control` | the control protocol's server |
 //! | `log`, `views`, [`checks`] | the log, metrics, systemd's status line and `checks.json` |
@@ -26,7 +26,7 @@ mod late_network;
 mod log;
 mod option_values;
 mod options;
-mod processes;
+mod probes;
 mod reader;
 mod sections;
 pub mod start;
@@ -49,6 +49,7 @@ use crate::runtime::cluster_key::{Keys, key_file};
 
 pub(crate) use self::options::man_page;
 pub use self::options::template;
+pub(crate) use self::probes::check_requirements;
 pub use self::reader::{parse, read};
 #[doc(hidden)]
 pub use crate::compat::cluster_file::base;
@@ -167,6 +168,18 @@ pub enum Test {
     Command(String),
     /// A process of this name, which has to run.
     Process(String),
+    /// Any other probe.
+    Other(Probe),
+}
+
+impl Test {
+    pub(crate) fn to_probe(&self) -> Probe {
+        match self.clone() {
+            Self::Command(command) => Probe::Command(command),
+            Self::Process(name) => Probe::Process(name),
+            Self::Other(probe) => probe,
+        }
+    }
 }
 
 /// What a node does while a check is down there.
@@ -233,11 +246,7 @@ impl Address {
 
 impl Check {
     fn to_config(&self) -> CheckConfig {
-        let probe = match self.test.clone() {
-            Test::Command(command) => Probe::Command(command),
-            Test::Process(name) => Probe::Process(name),
-        };
-        let mut config = CheckConfig::new(self.name.clone(), probe);
+        let mut config = CheckConfig::new(self.name.clone(), self.test.to_probe());
         config.serve_last = self.if_down == IfDown::ServeLast;
         (config.every, config.timeout) = (self.every, self.timeout);
         (config.down_after, config.up_after) = (self.down_after, self.up_after);
@@ -323,6 +332,11 @@ impl ClusterFile {
             warnings.push(
                 "`accept-without-key`: nodes without the key are accepted too (remove this option once all nodes \
                  have it)".into(),
+            );
+        }
+        for Check { name, test, .. } in &self.checks {
+            warnings.extend(
+                probes::self_match_warning(&test.to_probe()).map(|why| format!("check {name}: {why}")),
             );
         }
         if self.addresses.is_empty() {

@@ -8,6 +8,7 @@ mod commands;
 mod man_page;
 mod nodes;
 mod placement;
+mod probe;
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -15,6 +16,7 @@ use standin_core::address_syntax::PublicAddress;
 use standin_core::time::Duration;
 
 pub(crate) use self::man_page::man_page;
+pub(super) use self::probe::KINDS;
 use super::option_values::node;
 use super::{Address, Check, ClusterFile, Commands, IfDown, Test};
 use crate::config::toml_options::OptionSpec;
@@ -66,10 +68,9 @@ impl Section {
             }
             Self::Placement => &["Whether and when addresses fail back."],
             Self::Check => &[
-                "A health check decides whether this node may serve addresses: a command, or a process that must be \
-                 running.",
-                "Repeat the section for each check. Checks run in parallel. The last 64 KiB of a command's output \
-                 are kept.",
+                "A health check decides whether this node may serve addresses. It has exactly one of `command`, \
+                 `process`, `http`,",
+                "`tcp` and `file`. Repeat the section for each check. Checks run in parallel.",
             ],
             Self::Commands => &[
                 "Hooks that this node runs with `/bin/sh -c`. The environment has the cause in STANDIN_REASON and, \
@@ -155,7 +156,8 @@ pub(super) fn of(section: Section) -> impl Iterator<Item = &'static Spec> + Clon
         Section::Check => check::CHECK,
         Section::Commands => commands::COMMANDS,
     };
-    options.iter()
+    let first = if section == Section::Check { probe::PROBE } else { &[] };
+    first.iter().chain(options)
 }
 
 fn one_of_the_nodes(value: &Value<'_>, parsed: &Parsed) -> Result<IpAddr, InvalidValue> {
@@ -170,8 +172,8 @@ fn one_of_the_nodes(value: &Value<'_>, parsed: &Parsed) -> Result<IpAddr, Invali
     Ok(node)
 }
 
-/// A file with every option, its unit and its default. Without its comments' marks it is a valid file, but for
-/// `process`, which stands in the place of `command`.
+/// A file with every option, its unit and its default. Without its comments' marks it is a valid file, except that
+/// a check has only one kind.
 #[must_use]
 pub fn template() -> String {
     let mut out = String::from(

@@ -134,9 +134,14 @@ impl<'a> Reading<'a> {
             }
         }
         let is_there = |name: &&str| table.contains_key(*name) || meant.contains(name);
-        if section == Section::Check && !["command", "process"].iter().any(is_there) {
-            let what = "this section has neither `command` nor `process`";
-            let missing = problem(self.text, start..start + 1, what, "one of the two");
+        if section == Section::Check && !options::KINDS.iter().any(is_there) {
+            let what = "this check tests nothing";
+            let missing = problem(
+                self.text,
+                start..start + 1,
+                what,
+                format!("one of {}", joined(options::KINDS, ", ")),
+            );
             self.found.push((Kind::Missing, missing));
         }
     }

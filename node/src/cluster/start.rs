@@ -16,7 +16,7 @@ use super::control::Control;
 use super::facts::{DuplicateWatch, Kernel};
 use super::fencing::Fencing;
 use super::host_ops::{ClusterHostOps, Work};
-use super::processes::Processes;
+use super::probes::Probes;
 use super::reader::read_with_bytes;
 use super::views::Views;
 use super::{ClusterFile, DRAINED, RUN, STATE, effective_port, late_network};
@@ -160,7 +160,7 @@ async fn drive<E: Extension>(
         key: KeyGuard::new(active.key.clone(), RUN.into()),
         fencing: Fencing::new(kernel.net.clone(), clock, guard, owner),
         duplicates: DuplicateWatch::new(kernel.net.clone()),
-        processes: Rc::new(Processes::new(facts.clone())),
+        probes: Rc::new(Probes::new(facts.clone())),
         views: Views::new(NodeMetrics::new(active.metrics.clone(), clock)),
         work: Work::default(),
         extension,

@@ -11,14 +11,24 @@ fn reads(text: &str) -> Result<ClusterFile, Vec<String>> {
     parse(text).map_err(|problems| problems.iter().map(ToString::to_string).collect())
 }
 
-/// The template with its examples as lines that count. A check has a command or a process.
-fn examples() -> String {
+/// The template with its examples as lines that count, and a check of this kind.
+fn examples_with(kind: &str) -> String {
+    let mut skips = false;
     let line = |line: &str| match line.strip_prefix('#') {
-        Some(example) if example.starts_with("process") => String::new(),
-        Some(example) if !example.starts_with(' ') => format!("{example}\n"),
+        Some(example) if !example.starts_with(' ') => {
+            let name = example.split(' ').next().unwrap_or_default();
+            if options::KINDS.contains(&name) || name == "if-down" {
+                skips = ![kind, "if-down"].contains(&name);
+            }
+            if skips { String::new() } else { format!("{example}\n") }
+        }
         _ => format!("{line}\n"),
     };
     template().lines().map(line).collect()
+}
+
+fn examples() -> String {
+    examples_with("http")
 }
 
 #[test]
@@ -49,6 +59,9 @@ fn the_template_with_its_examples_is_valid_and_says_every_option() {
     assert_eq!(Check { test, ..file.checks[0].clone() }, plain.checks[0]);
     let process = reads(&format!("{SMALL}[[check]]\nname = \"web\"\nprocess = \"nginx\"\n")).unwrap();
     assert_eq!(process.checks[0].test, Test::Process("nginx".into()));
+    for kind in options::KINDS {
+        assert_eq!(reads(&examples_with(kind)).err(), None, "{kind}");
+    }
 }
 
 #[test]
@@ -178,10 +191,7 @@ fn mistakes_are_told_with_their_place_and_the_nearest_word() {
         ),
         (format!("{SMALL}{check}{check}"), &["9:8: another check is called `web`"]),
         (format!("{SMALL}{check}timeout = \"5 parsecs\"\n"), &["8:"]),
-        (
-            format!("{SMALL}[[check]]\nname = \"web\"\n"),
-            &["5:1: this section has neither `command` nor `process`"],
-        ),
+        (format!("{SMALL}[[check]]\nname = \"web\"\n"), &["5:1: this check tests nothing"]),
         (format!("{SMALL}{check}process = \"nginx\"\n"), &["8:11: this check already has a `command`"]),
         (format!("{SMALL}{check}if-down = \"serve\"\n"), &["8:11: "]),
         (

@@ -10,7 +10,9 @@ use nix::unistd::Pid;
 pub(super) struct Descendant {
     id: i32,
     parent: i32,
+    group: i32,
     started: u64,
+    is_zombie: bool,
 }
 
 impl Descendant {
@@ -19,7 +21,15 @@ impl Descendant {
         // The name before it may have blanks and brackets.
         let behind = stat.rsplit(|byte| *byte == b')').next()?;
         let words: Vec<_> = std::str::from_utf8(behind).ok()?.split_whitespace().collect();
-        Some(Self { id, parent: words.get(1)?.parse().ok()?, started: words.get(19)?.parse().ok()? })
+        let (parent, group) = (words.get(1)?.parse().ok()?, words.get(2)?.parse().ok()?);
+        // The main thread is a zombie while other threads still hang.
+        let is_zombie = words[0] == "Z" && *words.get(17)? == "1";
+        Some(Self { id, parent, group, started: words.get(19)?.parse().ok()?, is_zombie })
+    }
+
+    /// Whether any process has its id. Does not block.
+    pub(super) fn may_exist(&self) -> bool {
+        kill(Pid::from_raw(self.id), None).is_ok()
     }
 
     /// Sends it a signal, if it is still there.
@@ -32,9 +42,7 @@ impl Descendant {
 
 /// All descendants of a process, parents first. It takes milliseconds on a host with thousands of processes.
 pub(super) fn of(root: Pid) -> Vec<Descendant> {
-    let ids = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let ids = ids.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    let all: Vec<Descendant> = ids.filter_map(Descendant::read).collect();
+    let all: Vec<Descendant> = all().collect();
     let children = |parent: i32| all.iter().filter(move |one| one.parent == parent);
     let mut found: Vec<Descendant> = children(root.as_raw()).copied().collect();
     let mut next = 0;
@@ -43,4 +51,15 @@ pub(super) fn of(root: Pid) -> Vec<Descendant> {
         next += 1;
     }
     found
+}
+
+/// Whether a member of this process group, or one of these processes, has not exited.
+pub(super) fn any_alive(group: Pid, known: &[Descendant]) -> bool {
+    let is_known = |one: &Descendant| known.iter().any(|it| (it.id, it.started) == (one.id, one.started));
+    all().any(|one| !one.is_zombie && (one.group == group.as_raw() || is_known(&one)))
+}
+
+fn all() -> impl Iterator<Item = Descendant> {
+    let ids = fs::read_dir("/proc").into_iter().flatten().flatten();
+    ids.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).filter_map(Descendant::read)
 }

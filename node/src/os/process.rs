@@ -84,11 +84,12 @@ impl Process {
     }
 
     /// Ends it with all that it has started, also what has left its group.
-    pub(crate) async fn end_all(mut self) {
+    pub(crate) async fn end_all(mut self) -> Remains {
         let id = self.id;
         let search = blocking::on_file(Path::new("/proc"), move |_| descendants::of(id));
         self.descendants =
             timeout(SEARCH_TIMEOUT, search).await.ok().and_then(Result::ok).unwrap_or_default();
+        Remains { group: id, descendants: self.descendants.clone() }
     }
 
     /// Waits for its end. What it has started lives on. May be given up and called again.
@@ -98,6 +99,26 @@ impl Process {
         // Its id may be another's from now on: no more signals.
         self.child = None;
         Ok(status)
+    }
+}
+
+/// The processes that [`Process::end_all`] has told to end. One that hangs in the kernel survives even SIGKILL.
+#[derive(Clone, Debug)]
+pub(crate) struct Remains {
+    group: Pid,
+    descendants: Vec<Descendant>,
+}
+
+impl Remains {
+    /// Whether any of them has not exited. True if `/proc` does not answer.
+    pub(crate) async fn are_alive(&self) -> bool {
+        let Self { group, descendants } = self.clone();
+        if killpg(group, None) == Err(Errno::ESRCH) && !descendants.iter().any(Descendant::may_exist) {
+            return false;
+        }
+        let search =
+            blocking::on_file(Path::new("/proc"), move |_| descendants::any_alive(group, &descendants));
+        !matches!(timeout(SEARCH_TIMEOUT, search).await, Ok(Ok(false)))
     }
 }
 

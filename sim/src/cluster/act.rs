@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use standin_core::cluster::{Cluster, Fact, Maintenance, Order, Probe, Request, RequestId};
+use standin_core::cluster::{Cluster, Fact, Maintenance, Order, Request, RequestId};
 
 use super::host::{self, Faults, NODE_LIST};
 use super::options;
@@ -181,7 +181,7 @@ fn service(world: &mut World<Cluster>, host: HostId, check: &str, runs: bool) {
     let is_down = !stopped.is_empty();
     world.set_service_down(host, is_down);
     let mut checks = host::active_config(world, host).checks.iter();
-    if changed && !runs && checks.any(|one| one.name == check && matches!(one.probe, Probe::Process(_))) {
+    if changed && !runs && checks.any(|one| one.name == check && one.probe.watches_process()) {
         world.report(host, Fact::ProcessExited(check.to_owned()));
     }
 }

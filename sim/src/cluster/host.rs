@@ -350,7 +350,7 @@ fn run_check(
     probe: &Probe,
     timeout: Duration,
 ) -> (Duration, Done) {
-    let is_process = matches!(probe, Probe::Process(_));
+    let is_process = probe.watches_process();
     let takes = world.draw_effort(if is_process { QUICK } else { COMMAND });
     let faults = faults(world, host);
     if faults.stopped.contains(name) {

@@ -160,7 +160,7 @@ pub(super) fn digest_sections(config: &mut Config) {
 /// A check as the option `checks` takes it.
 pub(super) fn check_in_words(check: &CheckConfig) -> String {
     let CheckConfig { name, probe, serve_last, every, timeout, down_after, up_after, .. } = check;
-    let process = if matches!(probe, Probe::Process(_)) { " process" } else { "" };
+    let process = if probe.watches_process() { " process" } else { "" };
     let last = if *serve_last { " if-down=serve-last" } else { "" };
     format!(
         "{name}{process}{last} every={every} timeout={timeout} down-after={down_after} up-after={up_after}"

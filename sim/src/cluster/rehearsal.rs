@@ -1,6 +1,6 @@
 //! What a rehearsal needs to know of a cluster: all of it comes from the typed configuration.
 
-use standin_core::cluster::{CheckConfig, Config, Fence, Probe, TimingProfile};
+use standin_core::cluster::{CheckConfig, Config, Fence, TimingProfile};
 use standin_core::time::Duration;
 
 use super::ClusterKit;
@@ -68,7 +68,7 @@ impl Rehearsable for ClusterKit {
 
 /// The longest time from the end of a service until its check is down. The exit of a process is its first failure.
 fn time_to_notice(check: &CheckConfig) -> Duration {
-    let at_once = u32::from(matches!(check.probe, Probe::Process(_)));
+    let at_once = u32::from(check.probe.watches_process());
     check.every.times((check.down_after - at_once).into())
 }
 

@@ -59,8 +59,10 @@ fn can_be_served(address: &Address, file: &ClusterFile) {
 }
 
 fn can_be_checked(check: &Check) {
-    let (Test::Command(subject) | Test::Process(subject)) = &check.test;
-    assert!(!check.name.is_empty() && !subject.trim().is_empty() && !subject.contains('\0'));
+    assert!(!check.name.is_empty());
+    if let Test::Command(subject) | Test::Process(subject) = &check.test {
+        assert!(!subject.trim().is_empty() && !subject.contains('\0'));
+    }
     assert!(check.every.min(check.timeout) >= Duration::from_millis(100));
     assert!(check.down_after > 0 && check.up_after > 0);
 }

@@ -201,6 +201,7 @@ fn checks(hosts: &[Host], notes: &mut Notes) -> Vec<Section> {
         let section = match &check.test {
             Test::Command(command) => section.required("command", quoted(command)),
             Test::Process(process) => section.required("process", quoted(process)),
+            Test::Other(_) => section,
         };
         let timeout = check.timeout.min(Duration::from_secs(60));
         sections.push(

@@ -1,50 +1,17 @@
-//! Options of `[[check]]`.
+//! The options of `[[check]]` that say when it runs and how its results count.
 
 use std::ops::RangeInclusive;
 
 use standin_core::time::Duration;
 
-use super::super::option_values::{command, duration, name, process};
-use super::super::{IfDown, Test};
+use super::super::IfDown;
+use super::super::option_values::duration;
 use super::Spec;
-use crate::config::toml_value::InvalidValue;
 
 const COUNTS: RangeInclusive<u64> = 1..=1_000;
 const COUNT: &str = "a number from 1 to 1000";
 
 pub(super) const CHECK: &[Spec] = &[
-    Spec::new("name")
-        .takes("a name of at most 64 letters, digits, `-`, `_` and `.`, unique among the checks")
-        .required("\"web\"")
-        .says(&["The check's name in logs, status and metrics. A file may have up to 100 checks."])
-        .read(|value, parsed| {
-            let name = name(value)?;
-            if parsed.file.checks.iter().any(|other| other.name == name) {
-                return Err(InvalidValue::says(format!("another check is called `{name}`")));
-            }
-            parsed.check().name = name;
-            Ok(())
-        }),
-    Spec::new("command")
-        .takes("a command for `/bin/sh -c`, where any exit status other than 0 is a failure")
-        .unset("none, if `process` is set", "\"curl -fsS http://localhost/\"")
-        .says(&["The command to run, as root."])
-        .read(|value, parsed| command(value).map(|command| parsed.check().test = Test::Command(command))),
-    Spec::new("process")
-        .takes("a process name, as `ps -e` shows it")
-        .unset("none, if `command` is set", "\"nginx\"")
-        .says(&[
-            "Instead of a command: the check fails while no process of this name is running. The process's exit is",
-            "detected immediately and counts as the first failure.",
-        ])
-        .read(|value, parsed| {
-            let name = process(value)?;
-            if parsed.check().test != Test::Command(String::new()) {
-                return Err(InvalidValue::says("this check already has a `command`"));
-            }
-            parsed.check().test = Test::Process(name);
-            Ok(())
-        }),
     Spec::new("if-down")
         .takes("\"serve-nothing\" or \"serve-last\"")
         .default("\"serve-nothing\"")
@@ -70,7 +37,7 @@ pub(super) const CHECK: &[Spec] = &[
         .takes("a duration from \"100ms\" to \"60s\"")
         .default("\"3s\"")
         .says(&[
-            "A run that takes longer fails. It and its children get SIGTERM, and SIGKILL 2 s later.",
+            "A run that takes longer fails. A command and its children get SIGTERM, and SIGKILL 2 s later.",
         ])
         .read(|value, parsed| {
             let range = Duration::from_millis(100)..=Duration::from_secs(60);

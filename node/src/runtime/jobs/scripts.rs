@@ -30,6 +30,7 @@ use tracing::warn;
 
 use self::event_history::EventHistory;
 use self::output::Followed;
+use crate::os::process::Remains;
 use crate::os::{blocking, log};
 
 pub use self::event_history::{Outcome, Ran, Run};
@@ -388,21 +389,35 @@ pub async fn run_command(
     environment: &[(&str, String)],
     limit: Duration,
 ) -> (Outcome, Vec<u8>) {
+    let mut shell = shell(command);
+    shell.envs(environment.iter().map(|(name, value)| (name, value)));
+    let (outcome, output, _) = run_program(shell, limit).await;
+    (outcome, output)
+}
+
+/// A shell that runs this text. The text is not on its command line, where `pgrep -f` would find it.
+pub(crate) fn shell(text: &str) -> Command {
     let mut shell = Command::new("/bin/sh");
-    shell.arg("-c").arg(command).envs(environment.iter().map(|(name, value)| (name, value)));
-    // What loses its parent stays the shell's, and is found when the time is over.
+    shell.args(["-c", "eval \"unset _0; $_0\""]).env("_0", text);
+    shell
+}
+
+/// [`run_command`] for any program. After a timeout it also returns the processes that are being killed.
+pub(crate) async fn run_program(
+    mut command: Command,
+    limit: Duration,
+) -> (Outcome, Vec<u8>, Option<Remains>) {
+    // What loses its parent stays the program's, and is found when the time is over.
     let adopts = || set_child_subreaper(true).map_err(io::Error::from);
     // SAFETY: it makes one system call, and touches no memory of ours.
-    unsafe { shell.pre_exec(adopts) };
-    let mut shell = match Followed::start(shell, limit).await {
-        Ok(shell) => shell,
-        Err(error) => return (Outcome::not_started(&error), Vec::new()),
+    unsafe { command.pre_exec(adopts) };
+    let mut program = match Followed::start(command, limit).await {
+        Ok(program) => program,
+        Err(error) => return (Outcome::not_started(&error), Vec::new(), None),
     };
-    let (outcome, output) = shell.outcome().await;
-    if outcome == Outcome::TimedOut {
-        shell.process.end_all().await;
-    }
-    (outcome, output)
+    let (outcome, output) = program.outcome().await;
+    let remains = if outcome == Outcome::TimedOut { Some(program.process.end_all().await) } else { None };
+    (outcome, output, remains)
 }
 
 /// The machine's event is over if this is dropped.

@@ -203,5 +203,6 @@ fn reversed(test: Test) -> Test {
     Test::Command(match test {
         Test::Command(command) => format!("! ( {command} )"),
         Test::Process(name) => format!("! pgrep -x {}", word(&name)),
+        Test::Other(_) => return test,
     })
 }

@@ -5,11 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
 use std::os::fd::{FromRawFd as _, OwnedFd};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
+use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::libc;
-use standin_core::cluster::Fact;
+use standin_core::cluster::{CommandEnd, Fact};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use tokio::sync::mpsc::UnboundedSender;
@@ -19,6 +21,9 @@ use crate::os::blocking::on_file;
 
 /// What the kernel keeps of a process's name.
 const NAME_MAX: usize = 15;
+
+const STOPPED: &str = "it is stopped";
+const ELSEWHERE: &str = "one in another network namespace counts only with `any-namespace = true`";
 
 /// The process that each check found last, by the check's name.
 #[derive(Debug)]
@@ -45,21 +50,39 @@ impl Processes {
         Self { found: RefCell::default(), facts }
     }
 
-    /// Whether a process of this name runs; its exit is then reported as [`Fact::ProcessExited`]. All processes are
-    /// searched only if the one found before has exited.
-    pub(super) async fn runs(&self, check: String, name: String) -> bool {
+    /// Looks for a process of this name, in any network namespace if `anywhere`. Its exit is then reported as
+    /// [`Fact::ProcessExited`]. All processes are searched only if the one found before no longer counts.
+    pub(super) async fn run(
+        &self,
+        check: String,
+        name: String,
+        anywhere: bool,
+        limit: Duration,
+    ) -> (CommandEnd, String) {
         let before = self.found.borrow().get(&check).map(|found| found.id);
         // Reading a process's `stat` blocks while that process loads its program from a hung disk.
-        let search = move |_: &Path| before.filter(|id| is_called(*id, &name)).or_else(|| find(&name));
-        let id =
-            on_file(&Path::new("/proc").join(before.unwrap_or(0).to_string()), search).await.ok().flatten();
-        if id.is_some() && id == before {
-            return true;
-        }
-        let Some(id) = id else {
-            self.found.borrow_mut().remove(&check);
-            return false;
+        let search = move |_: &Path| match before {
+            Some(id) if examine(id, &name, anywhere) == Some(Ok(())) => Ok(id),
+            _ => find(&name, anywhere),
         };
+        let path = Path::new("/proc").join(before.unwrap_or(0).to_string());
+        match tokio::time::timeout(limit, on_file(&path, search)).await {
+            Ok(Ok(Ok(id))) => {
+                if Some(id) != before {
+                    self.follow(check, id);
+                }
+                (CommandEnd::Exited(0), String::new())
+            }
+            Ok(Ok(Err(hint))) => {
+                self.found.borrow_mut().remove(&check);
+                (CommandEnd::NoProcess, hint.into())
+            }
+            Ok(Err(error)) => (super::not_started(error), String::new()),
+            Err(_) => (CommandEnd::TimedOut, String::new()),
+        }
+    }
+
+    fn follow(&self, check: String, id: u32) {
         let (facts, exited) = (self.facts.clone(), Fact::ProcessExited(check.clone()));
         // If it has exited meanwhile, the next run finds that out.
         let watch = watch(id).ok().map(|process| {
@@ -70,7 +93,6 @@ impl Processes {
             tokio::spawn(report).abort_handle()
         });
         self.found.borrow_mut().insert(check, Found { id, watch });
-        true
     }
 
     /// Stops watching for checks that are no longer configured.
@@ -79,26 +101,44 @@ impl Processes {
     }
 }
 
-/// The process of this name with the lowest number: others are often its children.
-fn find(name: &str) -> Option<u32> {
-    let ids = fs::read_dir("/proc").ok()?.flatten();
+/// The process of this name with the lowest number: others are often its children. Otherwise why one of that name does
+/// not count, if there is one.
+fn find(name: &str, anywhere: bool) -> Result<u32, &'static str> {
+    let ids = fs::read_dir("/proc").into_iter().flatten().flatten();
     let ids: BTreeSet<u32> = ids.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
-    ids.into_iter().find(|id| is_called(*id, name))
+    let mut hint = "";
+    for id in ids {
+        match examine(id, name, anywhere) {
+            Some(Ok(())) => return Ok(id),
+            Some(Err(why)) if hint != STOPPED => hint = why,
+            _ => {}
+        }
+    }
+    Err(hint)
 }
 
-/// Whether a process of this number runs and has this name.
-fn is_called(id: u32, name: &str) -> bool {
-    fs::read(format!("/proc/{id}/stat")).is_ok_and(|stat| is_of(&stat, name))
+/// Whether a process can serve, or why not; none if it has another name or has exited.
+fn examine(id: u32, name: &str, anywhere: bool) -> Option<Result<(), &'static str>> {
+    let state = state_of(&fs::read(format!("/proc/{id}/stat")).ok()?, name)?;
+    if !anywhere && network_of(&id.to_string())? != network_of("self")? {
+        return Some(Err(ELSEWHERE));
+    }
+    // Not `t`: a process under `strace` is in that state again and again, and still serves.
+    Some(if state == b'T' { Err(STOPPED) } else { Ok(()) })
 }
 
-/// What `stat` says: a number, the name in brackets, which may have some itself, and a letter. `Z` and `X` have ended.
-fn is_of(stat: &[u8], name: &str) -> bool {
+/// Identifies a process's network namespace. Unlike `ns/net`, this needs no permission to trace the process.
+fn network_of(process: &str) -> Option<u64> {
+    fs::metadata(format!("/proc/{process}/net/dev")).ok().map(|file| file.ino())
+}
+
+/// The state of a live process with this name. `stat` has a number, the name in brackets, which may have some itself,
+/// and the state. `Z` and `X` have exited.
+fn state_of(stat: &[u8], name: &str) -> Option<u8> {
     let begin = stat.iter().position(|byte| *byte == b'(').map_or(0, |at| at + 1);
-    let Some(end) = stat.iter().rposition(|byte| *byte == b')').filter(|end| *end >= begin) else {
-        return false;
-    };
+    let end = stat.iter().rposition(|byte| *byte == b')').filter(|end| *end >= begin)?;
     let kept = &name.as_bytes()[..name.len().min(NAME_MAX)];
-    &stat[begin..end] == kept && !matches!(stat.get(end + 2), None | Some(b'Z' | b'X'))
+    stat.get(end + 2).copied().filter(|state| &stat[begin..end] == kept && !b"ZX".contains(state))
 }
 
 fn watch(id: u32) -> io::Result<AsyncFd<OwnedFd>> {
@@ -115,7 +155,7 @@ fn watch(id: u32) -> io::Result<AsyncFd<OwnedFd>> {
 #[cfg(test)]
 mod tests {
     use std::process::Command;
-    use std::time::{Duration, Instant};
+    use std::time::Instant;
 
     use super::*;
 
@@ -130,7 +170,7 @@ mod tests {
             ("7 (", "", false),
             ("", "", false),
         ] {
-            assert_eq!(is_of(stat.as_bytes(), name), wanted, "{stat}");
+            assert_eq!(state_of(stat.as_bytes(), name).is_some(), wanted, "{stat}");
         }
     }
 
@@ -141,7 +181,10 @@ mod tests {
         let mut child = Command::new(&program).arg("60").spawn().unwrap();
         let (facts, mut reported) = tokio::sync::mpsc::unbounded_channel();
         let (processes, name) = (Processes::new(facts), program.file_name().unwrap().to_str().unwrap());
-        let runs = async || processes.runs("web".into(), name.into()).await;
+        let runs = async || {
+            processes.run("web".into(), name.into(), false, Duration::from_secs(60)).await.0
+                == CommandEnd::Exited(0)
+        };
         let until = Instant::now() + Duration::from_secs(5);
         while !runs().await {
             assert!(Instant::now() < until, "it is not found");

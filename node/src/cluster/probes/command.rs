@@ -1,0 +1,170 @@
+//! Checks that run a command.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::time::Duration;
+
+use standin_core::cluster::{CommandEnd, Probe, ProgramProbe};
+use tokio::process::Command;
+use tokio::sync::RwLock;
+use tokio::time::{Instant, timeout};
+
+use super::super::commands::describe;
+use super::user::Account;
+use super::{not_started, within};
+use crate::os::process::Remains;
+use crate::runtime::jobs::scripts::{run_program, shell};
+
+/// With so many killed runs of a check still alive, new runs wait.
+const STUCK_MAX: usize = 3;
+/// After this one more run is tried, in case the hung resource was replaced. Doubles with each further stuck run.
+const STUCK_RETRY: Duration = Duration::from_secs(60);
+
+/// How long other commands wait for one that searches command lines.
+const SEARCH_TURN: Duration = Duration::from_secs(1);
+/// How long a command that searches command lines waits for any other.
+const OTHER_TURN: Duration = Duration::from_millis(250);
+
+/// Runs the commands of all checks.
+#[derive(Debug, Default)]
+pub(super) struct CommandRunner {
+    /// The runs of each check that were killed and may still be alive, oldest first.
+    killed: RefCell<BTreeMap<String, Vec<(Instant, Remains)>>>,
+    /// Checks start at the same moment, so `pgrep -f x` would find every other check that mentions `x`. It runs alone.
+    turn: RwLock<()>,
+}
+
+impl CommandRunner {
+    pub(super) async fn run(
+        &self,
+        check: String,
+        program: &ProgramProbe,
+        limit: Duration,
+    ) -> (CommandEnd, String) {
+        let command = match self.prepare(&check, program, limit).await {
+            Ok(command) => command,
+            Err(end) => return (end, String::new()),
+        };
+        let (guard, turn) = match searches_command_lines(&words(program)) {
+            true => ((Some(self.turn.write().await), None), SEARCH_TURN),
+            false => ((None, Some(self.turn.read().await)), OTHER_TURN),
+        };
+        let mut run = pin!(run_program(command, limit));
+        let in_turn = timeout(turn, &mut run).await;
+        drop(guard);
+        let (outcome, output, remains) = match in_turn {
+            Ok(ended) => ended,
+            Err(_) => run.await,
+        };
+        if let Some(remains) = remains {
+            self.killed.borrow_mut().entry(check).or_default().push((Instant::now(), remains));
+        }
+        describe(outcome, &output)
+    }
+
+    pub(super) fn retain(&self, configured: impl Fn(&str) -> bool) {
+        self.killed.borrow_mut().retain(|check, _| configured(check));
+    }
+
+    async fn prepare(
+        &self,
+        check: &str,
+        program: &ProgramProbe,
+        limit: Duration,
+    ) -> Result<Command, CommandEnd> {
+        self.limit_stuck_runs(check).await?;
+        let mut command = if program.shell {
+            shell(&program.words.concat())
+        } else {
+            // The shell interprets nothing. It searches `PATH` and loads the program in a process that can be killed.
+            let mut command = Command::new("/bin/sh");
+            command.args(["-c", "exec \"$@\"", "sh"]).args(&program.words);
+            command
+        };
+        command.env("STANDIN_CHECK", check);
+        if let Some(user) = &program.user {
+            let account = within(limit, async { Account::find(user.clone()).await.map_err(not_started) });
+            account.await?.apply(&mut command);
+        }
+        Ok(command)
+    }
+
+    /// A process that hangs in the kernel survives SIGKILL, and so would every further run.
+    async fn limit_stuck_runs(&self, check: &str) -> Result<(), CommandEnd> {
+        let Some(killed) = self.killed.borrow().get(check).cloned() else { return Ok(()) };
+        let mut stuck = Vec::new();
+        for (when, remains) in killed {
+            if remains.are_alive().await {
+                stuck.push((when, remains));
+            }
+        }
+        let (count, newest) = (stuck.len(), stuck.last().map(|(when, _)| when.elapsed()));
+        self.killed.borrow_mut().insert(check.to_owned(), stuck);
+        match count.checked_sub(STUCK_MAX).zip(newest) {
+            Some((excess, age)) if age < STUCK_RETRY * (1 << excess.min(16)) => {
+                Err(not_started(format!("{count} earlier runs timed out and have not exited yet")))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+pub(super) fn of_shell(text: String) -> ProgramProbe {
+    let mut program = ProgramProbe::default();
+    (program.words, program.shell) = (vec![text], true);
+    program
+}
+
+/// Why a command always finds a part of itself, if it does.
+pub(in crate::cluster) fn self_match_warning(probe: &Probe) -> Option<String> {
+    const WRAPPERS: [&str; 5] = ["sudo", "su", "runuser", "timeout", "flock"];
+    let program = if let Probe::Command(text) = probe {
+        &of_shell(text.clone())
+    } else if let Probe::Program(program) = probe {
+        program
+    } else {
+        return None;
+    };
+    let words = words(program);
+    // These patterns do not match themselves, or the match is filtered out.
+    let is_careful =
+        |word: &&str| word.contains(['[', '^', '\\']) || has_flag(word, 'v') || has_flag(word, 'x');
+    let at = words.iter().position(|word| ["pgrep", "ps"].contains(word))?;
+    if !searches_command_lines(&words) || words[at + 1..].iter().any(is_careful) {
+        return None;
+    }
+    let found = match words[at] {
+        "ps" => words[at..].iter().find(|word| **word == "grep").filter(|_| {
+            words.get(at + 1).is_some_and(|flags| ["aux", "auxw", "auxww", "ax", "-ef"].contains(flags))
+        }),
+        _ => words[..at]
+            .last_chunk::<4>()
+            .map_or(&words[..at], |near| near)
+            .iter()
+            .find(|word| WRAPPERS.contains(word)),
+    }?;
+    Some(format!(
+        "its pattern also matches the command line of its own `{found}`, so it cannot fail (expected a pattern such \
+         as `[s]hop.jar`)"
+    ))
+}
+
+/// The words of a command, without directories and shell operators.
+fn words(program: &ProgramProbe) -> Vec<&str> {
+    let is_separator = |letter: char| letter.is_whitespace() || "|&;()`\"'".contains(letter);
+    let words = program.words.iter().flat_map(|text| text.split(is_separator));
+    let words =
+        words.map(|word| word.strip_prefix('/').and_then(|path| path.rsplit('/').next()).unwrap_or(word));
+    words.filter(|word| !word.is_empty()).collect()
+}
+
+fn searches_command_lines(words: &[&str]) -> bool {
+    let has = |program| words.contains(&program);
+    has("ps")
+        || (has("pgrep") || has("pkill")) && words.iter().any(|word| *word == "--full" || has_flag(word, 'f'))
+}
+
+fn has_flag(word: &str, flag: char) -> bool {
+    word.strip_prefix('-').is_some_and(|flags| !flags.starts_with('-') && flags.contains(flag))
+}

@@ -1,0 +1,191 @@
+//! HTTP checks: one GET request on a new connection. Redirects are not followed, and no proxy is used.
+
+use std::error::Error;
+use std::future::poll_fn;
+use std::io;
+use std::pin::{Pin, pin};
+use std::task::{Context, Poll, Waker, ready};
+use std::time::Duration;
+
+use hyper::body::{Body as _, Incoming};
+use hyper::client::conn::http1;
+use hyper::header::{ACCEPT, CONNECTION, CONTENT_LENGTH, HOST, TRANSFER_ENCODING, USER_AGENT};
+use hyper::rt::{Read, ReadBufCursor, Write};
+use hyper::{Request, Response, Uri};
+use standin_core::cluster::{CommandEnd, HttpProbe};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+use super::network::Server;
+use super::{Verdict, failed, not_started, tls};
+use crate::config::words::joined;
+
+/// The most bytes of a response, with its headers.
+const RESPONSE_MAX: usize = 1024 * 1024;
+/// The most bytes of a response that are in memory, and so the limit for its headers.
+const BUFFER_MAX: usize = 64 * 1024;
+
+/// A URL that a check can request.
+#[derive(Debug)]
+pub(in crate::cluster) struct Url {
+    pub(in crate::cluster) is_https: bool,
+    server: Server,
+    authority: String,
+    /// The path and the query.
+    target: String,
+}
+
+impl Url {
+    /// An error continues a sentence about the text.
+    pub(in crate::cluster) fn parse(text: &str) -> Result<Self, &'static str> {
+        let (is_https, port) = match text.split_once("://") {
+            Some((scheme, _)) if scheme.eq_ignore_ascii_case("http") => (false, 80),
+            Some((scheme, _)) if scheme.eq_ignore_ascii_case("https") => (true, 443),
+            _ => return Err("does not start with http:// or https://"),
+        };
+        let uri: Uri = text.parse().or(Err("is not a valid URL"))?;
+        let authority = uri.authority().ok_or("has no host")?.as_str();
+        if authority.contains('@') {
+            return Err("has a user name, which is not supported");
+        }
+        let target = uri.query().map_or_else(|| uri.path().into(), |query| format!("{}?{query}", uri.path()));
+        Ok(Self {
+            is_https,
+            server: Server::parse(authority, Some(port))?,
+            authority: authority.into(),
+            target,
+        })
+    }
+}
+
+pub(super) async fn get(probe: HttpProbe, limit: Duration) -> Verdict {
+    let url = Url::parse(&probe.url).map_err(not_started)?;
+    let host = probe.host.as_ref().unwrap_or(&url.authority);
+    let request = Request::get(&url.target)
+        .header(HOST, host)
+        .header(USER_AGENT, "standin")
+        .header(ACCEPT, "*/*")
+        .header(CONNECTION, "close")
+        .body(String::new())
+        .map_err(not_started)?;
+    if !url.is_https {
+        return exchange(Box::new(url.server.connect(limit).await?), request, &probe).await;
+    }
+    let name = Server::parse(host, Some(443)).map_err(not_started)?.host;
+    let connector = tls::connector(&probe).await.map_err(not_started)?;
+    let stream = url.server.connect(limit).await?;
+    // The request follows the handshake's last message without a reply in between.
+    let _ = stream.set_nodelay(true);
+    let stream = connector.connect(name.try_into().map_err(not_started)?, stream).await;
+    exchange(
+        Box::new(stream.map_err(|error| failed(format!("TLS handshake failed: {error}")))?),
+        request,
+        &probe,
+    )
+    .await
+}
+
+async fn exchange(stream: Box<dyn Stream>, request: Request<String>, probe: &HttpProbe) -> Verdict {
+    let transport = Transport { stream, sent: false, reader: None, received: 0 };
+    let mut builder = http1::Builder::new();
+    builder.max_buf_size(BUFFER_MAX).title_case_headers(true).ignore_invalid_headers_in_responses(true);
+    let (mut sender, connection) = builder.handshake(transport).await.map_err(invalid)?;
+    let mut verdict =
+        pin!(async { judge(sender.send_request(request).await.map_err(invalid)?, probe).await });
+    tokio::select! {
+        biased;
+        verdict = &mut verdict => verdict,
+        // The response or its body reports the connection's errors too.
+        _ = connection => verdict.await,
+    }
+}
+
+/// Reads the whole response: one that never ends is no sign of health.
+async fn judge(response: Response<Incoming>, probe: &HttpProbe) -> Verdict {
+    let status = response.status();
+    if probe.statuses.is_empty() && !status.is_success() {
+        return Err(failed(format!("HTTP status {} (expected 200 to 299)", status.as_u16())));
+    }
+    if !probe.statuses.is_empty() && !probe.statuses.contains(&status.as_u16()) {
+        let expected = joined(&probe.statuses, " or ");
+        return Err(failed(format!("HTTP status {} (expected {expected})", status.as_u16())));
+    }
+    let has_length =
+        [CONTENT_LENGTH, TRANSFER_ENCODING].iter().any(|name| response.headers().contains_key(name));
+    let (mut body, mut window) = (response.into_body(), Vec::new());
+    let mut missing = probe.body.as_deref().filter(|text| !text.is_empty());
+    while let Some(frame) = poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)).await {
+        let frame = match frame {
+            Ok(frame) => frame,
+            // Many servers, such as Python's, close a TLS connection without announcing it.
+            Err(error) if !has_length && is_eof(&error) => break,
+            Err(error) => return Err(invalid(error)),
+        };
+        if let Some((text, data)) = missing.zip(frame.data_ref()) {
+            window.extend_from_slice(data);
+            missing = missing.filter(|_| !window.windows(text.len()).any(|part| part == text.as_bytes()));
+            window.drain(..window.len().saturating_sub(text.len()));
+        }
+    }
+    missing.map_or(Ok(()), |text| Err(failed(format!("the response does not contain {text:?}"))))
+}
+
+fn is_eof(error: &hyper::Error) -> bool {
+    let cause = error.source().and_then(|cause| cause.downcast_ref::<io::Error>());
+    cause.is_some_and(|cause| cause.kind() == io::ErrorKind::UnexpectedEof)
+}
+
+fn invalid(error: hyper::Error) -> CommandEnd {
+    failed(format!("no valid response: {}", error.source().unwrap_or(&error)))
+}
+
+trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
+
+/// A stream for hyper that limits the response's size.
+struct Transport {
+    stream: Box<dyn Stream>,
+    /// Nothing is read before the request is sent. Scripts behind inetd answer at once, which hyper would refuse.
+    sent: bool,
+    reader: Option<Waker>,
+    received: usize,
+}
+
+impl Read for Transport {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        mut to: ReadBufCursor<'_>,
+    ) -> Poll<io::Result<()>> {
+        if !self.sent {
+            self.reader = Some(cx.waker().clone());
+            return Poll::Pending;
+        }
+        let mut bytes = [0; 4096];
+        let room = to.remaining().min(bytes.len());
+        let mut piece = ReadBuf::new(&mut bytes[..room]);
+        ready!(Pin::new(&mut self.stream).poll_read(cx, &mut piece))?;
+        self.received += piece.filled().len();
+        if self.received > RESPONSE_MAX {
+            return Poll::Ready(Err(io::Error::other("it is larger than 1 MiB")));
+        }
+        to.put_slice(piece.filled());
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl Write for Transport {
+    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        self.sent = true;
+        self.reader.take().into_iter().for_each(Waker::wake);
+        Pin::new(&mut self.stream).poll_write(cx, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(cx)
+    }
+}

@@ -1,0 +1,86 @@
+//! Runs a health check once. Nothing here blocks the thread that sends heartbeats.
+//!
+//! | module | job |
+//! |---|---|
+//! | `command`, `user` | commands, and who runs them |
+//! | `process` | processes by name |
+//! | `network`, `http`, `tls` | TCP, HTTP and HTTPS |
+//! | `file` | files |
+//! | `requirements` | what checks need of this host |
+
+mod command;
+mod file;
+mod http;
+mod network;
+mod process;
+mod requirements;
+#[cfg(test)]
+mod tests;
+mod tls;
+mod user;
+
+use std::time::Duration;
+
+use standin_core::cluster::{CommandEnd, Fact, Probe};
+use tokio::sync::mpsc::UnboundedSender;
+
+use self::command::CommandRunner;
+pub(super) use self::command::self_match_warning;
+pub(super) use self::http::Url;
+pub(super) use self::network::Server;
+use self::process::Processes;
+pub(crate) use self::requirements::check_requirements;
+
+/// The result of a built-in probe: it passes, or ends like this.
+type Verdict = Result<(), CommandEnd>;
+
+/// What the checks remember from one run to the next.
+#[derive(Debug)]
+pub(super) struct Probes {
+    commands: CommandRunner,
+    processes: Processes,
+}
+
+impl Probes {
+    pub(super) fn new(facts: UnboundedSender<Fact>) -> Self {
+        Self { commands: CommandRunner::default(), processes: Processes::new(facts) }
+    }
+
+    /// Runs a check. Returns how it ended, and the last line that it printed.
+    pub(super) async fn run(&self, check: String, probe: Probe, limit: Duration) -> (CommandEnd, String) {
+        let verdict = match probe {
+            Probe::Command(text) => return self.commands.run(check, &command::of_shell(text), limit).await,
+            Probe::Program(program) => return self.commands.run(check, &program, limit).await,
+            Probe::Process(name) => return self.processes.run(check, name, false, limit).await,
+            Probe::ProcessAnywhere(name) => return self.processes.run(check, name, true, limit).await,
+            Probe::Http(probe) => network::run(limit, http::get(*probe, limit)).await,
+            Probe::Tcp(server) => network::run(limit, network::accepts(server, limit)).await,
+            Probe::File(probe) => within(limit, file::test(probe)).await,
+            other => unreachable!("the daemon does not know this probe of its own machine: {other:?}"),
+        };
+        (verdict.err().unwrap_or(CommandEnd::Exited(0)), String::new())
+    }
+
+    /// Forgets checks that are no longer configured.
+    pub(super) fn retain(&self, configured: impl Fn(&str) -> bool) {
+        self.commands.retain(&configured);
+        self.processes.retain(&configured);
+    }
+}
+
+async fn within<T>(
+    limit: Duration,
+    work: impl Future<Output = Result<T, CommandEnd>>,
+) -> Result<T, CommandEnd> {
+    tokio::time::timeout(limit, work).await.unwrap_or(Err(CommandEnd::TimedOut))
+}
+
+/// The probe got a negative answer. The reason may quote a server, so it is shortened and escaped.
+fn failed(why: impl ToString) -> CommandEnd {
+    CommandEnd::Failed(super::commands::last_line(why.to_string().as_bytes()))
+}
+
+/// The probe could not ask.
+fn not_started(why: impl ToString) -> CommandEnd {
+    CommandEnd::NotStarted(why.to_string())
+}

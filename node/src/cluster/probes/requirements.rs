@@ -1,0 +1,47 @@
+//! The users and CA files that the checks of a valid file need on this host.
+
+use std::path::Path;
+
+use standin_core::text::Problem;
+use toml::de::{DeTable, DeValue};
+
+use super::http::Url;
+use super::tls::Trusted;
+use super::user::Account;
+use crate::config::toml_value::{in_order, problem, text_of};
+
+/// Looks for them. Blocks.
+///
+/// # Errors
+/// Each that is missing, with its place in the file at `path`, which has these bytes.
+pub(crate) fn check_requirements(path: &Path, bytes: &[u8]) -> Result<(), String> {
+    let text = text_of(bytes).unwrap_or_default();
+    let text = text.trim_start_matches('\u{feff}');
+    let (table, _) = DeTable::parse_recoverable(text);
+    let Some(section) = table.get_ref().get("check") else { return Ok(()) };
+    let checks = section.get_ref().as_array().map_or(std::slice::from_ref(section), |list| &list[..]);
+    let found = checks.iter().filter_map(|check| unmet(text, check.get_ref())).collect();
+    in_order(found).into_result(()).map_err(|problems| problems.render(&path.to_string_lossy(), bytes))
+}
+
+fn unmet(text: &str, check: &DeValue<'_>) -> Option<Problem> {
+    let option =
+        |name: &str| check.get(name).and_then(|value| Some((value.get_ref().as_str()?.trim(), value.span())));
+    if let Some((user, span)) = option("user") {
+        return Some(problem(
+            text,
+            span,
+            Account::look_up(user).err()?,
+            "a user and group that this host has",
+        ));
+    }
+    if let Some((file, span)) = option("ca-file") {
+        return Some(problem(text, span, Trusted::read(Some(file)).err()?, "a file of PEM certificates"));
+    }
+    let (url, span) = option("http")?;
+    let verifies = check.get("verify").and_then(|value| value.get_ref().as_bool()).unwrap_or(true);
+    if !verifies || !Url::parse(url).ok()?.is_https {
+        return None;
+    }
+    Some(problem(text, span, Trusted::read(None).err()?, "the package ca-certificates, or `ca-file`"))
+}
