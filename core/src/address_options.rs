@@ -55,6 +55,12 @@ impl AddressOptions {
     }
 }
 
+/// Whether an address is an IPv6 link-local one. On another interface, the same bits are another address.
+#[must_use]
+pub const fn is_link_local(address: IpAddr) -> bool {
+    matches!(address, IpAddr::V6(address) if address.is_unicast_link_local())
+}
+
 /// Whether two IPv6 addresses are in one network of so many bits.
 #[must_use]
 pub fn same_ipv6_network(one: IpAddr, other: IpAddr, bits: u8) -> bool {

@@ -82,6 +82,7 @@ const CLUSTER_SEEDS: [(&str, u64); 23] = [
     ("unannounced-address-is-kept", 10),
     ("first-path-only", 3),
     ("pair-leader-keeps-all", 561),
+    ("unreachable-address-is-kept", 1),
 ];
 
 /// Whether a seed breaks a promise with a planted bug, and none without it.

@@ -151,6 +151,11 @@ impl Kernel {
         self.blind || self.interfaces.contains_key(name)
     }
 
+    /// The kernel's number for an interface.
+    pub(crate) fn index_of(&self, name: &str) -> Option<u32> {
+        self.interfaces.get(name).map(|interface| interface.index)
+    }
+
     /// Whether an interface is up and has a carrier; not if there is none.
     pub(crate) fn is_up(&self, name: &str) -> bool {
         self.blind || self.interfaces.get(name).is_some_and(|interface| interface.up)

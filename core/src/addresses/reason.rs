@@ -60,6 +60,12 @@ pub(crate) enum Obstacle {
     KernelRefused,
     ScriptFailed,
     AnnouncementsDropped,
+    RoutesFailed,
+    /// Clients cannot reach this interface; `problem` follows its name in a sentence.
+    Unreachable {
+        interface: String,
+        problem: String,
+    },
     /// The node does not offer the address, and has not said why.
     Unknown,
 }
@@ -77,10 +83,11 @@ impl Reason {
                 Obstacle::ShuttingDown => "shutdown",
                 Obstacle::NoQuorum => "no_majority",
                 Obstacle::Unhealthy { .. } => "unhealthy",
-                Obstacle::NoLink { .. } => "no_link",
-                Obstacle::KernelRefused | Obstacle::ScriptFailed | Obstacle::AnnouncementsDropped => {
-                    "refused"
-                }
+                Obstacle::NoLink { .. } | Obstacle::Unreachable { .. } => "no_link",
+                Obstacle::KernelRefused
+                | Obstacle::ScriptFailed
+                | Obstacle::AnnouncementsDropped
+                | Obstacle::RoutesFailed => "refused",
                 Obstacle::Unknown => "unknown",
             },
             Self::Manual => "by_hand",
@@ -134,6 +141,10 @@ impl Obstacle {
             Self::KernelRefused => "could not add it to an interface: its kernel refused".into(),
             Self::ScriptFailed => "could not serve it: an event script failed there".into(),
             Self::AnnouncementsDropped => "could not announce it: its own kernel dropped the packets".into(),
+            Self::RoutesFailed => "could not install its routes or rules".into(),
+            Self::Unreachable { interface, problem } => {
+                format!("was cut off from clients: {interface} {problem}")
+            }
             Self::Unknown => "reported that it cannot serve it".into(),
         }
     }

@@ -200,6 +200,10 @@ pub struct AddressConfig {
     pub routes: Vec<String>,
     /// Rules that follow the address, in the syntax of `ip rule`.
     pub rules: Vec<String>,
+    /// The links of an address that is on several at once; otherwise empty. `interfaces`, `routes` and `rules` then
+    /// hold those of all links.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub links: Vec<LinkConfig>,
 }
 
 impl AddressConfig {
@@ -214,8 +218,34 @@ impl AddressConfig {
             group: None,
             routes: Vec::new(),
             rules: Vec::new(),
+            links: Vec::new(),
         }
     }
+
+    /// Puts the address on the link of `other` too, as a router has `fe80::1` on each of its networks.
+    pub fn add_link(&mut self, other: Self) {
+        let link = |Self { interfaces, routes, rules, .. }| LinkConfig { interfaces, routes, rules };
+        if self.links.is_empty() {
+            self.links.push(link(self.clone()));
+        }
+        self.interfaces.extend_from_slice(&other.interfaces);
+        self.routes.extend_from_slice(&other.routes);
+        self.rules.extend_from_slice(&other.rules);
+        self.links.push(link(other));
+    }
+}
+
+/// One of several links that an address is on at once.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct LinkConfig {
+    /// The interfaces on this link; the address is on one of them.
+    pub interfaces: Vec<String>,
+    /// The routes that belong to this link.
+    pub routes: Vec<String>,
+    /// The rules that belong to this link.
+    pub rules: Vec<String>,
 }
 
 /// One health check.

@@ -1,6 +1,7 @@
 //! The sans-IO interface of the cluster machine: its jobs, their results, the host's facts and the operator's orders.
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
@@ -87,8 +88,8 @@ pub enum Done {
     Config(Result<Box<Config>, Vec<String>>),
     /// Whether an address was added or removed.
     Address(Result<(), AddressError>),
-    /// One line for each route or rule that could not be installed.
-    Routes(Vec<String>),
+    /// Each route or rule that could not be installed.
+    Routes(Vec<RouteFailure>),
     /// How a check or hook ended, and the last line that it printed, shortened and without control characters.
     Command(CommandEnd, String),
     /// The host's own kernel has dropped an announcement of this address.
@@ -156,6 +157,9 @@ pub enum Fact {
     ProcessExited(String),
     /// Something has happened that may have removed a route or rule.
     RoutesChanged,
+    /// All configured interfaces that clients cannot reach although they may have a carrier, such as a bridge without
+    /// its uplink. Each has a reason that follows its name in a sentence: `is a port of br0`.
+    InterfaceProblems(BTreeMap<String, String>),
     /// All other devices that currently answer for addresses of this node.
     OtherHolders(Vec<OtherHolder>),
     /// What is known of the cluster key here and on other nodes.
@@ -213,6 +217,25 @@ pub struct RouteSet {
     pub routes: Vec<String>,
     /// Its [`rules`](super::AddressConfig::rules).
     pub rules: Vec<String>,
+}
+
+/// A route or rule that could not be installed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct RouteFailure {
+    /// The address that needs it; none if the whole job has failed.
+    pub address: Option<IpAddr>,
+    /// Which one, and why.
+    pub problem: String,
+}
+
+impl RouteFailure {
+    /// A `problem` with a route or rule of `address`, or with all.
+    #[must_use]
+    pub const fn new(address: Option<IpAddr>, problem: String) -> Self {
+        Self { address, problem }
+    }
 }
 
 /// One entry in the history of moves.

@@ -1,5 +1,7 @@
 //! The floating addresses on this host: which interface each goes on, adding and removing them, and announcing them.
 
+mod links;
+
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -7,7 +9,7 @@ use core::net::IpAddr;
 
 use super::config::AddressConfig;
 use super::context::{Context, Purpose};
-use super::host::{Connection, Job, RouteSet};
+use super::host::{Connection, Job};
 use super::notice::Notice;
 use super::status::InterfaceStatus;
 use crate::addresses::announce;
@@ -70,6 +72,10 @@ pub(super) struct LocalAddresses {
     held: BTreeMap<IpAddr, Held>,
     /// Addresses that a reload has removed, and that may still be in the kernel.
     retired: BTreeSet<IpAddr>,
+    /// The interfaces on which each link-local address is the floating one.
+    scopes: BTreeMap<IpAddr, BTreeSet<String>>,
+    /// The interfaces that clients cannot reach, and why.
+    problems: BTreeMap<String, String>,
     announcements: BTreeSet<(Instant, IpAddr)>,
     config_revision: u64,
     link_revision: u64,
@@ -100,6 +106,7 @@ impl LocalAddresses {
                 }
             }
         }
+        self.widen_scopes();
         self.config_revision += 1;
         self.link_revision += 1;
         (added as u32, removed.len() as u32)
@@ -107,6 +114,7 @@ impl LocalAddresses {
 
     /// Applies a report of the kernel.
     pub(super) fn kernel_changed(&mut self, cx: &mut Context<'_>, fact: &host::Fact) {
+        self.follow_places(fact);
         let (changed, link) = match self.kernel.apply(fact) {
             Change::Nothing => return,
             Change::Appeared(address) | Change::Vanished(address) => (Vec::from([address]), None),
@@ -160,13 +168,16 @@ impl LocalAddresses {
         if self.reconciler.is_changing(address) {
             return Outcome::Pending;
         }
-        let places = self.kernel.places_of(address);
+        let mut places = self.inspect(cx, address);
         if !assigned || !self.configured.contains_key(&address) {
             return self.release(cx, address, places);
         }
         // Without a link the address is not offered, and stays until another node can take it.
         let Some(target) = self.target(address) else { return Outcome::Pending };
         self.choose(address, Some(&target.interface));
+        if self.add_to_other_links(cx, &target, &mut places) {
+            return Outcome::Pending;
+        }
         if places.iter().any(|place| place.interface == target.interface && place.prefix != target.prefix) {
             self.begin_repair(cx, &target);
             places.into_iter().for_each(|place| self.remove(cx, place));
@@ -191,7 +202,7 @@ impl LocalAddresses {
     /// Where an address belongs: where it is while that has a link, else on the least loaded interface that has one.
     fn target(&self, address: IpAddr) -> Option<Placed> {
         let config = self.configured.get(&address)?;
-        let usable = || config.interfaces.iter().filter(|name| self.kernel.is_up(name));
+        let usable = || self.usable(&config.interfaces);
         let current = usable().find(|name| self.chosen.get(&address) == Some(name));
         let load = |name: &&String| self.interfaces.get(*name).map_or(0, |interface| interface.load);
         let interface = current.or_else(|| usable().min_by_key(load))?.clone();
@@ -313,11 +324,11 @@ impl LocalAddresses {
     }
 
     fn announce_round(&mut self, cx: &mut Context<'_>, address: IpAddr, round: usize) {
-        let held = self.held.get_mut(&address).expect("only held addresses are announced");
         if round == 0 {
             cx.notice(Notice::Announcing { address });
         }
-        cx.run(Job::Announce { interface: held.place.interface.clone(), address });
+        self.announce_on_each_link(cx, address);
+        let held = self.held.get_mut(&address).expect("only held addresses are announced");
         if !announce::is_early(round) {
             held.stale_connections = Vec::new();
         }
@@ -350,8 +361,8 @@ impl LocalAddresses {
 
     /// An announcement outside of the rounds.
     fn announce_once(&self, cx: &mut Context<'_>, address: IpAddr) {
-        if let Some(held) = self.held.get(&address).filter(|held| held.announcement.is_some()) {
-            cx.run(Job::Announce { interface: held.place.interface.clone(), address });
+        if self.held.get(&address).is_some_and(|held| held.announcement.is_some()) {
+            self.announce_on_each_link(cx, address);
         }
     }
 
@@ -403,7 +414,11 @@ impl LocalAddresses {
     pub(super) fn interfaces(&self) -> Vec<InterfaceStatus> {
         self.interfaces
             .iter()
-            .map(|(name, interface)| InterfaceStatus { name: name.clone(), up: interface.up })
+            .map(|(name, interface)| InterfaceStatus {
+                name: name.clone(),
+                up: interface.up,
+                problem: self.problems.get(name).filter(|_| interface.up).cloned(),
+            })
             .collect()
     }
 
@@ -431,7 +446,7 @@ impl LocalAddresses {
 
     /// Whether the kernel has an address, or may get it from a job in flight.
     pub(super) fn may_be_here(&self, address: IpAddr) -> bool {
-        self.kernel.holds(address) || self.reconciler.is_changing(address)
+        self.is_here(address) || self.reconciler.is_changing(address)
     }
 
     pub(super) fn held(&self) -> impl ExactSizeIterator<Item = &Placed> {
@@ -444,7 +459,7 @@ impl LocalAddresses {
 
     /// Whether this node holds an address, and the kernel has it.
     pub(super) fn serves(&self, address: IpAddr) -> bool {
-        self.holds(address) && self.kernel.holds(address)
+        self.holds(address) && self.is_here(address)
     }
 
     pub(super) const fn held_revision(&self) -> u64 {
@@ -454,17 +469,6 @@ impl LocalAddresses {
     /// Whether no address is here, or on its way.
     pub(super) fn is_empty(&self) -> bool {
         self.chosen.is_empty()
-    }
-
-    /// The routes and rules of the held addresses.
-    pub(super) fn routes(&self) -> Vec<RouteSet> {
-        let routes = |Placed { address, interface, .. }: &Placed| {
-            let config =
-                self.configured.get(address).filter(|one| !one.routes.is_empty() || !one.rules.is_empty())?;
-            let (routes, rules) = (config.routes.clone(), config.rules.clone());
-            Some(RouteSet { address: *address, interface: interface.clone(), routes, rules })
-        };
-        self.held().filter_map(routes).collect()
     }
 
     /// # Panics

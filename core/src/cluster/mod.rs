@@ -52,12 +52,13 @@ use core::net::{IpAddr, SocketAddr};
 
 use self::boot::Boot;
 pub use self::config::{
-    AddressConfig, CheckConfig, Config, Fence, HookConfig, PATHS_MAX, PORT, Probe, Startup, TimingProfile,
+    AddressConfig, CheckConfig, Config, Fence, HookConfig, LinkConfig, PATHS_MAX, PORT, Probe, Startup,
+    TimingProfile,
 };
 use self::context::{Context, Jobs};
 pub use self::control::{Maintenance, Request, RequestId, Response};
 pub use self::heartbeat::{FlagsCause, NodeFlags, RequestOrigin};
-pub use self::host::{CommandEnd, Connection, Done, Fact, Job, MoveRecord, Order, RouteSet};
+pub use self::host::{CommandEnd, Connection, Done, Fact, Job, MoveRecord, Order, RouteFailure, RouteSet};
 use self::node::Node;
 pub use self::notice::Notice;
 pub use self::plan::plan;
@@ -169,7 +170,13 @@ impl Cluster {
         self.node().into_iter().flat_map(|node| node.local().guarded())
     }
 
-    /// Grows whenever [`guarded_addresses`](Self::guarded_addresses) changes.
+    /// The guarded addresses that are link-local, each with the indices of its interfaces. On any other interface the
+    /// same address is the host's own, and must not be fenced.
+    pub fn link_scopes(&self) -> impl Iterator<Item = (IpAddr, Vec<u32>)> {
+        self.node().into_iter().flat_map(|node| node.local().link_scopes())
+    }
+
+    /// Grows whenever [`guarded_addresses`](Self::guarded_addresses) or [`link_scopes`](Self::link_scopes) changes.
     #[must_use]
     pub fn guarded_revision(&self) -> u64 {
         self.node().map_or(0, |node| node.local().guarded_revision())
@@ -201,7 +208,13 @@ impl Cluster {
         self.node().into_iter().flat_map(|node| node.local().held())
     }
 
-    /// Grows whenever [`held_addresses`](Self::held_addresses) changes.
+    /// The same, with an entry for each interface of an address that is on several.
+    pub fn held_places(&self) -> impl Iterator<Item = Placed> {
+        let local = self.node().map(Node::local).into_iter();
+        local.flat_map(|local| local.held().flat_map(|place| local.held_places(place.address)))
+    }
+
+    /// Grows whenever [`held_addresses`](Self::held_addresses) or [`held_places`](Self::held_places) changes.
     #[must_use]
     pub fn held_revision(&self) -> u64 {
         self.node().map_or(0, |node| node.local().held_revision())

@@ -160,6 +160,18 @@ notices! {
     /// A node with several addresses cannot listen on one of them. Logged once.
     "listen-failed" Warn ListenFailed { on: SocketAddr, why: Why } [why] =>
         "cannot listen on {on}: {why}; retrying every second";
+    /// The routes or rules of an address keep failing here.
+    "routes-missing" Warn RoutesMissing { address: IpAddr } [address] =>
+        "{address} lacks routes or rules on this host: leaving the address to other nodes";
+    /// Clients cannot reach an interface for floating addresses, although it may have a carrier.
+    "interface-unreachable" Warn InterfaceUnreachable { interface: String, problem: String } [interface] =>
+        "{interface} {problem}: leaving its addresses to other nodes";
+    /// That has ended.
+    "interface-reachable" Info InterfaceReachable { interface: String } [interface] => "{interface}";
+    /// A floating address is on an interface that the configuration does not name for it.
+    "stray-address" Warn StrayAddress { address: IpAddr, interface: String } [address, interface] =>
+        "removing {address} from {interface}, where another program has added it: this host would answer for it \
+         without a lease";
 }
 
 words! {

@@ -194,6 +194,8 @@ pub struct InterfaceStatus {
     pub name: String,
     /// Whether it exists, is up and has a carrier.
     pub up: bool,
+    /// Why clients cannot reach it although it is up, such as `is a port of br0`.
+    pub problem: Option<String>,
 }
 
 /// One of several heartbeat paths to another node.
@@ -373,6 +375,25 @@ with_texts! {
             addresses: Vec<IpAddr>,
         } => "node {node} drops its own announcements of {}: look there for a filter on outgoing packets, or a second daemon",
             summarise(addresses.iter().copied()).unwrap_or_default();
+        /// A node could not install routes or rules lately, so it serves these addresses only if no other can.
+        RoutesFailed {
+            /// That node.
+            node: NodeName,
+            /// The addresses.
+            addresses: Vec<IpAddr>,
+            /// What failed for the first of them, and why.
+            problem: String,
+        } => "node {node} cannot install the routes and rules of {} ({problem}): repair that, then run `standin reload` there",
+            summarise(addresses.iter().copied()).unwrap_or_default();
+        /// Clients cannot reach an interface of a node, so it serves addresses there only if no other node can.
+        InterfaceUnreachable {
+            /// That node.
+            node: NodeName,
+            /// The interface.
+            interface: String,
+            /// Why, in words that follow the interface's name.
+            problem: String,
+        } => "on node {node}, {interface} {problem}: clients may not reach an address there";
     }
 }
 

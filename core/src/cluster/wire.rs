@@ -3,6 +3,7 @@
 //! A frame is the magic, a u32 length of the whole frame, a u8 kind and the message's fields, little-endian. Frames of
 //! an unknown kind and bytes after the last field are ignored, so later releases can add both.
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -56,6 +57,9 @@ pub(super) struct Details {
     /// The addresses that it withholds because its kernel has dropped their announcements.
     pub(super) unannounced: Vec<IpAddr>,
     pub(super) silent_paths: Vec<SilentPath>,
+    /// The addresses that it withholds because their routes or rules have failed, and why for the first.
+    pub(super) unrouted: Vec<IpAddr>,
+    pub(super) route_problem: String,
 }
 
 /// A path on which nothing of `node` arrives, although another works. `local` is the reporting node's end.
@@ -78,7 +82,7 @@ pub(super) enum Command {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Message {
     Details {
-        details: Details,
+        details: Box<Details>,
     },
     /// A lease datagram, where UDP does not pass. `misses_udp`: the sender receives no datagrams from the receiver.
     Lease {
@@ -204,10 +208,10 @@ macro_rules! numbers {
 
 records! {
     Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
-        fence, fence_fallback, unannounced, silent_paths }
+        fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem }
     SilentPath { node, local, remote }
     CheckStatus { name, up, serves_last, failures, successes, failure }
-    InterfaceStatus { name, up }
+    InterfaceStatus { name, up, problem }
     OtherHolder { address, mac }
     Connection { server, client }
 }
@@ -289,6 +293,16 @@ impl Field for SocketAddr {
     }
 }
 
+impl<T: Field> Field for Box<T> {
+    fn put(&self, out: &mut Writer<'_>) {
+        T::put(self, out);
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        T::take(from).map(Self::new)
+    }
+}
+
 impl<T: Field> Field for Option<T> {
     fn put(&self, out: &mut Writer<'_>) {
         self.is_some().put(out);
@@ -339,7 +353,7 @@ mod tests {
         let details = Details {
             checks: [CheckStatus { name: text(), up: Some(false), failures: 2, ..CheckStatus::default() }]
                 .into(),
-            interfaces: [InterfaceStatus { name: text(), up: true }].into(),
+            interfaces: [InterfaceStatus { name: text(), up: true, problem: Some(text()) }].into(),
             addresses: 3,
             sections: [(text(), text())].into(),
             drain_left: Some(7),
@@ -350,10 +364,12 @@ mod tests {
             fence_fallback: Some(text()),
             unannounced: [address].into(),
             silent_paths: [SilentPath { node: address, local: address, remote: address }].into(),
+            unrouted: [address].into(),
+            route_problem: text(),
         };
         let end = SocketAddr::new(address, 445);
         Vec::from([
-            Message::Details { details },
+            Message::Details { details: details.into() },
             Message::Lease { misses_udp: true, datagram: [1, 2].into() },
             Message::Command {
                 id: 1,

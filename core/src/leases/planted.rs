@@ -78,4 +78,6 @@ plants! {
     SilenceCountsAsLoss "silence-counts-as-loss",
     /// The hook `node-lost` runs for a node that was stopped gracefully.
     StopCountsAsLoss "stop-counts-as-loss",
+    /// A node keeps an address whose routes fail, or whose interface clients cannot reach.
+    UnreachableAddressIsKept "unreachable-address-is-kept",
 }

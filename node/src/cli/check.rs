@@ -101,6 +101,7 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Status>) -> Fi
         findings.wrong.extend(file.keys().err());
     }
     findings.warnings.extend(file.status_group_problem());
+    cluster::late_network::wait_for_tentative(file);
     let host = match Host::read() {
         Ok(host) => host,
         Err(error) => {
@@ -132,6 +133,7 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Status>) -> Fi
         let served = look_for_programs(file, &host, &mut findings);
         findings.warnings.extend(file.gateway_and_prefix_warnings(&host).iter().map(located));
         look_for_links(file, &host, &role, &mut findings);
+        findings.warnings.extend(file.network_warnings());
         if running.is_none() {
             look_for_addresses(file, &host, &served, &mut findings);
         }
@@ -218,9 +220,9 @@ fn look_for_programs(file: &ClusterFile, host: &Host, findings: &mut Findings) -
 
 /// An address of the cluster belongs into no other configuration of the host.
 fn look_for_addresses(file: &ClusterFile, host: &Host, served: &BTreeSet<IpAddr>, findings: &mut Findings) {
-    let addresses = file.addresses.iter().map(|address| address.public.address);
-    for address in addresses.filter(|address| !served.contains(address)) {
-        if let Some(interface) = host.addresses.get(&address) {
+    for public in file.addresses.iter().map(|one| &one.public).filter(|one| !served.contains(&one.address)) {
+        if let Some(interface) = host.interface_with(public) {
+            let address = public.address;
             findings.warnings.push(format!(
                 "{address} is on {interface} although no daemon runs here: remove it from the host's network \
                  configuration"

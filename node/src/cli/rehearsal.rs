@@ -78,6 +78,10 @@ impl Rehearsal {
     /// What a cluster by `standin.toml` does.
     #[must_use]
     pub fn of(file: &ClusterFile) -> Self {
+        // A link-local address with several sections is placed by its first.
+        let (mut file, mut seen) = (file.clone(), BTreeSet::new());
+        file.addresses.retain(|one| seen.insert(one.public.address));
+        let file = &file;
         let public: Vec<_> = file.addresses.iter().map(|one| one.public.clone()).collect();
         let mut new = Self::new(
             "protocol cluster\n",

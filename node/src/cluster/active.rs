@@ -1,14 +1,16 @@
 //! Loading `standin.toml`, and activating the options that only concern this host.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 
 use standin_core::cluster::{Config, RouteSet};
+use tokio::sync::watch;
 use tokio::task::spawn_local;
 
+use super::facts::Kernel;
 use super::host::Host;
 use super::last_reload::LastReload;
 use super::reader::read_with_bytes;
@@ -71,15 +73,18 @@ pub(super) struct Active {
     pub(super) key: ClusterKey,
     pub(super) metrics: Metrics,
     net: Net,
+    /// The interfaces whose uplinks are watched.
+    interfaces: watch::Sender<BTreeSet<String>>,
     /// The sockets that `status-group` may use.
     read_only_sockets: Vec<PathBuf>,
 }
 
 impl Active {
     /// Activates the file that the daemon starts with.
-    pub(super) fn new(path: &Path, loaded: Loaded, net: Net, read_only_sockets: Vec<PathBuf>) -> Self {
+    pub(super) fn new(path: &Path, loaded: Loaded, kernel: &Kernel, read_only_sockets: Vec<PathBuf>) -> Self {
         let (last_reload, (file, key, metrics)) = (LastReload::none(path, &loaded.file), Default::default());
-        let mut active = Self { file, last_reload, key, metrics, net, read_only_sockets };
+        let (net, interfaces) = (kernel.net.clone(), kernel.watch_uplinks());
+        let mut active = Self { file, last_reload, key, metrics, net, interfaces, read_only_sockets };
         active.apply(loaded);
         active
     }
@@ -102,7 +107,7 @@ impl Active {
         self.last_reload.write();
     }
 
-    fn apply(&mut self, Loaded { file, bytes, sections, keys, .. }: Loaded) {
+    fn apply(&mut self, Loaded { file, bytes, sections, keys, is_witness, .. }: Loaded) {
         let all = keys.into_iter().map(Rc::new).collect();
         self.key.replace(Keys { all, file: file.key_file.clone(), or_none: file.accept_without_key });
         for warning in file.warnings() {
@@ -113,6 +118,8 @@ impl Active {
         }
         let label = |one: &Address| Some((one.public.address, one.label.clone()?));
         self.net.label(file.addresses.iter().filter_map(label).collect());
+        let served = file.addresses.iter().filter(|_| !is_witness);
+        self.interfaces.send_replace(served.flat_map(|one| one.public.interfaces.iter().cloned()).collect());
         self.last_reload.activated(&file, bytes, sections);
         self.file = file;
     }
@@ -126,13 +133,18 @@ impl Active {
 
     /// The parsed form of routes and rules, which the machine knows by their text.
     pub(super) fn routes(&self, sets: Vec<RouteSet>) -> Vec<WithAddress> {
-        let with_routes = self.file.addresses.iter().filter(|one| one.has_routes());
-        let with_routes: BTreeMap<_, _> = with_routes.map(|one| (one.public.address, one)).collect();
+        let mut with_routes: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for one in self.file.addresses.iter().filter(|one| one.has_routes()) {
+            with_routes.entry(one.public.address).or_default().push(one);
+        }
         let parsed = |set: RouteSet| {
-            let Address { routes, rules, .. } = with_routes.get(&set.address)?;
+            let sections = with_routes.get(&set.address)?.iter();
+            let (routes, rules) =
+                (sections.clone().flat_map(|one| &one.routes), sections.flat_map(|one| &one.rules));
             Some(WithAddress {
-                routes: routes.iter().filter(|route| set.routes.contains(&route.text)).cloned().collect(),
-                rules: rules.iter().filter(|rule| set.rules.contains(&rule.text)).cloned().collect(),
+                address: set.address,
+                routes: routes.filter(|route| set.routes.contains(&route.text)).cloned().collect(),
+                rules: rules.filter(|rule| set.rules.contains(&rule.text)).cloned().collect(),
                 interface: set.interface,
             })
         };

@@ -1,7 +1,7 @@
 //! What the host observes, on its way to the machine as facts.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::io;
 use std::net::IpAddr;
@@ -10,8 +10,10 @@ use std::rc::Rc;
 use standin_core::cluster::{Cluster, Fact, KeyStatus, OtherHolder, PeerKey};
 use standin_core::host;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::watch;
 use tokio::task::spawn_local;
 
+use crate::net::uplinks::Uplinks;
 use crate::net::{self, Net};
 use crate::runtime::cluster_key::peers::{Has, Peers};
 
@@ -44,6 +46,29 @@ impl Kernel {
         self.forward();
     }
 
+    /// Reports [`Fact::InterfaceProblems`] for the interfaces that are sent to the result, until that is dropped.
+    pub(super) fn watch_uplinks(&self) -> watch::Sender<BTreeSet<String>> {
+        let (Self { net, facts, .. }, (sender, mut names)) = (self.clone(), watch::channel(BTreeSet::new()));
+        spawn_local(async move {
+            let (mut uplinks, mut reported) = (Uplinks::default(), BTreeMap::new());
+            loop {
+                tokio::select! {
+                    () = net.links_changed() => {}
+                    changed = names.changed() => if changed.is_err() { return },
+                }
+                let names = names.borrow_and_update().clone();
+                // After an error the kernel's state is listed anew, which counts as a change.
+                if let Ok(problems) = net.interface_problems(&mut uplinks, &names).await
+                    && problems != reported
+                {
+                    reported.clone_from(&problems);
+                    let _ = facts.send(Fact::InterfaceProblems(problems));
+                }
+            }
+        });
+        sender
+    }
+
     fn forward(&self) {
         while let Ok(fact) = self.reports.borrow_mut().try_recv() {
             let _ = self.facts.send(Fact::Host(fact));
@@ -54,7 +79,7 @@ impl Kernel {
 /// Watches for other devices that answer for this node's addresses.
 #[derive(Debug)]
 pub(super) struct DuplicateWatch {
-    /// None once listening for ARP has failed.
+    /// None once listening has failed.
     net: Option<Net>,
     revision: Option<u64>,
     provisional: BTreeSet<IpAddr>,
@@ -74,9 +99,9 @@ impl DuplicateWatch {
             net.set_provisional(&self.provisional);
         }
         if self.revision.replace(revision) != Some(revision)
-            && let Err(error) = net.hold(&cluster.held_addresses().cloned().collect::<Vec<_>>())
+            && let Err(error) = net.hold(&cluster.held_places().collect::<Vec<_>>())
         {
-            tracing::warn!(%error, "cannot receive ARP: duplicate addresses are not detected");
+            tracing::warn!(%error, "cannot receive ARP or neighbour advertisements: duplicate addresses are not detected");
             self.net = None;
             return None;
         }

@@ -11,6 +11,7 @@ use crate::net::Net;
 use crate::net::fence::{self, Deadline, Lifetimes};
 use crate::net::guard::Guard;
 use crate::net::guard_supervisor::GuardSupervisor;
+use crate::net::link_scope::LinkScopes;
 use crate::net::packet_fence::{Owner, Started, Verdict};
 use crate::runtime::clock::Clock;
 
@@ -24,6 +25,7 @@ pub(super) struct Fencing {
     lifetimes: Lifetimes,
     /// The [`Cluster::guarded_revision`] that guard and packet fence know.
     revision: Option<u64>,
+    scopes: LinkScopes,
     lease_end: Option<Instant>,
     /// Last, so that it outlives the packet fence.
     owner: Option<Owner>,
@@ -32,7 +34,8 @@ pub(super) struct Fencing {
 impl Fencing {
     pub(super) fn new(net: Net, clock: Clock, guard: Guard, owner: Option<Owner>) -> Self {
         let (guard, lifetimes) = (Some(GuardSupervisor::new(guard)), Lifetimes::new(net.clone(), clock));
-        Self { net, clock, guard, packets: None, lifetimes, revision: None, lease_end: None, owner }
+        let scopes = LinkScopes::default();
+        Self { net, clock, guard, packets: None, lifetimes, revision: None, scopes, lease_end: None, owner }
     }
 
     /// Attaches the packet fence, closed. Later verdicts on it go to `facts`.
@@ -58,7 +61,8 @@ impl Fencing {
     pub(super) fn follow(&mut self, cluster: &Cluster) -> Option<Instant> {
         let revision = cluster.guarded_revision();
         if self.revision.replace(revision) != Some(revision) {
-            let all: Vec<IpAddr> = cluster.guarded_addresses().collect();
+            self.scopes = LinkScopes(cluster.link_scopes().collect());
+            let all: Vec<IpAddr> = self.scopes.apply(cluster.guarded_addresses());
             if let Some(packets) = &mut self.packets {
                 packets.hold(&all);
                 let configured = cluster.config().addresses_of(cluster.address());
@@ -69,7 +73,7 @@ impl Fencing {
             }
         }
         if let Some(packets) = &mut self.packets {
-            packets.set(cluster.lease_end(), cluster.blocked_addresses());
+            packets.set(cluster.lease_end(), &self.scopes.apply(cluster.blocked_addresses().iter().copied()));
             packets.fence.rely(cluster.fence() == Some(Fence::Packets));
         }
         let end = cluster.lease_end()?;
@@ -79,8 +83,8 @@ impl Fencing {
             guard.follow_lease(self.clock, end, renewed);
         }
         if renewed && cluster.fence() == Some(Fence::Kernel) {
-            let held = || cluster.held_addresses().map(|placed| placed.address).collect();
-            self.lifetimes.renew(end, || cluster.assigned_addresses().collect(), held);
+            let held = || self.scopes.apply(cluster.held_addresses().map(|placed| placed.address));
+            self.lifetimes.renew(end, || self.scopes.apply(cluster.assigned_addresses()), held);
         }
         before.filter(|_| renewed)
     }

@@ -7,6 +7,7 @@ use std::net::IpAddr;
 
 use nix::ifaddrs::getifaddrs;
 use nix::net::if_::InterfaceFlags;
+use standin_core::address_options::is_link_local;
 use standin_core::address_syntax::PublicAddress;
 
 use super::{Address, ClusterFile};
@@ -23,6 +24,10 @@ pub struct Host {
     pub bits: BTreeMap<IpAddr, u8>,
     /// Where packets for other networks go.
     pub gateways: BTreeSet<IpAddr>,
+    /// Its link-local addresses, with every interface that each is on.
+    pub link_local: BTreeSet<(IpAddr, String)>,
+    /// Its link-local gateways, each with its interface. They are not among `gateways`.
+    pub link_local_gateways: BTreeSet<(IpAddr, String)>,
 }
 
 /// What a host is to do by a file.
@@ -44,7 +49,10 @@ impl Host {
     /// # Errors
     /// If the system does not say.
     pub fn read() -> io::Result<Self> {
-        let mut host = Self { gateways: gateways(), ..Self::default() };
+        let (link_local_gateways, others): (BTreeSet<_>, _) =
+            gateways().into_iter().partition(|(at, _)| is_link_local(*at));
+        let gateways = others.into_iter().map(|(gateway, _)| gateway).collect();
+        let mut host = Self { gateways, link_local_gateways, ..Self::default() };
         for found in getifaddrs()? {
             let v4 = found.address.as_ref().and_then(|address| Some(address.as_sockaddr_in()?.ip().into()));
             let v6 =
@@ -58,6 +66,7 @@ impl Host {
                 // The name may be the address's label, `eth0:1`.
                 let name = found.interface_name.split(':').next().unwrap_or_default();
                 host.addresses.insert(address, name.into());
+                host.link_local.extend(is_link_local(address).then(|| (address, name.into())));
             } else {
                 let up = found.flags.contains(InterfaceFlags::IFF_UP | InterfaceFlags::IFF_RUNNING);
                 host.interfaces.insert(found.interface_name, up);
@@ -65,26 +74,39 @@ impl Host {
         }
         Ok(host)
     }
+
+    /// The interface that has a floating address. A link-local one counts only on its own interfaces.
+    pub(crate) fn interface_with<'a>(&'a self, public: &'a PublicAddress) -> Option<&'a String> {
+        match is_link_local(public.address) {
+            true => find_on(&self.link_local, public),
+            false => self.addresses.get(&public.address),
+        }
+    }
 }
 
-/// The host's default gateways, as far as the system says.
-fn gateways() -> BTreeSet<IpAddr> {
+/// The first interface of an address with which it is among `all`.
+fn find_on<'a>(all: &BTreeSet<(IpAddr, String)>, public: &'a PublicAddress) -> Option<&'a String> {
+    public.interfaces.iter().find(|name| all.contains(&(public.address, (*name).clone())))
+}
+
+/// The host's default gateways with their interfaces, as far as the system says.
+fn gateways() -> Vec<(IpAddr, String)> {
     let read = |table: &str| fs::read_to_string(format!("/proc/net/{table}")).unwrap_or_default();
     // Interface, network, gateway; the bytes of an address as the machine has them.
     let v4 = |line: &str| {
         let words: Vec<_> = line.split_whitespace().collect();
         let gateway = u32::from_str_radix(words.get(2)?, 16).ok().filter(|_| words[1] == "00000000")?;
-        Some(IpAddr::from(gateway.to_ne_bytes()))
+        Some((IpAddr::from(gateway.to_ne_bytes()), words[0].to_owned()))
     };
-    // Network, its bits, source, its bits, gateway.
+    // Network, its bits, source, its bits, gateway; the interface is last.
     let v6 = |line: &str| {
         let words: Vec<_> = line.split_whitespace().collect();
         let gateway = u128::from_str_radix(words.get(4)?, 16).ok().filter(|_| words[1] == "00")?;
-        Some(IpAddr::from(gateway.to_be_bytes()))
+        Some((IpAddr::from(gateway.to_be_bytes()), (*words.last()?).to_owned()))
     };
     let (route, ipv6_route) = (read("route"), read("ipv6_route"));
     let all = route.lines().filter_map(v4).chain(ipv6_route.lines().filter_map(v6));
-    all.filter(|gateway| !gateway.is_unspecified()).collect()
+    all.filter(|(gateway, _)| !gateway.is_unspecified()).collect()
 }
 
 /// Whether two addresses are in one network of so many bits.
@@ -106,7 +128,7 @@ impl ClusterFile {
         let own: Vec<_> = host.bits.iter().filter(|(address, _)| !public.contains(*address)).collect();
         let odd = |one: &Address| {
             let (line, PublicAddress { address, bits, interfaces }) = (one.line, &one.public);
-            if host.gateways.contains(address) {
+            if host.gateways.contains(address) || find_on(&host.link_local_gateways, &one.public).is_some() {
                 return Some(format!(
                     "{line}: {address} is the gateway of this host (expected an address that no other device has)"
                 ));

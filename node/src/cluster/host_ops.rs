@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::UNIX_EPOCH;
 
 use standin_core::cluster::{
-    Done, Fact, Job, MoveRecord, Notice, RequestId, Response, RouteSet, is_peer_port,
+    Done, Fact, Job, MoveRecord, Notice, RequestId, Response, RouteFailure, RouteSet, is_peer_port,
 };
 use standin_core::host;
 use standin_core::machine::{Datagram, Endpoint, JobId, PortId};
@@ -111,7 +111,7 @@ impl<E: Extension> ClusterHostOps<E> {
             }
             Err(error) => {
                 let problem = format!("routes and rules cannot be installed: {error}");
-                self.spawn(job, async { Done::Routes(vec![problem]) });
+                self.spawn(job, async { Done::Routes(vec![RouteFailure::new(None, problem)]) });
             }
         }
     }

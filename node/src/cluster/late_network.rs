@@ -1,21 +1,36 @@
 //! At boot, a host's addresses and interfaces may come later than its services.
 
 use std::io::ErrorKind;
-use std::net::UdpSocket;
+use std::net::{IpAddr, UdpSocket};
 use std::thread::sleep;
 use std::time::Instant;
 
 use super::ClusterFile;
 use super::host::Host;
+use crate::net::has_tentative;
 use crate::os::startup_error::{StartupError, Status};
 use crate::os::systemd::{LOOK_EVERY, PATIENCE, Service};
 
-/// As a service: waits until the host has what it needs by the file, or not much longer.
+/// Waits until duplicate address detection has ended for this node's own address, or not much longer.
+pub(crate) fn wait_for_tentative(cluster: &ClusterFile) {
+    let begin = Instant::now();
+    while begin.elapsed() < PATIENCE
+        && has_tentative(|address| cluster.node_at(address).is_some())
+        && Host::read().is_ok_and(|host| unusable(cluster, &host).is_some())
+    {
+        sleep(LOOK_EVERY);
+    }
+}
+
+/// Waits until the host has what it needs by the file, or not much longer. Outside a service only a tentative address is
+/// waited for: whatever else is missing is probably a mistake.
 pub(super) fn wait(cluster: &ClusterFile) {
     let mut service = Service::heard();
+    if !service.is_heard() {
+        return wait_for_tentative(cluster);
+    }
     let begin = Instant::now();
-    while service.is_heard()
-        && begin.elapsed() < PATIENCE
+    while begin.elapsed() < PATIENCE
         && let Some(missing) = missing_here(cluster)
     {
         service.shows(format!("waiting for {missing}"));
@@ -31,14 +46,14 @@ pub(super) fn may_pass(cluster: &ClusterFile, error: StartupError) -> StartupErr
 
 fn missing_here(cluster: &ClusterFile) -> Option<String> {
     let host = Host::read().ok()?;
-    missing(cluster, &host).or_else(|| {
-        let node = cluster.role_of(&host).node?;
-        // An IPv6 address is tested for duplicates first.
-        let is_late =
-            |own| UdpSocket::bind((own, 0)).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable);
-        let late = cluster.addresses_of_node(node).all(is_late);
-        late.then(|| format!("{node} to be usable"))
-    })
+    missing(cluster, &host).or_else(|| unusable(cluster, &host).map(|node| format!("{node} to be usable")))
+}
+
+/// This node, if none of its addresses can be bound yet. An IPv6 address is tested for duplicates first.
+fn unusable(cluster: &ClusterFile, host: &Host) -> Option<IpAddr> {
+    let is_late =
+        |own| UdpSocket::bind((own, 0)).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable);
+    cluster.role_of(host).node.filter(|node| cluster.addresses_of_node(*node).all(is_late))
 }
 
 fn missing(cluster: &ClusterFile, host: &Host) -> Option<String> {

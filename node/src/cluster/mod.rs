@@ -2,8 +2,8 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | this file, `options`, `option_values`, `ip_words`, `reader` | the file: its content, options, template and parser |
-//! | [`host`], `late_network` | what the file means on this host |
+//! | this file, `options`, `option_values`, `ip_words`, `link_sections`, `reader` | the file: its content, options, template and parser |
+//! | [`host`], `late_network`, `network_warnings` | what the file means on this host |
 //! | [`start`] | from the command line to a running driver |
 //! | `host_ops`, `facts` | the machine's jobs and facts |
 //! | `active`, `sections`, `status_access`, [`last_reload`] | loading and activating a configuration |
@@ -22,8 +22,10 @@ pub mod host;
 mod host_ops;
 mod ip_words;
 pub mod last_reload;
-mod late_network;
+pub(crate) mod late_network;
+mod link_sections;
 mod log;
+mod network_warnings;
 mod option_values;
 mod options;
 mod probes;
@@ -290,7 +292,7 @@ impl ClusterFile {
             Fence::Guard => machine::Fence::Guard,
             Fence::Kernel => machine::Fence::Kernel,
         });
-        config.addresses = self.addresses.iter().map(Address::to_config).collect();
+        config.addresses = link_sections::merged(&self.addresses);
         (config.return_home, config.return_home_after) = (self.return_home, self.return_home_after);
         config.checks = self.checks.iter().map(Check::to_config).collect();
         let (hooks, Commands { address_up, address_down, start, unfit, fit, node_lost, timeout }) =

@@ -8,7 +8,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::options::{self, Parsed, Section, Spec};
-use super::{CHECKS_MAX, ClusterFile};
+use super::{CHECKS_MAX, ClusterFile, link_sections};
 use crate::config::toml_value::{Value, in_order, problem, text_of};
 use crate::config::words::{joined, quoted};
 use crate::runtime::jobs::files;
@@ -45,6 +45,7 @@ pub fn parse(text: &str) -> Result<ClusterFile, Problems> {
     reading.file(table.get_ref());
     let Reading { parsed, mut found, .. } = reading;
     found.extend(too_many(&parsed.file).into_iter().map(|problem| (Kind::Wrong, problem)));
+    found.extend(link_sections::conflicts(&parsed.file.addresses).into_iter().map(|it| (Kind::Wrong, it)));
     // What could not be read there has been told, and what is missing may be there.
     found.retain(|(kind, problem)| {
         let told = torn.iter().any(|torn| torn.line == problem.line);

@@ -152,7 +152,7 @@ async fn drive<E: Extension>(
         MovesFile::open(Path::new(STATE).join("moves.json")).map_err(system("cannot start a thread"))?;
     extension.activated(&loaded.file, loaded.is_witness);
     let read_only_sockets = vec![control.read_only_socket(), extension.read_only_socket()];
-    let active = Active::new(path, loaded, kernel.net.clone(), read_only_sockets);
+    let active = Active::new(path, loaded, &kernel, read_only_sockets);
     // Programs that find the daemon running also find its files.
     RUN_FILES.flush();
     let machine = extension.wrap(Cluster::new(startup));

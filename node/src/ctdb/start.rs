@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::thread::sleep;
 use std::time::Instant;
 
+use standin_core::address_options::is_link_local;
 use standin_core::ctdb::config::{Config, Databases, Fixes};
 use standin_core::ctdb::files::ctdb_conf::{self, LogLocation};
 use standin_core::ctdb::files::public_addresses::PublicAddresses;
@@ -28,10 +29,10 @@ use super::moves::{self, MoveRecord};
 use super::paths::Paths;
 use super::settings::{self, Settings};
 use super::{CtdbHostOps, eventd, log_level, startup_checks};
-use crate::net::Net;
 use crate::net::fence::{LeaseOptions, Lifetimes};
 use crate::net::guard::Guard;
 use crate::net::packet_fence::Owner;
+use crate::net::{Net, has_tentative};
 use crate::os::daemon::{self, PidFile, on_signal};
 use crate::os::log::{self, Form, LevelControl, LogFile};
 use crate::os::realtime;
@@ -180,7 +181,7 @@ fn start(paths: Paths, options: &StartOptions, mut quorum: Option<LeaseOptions>)
 }
 
 /// At boot a host's addresses may come later than its services, and IPv6 ones are tested for a while. As a service: waits,
-/// then ends with a status after which it is started again.
+/// then ends with a status after which it is started again. Otherwise waits only for tentative addresses.
 fn with_own_address(read: impl Fn() -> Result<Settings, (String, bool)>) -> Result<Settings, StartupError> {
     let (mut service, begin) = (Service::heard(), Instant::now());
     loop {
@@ -190,6 +191,11 @@ fn with_own_address(read: impl Fn() -> Result<Settings, (String, bool)>) -> Resu
                     return Err(StartupError { status: Status::System, what });
                 }
                 service.shows("waiting for this host to have the address of a node".into());
+                sleep(LOOK_EVERY);
+            }
+            Err((_, true))
+                if begin.elapsed() < PATIENCE && has_tentative(|address| !is_link_local(address)) =>
+            {
                 sleep(LOOK_EVERY);
             }
             read => return read.map_err(|(what, _)| StartupError::config(what)),

@@ -16,7 +16,8 @@ use standin_core::address_options::{AddressOptions, LIFETIME};
 use standin_core::host::{AddressError, Placed};
 
 use super::kernel_state::{Kernel, Key, is_secondary};
-use super::netlink::{Change, Link, Netlink, address_message, is_usable, local, set_options};
+use super::link_scope::is_among;
+use super::netlink::{Change, Link, Netlink, address_message, flags, is_usable, local, set_options};
 use super::packet_fence::FencedInterfaces;
 
 /// Puts addresses on interfaces; how each went. An address that is there and does not answer, because it is being checked
@@ -24,7 +25,7 @@ use super::packet_fence::FencedInterfaces;
 pub(super) fn add(kernel: &mut Kernel, all: &[&Placed]) -> Vec<Result<(), AddressError>> {
     // What cannot be read is as it was.
     let _ = kernel.refresh();
-    let own = if kernel.expiring { own_addresses(kernel, |_| false) } else { Vec::new() };
+    let own = if kernel.expiring { own_addresses(kernel, &BTreeSet::new()) } else { Vec::new() };
     let mut touched = BTreeSet::new();
     let mut message = |placed: &&Placed| {
         let link = kernel.state.link(&placed.interface).ok_or(AddressError::NoInterface)?;
@@ -115,8 +116,9 @@ fn fence(fence: Option<&FencedInterfaces>, netlink: &mut Netlink, link: &Link) -
 /// expiring. Then it takes them off 0.75 to 2.25 s later.
 pub(super) fn renew(kernel: &mut Kernel, all: &BTreeSet<IpAddr>) -> Result<(), Errno> {
     kernel.refresh()?;
-    let own = own_addresses(kernel, |address| all.contains(&address));
-    let here = kernel.state.addresses.iter().filter(|((_, address, ..), _)| all.contains(address));
+    let own = own_addresses(kernel, all);
+    let here =
+        kernel.state.addresses.iter().filter(|((index, address, ..), _)| is_among(all, *index, *address));
     let renewed = |((index, address, bits, _), message): (&Key, &AddressMessage)| {
         let mut message = message.clone();
         set_options(&mut message, options(*index, *address, *bits, kernel.expiring, &own));
@@ -132,13 +134,14 @@ pub(super) fn renew(kernel: &mut Kernel, all: &BTreeSet<IpAddr>) -> Result<(), E
 type Own = (u32, IpAddr, u8);
 
 /// The IPv6 addresses that stay longer than public ones do. Those that no daemon has renewed yet do, too.
-fn own_addresses(kernel: &Kernel, is_public: impl Fn(IpAddr) -> bool) -> Vec<Own> {
+fn own_addresses(kernel: &Kernel, public: &BTreeSet<IpAddr>) -> Vec<Own> {
     let stays = |attribute: &AddressAttribute| {
         let AddressAttribute::CacheInfo(lifetime) = attribute else { return false };
         lifetime.ifa_valid > LIFETIME
     };
     let own = |((index, address, bits, _), message): (&Key, &AddressMessage)| {
-        let own = address.is_ipv6() && !is_public(*address) && message.attributes.iter().any(stays);
+        let own =
+            address.is_ipv6() && !is_among(public, *index, *address) && message.attributes.iter().any(stays);
         own.then_some((*index, *address, *bits))
     };
     kernel.state.addresses.iter().filter_map(own).collect()
@@ -179,11 +182,11 @@ pub(super) fn is_primary(kernel: &Kernel, placed: &Placed) -> bool {
     })
 }
 
-/// Takes addresses off every interface, whatever prefix they are there with; whatever else is there
-/// stays. How many did not go.
+/// Removes addresses from every interface, or [scoped](super::link_scope) ones from theirs, whatever prefix they have.
+/// Returns how many could not be removed.
 pub(crate) fn drop_everywhere(kernel: &mut Kernel, all: &BTreeSet<IpAddr>) -> io::Result<usize> {
     kernel.refresh()?;
-    let keys = kernel.state.addresses.keys().filter(|(_, address, ..)| all.contains(address));
+    let keys = kernel.state.addresses.keys().filter(|(index, address, ..)| is_among(all, *index, *address));
     let keys = keys.copied().collect();
     Ok(drop_keys(kernel, &keys).values().filter(|result| result.is_err()).count())
 }
@@ -230,6 +233,24 @@ fn drop_keys(kernel: &mut Kernel, going: &BTreeSet<Key>) -> BTreeMap<Key, Result
 /// If the kernel does not say.
 pub(crate) fn local_addresses() -> io::Result<BTreeSet<IpAddr>> {
     Ok(Netlink::open(NETLINK_ROUTE)?.addresses()?.iter().filter_map(local).collect())
+}
+
+/// Whether this host has one of these addresses, which may be [scoped](super::link_scope).
+pub(super) fn has_any(all: &BTreeSet<IpAddr>) -> io::Result<bool> {
+    let is_one =
+        |there: &AddressMessage| local(there).is_some_and(|it| is_among(all, there.header.index, it));
+    Ok(Netlink::open(NETLINK_ROUTE)?.addresses()?.iter().any(is_one))
+}
+
+/// Whether duplicate address detection is still running for an address that `matters`.
+pub(crate) fn has_tentative(matters: impl Fn(IpAddr) -> bool) -> bool {
+    let is_tentative = |there: &AddressMessage| {
+        !is_usable(there)
+            && !flags(there).contains(AddressFlags::Dadfailed)
+            && local(there).is_some_and(&matters)
+    };
+    let all = Netlink::open(NETLINK_ROUTE).ok().and_then(|mut netlink| netlink.addresses().ok());
+    all.is_some_and(|all| all.iter().any(is_tentative))
 }
 
 /// Adds again what is no longer there, as it was.

@@ -1,13 +1,13 @@
-//! Duplicate address detection: finds other hosts that answer ARP for an address of this node.
+//! Duplicate address detection: finds other hosts that answer ARP or neighbour discovery for an address of this node.
 //!
-//! An ARP probe, which changes no neighbour's table, asks for each address once when this node takes it. Whenever another
-//! host answers or claims the address, this one announces it again, and asks a little later: who still answers then is
-//! named in the log. A former holder's last word, or the next one's first, is no alarm. IPv6 is not watched.
+//! A probe, which changes no neighbour's entry for the address, asks for it when this node takes or announces it. Whenever
+//! another host answers or claims the address, this one announces it again, and asks a little later: who still answers then
+//! is named in the log. A former holder's last word, or the next one's first, is no alarm.
 //!
 //! A *provisional* address is not announced in reply: the other host may be the partner of a split pair, and would answer
 //! in turn. It is announced once that host no longer answers the question.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::os::fd::AsRawFd;
@@ -18,9 +18,12 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::sys::socket::{LinkAddr, recvfrom};
 use serde::{Deserialize, Serialize};
-use socket2::{Domain, Protocol, Socket, Type};
+use socket2::{Domain, Protocol, SockFilter, Socket, Type};
+use standin_core::host::Placed;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
+
+use super::ndp;
 
 /// Shortest time between two warnings about an address.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -59,50 +62,53 @@ pub struct OtherHolder {
 /// The addresses that are ours, with their interfaces.
 #[derive(Debug, Default)]
 pub(super) struct Held {
-    interfaces: Mutex<BTreeMap<Ipv4Addr, String>>,
+    interfaces: Mutex<BTreeMap<IpAddr, Vec<String>>>,
     /// Devices that go on answering for one of them, and when each was last heard.
-    others: Mutex<BTreeMap<Ipv4Addr, (Instant, [u8; 6])>>,
+    others: Mutex<BTreeMap<IpAddr, (Instant, [u8; 6])>>,
     /// The provisional ones, and when another host last claimed each.
-    provisional: Mutex<BTreeMap<Ipv4Addr, Option<Instant>>>,
+    provisional: Mutex<BTreeMap<IpAddr, Option<Instant>>>,
 }
 
 impl Held {
     /// Replaces the provisional addresses.
-    pub(super) fn set_provisional(&self, all: impl Iterator<Item = Ipv4Addr>) {
+    pub(super) fn set_provisional(&self, all: impl Iterator<Item = IpAddr>) {
         let mut known = self.provisional.lock().unwrap_or_else(PoisonError::into_inner);
         *known = all.map(|address| (address, known.get(&address).copied().flatten())).collect();
     }
 
     /// Whether an address is provisional, and if so when another host last claimed it.
-    pub(super) fn provisional(&self, address: Ipv4Addr) -> Option<Option<Instant>> {
+    pub(super) fn provisional(&self, address: IpAddr) -> Option<Option<Instant>> {
         self.provisional.lock().unwrap_or_else(PoisonError::into_inner).get(&address).copied()
     }
 
-    fn claimed(&self, address: Ipv4Addr) {
+    fn claimed(&self, address: IpAddr) {
         let mut known = self.provisional.lock().unwrap_or_else(PoisonError::into_inner);
         known.entry(address).and_modify(|last| *last = Some(Instant::now()));
     }
 
-    /// Replaces them; returns those that are new.
-    pub(super) fn set(&self, all: BTreeMap<Ipv4Addr, String>) -> BTreeSet<Ipv4Addr> {
+    /// Replaces them; returns those that are new on their interface.
+    pub(super) fn set<'p>(&self, all: &'p [Placed]) -> Vec<&'p Placed> {
         let mut held = self.interfaces.lock().unwrap_or_else(PoisonError::into_inner);
-        let new = all.keys().filter(|address| !held.contains_key(*address)).copied().collect();
-        *held = all;
-        new
+        let before = std::mem::take(&mut *held);
+        all.iter().for_each(|one| held.entry(one.address).or_default().push(one.interface.clone()));
+        all.iter()
+            .filter(|one| before.get(&one.address).is_none_or(|on| !on.contains(&one.interface)))
+            .collect()
     }
 
-    /// The interface that an address of ours is on.
-    pub(super) fn interface(&self, address: Ipv4Addr) -> Option<String> {
+    /// The interfaces that an address of ours is on: one, unless it is link-local.
+    pub(super) fn interfaces(&self, address: IpAddr) -> Option<Vec<String>> {
         self.interfaces.lock().unwrap_or_else(PoisonError::into_inner).get(&address).cloned()
     }
 
     /// The devices that answer for addresses of ours now.
     pub(super) fn others(&self) -> Vec<OtherHolder> {
         let mut others = self.others.lock().unwrap_or_else(PoisonError::into_inner);
-        others
-            .retain(|address, (heard, _)| heard.elapsed() < GONE_AFTER && self.interface(*address).is_some());
-        let told = |(address, (_, mac)): (&Ipv4Addr, &(Instant, [u8; 6]))| OtherHolder {
-            address: (*address).into(),
+        others.retain(|address, (heard, _)| {
+            heard.elapsed() < GONE_AFTER && self.interfaces(*address).is_some()
+        });
+        let told = |(address, (_, mac)): (&IpAddr, &(Instant, [u8; 6]))| OtherHolder {
+            address: *address,
             mac: shown(*mac),
         };
         others.iter().map(told).collect()
@@ -153,11 +159,11 @@ impl Rival {
     }
 }
 
-/// An ARP packet whose sender says that it has an address.
+/// A packet whose sender says that it has an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Claim {
     pub(super) mac: [u8; 6],
-    pub(super) address: Ipv4Addr,
+    pub(super) address: IpAddr,
     /// The interface it came in by.
     pub(super) index: usize,
     /// Whether the neighbours have heard it too.
@@ -172,27 +178,47 @@ pub(super) fn arp_socket() -> io::Result<Socket> {
     Ok(socket)
 }
 
-/// Sees every ARP packet that comes in by any interface.
-#[derive(Debug)]
-pub(super) struct ArpListener(AsyncFd<Socket>);
+/// The same for neighbour advertisements.
+fn ndp_socket() -> io::Result<Socket> {
+    const LOAD_BYTE: u16 = 0x30;
+    const JUMP_EQUAL: u16 = 0x15;
+    const RETURN: u16 = 0x06;
+    let ipv6 = u16::try_from(libc::ETH_P_IPV6).expect("a small constant").to_be();
+    let socket = Socket::new(Domain::PACKET, Type::DGRAM, Some(Protocol::from(i32::from(ipv6))))?;
+    // All other IPv6 packets stay in the kernel.
+    socket.attach_filter(&[
+        SockFilter::new(LOAD_BYTE, 0, 0, 6),
+        SockFilter::new(JUMP_EQUAL, 0, 3, ndp::ICMPV6.into()),
+        SockFilter::new(LOAD_BYTE, 0, 0, 40),
+        SockFilter::new(JUMP_EQUAL, 0, 1, ndp::ADVERTISEMENT.into()),
+        SockFilter::new(RETURN, 0, 0, u32::MAX),
+        SockFilter::new(RETURN, 0, 0, 0),
+    ])?;
+    socket.set_nonblocking(true)?;
+    Ok(socket)
+}
 
-impl ArpListener {
-    pub(super) fn open() -> io::Result<Self> {
-        let socket = arp_socket()?;
+/// Sees every ARP packet, or every neighbour advertisement, that comes in by any interface.
+#[derive(Debug)]
+pub(super) struct Listener(AsyncFd<Socket>);
+
+impl Listener {
+    pub(super) fn open(ipv6: bool) -> io::Result<Self> {
+        let socket = if ipv6 { ndp_socket() } else { arp_socket() }?;
         // SAFETY: the socket owns its descriptor, gives out no other, and is closed only when
         // dropped, which `AsyncFd` does itself.
         Ok(Self(unsafe { AsyncFd::register_with_interest(socket, Interest::READABLE)? }))
     }
 
-    /// Follows for ever. `is_own` says whether a hardware address is this host's; `answer` tells the neighbours after
-    /// a time who has an address, and asks later who else does.
-    pub(super) async fn follow<F: Future<Output = bool>>(
+    /// Follows for ever. `contested` says which of an address's interfaces a claim concerns: none if it is this host's
+    /// own, or about another link. `answer` tells the neighbours after a time who has an address, and asks later who else does.
+    pub(super) async fn follow<F: Future<Output = Option<String>>>(
         self,
         held: &Held,
-        is_own: impl Fn([u8; 6]) -> F,
-        answer: impl Fn(Ipv4Addr, String, Duration),
+        contested: impl Fn(Claim, Vec<String>) -> F,
+        answer: impl Fn(IpAddr, String, Duration),
     ) {
-        let mut rivals: BTreeMap<Ipv4Addr, Option<Rival>> = BTreeMap::new();
+        let mut rivals: BTreeMap<IpAddr, BTreeMap<String, Option<Rival>>> = BTreeMap::new();
         loop {
             let Ok(mut ready) = self.0.readable().await else { return };
             for _ in 0..BATCH {
@@ -202,15 +228,14 @@ impl ArpListener {
                         let Some(claim) = from.and_then(|from| claim(&packet[..length], &from)) else {
                             continue;
                         };
-                        let Some(interface) = held.interface(claim.address) else {
+                        let Some(interfaces) = held.interfaces(claim.address) else {
                             rivals.remove(&claim.address);
                             continue;
                         };
-                        if is_own(claim.mac).await {
-                            continue;
-                        }
+                        let Some(interface) = contested(claim, interfaces).await else { continue };
                         held.claimed(claim.address);
-                        let rival = rivals.entry(claim.address).or_default();
+                        let rival =
+                            rivals.entry(claim.address).or_default().entry(interface.clone()).or_default();
                         let Reaction { answers, warns } = Rival::says(rival, Instant::now(), claim.to_all);
                         if warns {
                             warn(claim);
@@ -240,8 +265,12 @@ fn claim(packet: &[u8], from: &LinkAddr) -> Option<Claim> {
     if from.pkttype() == libc::PACKET_OUTGOING {
         return None;
     }
-    let (mac, address) = sender(packet)?;
-    Some(Claim { mac, address, index: from.ifindex(), to_all: from.pkttype() == libc::PACKET_BROADCAST })
+    let (mac, address) = match sender(packet) {
+        Some((mac, address)) => (mac, address.into()),
+        None => (from.addr()?, ndp::advertised(packet)?.into()),
+    };
+    let to_all = matches!(from.pkttype(), libc::PACKET_BROADCAST | libc::PACKET_MULTICAST);
+    Some(Claim { mac, address, index: from.ifindex(), to_all })
 }
 
 /// The sender that an ARP packet names. A probe's address is 0.0.0.0, which no host has.
@@ -290,14 +319,14 @@ mod tests {
 
     #[test]
     fn new_addresses_are_those_not_held_before() {
-        let [a, b] = [Ipv4Addr::new(10, 0, 0, 1), Ipv4Addr::new(10, 0, 0, 2)];
-        let held = Held::default();
-        let on = |all: &[Ipv4Addr]| all.iter().map(|address| (*address, "eth0".to_owned())).collect();
-        assert_eq!(held.set(on(&[a])), [a].into());
-        assert_eq!(held.set(on(&[a, b])), [b].into());
-        assert_eq!(held.interface(a).as_deref(), Some("eth0"));
-        assert_eq!(held.set(on(&[b])), [].into());
-        assert_eq!(held.interface(a), None);
+        let on =
+            |interface: &str| Placed { interface: interface.into(), address: [0xfe; 16].into(), prefix: 64 };
+        let (held, both) = (Held::default(), [on("eth0"), on("eth1")]);
+        assert_eq!(held.set(&both[..1]), [&both[0]]);
+        assert_eq!(held.set(&both), [&both[1]]);
+        assert_eq!(held.interfaces(both[0].address).unwrap(), ["eth0", "eth1"]);
+        assert!(held.set(&[]).is_empty());
+        assert_eq!(held.interfaces(both[0].address), None);
     }
 
     #[test]

@@ -14,10 +14,9 @@ use tokio::sync::Notify;
 use tokio::task::{AbortHandle, spawn_local};
 use tokio::time::{Instant, timeout};
 
-use crate::net::addresses::drop_everywhere;
+use crate::net::addresses::{drop_everywhere, has_any};
 use crate::net::guard::Guard;
 use crate::net::kernel_state::Kernel;
-use crate::net::local_addresses;
 use crate::os::blocking;
 use crate::runtime::clock::Clock;
 
@@ -86,7 +85,7 @@ impl GuardSupervisor {
             return;
         };
         // If the kernel gives no list, the guard looks for itself.
-        if local_addresses().map_or(true, |local| !local.is_disjoint(guard.addresses())) {
+        if has_any(guard.addresses()).unwrap_or(true) {
             tracing::warn!("public addresses are still on interfaces; guard process removes them");
             guard.dispatch();
         } else if let Err(error) = guard.farewell() {

@@ -17,11 +17,12 @@ use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::socket::{MsgFlags, recv, setsockopt, sockopt};
-use tokio::sync::{Mutex, OwnedMutexGuard};
+use tokio::sync::{Mutex, Notify, OwnedMutexGuard};
 use tokio::task::spawn_blocking;
 
+use super::link_layers::reported_blocked;
 use super::netlink::{
-    ANSWER_BYTES, Link, Message, Netlink, flags, local, messages, peer, read_address, subscribe,
+    ANSWER_BYTES, LINK_HEADER, Link, Message, Netlink, flags, local, messages, peer, read_address, subscribe,
 };
 use super::packet_fence::FencedInterfaces;
 
@@ -67,6 +68,8 @@ pub(crate) struct Kernel {
     /// Unset while the heartbeat thread reads: a listing waits for any program that is changing an interface.
     may_list: bool,
     pub(super) state: KernelState,
+    /// Notified when an interface has changed.
+    pub(super) links_changed: Arc<Notify>,
     /// Addresses are put on for a while only, and have to be renewed.
     pub(super) expiring: bool,
     /// Addresses are put only on interfaces that have it.
@@ -86,6 +89,7 @@ impl Kernel {
             is_stale: true,
             may_list: true,
             state,
+            links_changed: Arc::default(),
             expiring: false,
             fence: None,
             labels: BTreeMap::new(),
@@ -227,6 +231,12 @@ impl KernelState {
                 None => self.links.remove(&index),
             };
             self.touched.links.extend(old.into_iter().chain(new).map(|link| (index, link.name)));
+        } else if let Some((index, is_blocked)) = port_state(message) {
+            if let Some(port) = self.links.get_mut(&index).filter(|port| port.layers.is_blocked != is_blocked)
+            {
+                port.layers.is_blocked = is_blocked;
+                self.touched.links.insert((index, port.name.clone()));
+            }
         } else if let Some(address) = read_address(message)
             && let Some(key) = key(&address)
         {
@@ -241,7 +251,11 @@ impl KernelState {
 
     /// Whether something was reported since [`take_touched`](Self::take_touched) was last asked.
     pub(super) fn has_news(&self) -> bool {
-        self.touched.all || !self.touched.links.is_empty() || !self.touched.places.is_empty()
+        self.has_news_of_links() || !self.touched.places.is_empty()
+    }
+
+    pub(super) fn has_news_of_links(&self) -> bool {
+        self.touched.all || !self.touched.links.is_empty()
     }
 
     /// What was reported of since this was last asked.
@@ -267,6 +281,13 @@ impl KernelState {
         let from = self.addresses.range((index, address, 0, lowest)..);
         from.take_while(move |(key, _)| (key.0, key.1) == (index, address))
     }
+}
+
+/// What a bridge reports of a port: its index, and whether it is blocked.
+fn port_state(message: &Message<'_>) -> Option<(u32, bool)> {
+    let (header, attributes) = message.body.split_first_chunk::<LINK_HEADER>()?;
+    (message.kind == libc::RTM_NEWLINK && i32::from(header[0]) == libc::AF_BRIDGE).then_some(())?;
+    Some((u32::from_ne_bytes(*header[4..].first_chunk()?), reported_blocked(attributes)?))
 }
 
 /// Whether the kernel takes an address off along with another one.

@@ -4,18 +4,20 @@
 //! off), `netlink` (how the kernel is asked), `request_thread` (where that may take its time), `arp`, `ndp` and `tickle` (packets as bytes),
 //! `raw_sockets` (sent), `tcp_kill` (connections ended), `duplicate_address` (who else has an address of
 //! ours), `packet_fence` (what the kernel lets pass), [`routes`] (what comes with an address),
+//! `uplinks` and `link_layers` (interfaces that clients cannot reach), `link_scope` (link-local addresses),
 //! `guard` (the process that removes addresses when the daemon dies), `fence` (which of the two a host uses).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, OnceLock};
 
 use nix::errno::Errno;
 use socket2::{Domain, Socket, Type};
+use standin_core::address_options::is_link_local;
 use standin_core::host::{AddressError, Fact, Placed};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
-use tokio::sync::{Mutex as AsyncMutex, oneshot};
+use tokio::sync::{Mutex as AsyncMutex, Notify, oneshot};
 use tokio::task::AbortHandle;
 
 mod addresses;
@@ -30,6 +32,8 @@ pub mod fence;
 pub mod guard;
 pub(crate) mod guard_supervisor;
 mod kernel_state;
+mod link_layers;
+pub(crate) mod link_scope;
 mod ndp;
 mod netlink;
 mod netlink_monitor;
@@ -39,8 +43,9 @@ mod request_thread;
 pub mod routes;
 mod tcp_kill;
 mod tickle;
+pub(crate) mod uplinks;
 
-pub(crate) use addresses::{drop_everywhere, local_addresses};
+pub(crate) use addresses::{drop_everywhere, has_tentative, local_addresses};
 pub use duplicate_address::{OtherHolder, sender as arp_sender};
 pub(crate) use kernel_state::Kernel;
 use kernel_state::KernelState;
@@ -72,17 +77,17 @@ struct Shared {
     connections: tcp_kill::ConnectionKiller,
     packets: raw_sockets::RawSockets,
     watch: AbortHandle,
+    links_changed: Arc<Notify>,
     ask: UnboundedSender<oneshot::Sender<()>>,
     held: Arc<duplicate_address::Held>,
-    arp_listener: OnceLock<AbortHandle>,
+    /// For IPv4 and for IPv6.
+    listeners: [OnceLock<AbortHandle>; 2],
 }
 
 impl Drop for Shared {
     fn drop(&mut self) {
         self.watch.abort();
-        if let Some(listener) = self.arp_listener.get() {
-            listener.abort();
-        }
+        self.listeners.iter().filter_map(OnceLock::get).for_each(AbortHandle::abort);
     }
 }
 
@@ -100,12 +105,14 @@ impl Net {
     pub async fn open(tell: UnboundedSender<Fact>) -> io::Result<Self> {
         let (ask, asked) = unbounded_channel();
         let (monitor, kernel) = netlink_monitor::NetlinkMonitor::open(tell, asked)?;
+        let links_changed = Arc::clone(&kernel.lock().await.links_changed);
         let requests = RequestThread::start(Arc::clone(&kernel), ask.clone())?;
         let watch = tokio::spawn(monitor.run()).abort_handle();
         let (packets, connections) =
             (raw_sockets::RawSockets::default(), tcp_kill::ConnectionKiller::start());
-        let (held, arp_listener) = (Arc::default(), OnceLock::new());
-        let shared = Shared { kernel, requests, connections, packets, watch, ask, held, arp_listener };
+        let (held, listeners) = Default::default();
+        let shared =
+            Shared { kernel, requests, connections, packets, watch, links_changed, ask, held, listeners };
         Ok(Self { shared: Arc::new(shared) })
     }
 
@@ -156,7 +163,7 @@ impl Net {
     }
 
     /// Tells the neighbours once that an address lives here, and asks whether it lives elsewhere, too: an ARP request, a
-    /// reply and a probe, or an unsolicited neighbour advertisement. On loopback there are no neighbours.
+    /// reply and a probe, or a neighbour advertisement and a probe. On loopback there are no neighbours.
     ///
     /// # Errors
     /// If it cannot be sent: no such interface, not Ethernet, no privilege, link down. `ENOBUFS` if a filter or a full
@@ -175,61 +182,83 @@ impl Net {
                 let _ = send(arp::probe(mac, address));
                 request.or(reply)
             }
-            IpAddr::V6(address) => self.shared.packets.frames(link.index, &[ndp::frame(mac, address)]),
+            IpAddr::V6(address) => {
+                let send = |frame| self.shared.packets.frames(link.index, &[frame]);
+                let sent = send(ndp::advertisement(mac, address, ndp::is_router(interface)));
+                let _ = send(ndp::probe(mac, address));
+                sent
+            }
         }
     }
 
-    /// Says which public addresses are ours: all of them. Who else says over ARP that it has one of
-    /// the IPv4 addresses is named in the log, at most once a minute for each address. The
-    /// neighbours are asked once about an address that is new.
+    /// Says which public addresses are ours: all of them. Another device that claims one of them is named in the log, at
+    /// most once a minute for each address. The neighbours are asked once about an address that is new.
     ///
     /// # Errors
-    /// If ARP cannot be listened to: no privilege. The addresses are not watched then.
+    /// If their packets cannot be received: no privilege. The addresses are not watched then.
     pub fn hold(&self, all: &[Placed]) -> io::Result<()> {
-        let v4 = |placed: &Placed| match placed.address {
-            IpAddr::V4(address) => Some(address),
-            IpAddr::V6(_) => None,
-        };
-        let held = all.iter().filter_map(|placed| Some((v4(placed)?, placed.interface.clone())));
-        let new = self.shared.held.set(held.collect());
+        let new: Vec<Placed> = self.shared.held.set(all).into_iter().cloned().collect();
         if new.is_empty() {
             return Ok(());
         }
-        if self.shared.arp_listener.get().is_none() {
-            let (listener, held) = (duplicate_address::ArpListener::open()?, Arc::clone(&self.shared.held));
-            let shared = Arc::downgrade(&self.shared);
-            let is_own = move |mac| {
-                let net = shared.upgrade().map(|shared| Self { shared });
-                async move {
-                    let Some(net) = net else { return true };
-                    net.look_up(|state| state.links.values().any(|link| link.mac == Some(mac))).await
-                        == Ok(true)
-                }
-            };
-            let shared = Arc::downgrade(&self.shared);
-            let answer = move |address: Ipv4Addr, interface: String, after| {
-                if let Some(shared) = shared.upgrade() {
-                    tokio::spawn(Self { shared }.answer_rival(address, interface, after));
-                }
-            };
-            let task = tokio::spawn(async move { listener.follow(&held, is_own, answer).await });
-            let _ = self.shared.arp_listener.set(task.abort_handle());
-        }
-        let all = all.iter().filter_map(|placed| Some((placed.interface.clone(), v4(placed)?)));
-        let asked: Vec<_> = all.filter(|(_, address)| new.contains(address)).collect();
+        new.iter().try_for_each(|placed| self.listen(placed.address.is_ipv6()))?;
         let net = self.clone();
         tokio::spawn(async move {
-            for (interface, address) in asked {
+            for Placed { interface, address, .. } in new {
                 net.probe(&interface, address).await;
             }
         });
         Ok(())
     }
 
+    /// Follows other devices' claims in one family, unless that is done already.
+    fn listen(&self, ipv6: bool) -> io::Result<()> {
+        let running = &self.shared.listeners[usize::from(ipv6)];
+        if running.get().is_some() {
+            return Ok(());
+        }
+        let (listener, held) = (duplicate_address::Listener::open(ipv6)?, Arc::clone(&self.shared.held));
+        let shared = Arc::downgrade(&self.shared);
+        let contested = move |claim: duplicate_address::Claim, interfaces: Vec<String>| {
+            let net = shared.upgrade().map(|shared| Self { shared });
+            let find = move |state: &KernelState| {
+                let is_own = state.links.values().any(|link| link.mac == Some(claim.mac));
+                let heard_on =
+                    |name: &str| state.link(name).is_some_and(|it| it.index as usize == claim.index);
+                interfaces
+                    .into_iter()
+                    .find(|name| !is_own && (!is_link_local(claim.address) || heard_on(name)))
+            };
+            async move { net?.look_up(find).await.ok()? }
+        };
+        let shared = Arc::downgrade(&self.shared);
+        let answer = move |address, interface, after| {
+            if let Some(shared) = shared.upgrade() {
+                tokio::spawn(Self { shared }.answer_rival(address, interface, after));
+            }
+        };
+        let task = tokio::spawn(async move { listener.follow(&held, contested, answer).await });
+        let _ = running.set(task.abort_handle());
+        Ok(())
+    }
+
     /// From now on other hosts' claims to these addresses are not answered.
     pub(crate) fn set_provisional(&self, all: &BTreeSet<IpAddr>) {
-        let v4 = |address: &IpAddr| if let IpAddr::V4(address) = address { Some(*address) } else { None };
-        self.shared.held.set_provisional(all.iter().filter_map(v4));
+        self.shared.held.set_provisional(all.iter().copied());
+    }
+
+    /// Those of these interfaces that clients cannot reach, with the reasons.
+    pub(crate) async fn interface_problems(
+        &self,
+        uplinks: &mut uplinks::Uplinks,
+        names: &BTreeSet<String>,
+    ) -> Result<BTreeMap<String, String>, Errno> {
+        self.look_up(|state| uplinks.problems(&state.links, names)).await
+    }
+
+    /// Returns once an interface has changed since the last call. For one caller only.
+    pub(crate) async fn links_changed(&self) {
+        self.shared.links_changed.notified().await;
     }
 
     /// The devices that answer for addresses of ours now.
@@ -238,39 +267,43 @@ impl Net {
     }
 
     /// Asks the neighbours who has an address.
-    async fn probe(&self, interface: &str, address: Ipv4Addr) {
+    async fn probe(&self, interface: &str, address: IpAddr) {
         let Ok(link) = self.link(interface).await else { return };
         if let Some(mac) = link.mac.filter(|_| !link.loopback) {
+            let probe = match address {
+                IpAddr::V4(address) => arp::probe(mac, address),
+                IpAddr::V6(address) => ndp::probe(mac, address),
+            };
             // A link that is down takes nothing, and has no neighbours to ask.
-            let _ = self.shared.packets.frames(link.index, &[arp::probe(mac, address)]);
+            let _ = self.shared.packets.frames(link.index, &[probe]);
         }
     }
 
     /// Another host has said that it has an address of ours: the neighbours hear the last word from here, and after a
     /// while are asked whether it still says so. A provisional address is announced only if it no longer does.
-    async fn answer_rival(self, address: Ipv4Addr, interface: String, after: std::time::Duration) {
+    async fn answer_rival(self, address: IpAddr, interface: String, after: std::time::Duration) {
         tokio::time::sleep(after).await;
         let (held, shared) = (Arc::clone(&self.shared.held), Arc::downgrade(&self.shared));
         // An address is held from before the kernel has it until after it has gone.
-        if held.provisional(address).is_none() && self.has_address(address).await {
-            let _ = self.announce(&interface, address.into()).await;
+        if held.provisional(address).is_none() && self.has_address(&interface, address).await {
+            let _ = self.announce(&interface, address).await;
         }
         drop(self);
         let if_held =
-            || shared.upgrade().filter(|_| held.interface(address).is_some()).map(|shared| Self { shared });
+            || shared.upgrade().filter(|_| held.interfaces(address).is_some()).map(|shared| Self { shared });
         tokio::time::sleep(duplicate_address::LEFTOVER).await;
         let asked = std::time::Instant::now();
         if let Some(net) = if_held()
-            && net.has_address(address).await
+            && net.has_address(&interface, address).await
         {
             net.probe(&interface, address).await;
         }
         tokio::time::sleep(duplicate_address::PROBE_TIMEOUT).await;
         if held.provisional(address).is_some_and(|claimed| claimed < Some(asked))
             && let Some(net) = if_held()
-            && net.has_address(address).await
+            && net.has_address(&interface, address).await
         {
-            let _ = net.announce(&interface, address.into()).await;
+            let _ = net.announce(&interface, address).await;
         }
     }
 
@@ -299,8 +332,9 @@ impl Net {
         Ok(self.look_up(|state| state.link(interface).cloned()).await?.ok_or(Errno::ENODEV)?)
     }
 
-    async fn has_address(&self, address: Ipv4Addr) -> bool {
-        self.look_up(|state| state.addresses.keys().any(|key| key.1 == address)).await == Ok(true)
+    async fn has_address(&self, interface: &str, address: IpAddr) -> bool {
+        let is_there = |state: &KernelState| state.at(state.link(interface)?.index, address).next().map(drop);
+        self.look_up(is_there).await == Ok(Some(()))
     }
 
     /// Answers a question from the kernel's reports. Asking the kernel itself could block this thread.

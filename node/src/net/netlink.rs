@@ -23,6 +23,8 @@ use nix::sys::time::TimeVal;
 use standin_core::address_options::AddressOptions;
 use standin_core::host::Placed;
 
+use super::link_layers::Layers;
+
 /// Longest answer the kernel gives in one piece.
 pub(super) const ANSWER_BYTES: usize = 64 * 1024;
 
@@ -298,6 +300,7 @@ pub(super) struct Link {
     pub(super) loopback: bool,
     /// The hardware address, if it is an Ethernet one.
     pub(super) mac: Option<[u8; 6]>,
+    pub(super) layers: Layers,
 }
 
 impl Link {
@@ -321,6 +324,7 @@ impl Link {
             up: has(libc::IFF_UP | libc::IFF_LOWER_UP),
             loopback: has(libc::IFF_LOOPBACK),
             mac: None,
+            layers: Layers::default(),
         };
         let ethernet = u16::from_ne_bytes([header[2], header[3]]) == libc::ARPHRD_ETHER;
         for attribute in NlasIterator::new(&message.body[LINK_HEADER..]).map_while(Result::ok) {
@@ -334,6 +338,7 @@ impl Link {
                 _ => {}
             }
         }
+        link.layers = Layers::read(&link.name, &message.body[LINK_HEADER..]);
         (!link.name.is_empty()).then_some(link)
     }
 }

@@ -148,6 +148,9 @@ impl NamedState {
     ) -> T {
         loop {
             let (mut kernel, read) = Kernel::read_shared(kernel, read).await;
+            if kernel.state.has_news_of_links() {
+                kernel.links_changed.notify_one();
+            }
             self.report(&mut kernel.state, tell);
             drop(kernel);
             match read {

@@ -56,6 +56,7 @@ fn targets(world: &World<Cluster>, verb: &Verb) -> Vec<HostId> {
         | Verb::Log(who, _)
         | Verb::Fence(who, _)
         | Verb::Announcements(who, _)
+        | Verb::Uplink(who, _)
         | Verb::Udp(who, _) => hosts(world, *who),
     }
 }
@@ -122,6 +123,11 @@ fn act_on(layout: &Layout, world: &mut World<Cluster>, host: HostId, verb: &Verb
             }
         }
         Verb::Announcements(_, pass) => host::faults_mut(world, host).drops_announcements = !pass,
+        Verb::Uplink(_, works) => {
+            if std::mem::replace(&mut host::faults_mut(world, host).lacks_uplink, !works) == *works {
+                world.report(host, host::interface_problems(layout, !works));
+            }
+        }
         Verb::Udp(_, passes) => world.drop_datagrams(Target::One(host), !passes),
     }
 }
@@ -191,6 +197,7 @@ pub(super) fn heal(layout: &Layout, world: &mut World<Cluster>) {
     for host in world.members() {
         edit(layout, world, host, &Edit::Original);
         host::files_mut(world, host).drained = false;
+        act_on(layout, world, host, &Verb::Uplink(Target::One(host), true));
         *host::faults_mut(world, host) = Faults::default();
         world.set_service_down(host, false);
         world.set_guard_killed(host, false);

@@ -68,7 +68,9 @@ const PROBLEMS: [Named<NodeProblem>; 10] = [
     (|it| matches!(it, NodeProblem::FewerAddresses), "fewer-addresses"),
 ];
 
-const WARNINGS: [Named<Warning>; 6] = [
+const WARNINGS: [Named<Warning>; 8] = [
+    (|it| matches!(it, Warning::RoutesFailed { .. }), "routes-failed"),
+    (|it| matches!(it, Warning::InterfaceUnreachable { .. }), "interface-unreachable"),
     (|it| matches!(it, Warning::AnnouncementsDropped { .. }), "announcements-dropped"),
     (|it| matches!(it, Warning::PathDown { .. }), "path-down"),
     (|it| matches!(it, Warning::UdpBlocked { .. }), "udp-blocked"),

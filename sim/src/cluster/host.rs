@@ -6,8 +6,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use standin_core::cluster::{
-    Cluster, CommandEnd, Config, Done, Fact, Fence, Job, Probe, Request, RequestId, Response, RouteSet,
-    Startup, Status,
+    Cluster, CommandEnd, Config, Done, Fact, Fence, Job, Probe, Request, RequestId, Response, RouteFailure,
+    RouteSet, Startup, Status,
 };
 use standin_core::host;
 use standin_core::leases::node_list::NodeList;
@@ -68,6 +68,8 @@ pub(super) struct Faults {
     /// Its log is not read, and the queue before it is full.
     pub(super) log_stalled: bool,
     pub(super) drops_announcements: bool,
+    /// Its interfaces on the clients' network are bridges whose uplink is down.
+    pub(super) lacks_uplink: bool,
 }
 
 /// What a host's daemon has done.
@@ -78,6 +80,8 @@ pub(super) struct Activity {
     /// The nodes for which it has started `node-lost`, in that order.
     pub(super) lost_nodes: Vec<IpAddr>,
     pub(super) routes: Vec<RouteSet>,
+    /// The first address whose routes failed when they were last tried.
+    pub(super) unrouted: Option<IpAddr>,
     /// How many connections it has reset.
     pub(super) resets: u32,
     log_lines_dropped: u64,
@@ -157,8 +161,9 @@ pub(super) fn leaders(world: &World<Cluster>) -> impl Iterator<Item = HostId> {
 
 /// Whether the routes and rules of an address are in a host's kernel. They go with the address.
 pub(super) fn has_routes(world: &World<Cluster>, host: HostId, address: IpAddr) -> bool {
-    let installed =
-        activity(world, host).is_some_and(|it| it.routes.iter().any(|set| set.address == address));
+    let installed = activity(world, host).is_some_and(|it| {
+        it.routes.iter().any(|set| set.address == address && set.routes.len() + set.rules.len() > 0)
+    });
     installed && world.host(host).powered && world.host(host).kernel.holds(address)
 }
 
@@ -289,6 +294,11 @@ impl HostModel<Cluster> for Layout {
                 None
             }
             Job::ActivateConfig => None,
+            // The first job of a daemon.
+            Job::ReadNodeList if faults(world, host).lacks_uplink => {
+                world.report_soon(host, interface_problems(self, true));
+                return Some(what);
+            }
             other => return Some(other),
         };
         if let Some((takes, done)) = result {
@@ -334,6 +344,12 @@ pub(super) fn packet_fence_state(
         () if world.host(host).fence_defeated => Err(FENCE_DEFEATED.to_owned()),
         () => Ok(()),
     }
+}
+
+/// What a daemon finds when it looks at its bridges.
+pub(super) fn interface_problems(layout: &Layout, lacks_uplink: bool) -> Fact {
+    let bridges = layout.interfaces.iter().filter(|_| lacks_uplink);
+    Fact::InterfaceProblems(bridges.map(|name| (name.clone(), "has no working uplink".to_owned())).collect())
 }
 
 fn load_config(files: &Files) -> Done {
@@ -396,8 +412,14 @@ fn sync_routes(world: &mut World<Cluster>, host: HostId, sets: Vec<RouteSet>) ->
     let is_up = |name: &str| kernel.interface(name).is_some_and(|interface| interface.admin_up);
     let (installed, failed): (Vec<_>, Vec<_>) =
         sets.into_iter().partition(|set| before.contains(set) || !refuses && is_up(&set.interface));
-    activity_mut(world, host).routes = installed;
+    let mut failures = Vec::new();
+    for set in &failed {
+        let failure =
+            |line| RouteFailure::new(Some(set.address), format!("`{line}`: Network is unreachable"));
+        failures.extend(set.routes.iter().chain(&set.rules).map(failure));
+    }
+    let activity = activity_mut(world, host);
+    (activity.routes, activity.unrouted) = (installed, failures.first().and_then(|first| first.address));
     world.news.push(News::Changed);
-    let lines = failed.iter().flat_map(|set| set.routes.iter().chain(&set.rules));
-    Done::Routes(lines.map(|line| format!("`{line}`: Network is unreachable")).collect())
+    Done::Routes(failures)
 }

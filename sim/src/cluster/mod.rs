@@ -101,6 +101,7 @@ impl Kit for ClusterKit {
         (Plant::StopCountsAsLoss.name(), 2_000),
         (Plant::FirstPathOnly.name(), 2_000),
         (Plant::PairLeaderKeepsAll.name(), 2_000),
+        (Plant::UnreachableAddressIsKept.name(), 2_000),
     ];
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {

@@ -34,6 +34,7 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
     ("groups", "`10.1.0.10+10.1.0.11` with commas between them, or `none`"),
     ("routes", "`10.1.0.10 default via 10.1.0.1` with commas between them, or `none`"),
     ("rules", "`10.1.0.10 from 10.1.0.10 table 100` with commas between them, or `none`"),
+    ("both-links", "an address that is on both interfaces at once, with `interfaces 2`: `fe80::1`"),
     ("return-home", "`true` or `false`"),
     ("return-home-after", "a time up to `1h`"),
     (
@@ -122,6 +123,13 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
         }
         "routes" => set_lines(config, value, |one| &mut one.routes)?,
         "rules" => set_lines(config, value, |one| &mut one.rules)?,
+        "both-links" => {
+            let [first, second] = scope.interfaces else { return None };
+            if let Some(one) = entry(config, value)?.filter(|one| one.links.is_empty()) {
+                one.interfaces = vec![first.clone()];
+                one.add_link(AddressConfig::new(one.address, one.prefix, vec![second.clone()]));
+            }
+        }
         "return-home" => config.return_home = choice(value, "false", "true").or_else(|| switch(value))?,
         "return-home-after" => config.return_home_after = time(value, Duration::ZERO..=HOUR)?,
         "checks" => {
@@ -132,6 +140,11 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
         "hooks" => set_hooks(&mut config.hooks, value)?,
         "hook-timeout" => config.hooks.timeout = time(value, SHORTEST..=Duration::from_secs(20))?,
         _ => return None,
+    }
+    for AddressConfig { links, routes, rules, .. } in &mut config.addresses {
+        if let Some(first) = links.first_mut() {
+            (first.routes, first.rules) = (routes.clone(), rules.clone());
+        }
     }
     Some(())
 }

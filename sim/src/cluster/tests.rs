@@ -45,6 +45,7 @@ fn actions_and_what_undoes_them_are_read_as_they_print() {
         "service-stop n0 web and service-start n1 web",
         "routes-refuse n0 and routes-accept n1 and routes-flush all",
         "kill-guard n0 and udp all off",
+        "uplink-down n0 and uplink-up all",
         "log-stall n0 and log-resume all",
         "fence-defeat n0 and fence-restore all and announcements-drop n1 and announcements-pass all",
     ];

@@ -52,6 +52,8 @@ pub(super) const VERBS: &[&str] = &[
     "fence-restore",
     "announcements-drop",
     "announcements-pass",
+    "uplink-down",
+    "uplink-up",
     "udp",
     "log-stall",
     "log-resume",
@@ -119,6 +121,8 @@ pub(crate) enum Verb {
     Fence(Target, bool),
     /// Whether announcements leave the host.
     Announcements(Target, bool),
+    /// Whether the uplink of the host's bridges works.
+    Uplink(Target, bool),
     Udp(Target, bool),
     /// Whether the log is read.
     Log(Target, bool),
@@ -216,6 +220,7 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         "announcements-drop" | "announcements-pass" => {
             Verb::Announcements(words.who()?, first.text == "announcements-pass")
         }
+        "uplink-down" | "uplink-up" => Verb::Uplink(words.who()?, first.text == "uplink-up"),
         "udp" => Verb::Udp(words.who()?, words.one_of("on or off", &SWITCH)?),
         _ => return Err(not_a_verb(first)),
     })
@@ -322,6 +327,7 @@ impl Verb {
             Self::Log(who, false) => Self::Log(who, true),
             Self::Fence(who, false) => Self::Fence(who, true),
             Self::Announcements(who, false) => Self::Announcements(who, true),
+            Self::Uplink(who, false) => Self::Uplink(who, true),
             Self::Udp(who, false) => Self::Udp(who, true),
             _ => return None,
         })
@@ -397,6 +403,7 @@ impl fmt::Display for Verb {
             Self::Announcements(who, pass) => {
                 write!(f, "announcements-{} {who}", if *pass { "pass" } else { "drop" })
             }
+            Self::Uplink(who, works) => write!(f, "uplink-{} {who}", if *works { "up" } else { "down" }),
             Self::Udp(who, passes) => write!(f, "udp {who} {}", word_of(&SWITCH, passes)),
         }
     }

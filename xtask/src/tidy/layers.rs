@@ -67,7 +67,7 @@ const TABLE: &[Row] = &[
     Row { module: "leases", may: &[&["plants", "rng", "time", "bytes", "sorted", "text", "compat"]] },
     // What both machines that hold addresses by leases do with them.
     Row { module: "addresses", may: &[BELOW, &["leases"]] },
-    Row { module: "cluster", may: &[BELOW, &["leases", "addresses", "compat"]] },
+    Row { module: "cluster", may: &[BELOW, &["address_options", "leases", "addresses", "compat"]] },
     // The rooms of the machine, where the parts meet: they see the whole folder.
     Row { module: "ctdb", may: &[BELOW, &["compat"]] },
     Row { module: "ctdb::machine", may: &[BELOW, &["ctdb", "leases", "addresses", "compat"]] },

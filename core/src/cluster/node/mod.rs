@@ -10,6 +10,7 @@ mod offers;
 mod pair;
 mod path_events;
 mod peer_events;
+mod reachability;
 mod reload;
 mod shutdown;
 mod snapshot;
@@ -235,7 +236,7 @@ impl Node {
             }
             Input::Fact(Fact::ProcessExited(check)) => self.checks.process_exited(cx, &check),
             Input::Fact(Fact::RoutesChanged) => self.routes.mark(),
-            Input::Fact(fact @ (Fact::Host(_) | Fact::LogLinesDropped(_))) => {
+            Input::Fact(fact @ (Fact::Host(_) | Fact::InterfaceProblems(_) | Fact::LogLinesDropped(_))) => {
                 self.host.note(cx, &mut self.local, fact);
             }
             Input::Fact(fact @ (Fact::OtherHolders(_) | Fact::Key(_))) => {
@@ -271,7 +272,7 @@ impl Node {
             (Purpose::RemoveAddress(address), Done::Address(result)) => {
                 self.local.job_finished(cx, address, false, result);
             }
-            (Purpose::Routes, Done::Routes(problems)) => self.routes.finished(cx, problems),
+            (Purpose::Routes, Done::Routes(failures)) => self.routes_finished(cx, &failures),
             (Purpose::Hook(address), Done::Command(end, output)) => {
                 self.hooks.finished(cx, address, end.failure(&output));
             }
@@ -288,6 +289,7 @@ impl Node {
     fn settle(&mut self, cx: &mut Context<'_>) {
         self.checks.poll(cx);
         self.local.poll_retries(cx.now);
+        self.poll_withheld_routes(cx.now);
         if self.drains.poll(cx.now) {
             self.own.mark();
         }
@@ -389,6 +391,9 @@ impl Node {
     fn reconcile(&mut self, cx: &mut Context<'_>) {
         while let Some(address) = self.local.next_marked() {
             let outcome = self.local.reconcile(cx, address, self.is_assigned(address));
+            if self.local.has_several_links(address) {
+                self.routes.mark();
+            }
             if !self.blocked.is_empty() && !self.is_unwanted(address) {
                 self.blocked.remove(&address);
             }
@@ -488,6 +493,7 @@ impl HostFacts {
             Fact::Host(host::Fact::TimeOfDay { offset }) => self.time_of_day = offset,
             Fact::Host(host::Fact::Woke { slept }) => cx.notice(Notice::Woke { slept }),
             Fact::Host(fact) => local.kernel_changed(cx, &fact),
+            Fact::InterfaceProblems(all) => local.set_problems(cx, all),
             Fact::OtherHolders(all) => self.other_holders = all,
             Fact::Key(key) => self.key = Some(key),
             Fact::LogLinesDropped(lines) => self.log_lines_dropped = lines,

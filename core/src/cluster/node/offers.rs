@@ -209,12 +209,14 @@ impl Node {
             fence_fallback: self.fence_fallback().map(Into::into),
             unannounced: self.local.unannounced().collect(),
             silent_paths: self.silent_paths(),
+            unrouted: self.routes.withheld().map(|(address, _)| address).collect(),
+            route_problem: self.routes.withheld().next().map(|(_, why)| why.into()).unwrap_or_default(),
         }
     }
 
     fn send_details(&mut self, cx: &mut Context<'_>) {
         (self.own.details_sent, self.own.details_unsent) = (cx.now, false);
-        self.streams.broadcast(cx, &Message::Details { details: self.details(cx.now) });
+        self.streams.broadcast(cx, &Message::Details { details: self.details(cx.now).into() });
     }
 
     fn report_offers(&mut self, now: Instant) {
@@ -225,6 +227,7 @@ impl Node {
                 self.local.offers(eligibility == Eligibility::LastResort)
             }
         };
+        self.withhold_unreachable(&mut lists);
         if self.own.state.stopping && self.plants.has(Plant::StopReleasesAtOnce) {
             lists = Lists::default();
         } else if self.own.state.stopping {

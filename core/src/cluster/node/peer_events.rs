@@ -72,7 +72,7 @@ impl Node {
         }
         if update.restarted {
             // After a reboot the stream is open on this side only. Writing finds that out before a command is lost.
-            self.streams.send(cx, at, &Message::Details { details: self.details(cx.now) });
+            self.streams.send(cx, at, &Message::Details { details: self.details(cx.now).into() });
         }
         if !update.was_up {
             let (up, all) = self.peers.counts();
@@ -137,7 +137,7 @@ impl Node {
         let number = |at| self.peers.get(self.paths.node_at(at)).map_or(u32::MAX, |peer| peer.member.0);
         match event {
             Event::Ready(peer) => {
-                self.streams.send(cx, peer, &Message::Details { details: self.details(cx.now) });
+                self.streams.send(cx, peer, &Message::Details { details: self.details(cx.now).into() });
                 let all = self.local.held().map(|place| self.connections.of(place.address));
                 for connections in all.filter(|connections| !connections.is_empty()) {
                     self.streams.send(cx, peer, &Message::Connections { open: true, connections });
@@ -156,6 +156,7 @@ impl Node {
         let from = self.paths.node_at(remote);
         match message {
             Message::Details { details } => {
+                let details = *details;
                 if let Some(peer) = self.peers.get_mut(from) {
                     peer.details = Some((details, cx.now));
                     self.revision += 1;

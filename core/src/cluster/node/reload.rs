@@ -118,8 +118,8 @@ impl Node {
             self.checks.configure(cx, self.config.checks_of(own));
         }
         self.assignment.configure(&self.config);
-        self.routes.mark();
-        self.own.mark();
+        self.routes.reloaded();
+        self.own.mark_offers();
         self.local.configure(cx, self.config.addresses_of(own))
     }
 }

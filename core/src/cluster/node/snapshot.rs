@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use super::Node;
+use super::reachability::unreachable;
 use crate::addresses::reason::Obstacle;
 use crate::cluster::checks::describe_failure;
 use crate::cluster::control::Maintenance;
@@ -199,6 +200,7 @@ impl Node {
             if !details.unannounced.is_empty() {
                 warnings.push(Warning::AnnouncementsDropped { node, addresses: details.unannounced.clone() });
             }
+            warnings.extend(self.reachability_warnings(node, details));
             let names: BTreeSet<&String> = own.keys().chain(details.sections.keys()).collect();
             let sections: Vec<String> = names
                 .into_iter()
@@ -250,6 +252,7 @@ impl Node {
         let config = self.config.addresses_of(view.name.address);
         let interfaces =
             self.local.configured(address).or_else(|| config.iter().find(|one| one.address == address));
+        let unreachable = interfaces.zip(view.details()).and_then(|(one, details)| unreachable(one, details));
         let no_link = view.without_link(interfaces.map(|one| &one.interfaces[..]));
         Some(match no_link {
             _ if stopping => Obstacle::ShuttingDown,
@@ -270,7 +273,7 @@ impl Node {
             None if view.details().is_some_and(|details| details.unannounced.contains(&address)) => {
                 Obstacle::AnnouncementsDropped
             }
-            None if view.lists.refused.contains(&address) => Obstacle::KernelRefused,
+            None if view.lists.refused.contains(&address) => unreachable.unwrap_or(Obstacle::KernelRefused),
             // An address that a reload has removed is no longer offered either.
             None if view.lists.offers.contains(&address) || interfaces.is_none() => return None,
             None => Obstacle::Unknown,

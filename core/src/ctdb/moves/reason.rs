@@ -154,9 +154,11 @@ impl Unfit {
             Obstacle::NoLink { interfaces } => {
                 Self::NoLink { interfaces: interfaces.into_iter().map(Into::into).collect() }
             }
-            Obstacle::KernelRefused | Obstacle::AnnouncementsDropped => Self::Refused,
+            Obstacle::KernelRefused | Obstacle::AnnouncementsDropped | Obstacle::RoutesFailed => {
+                Self::Refused
+            }
             Obstacle::ScriptFailed => Self::ScriptFailed,
-            Obstacle::Unknown => Self::Unable,
+            Obstacle::Unreachable { .. } | Obstacle::Unknown => Self::Unable,
         }
     }
 

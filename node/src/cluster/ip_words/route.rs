@@ -206,10 +206,11 @@ impl Read {
         }
         let next_hop = |(via, mut hop, interface): (Option<IpAddr>, RouteNextHop, Interface)| {
             hop.attributes.extend(via.map(|via| RouteAttribute::Gateway(via.into())));
-            (hop, with_default(interface, via))
+            let onlink = hop.flags.contains(RouteNextHopFlags::Onlink);
+            (hop, with_default(interface, via.filter(|_| !onlink)))
         };
         let interface = if leads_on && self.next_hops.is_empty() {
-            with_default(self.interface, self.via)
+            with_default(self.interface, self.via.filter(|_| !self.onlink))
         } else {
             Interface::Unsaid
         };
@@ -218,7 +219,8 @@ impl Read {
     }
 }
 
-/// Without a gateway that the kernel could look up, packets leave by the interface that the address is on.
+/// Without a gateway that the kernel could look up, packets leave by the interface that the address is on. It does
+/// not look up an `onlink` gateway.
 fn with_default(interface: Interface, via: Option<IpAddr>) -> Interface {
     let is_found = via.is_some_and(|via| !matches!(via, IpAddr::V6(six) if six.is_unicast_link_local()));
     if interface == Interface::Unsaid && !is_found { Interface::OfAddress } else { interface }

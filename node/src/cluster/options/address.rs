@@ -1,5 +1,6 @@
 //! Options of `[[address]]`.
 
+use standin_core::address_options::is_link_local;
 use standin_core::address_syntax::interface;
 
 use super::super::ip_words;
@@ -11,14 +12,14 @@ pub(super) const ADDRESS: &[Spec] = &[
     Spec::new("address")
         .takes("an IP address with its prefix length: \"192.0.2.10/24\"")
         .required("\"192.0.2.10/24\"")
-        .says(&["The floating address. It must not be one of the nodes' own addresses."])
+        .says(&["The floating address. It must not be one of the nodes' own addresses. A link-local IPv6 address may", "have one section for each link; one node then serves it on all of them."])
         .read(|value, parsed| {
             let public = public_address(value)?;
             let address = public.address;
             if parsed.file.node_at(address).is_some() {
                 return Err(InvalidValue::says(format!("{address} is a node's own address")));
             }
-            if parsed.file.addresses.iter().any(|other| other.public.address == address) {
+            if !is_link_local(address) && parsed.file.addresses.iter().any(|other| other.public.address == address) {
                 return Err(InvalidValue::says(format!("{address} already has a section")));
             }
             parsed.address().public = public;

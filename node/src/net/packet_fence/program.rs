@@ -10,6 +10,7 @@ use std::os::fd::{AsRawFd as _, BorrowedFd};
 use nix::libc;
 
 use self::Register::{R0, R1, R2, R3, R4, R6, R7, R8, Stack};
+use crate::net::link_scope::{INDEX_AT, MARK};
 
 /// Which way packets go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,6 +57,8 @@ enum Label {
     Public6,
     Pass,
     Drop,
+    /// The end of the block that begins at this instruction.
+    After(usize),
 }
 
 /// Functions of the kernel (`enum bpf_func_id`).
@@ -68,6 +71,7 @@ const KTIME_GET_BOOT_NS: i32 = 125;
 const MOVE: u8 = 0xb7;
 const MOVE_REGISTER: u8 = 0xbf;
 const ADD: u8 = 0x07;
+const XOR_REGISTER: u8 = 0xaf;
 const LOAD_4: u8 = 0x61;
 const LOAD_8: u8 = 0x79;
 const LOAD_1: u8 = 0x71;
@@ -116,6 +120,8 @@ const IPV6_DESTINATION: i32 = ETHERNET + 24;
 const ICMPV6_TYPE: i32 = ETHERNET + 40;
 const NDP_TARGET: i32 = ETHERNET + 48;
 
+/// The first byte of a link-local address.
+const LINK_LOCAL: i32 = 0xfe;
 const ICMPV6: i32 = 58;
 const NEIGHBOUR_ADVERTISEMENT: i32 = 136;
 
@@ -292,6 +298,24 @@ impl Assembler {
             self.store(STORE_4, ADDRESS + 8, 0xffff_u32.to_be() as i32);
         }
         self.copy(at, ADDRESS + 16 - length as i16, length);
+        self.jump_if_listed(addresses, to);
+        if length == 16 {
+            // A link-local address may be listed under its name on this interface.
+            let (after, index_at) = (Label::After(self.code.len()), ADDRESS + INDEX_AT as i16);
+            self.load(LOAD_1, R1, Stack, ADDRESS);
+            self.jump_if(JUMP_NOT_EQUAL, R1, LINK_LOCAL, after);
+            self.store(STORE_1, ADDRESS, MARK.into());
+            self.load(LOAD_4, R1, Stack, index_at);
+            self.load(LOAD_4, R2, R6, INTERFACE);
+            self.register(XOR_REGISTER, R1, R2);
+            self.push(STORE_4_REGISTER, Stack, R1 as u8, index_at, 0);
+            self.jump_if_listed(addresses, to);
+            self.label(after);
+        }
+    }
+
+    /// Jumps if the address on the stack is public, and counts.
+    fn jump_if_listed(&mut self, addresses: BorrowedFd<'_>, to: Label) {
         self.map(R1, MAP, addresses);
         self.address_of(R2, ADDRESS);
         self.call(MAP_LOOKUP_ELEM);

@@ -1,9 +1,10 @@
 //! The kernel's routes and rules that are ours: listed, put on, taken off.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use netlink_packet_core::{Emitable, NLM_F_CREATE, NLM_F_DUMP, NLM_F_EXCL, Nla as _, Parseable as _};
+use netlink_packet_core::{NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_ECHO, NLM_F_EXCL, Parseable as _};
 use netlink_packet_route::AddressFamily;
 use netlink_packet_route::route::{RouteAddress, RouteAttribute, RouteHeader, RouteMessage, RouteNextHop};
 use netlink_packet_route::rule::{RuleAttribute, RuleFlags, RuleHeader, RuleMessage};
@@ -17,6 +18,8 @@ use super::super::netlink::{Message, Netlink, bytes};
 use super::{Interface, OWN, OWN_NUMBER, Route, Rule};
 
 const FAMILIES: [AddressFamily; 2] = [AddressFamily::Inet, AddressFamily::Inet6];
+
+const CREATE: u16 = NLM_F_CREATE | NLM_F_EXCL;
 
 /// By what the kernel tells routes apart: where to, of which service, in which table, at which cost.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,106 +55,185 @@ impl RouteKey {
     }
 }
 
-/// What makes a rule: all but its place among the others.
+/// A rule as the kernel reports it, without the flags that change with interfaces.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct RuleKey {
-    header: RuleHeader,
-    attributes: Vec<RuleAttribute>,
-    priority: Option<u32>,
-}
+struct RuleKey(RuleHeader, Vec<RuleAttribute>);
 
 impl RuleKey {
-    fn of(message: &RuleMessage) -> Self {
-        let mut key =
-            Self { header: message.header.clone(), attributes: message.attributes.clone(), priority: None };
-        (key.header.table, key.header.flags) = (0, key.header.flags & RuleFlags::Invert);
-        key.attributes.retain(|attribute| {
-            if let RuleAttribute::Priority(priority) = attribute {
-                key.priority = Some(*priority);
-            }
-            // The kernel says these of each rule.
-            let is_told_always = matches!(
-                attribute,
-                RuleAttribute::Priority(_)
-                    | RuleAttribute::SuppressPrefixLen(u32::MAX)
-                    | RuleAttribute::SuppressIfGroup(u32::MAX)
-                    | RuleAttribute::Table(0)
-                    | RuleAttribute::Other(_)
-            );
-            !is_told_always
-        });
-        key.attributes.sort_by_key(RuleAttribute::kind);
-        key
-    }
-
-    /// Whether a rule of the kernel's is this one, wherever the kernel has put it if that is left to it.
-    fn is(&self, there: &Self) -> bool {
-        let same_place = self.priority.is_none() || self.priority == there.priority;
-        same_place && self.header == there.header && self.attributes == there.attributes
+    fn of(RuleMessage { header, attributes, .. }: &RuleMessage) -> Self {
+        Self(RuleHeader { flags: header.flags & RuleFlags::Invert, ..header.clone() }, attributes.clone())
     }
 }
 
-/// Routes and rules as they are to be, and as they were put on.
+/// A wanted route or rule, by its index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Wanted {
+    Route(usize),
+    Rule(usize),
+}
+
+/// The routes and rules that have been installed.
 #[derive(Debug)]
 pub(super) struct OwnRoutes {
     netlink: Netlink,
-    /// What is in the kernel by its key; another with that key takes its place.
-    put_on: Vec<(Route, String)>,
+    /// Each with the interface that its address is on.
+    routes: Vec<(Route, String)>,
+    /// Wanted routes for which the kernel has an equivalent one already.
+    shared: Vec<RouteKey>,
+    /// Each with the kernel's form of it, which omits zeros and adds defaults.
+    rules: Vec<(Rule, RuleKey)>,
 }
 
 impl OwnRoutes {
     pub(super) fn open() -> io::Result<Self> {
-        Ok(Self { netlink: Netlink::open(NETLINK_ROUTE)?, put_on: Vec::new() })
+        let (routes, shared, rules) = Default::default();
+        Ok(Self { netlink: Netlink::open(NETLINK_ROUTE)?, routes, shared, rules })
     }
 
-    /// Takes off what is there and not wanted, and puts on what is wanted and not there. Each route comes with the
-    /// interface that its address is on. Says what did not work.
+    /// Removes what is there and not wanted, and adds what is wanted and not there. Each route comes with the interface
+    /// that its address is on. Returns what has failed.
     pub(super) fn bring_to(
         &mut self,
         routes: &[(Route, String)],
         rules: &[Rule],
-    ) -> Result<Vec<String>, Errno> {
-        let mut problems = Vec::new();
-        let there = own_routes(&mut self.netlink)?;
-        let wanted: Vec<_> = routes.iter().map(|route| (RouteKey::of(&route.0.message), route)).collect();
-        let mut stay = Vec::new();
-        for message in there {
-            let key = RouteKey::of(&message);
-            if wanted.iter().any(|(wanted, route)| *wanted == key && self.put_on.contains(route)) {
-                stay.push(key);
-            } else {
-                remove_route(&mut self.netlink, &message)?;
+    ) -> Result<BTreeMap<Wanted, String>, Errno> {
+        let mut problems = BTreeMap::new();
+        self.remove_other_routes(routes)?;
+        for (at, route) in routes.iter().enumerate() {
+            if let Err(errno) = self.add_route(route) {
+                let why = if errno == Errno::EEXIST { "a conflicting route exists" } else { errno.desc() };
+                problems.insert(Wanted::Route(at), format!("route {}: {why}", route.0.text));
             }
         }
-        for (key, route) in wanted {
-            if stay.contains(&key) {
-                continue;
-            }
-            let (Route { text, .. }, interface) = route;
-            match resolved(&route.0, interface).and_then(|message| self.ask(libc::RTM_NEWROUTE, &message)) {
-                Ok(()) => stay.push(key),
-                Err(Errno::EEXIST) => problems.push(format!("route {text}: a conflicting route exists")),
-                Err(errno) => problems.push(format!("route {text}: {}", errno.desc())),
+        self.remove_other_rules(rules)?;
+        for (at, rule) in rules.iter().enumerate() {
+            if let Err(errno) = self.add_rule(rule) {
+                problems.insert(Wanted::Rule(at), format!("rule {}: {}", rule.text, errno.desc()));
             }
         }
-        self.put_on = routes.to_vec();
-
-        let mut there = own_rules(&mut self.netlink)?;
-        for rule in rules {
-            let key = RuleKey::of(&rule.message);
-            if let Some(at) = there.iter().position(|message| key.is(&RuleKey::of(message))) {
-                there.remove(at);
-            } else if let Err(errno) = self.ask(libc::RTM_NEWRULE, &rule.message) {
-                problems.push(format!("rule {}: {}", rule.text, errno.desc()));
-            }
-        }
-        there.iter().try_for_each(|message| remove_rule(&mut self.netlink, message))?;
         Ok(problems)
     }
 
-    fn ask(&mut self, kind: u16, message: &impl Emitable) -> Result<(), Errno> {
-        self.netlink.ask(kind, NLM_F_CREATE | NLM_F_EXCL, &bytes(message))
+    /// Whether a message is about another program's route that stands in for a wanted one.
+    pub(super) fn relies_on(&self, message: &Message<'_>) -> bool {
+        !self.shared.is_empty()
+            && RouteMessage::parse(message.body)
+                .is_ok_and(|route| self.shared.contains(&RouteKey::of(&route)))
     }
+
+    fn remove_other_routes(&mut self, wanted: &[(Route, String)]) -> Result<(), Errno> {
+        let there = own_routes(&mut self.netlink)?;
+        let before = std::mem::take(&mut self.routes).into_iter().filter(|route| wanted.contains(route));
+        let mut before: Vec<_> = before.map(|route| (RouteKey::of(&route.0.message), route)).collect();
+        self.shared.clear();
+        for message in there {
+            let key = RouteKey::of(&message);
+            match before.iter().position(|(known, _)| *known == key) {
+                Some(at) => self.routes.push(before.swap_remove(at).1),
+                // Old kernels list each next hop of an IPv6 route by itself.
+                None if self.routes.iter().any(|route| RouteKey::of(&route.0.message) == key) => {}
+                None => remove_route(&mut self.netlink, &message)?,
+            }
+        }
+        Ok(())
+    }
+
+    fn add_route(&mut self, route: &(Route, String)) -> Result<(), Errno> {
+        if self.routes.contains(route) {
+            return Ok(());
+        }
+        let message = resolved(&route.0, &route.1)?;
+        let is_same = |(other, on): &(Route, String)| resolved(other, on).is_ok_and(|other| other == message);
+        match self.netlink.ask(libc::RTM_NEWROUTE, CREATE, &bytes(&message)) {
+            Ok(()) => self.routes.push(route.clone()),
+            Err(Errno::EEXIST) if self.routes.iter().any(is_same) => {}
+            Err(Errno::EEXIST)
+                if with_same_key(&mut self.netlink, &message)?
+                    .iter()
+                    .any(|there| serves_as(there, &message)) =>
+            {
+                self.shared.push(RouteKey::of(&message));
+            }
+            Err(errno) => return Err(errno),
+        }
+        Ok(())
+    }
+
+    fn remove_other_rules(&mut self, wanted: &[Rule]) -> Result<(), Errno> {
+        let there = own_rules(&mut self.netlink)?;
+        let mut before = std::mem::take(&mut self.rules);
+        before.retain(|(rule, _)| wanted.contains(rule));
+        for message in there {
+            let key = RuleKey::of(&message);
+            match before.iter().position(|(_, known)| *known == key) {
+                Some(at) => self.rules.push(before.swap_remove(at)),
+                None => remove_rule(&mut self.netlink, &message)?,
+            }
+        }
+        Ok(())
+    }
+
+    fn add_rule(&mut self, rule: &Rule) -> Result<(), Errno> {
+        if self.rules.iter().any(|(known, _)| known == rule) {
+            return Ok(());
+        }
+        let read = |message: &Message<'_>| {
+            Some((rule.clone(), RuleKey::of(&RuleMessage::parse(message.body).ok()?)))
+        };
+        match self.netlink.list(
+            libc::RTM_NEWRULE,
+            CREATE | NLM_F_ECHO | NLM_F_ACK,
+            &bytes(&rule.message),
+            read,
+        ) {
+            Ok(echo) => self.rules.extend(echo),
+            // Another of ours is the same rule in other words.
+            Err(Errno::EEXIST) => {}
+            Err(errno) => return Err(errno),
+        }
+        Ok(())
+    }
+}
+
+/// The texts of the routes that conflict with another program's route on this host, whichever of their interfaces the
+/// address is on; each with its address.
+pub(crate) fn conflicts<'r>(
+    all: impl Iterator<Item = (&'r Route, &'r [String], IpAddr)>,
+) -> Vec<(&'r str, IpAddr)> {
+    let Ok(mut netlink) = Netlink::open(NETLINK_ROUTE) else { return Vec::new() };
+    let conflicts = |(route, interfaces, _): &(&Route, &[String], IpAddr)| {
+        let mut there = with_same_key(&mut netlink, &route.message).unwrap_or_default();
+        there.retain(|there| there.header.protocol != OWN);
+        let mut wanted = interfaces.iter().filter_map(|name| resolved(route, name).ok());
+        !there.is_empty() && !wanted.any(|wanted| there.iter().any(|there| serves_as(there, &wanted)))
+    };
+    all.filter(conflicts).map(|(route, _, address)| (route.text.as_str(), address)).collect()
+}
+
+/// The routes in the kernel that leave no room for this one.
+fn with_same_key(netlink: &mut Netlink, route: &RouteMessage) -> Result<Vec<RouteMessage>, Errno> {
+    let (key, mut asked) = (RouteKey::of(route), RouteMessage::default());
+    asked.header.address_family = route.header.address_family;
+    asked.attributes.push(RouteAttribute::Table(key.table));
+    let read = |message: &Message<'_>| {
+        // A table may have a million routes: most are ruled out by their prefix length, without parsing.
+        message.body.get(1).filter(|bits| **bits == key.to.1)?;
+        RouteMessage::parse(message.body).ok().filter(|there| RouteKey::of(there) == key)
+    };
+    netlink.list_those(libc::RTM_GETROUTE, NLM_F_DUMP, &bytes(&asked), read)
+}
+
+/// Whether a route with the same key has everything that the wanted one specifies.
+fn serves_as(there: &RouteMessage, wanted: &RouteMessage) -> bool {
+    let has_gateway =
+        |route: &RouteMessage| route.attributes.iter().any(|it| matches!(it, RouteAttribute::Gateway(_)));
+    let is_met = |attribute: &RouteAttribute| {
+        let is_in_key = matches!(attribute, RouteAttribute::Destination(_) | RouteAttribute::Priority(_));
+        is_in_key || there.attributes.contains(attribute)
+    };
+    there.header.kind == wanted.header.kind
+        && has_gateway(there) == has_gateway(wanted)
+        && wanted.attributes.iter().all(is_met)
 }
 
 /// Takes all off, those of an earlier daemon too.
@@ -181,7 +263,12 @@ fn own_routes(netlink: &mut Netlink) -> Result<Vec<RouteMessage>, Errno> {
             let route = RouteMessage::parse(message.body).ok().filter(|_| is_own(message));
             route.filter(|route| route.header.address_family == family)
         };
-        all.extend(netlink.list_those(libc::RTM_GETROUTE, NLM_F_DUMP, &bytes(&asked), read)?);
+        all.extend(unless_disabled(netlink.list_those(
+            libc::RTM_GETROUTE,
+            NLM_F_DUMP,
+            &bytes(&asked),
+            read,
+        ))?);
     }
     Ok(all)
 }
@@ -196,9 +283,17 @@ fn own_rules(netlink: &mut Netlink) -> Result<Vec<RuleMessage>, Errno> {
             let is_own = rule.attributes.contains(&RuleAttribute::Protocol(OWN));
             (is_own && rule.header.family == family).then_some(rule)
         };
-        all.extend(netlink.list_those(libc::RTM_GETRULE, NLM_F_DUMP, &bytes(&asked), read)?);
+        all.extend(unless_disabled(netlink.list_those(libc::RTM_GETRULE, NLM_F_DUMP, &bytes(&asked), read))?);
     }
     Ok(all)
+}
+
+/// A kernel without IPv6, or without policy routing, refuses a listing that would be empty.
+fn unless_disabled<T>(listed: Result<Vec<T>, Errno>) -> Result<Vec<T>, Errno> {
+    match listed {
+        Err(Errno::EAFNOSUPPORT | Errno::EOPNOTSUPP) => Ok(Vec::new()),
+        listed => listed,
+    }
 }
 
 /// A route that something else has removed meanwhile is gone as well.

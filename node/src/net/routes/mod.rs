@@ -9,7 +9,7 @@ pub(crate) mod worker;
 use netlink_packet_route::route::{RouteMessage, RouteNextHop, RouteProtocol};
 use netlink_packet_route::rule::RuleMessage;
 
-pub(crate) use self::in_kernel::{remove_all, remove_left_over};
+pub(crate) use self::in_kernel::{conflicts, remove_all, remove_left_over};
 
 /// What `ip route` shows as `proto 83`: a number that no other program is known to use.
 pub(crate) const OWN: RouteProtocol = RouteProtocol::Other(OWN_NUMBER);

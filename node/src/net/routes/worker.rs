@@ -1,6 +1,7 @@
 //! A thread that installs routes and rules on request, and reports when something may have removed one.
 
 use std::io::{self, PipeReader, PipeWriter, Read as _, Write as _};
+use std::net::IpAddr;
 use std::os::fd::{AsFd as _, AsRawFd as _};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
@@ -10,22 +11,24 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::socket::{MsgFlags, recv};
+use standin_core::cluster::RouteFailure;
 use tokio::sync::oneshot;
 
 use super::super::netlink::{ANSWER_BYTES, Message, messages, subscribe};
-use super::in_kernel::OwnRoutes;
+use super::in_kernel::{OwnRoutes, Wanted};
 use super::{OWN_NUMBER, Route, Rule};
 
 /// The routes and rules of one address that this host has.
 #[derive(Clone, Debug)]
 pub(crate) struct WithAddress {
+    pub(crate) address: IpAddr,
     /// The interface that the address is on.
     pub(crate) interface: String,
     pub(crate) routes: Vec<Route>,
     pub(crate) rules: Vec<Rule>,
 }
 
-type Request = (Vec<WithAddress>, oneshot::Sender<Vec<String>>);
+type Request = (Vec<WithAddress>, oneshot::Sender<Vec<RouteFailure>>);
 
 /// The thread ends when this is dropped.
 #[derive(Debug)]
@@ -46,14 +49,18 @@ impl RouteWorker {
         Ok(Self { requests, wake })
     }
 
-    /// Makes these the only routes and rules of ours in the kernel. Returns a line for each that could not be installed.
-    pub(crate) fn sync(&self, wanted: Vec<WithAddress>) -> impl Future<Output = Vec<String>> + use<> {
+    /// Makes these the only routes and rules of ours in the kernel. Returns each that could not be installed.
+    pub(crate) fn sync(&self, wanted: Vec<WithAddress>) -> impl Future<Output = Vec<RouteFailure>> + use<> {
         let (answer, answered) = oneshot::channel();
         // If the thread has ended, the answer is dropped.
         if self.requests.send((wanted, answer)).is_ok() {
             let _ = (&self.wake).write(&[0]);
         }
-        async { answered.await.unwrap_or_else(|_| vec!["the thread that installs routes has ended".into()]) }
+        async {
+            answered.await.unwrap_or_else(|_| {
+                vec![RouteFailure::new(None, "the thread that installs routes has ended".into())]
+            })
+        }
     }
 }
 
@@ -71,7 +78,7 @@ fn work(
         if both[0].any() == Some(true) && woken.read(&mut [0; 64]).unwrap_or(0) == 0 {
             return;
         }
-        if has_news(monitor, &mut datagram) && std::mem::take(&mut armed) {
+        if has_news(monitor, &routes, &mut datagram) && std::mem::take(&mut armed) {
             changed();
         }
         for (wanted, answer) in queue.try_iter() {
@@ -81,25 +88,35 @@ fn work(
     }
 }
 
-fn bring_to(routes: &mut OwnRoutes, wanted: &[WithAddress]) -> Vec<String> {
+fn bring_to(routes: &mut OwnRoutes, wanted: &[WithAddress]) -> Vec<RouteFailure> {
     let (mut all_routes, mut all_rules): (Vec<(Route, String)>, Vec<Rule>) = Default::default();
     // Several addresses may want the same.
-    for WithAddress { interface, routes, rules } in wanted {
-        for route in routes {
-            let one = (route.clone(), interface.clone());
-            if !all_routes.contains(&one) {
-                all_routes.push(one);
-            }
+    let mut places = Vec::new();
+    for WithAddress { address, interface, routes, rules } in wanted {
+        let routes = routes.iter().map(|route| place_in(&mut all_routes, (route.clone(), interface.clone())));
+        places.extend(routes.map(|at| (*address, Wanted::Route(at))));
+        places.extend(
+            rules.iter().map(|rule| (*address, Wanted::Rule(place_in(&mut all_rules, rule.clone())))),
+        );
+    }
+    match routes.bring_to(&all_routes, &all_rules) {
+        Ok(problems) => {
+            let failure =
+                |(address, one)| Some(RouteFailure::new(Some(address), problems.get(&one)?.clone()));
+            places.into_iter().filter_map(failure).collect()
         }
-        for rule in rules {
-            if !all_rules.contains(rule) {
-                all_rules.push(rule.clone());
-            }
+        Err(errno) => {
+            vec![RouteFailure::new(None, format!("cannot list routes and rules: {}", errno.desc()))]
         }
     }
-    routes
-        .bring_to(&all_routes, &all_rules)
-        .unwrap_or_else(|errno| vec![format!("cannot list routes and rules: {}", errno.desc())])
+}
+
+/// The index of a value in a list, to which it is added if it is new.
+fn place_in<T: PartialEq>(all: &mut Vec<T>, one: T) -> usize {
+    all.iter().position(|other| *other == one).unwrap_or_else(|| {
+        all.push(one);
+        all.len() - 1
+    })
 }
 
 /// Hears of what may remove a route: the kernel says nothing of those that go with an interface.
@@ -118,13 +135,13 @@ fn monitor() -> io::Result<Socket> {
 }
 
 /// Reads all that has come; whether any of it may concern us.
-fn has_news(monitor: &Socket, datagram: &mut [u8]) -> bool {
+fn has_news(monitor: &Socket, routes: &OwnRoutes, datagram: &mut [u8]) -> bool {
     let mut news = false;
     loop {
         match recv(monitor.as_raw_fd(), datagram, MsgFlags::MSG_TRUNC) {
             Ok(length) => {
                 let length = length.min(datagram.len());
-                news |= messages(&datagram[..length]).any(|message| is_news(&message));
+                news |= messages(&datagram[..length]).any(|message| is_news(routes, &message));
             }
             Err(Errno::EINTR) => {}
             Err(Errno::EAGAIN) => return news,
@@ -135,9 +152,9 @@ fn has_news(monitor: &Socket, datagram: &mut [u8]) -> bool {
 }
 
 /// Other programs may change thousands of routes.
-fn is_news(message: &Message<'_>) -> bool {
+fn is_news(routes: &OwnRoutes, message: &Message<'_>) -> bool {
     match message.kind {
-        libc::RTM_DELROUTE => message.body.get(5) == Some(&OWN_NUMBER),
+        libc::RTM_DELROUTE => message.body.get(5) == Some(&OWN_NUMBER) || routes.relies_on(message),
         // The machine asks for a sync itself when it adds an address. The kernel reports one at each renewal, too.
         libc::RTM_NEWROUTE | libc::RTM_NEWRULE | libc::RTM_NEWADDR => false,
         _ => true,

@@ -5,6 +5,7 @@ use standin_core::cluster::{CheckConfig, Cluster};
 use standin_core::time::Duration;
 
 use super::super::host;
+use super::reachable::Reach;
 use super::timeline::{Lingering, Since};
 use crate::compat::leases_only;
 use crate::world::World;
@@ -35,6 +36,7 @@ pub(super) struct Eligibility {
     withholds: Lingering,
     /// Its kernel drops its announcements.
     pub(super) is_mute: Since<bool>,
+    pub(super) reach: Reach,
     /// Hooks have been slow at some time, so that some may still wait.
     pub(super) had_slow_hooks: bool,
 }
@@ -98,7 +100,7 @@ impl Eligibility {
 
     /// Whether all checks have been up since `from`, and no address was withheld.
     pub(super) fn is_flawless(&self, from: Moment) -> bool {
-        !self.may_be_degraded.applies(from) && !self.withholds.applies(from)
+        !self.may_be_degraded.applies(from) && !self.withholds.applies(from) && self.reach.is_flawless(from)
     }
 
     /// Why it has surely been unable to serve since `from`.

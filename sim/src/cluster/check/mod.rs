@@ -15,6 +15,7 @@ mod observer;
 mod one_holder;
 mod paths;
 mod placement;
+mod reachable;
 mod recovery;
 mod requests;
 mod reunion;
@@ -60,6 +61,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("survivors-run-node-lost", "losses", "docs/guides/addresses.md, When another node is lost"),
     ("clock-drift-is-logged", "clocks", "docs/reference/leases.md, Limits"),
     ("holder-can-announce", "announcements", "docs/reference/fencing.md, Dropped announcements"),
+    ("holder-is-reachable", "reachability", "docs/guides/addresses.md, When clients cannot reach a host"),
 ];
 
 /// How often rules look at what has lasted for a while.
@@ -115,6 +117,7 @@ pub(super) fn all(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<Cluster>>> {
         RuleChecker::<losses::Losses>::boxed(&observer, false),
         RuleChecker::<clocks::Clocks>::boxed(&observer, false),
         RuleChecker::<announced::Announced>::boxed(&observer, false),
+        RuleChecker::<reachable::Reachable>::boxed(&observer, false),
     ]
 }
 

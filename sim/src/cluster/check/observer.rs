@@ -254,6 +254,7 @@ impl Observer {
         let ports = paths::ports(&self.layout, world, host, host::active_config(world, host), port);
         let port_differs = std::mem::replace(&mut it.ports, ports) != ports;
         it.eligibility.follow_kernel(now, &there.kernel, &self.layout.interfaces);
+        it.eligibility.reach.follow(world, host, &it.file);
         if has_started {
             (it.started, it.stopping) = (now, None);
             it.has_kernel_fence = host::active_config(world, host).fence == Some(Fence::Kernel);
@@ -278,6 +279,7 @@ impl Observer {
             (known.unwrap_or_else(|| Rc::new(active.clone())), &mut self.hosts.all[host.index()]);
         if !Rc::ptr_eq(&it.file, &file) || it.started == now {
             (it.file, it.loaded, self.changed) = (file, now, now);
+            it.eligibility.reach.follow(world, host, &it.file);
             it.eligibility.loaded(world, host, it.file.checks_of(self.layout.address(host)));
         }
         let has_list = world.host(host).disk.read(host::NODE_LIST).is_ok();

@@ -57,6 +57,9 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
         ),
         ("silence-counts-as-loss", "hooks/node_lost_runs_on_the_majority_only", "lost-node-is-silent"),
         ("stop-counts-as-loss", "hooks/node_lost_ignores_a_graceful_stop", "lost-node-is-silent"),
+        ("unreachable-address-is-kept", "routes/failing_route_moves_the_address", "holder-is-reachable"),
+        ("unreachable-address-is-kept", "addresses/bridge_without_its_uplink", "holder-is-reachable"),
+        ("unreachable-address-is-kept", "addresses/link_local_address_on_two_links", "holder-is-reachable"),
         ("first-path-only", "paths/pair_survives_the_loss_of_its_private_link", split),
         ("pair-leader-keeps-all", "pairs/split_heals_and_addresses_stay", "address-stays"),
     ] {

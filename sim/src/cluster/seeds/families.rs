@@ -116,4 +116,9 @@ pub(in crate::cluster) const FAMILIES: &[Family<Action>] = &[
         said(setup, &format!("fence-defeat {}", host_or(rng, setup, "all")))
     }),
     Family::new("announcements", A_WHILE, |rng, setup| on_one(rng, setup, "announcements-drop", "")),
+    Family::new("uplink", A_WHILE, |rng, setup| on_one(rng, setup, "uplink-down", "")),
+    Family::new("route-conflict", A_WHILE, |rng, setup| {
+        let who = host_or(rng, setup, "all");
+        said(setup, &format!("routes-refuse {who} and routes-flush {who}"))
+    }),
 ];

@@ -69,6 +69,9 @@ const STAGES: [&[Row]; 3] = [
         ("prefer", 30, preferences),
         // It doubles the datagrams, which a pair has the fewest of.
         ("second-path", 35, |rng, it| (it.nodes.len() == 2 || rng.chance(200_000)).then(|| "all".to_owned())),
+        ("both-links", 50, |rng, it| {
+            it.address(rng).filter(|_| it.layout.interfaces.len() == 2).map(|address| address.to_string())
+        }),
     ],
 ];
 

@@ -1,0 +1,57 @@
+//! A link-local address with several sections: one floating address that is on each section's link.
+
+use std::collections::BTreeMap;
+
+use standin_core::address_options::is_link_local;
+use standin_core::cluster::AddressConfig;
+use standin_core::text::{Piece, Problem};
+
+use super::Address;
+
+/// The addresses as the machine takes them: each once.
+pub(super) fn merged(sections: &[Address]) -> Vec<AddressConfig> {
+    let (mut all, mut places) = (Vec::<AddressConfig>::new(), BTreeMap::new());
+    for section in sections {
+        let place = *places.entry(section.public.address).or_insert(all.len());
+        match all.get_mut(place) {
+            Some(first) => first.add_link(section.to_config()),
+            None => all.push(section.to_config()),
+        }
+    }
+    all
+}
+
+/// Sections of one address that share an interface, or would place it differently.
+pub(super) fn conflicts(sections: &[Address]) -> Vec<Problem> {
+    let (mut seen, mut problems) = (BTreeMap::<_, Vec<&Address>>::new(), Vec::new());
+    for section in sections.iter().filter(|one| is_link_local(one.public.address)) {
+        let earlier = seen.entry(section.public.address).or_default();
+        let at = Piece { text: "", line: section.line, column: 1 };
+        problems.extend(conflict(section, earlier).map(|(what, expected)| at.problem(what, expected)));
+        earlier.push(section);
+    }
+    problems
+}
+
+fn conflict(section: &Address, earlier: &[&Address]) -> Option<(String, &'static str)> {
+    let (first, address) = (earlier.first()?, section.public.address);
+    let is_taken = |name: &&String| earlier.iter().any(|one| one.public.interfaces.contains(name));
+    if let Some(name) = section.public.interfaces.iter().find(is_taken) {
+        return Some((format!("{address} already has a section for {name}"), "another interface"));
+    }
+    let placement = |section: &Address| {
+        let mut config = section.to_config();
+        (config.interfaces, config.routes, config.rules) = Default::default();
+        config
+    };
+    let unset = AddressConfig::new(address, first.public.bits, Vec::new());
+    (![placement(first), unset].contains(&placement(section))).then(|| {
+        (
+            format!(
+                "this section of {address} differs from that in line {}, and one node serves both",
+                first.line
+            ),
+            "the same prefix length, and options such as `prefer` and `group` unset or the same",
+        )
+    })
+}
