@@ -1,4 +1,4 @@
-//! `bench failover`, `calm`, `status`, `bus` and `deaths`: one command line for what measures real daemons.
+//! `bench failover`, `calm`, `resets`, `status`, `bus` and `deaths`: one command line for what measures real daemons.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -8,13 +8,14 @@ use standin_testbed::{Options, Testbed};
 
 use crate::cluster::Shape;
 use crate::failure::Failure;
-use crate::{bench_bus, bench_calm, bench_failover, bench_status};
+use crate::{bench_bus, bench_calm, bench_failover, bench_resets, bench_status};
 
 #[derive(Parser)]
 #[command(name = "cargo xtask bench", bin_name = "cargo xtask bench")]
 enum Args {
     Failover(Box<bench_failover::Args>),
     Calm(bench_calm::Args),
+    Resets(bench_resets::Args),
     Status(bench_status::Args),
     #[command(flatten)]
     Bus(bench_bus::Args),
@@ -31,6 +32,7 @@ pub fn run(root: &Path, args: &[OsString]) -> i32 {
     let ended = match crate::parse(&[&[OsString::new()], args].concat()) {
         Ok(Args::Failover(args)) => bench_failover::run(root, &args),
         Ok(Args::Calm(args)) => bench_calm::run(root, &args),
+        Ok(Args::Resets(args)) => bench_resets::run(root, &args),
         Ok(Args::Status(args)) => bench_status::run(root, &args),
         Ok(Args::Bus(args)) => bench_bus::run(root, args),
         Err(status) => Ok(status),
@@ -52,7 +54,7 @@ mod tests {
 
     #[test]
     fn bench_is_the_simulators_unless_it_measures_daemons() {
-        for ours in ["failover", "calm", "status", "bus", "deaths"] {
+        for ours in ["failover", "calm", "resets", "status", "bus", "deaths"] {
             assert!(meant(&[ours.into(), "--runs".into()]), "{ours}");
         }
         assert!(!meant(&["--help".into()]) && !meant(&["help".into()]) && !meant(&[]));

@@ -13,6 +13,7 @@ pub mod bench;
 mod bench_bus;
 mod bench_calm;
 mod bench_failover;
+mod bench_resets;
 mod bench_status;
 mod build;
 mod busy;

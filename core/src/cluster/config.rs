@@ -43,6 +43,8 @@ pub struct Config {
     pub return_home: bool,
     /// How long a node must be healthy before addresses fail back to it.
     pub return_home_after: Duration,
+    /// Whether connections are tracked, and their clients reset when an address moves.
+    pub reset_clients: bool,
     /// The health checks.
     pub checks: Vec<CheckConfig>,
     /// The commands that run when something happens to this node.
@@ -65,6 +67,7 @@ impl Default for Config {
             addresses: Vec::new(),
             return_home: false,
             return_home_after: Duration::from_secs(40),
+            reset_clients: true,
             checks: Vec::new(),
             hooks: HookConfig::default(),
             file: String::new(),

@@ -1,4 +1,4 @@
-//! Registered client connections. The next holder of an address resets them, so that their clients reconnect at once.
+//! Connections that a request has registered. The next holder of an address resets them, so that their clients reconnect at once.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;

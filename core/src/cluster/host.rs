@@ -34,6 +34,7 @@ pub enum Job {
     /// Add an address to an interface: [`Done::Address`]. The kernel's report comes first.
     AddAddress(Placed),
     /// Remove an address from an interface, with every prefix, and destroy its connections: [`Done::Address`].
+    /// If they were being watched that ends, and the destroyed ones are reported as opened before the result.
     RemoveAddress(Placed),
     /// Announce an address to its neighbours, once: [`Done::AnnouncementDropped`] if it does not leave the host.
     Announce {
@@ -42,8 +43,19 @@ pub enum Job {
         /// The address.
         address: IpAddr,
     },
-    /// Send a bare TCP ACK, so that the client notices that its connection is gone.
-    Tickle(Connection),
+    /// Send a bare TCP ACK for each connection, so that its client notices that it is gone.
+    Tickle {
+        /// The interface that their floating address is on.
+        interface: String,
+        /// Connections to one floating address.
+        connections: Vec<Connection>,
+    },
+    /// Report the TCP connections of an address as [`Fact::Connections`]: the present ones, and every change.
+    WatchConnections(Placed),
+    /// Stop reporting the connections of an address.
+    UnwatchConnections(IpAddr),
+    /// Destroy the connections of an address, which resets their clients. A [`Job::RemoveAddress`] waits for that briefly.
+    CloseConnections(Placed),
     /// Make these the only routes and rules that the daemon has installed: [`Done::Routes`].
     SyncRoutes(Vec<RouteSet>),
     /// Run a health check once: [`Done::Command`]. After finding a process the host watches it for
@@ -155,6 +167,15 @@ pub enum Fact {
     Host(host::Fact),
     /// The process that the check of this name last found has exited.
     ProcessExited(String),
+    /// The TCP connections of a watched address have changed. A long report is split, since heartbeats wait for it.
+    Connections {
+        /// The floating address.
+        address: IpAddr,
+        /// The new connections.
+        opened: Vec<Connection>,
+        /// Those that have ended.
+        closed: Vec<Connection>,
+    },
     /// Something has happened that may have removed a route or rule.
     RoutesChanged,
     /// All configured interfaces that clients cannot reach although they may have a carrier, such as a bridge without
@@ -162,6 +183,9 @@ pub enum Fact {
     InterfaceProblems(BTreeMap<String, String>),
     /// All other devices that currently answer for addresses of this node.
     OtherHolders(Vec<OtherHolder>),
+    /// Another host has just answered for a [provisional address](super::Cluster::provisional_addresses). That is
+    /// reported at once, and [`Fact::OtherHolders`] only when it lasts.
+    ProvisionalClaimed,
     /// What is known of the cluster key here and on other nodes.
     Key(KeyStatus),
     /// So many log lines have been dropped since the start, because the log was not read or could not be written.
@@ -186,7 +210,7 @@ pub enum Order {
 }
 
 /// A TCP connection to a floating address.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub struct Connection {

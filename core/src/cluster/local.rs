@@ -9,7 +9,7 @@ use core::net::IpAddr;
 
 use super::config::AddressConfig;
 use super::context::{Context, Purpose};
-use super::host::{Connection, Job};
+use super::host::Job;
 use super::notice::Notice;
 use super::status::InterfaceStatus;
 use crate::addresses::announce;
@@ -28,8 +28,6 @@ struct Held {
     repair: Option<Instant>,
     /// The next announcement: its round and time.
     announcement: Option<(usize, Instant)>,
-    /// The previous holder's connections, which are reset with the early announcements.
-    stale_connections: Vec<Connection>,
 }
 
 /// An interface that floating addresses may be on.
@@ -144,7 +142,7 @@ impl LocalAddresses {
         if up {
             let there = self.held.values().filter(|held| held.place.interface == name);
             let there: Vec<IpAddr> = there.map(|held| held.place.address).collect();
-            there.into_iter().for_each(|address| self.announce(cx, address, Vec::new()));
+            there.into_iter().for_each(|address| self.announce(cx, address));
         }
     }
 
@@ -247,7 +245,7 @@ impl LocalAddresses {
             Some(held) if held.repair.is_none() && held.place == to => {
                 // It may have been assigned again before its release was complete.
                 if held.announcement.is_none() {
-                    self.announce(cx, address, Vec::new());
+                    self.announce(cx, address);
                 }
                 return Outcome::Present;
             }
@@ -261,12 +259,7 @@ impl LocalAddresses {
                 Outcome::Repaired { since, from, to }
             }
             None => {
-                let held = Held {
-                    place: to.clone(),
-                    repair: None,
-                    announcement: None,
-                    stale_connections: Vec::new(),
-                };
+                let held = Held { place: to.clone(), repair: None, announcement: None };
                 self.held.insert(address, held);
                 cx.notice(Notice::Acquired { address, interface });
                 Outcome::Acquired(to)
@@ -312,12 +305,11 @@ impl LocalAddresses {
         }
     }
 
-    /// Schedules the announcements of a held address from the first round on. The early rounds reset `connections`.
-    pub(super) fn announce(&mut self, cx: &Context<'_>, address: IpAddr, connections: Vec<Connection>) {
+    /// Schedules the announcements of a held address from the first round on.
+    pub(super) fn announce(&mut self, cx: &Context<'_>, address: IpAddr) {
         self.stop_announcing(address);
         let Some(held) = self.held.get_mut(&address).filter(|held| held.repair.is_none()) else { return };
         if announce::has_neighbours(&held.place.interface) {
-            held.stale_connections.extend(connections);
             held.announcement = Some((0, cx.now));
             self.announcements.insert((cx.now, address));
         }
@@ -329,12 +321,6 @@ impl LocalAddresses {
         }
         self.announce_on_each_link(cx, address);
         let held = self.held.get_mut(&address).expect("only held addresses are announced");
-        if !announce::is_early(round) {
-            held.stale_connections = Vec::new();
-        }
-        for connection in &held.stale_connections {
-            cx.run(Job::Tickle(*connection));
-        }
         let next = cx.now + announce::interval(round, self.announcements.len());
         held.announcement = Some((round + 1, next));
         self.announcements.insert((next, address));
@@ -451,6 +437,16 @@ impl LocalAddresses {
 
     pub(super) fn held(&self) -> impl ExactSizeIterator<Item = &Placed> {
         self.held.values().map(|held| &held.place)
+    }
+
+    /// Where this node holds an address.
+    pub(super) fn place(&self, address: IpAddr) -> Option<&Placed> {
+        self.held.get(&address).map(|held| &held.place)
+    }
+
+    /// The same, if the kernel has the address and the interface has a link.
+    pub(super) fn reachable_place(&self, address: IpAddr) -> Option<&Placed> {
+        self.place(address).filter(|place| self.is_here(address) && self.kernel.is_up(&place.interface))
     }
 
     pub(super) fn holds(&self, address: IpAddr) -> bool {

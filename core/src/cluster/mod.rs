@@ -15,6 +15,7 @@
 //! | `peers` `heartbeat` `datagram` `streams` `wire` | parts: what other nodes report, and how it travels |
 //! | `paths` `listeners` | parts: the heartbeat paths of nodes that have several addresses, and their ports |
 //! | `local` `routes` `connections` | parts: addresses on this host, and what follows them |
+//! | `resets` `client_lists` | part: the connections of clients, which the next holder of their address resets |
 //! | `checks` `hooks` `drains` | parts: health, hooks and maintenance |
 //!
 //! Each part owns its state, and calls no other.
@@ -22,6 +23,7 @@
 mod assignment;
 mod boot;
 mod checks;
+mod client_lists;
 mod config;
 mod connections;
 mod context;
@@ -40,6 +42,7 @@ mod peers;
 mod plan;
 mod probe;
 mod quorum;
+mod resets;
 mod routes;
 mod status;
 mod streams;
@@ -63,6 +66,7 @@ use self::node::Node;
 pub use self::notice::Notice;
 pub use self::plan::plan;
 pub use self::probe::{FileProbe, HttpProbe, ProgramProbe};
+pub use self::resets::{CONNECTIONS_MAX, ConnectionCounts};
 pub use self::status::{
     AddressStatus, CheckStatus, InterfaceStatus, KeyStatus, NodeName, NodeStatus, OtherHolder, PathStatus,
     PeerKey, Problem, Status, Warning, rounded_up, summarise,
@@ -218,6 +222,12 @@ impl Cluster {
     #[must_use]
     pub fn held_revision(&self) -> u64 {
         self.node().map_or(0, |node| node.local().held_revision())
+    }
+
+    /// How many client connections this node knows, and has reset.
+    #[must_use]
+    pub fn connection_counts(&self) -> ConnectionCounts {
+        self.node().map(Node::connection_counts).unwrap_or_default()
     }
 
     /// This node's health checks, in the order of the file.

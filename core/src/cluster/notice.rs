@@ -172,6 +172,12 @@ notices! {
     "stray-address" Warn StrayAddress { address: IpAddr, interface: String } [address, interface] =>
         "removing {address} from {interface}, where another program has added it: this host would answer for it \
          without a lease";
+    /// This node begins to reset the clients of an address's earlier holder.
+    "resetting-clients" Info ResettingClients { address: IpAddr, count: u32 } [address, count] =>
+        "{count} earlier connections to {address}";
+    /// There are more connections than this node can keep. Logged at most every ten minutes.
+    "too-many-connections" Warn TooManyConnections { limit: u32 } [limit] =>
+        "some clients will not be reset at a failover: each node tracks at most {limit} connections";
 }
 
 words! {

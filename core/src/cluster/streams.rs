@@ -313,6 +313,11 @@ impl Streams {
         self.to(peer).iter().any(|one| matches!(one.outgoing, Outgoing::Open { .. } | Outgoing::Ready { .. }))
     }
 
+    /// Whether messages can be sent to a peer.
+    pub(super) fn is_ready(&self, peer: IpAddr) -> bool {
+        self.to(peer).iter().any(|stream| stream.ready_link().is_some())
+    }
+
     /// Sends a message. Returns false if there is no stream to that peer.
     pub(super) fn send(&mut self, cx: &mut Context<'_>, peer: IpAddr, message: &Message) -> bool {
         if self.to(peer).len() < 2 {

@@ -9,6 +9,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 
+use super::client_lists::{Client, ListId};
 use super::config::Fence;
 use super::control::Maintenance;
 use super::host::Connection;
@@ -102,6 +103,26 @@ pub(super) enum Message {
     Connections {
         open: bool,
         connections: Vec<Connection>,
+    },
+    /// Changes of a list of connections. With `replace` the receiver empties its copy first.
+    Clients {
+        list: ListId,
+        replace: bool,
+        opened: Vec<Client>,
+        closed: Vec<Client>,
+    },
+    /// The sender has a copy of a list whose address the receiver serves.
+    ClientsOffered {
+        list: ListId,
+        digest: u64,
+    },
+    /// Requests an offered list.
+    ClientsWanted {
+        list: ListId,
+    },
+    /// A list is no longer needed.
+    ClientsReset {
+        list: ListId,
     },
     /// The sender has restored an address, or moved it between its interfaces, after so many microseconds.
     Repaired {
@@ -214,6 +235,8 @@ records! {
     InterfaceStatus { name, up, problem }
     OtherHolder { address, mac }
     Connection { server, client }
+    ListId { address, node, serial }
+    Client { address, port, server_port }
 }
 
 choices! {
@@ -226,6 +249,10 @@ choices! {
         6 => Repaired { address, from, to, downtime }
         7 => Tunnel { bytes }
         8 => Copy { run, number, frame }
+        9 => Clients { list, replace, opened, closed }
+        10 => ClientsOffered { list, digest }
+        11 => ClientsWanted { list }
+        12 => ClientsReset { list }
     }
     Command {
         1 => Drain { state, seconds }
@@ -368,7 +395,13 @@ mod tests {
             route_problem: text(),
         };
         let end = SocketAddr::new(address, 445);
+        let (list, client) =
+            (ListId { address, node: address, serial: 7 }, Client::of(&Connection::new(end, end)));
         Vec::from([
+            Message::Clients { list, replace: true, opened: [client].into(), closed: [client].into() },
+            Message::ClientsOffered { list, digest: 8 },
+            Message::ClientsWanted { list },
+            Message::ClientsReset { list },
             Message::Details { details: details.into() },
             Message::Lease { misses_udp: true, datagram: [1, 2].into() },
             Message::Command {
@@ -402,7 +435,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_damaged_frame_is_an_error_or_a_message_that_round_trips(sample in 0_usize..9, at: usize, byte: u8) {
+        fn a_damaged_frame_is_an_error_or_a_message_that_round_trips(sample in 0..samples().len(), at: usize, byte: u8) {
             let mut bytes = frame(&samples()[sample]);
             let at = at % bytes.len();
             bytes[at] = byte;

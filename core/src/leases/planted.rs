@@ -80,4 +80,6 @@ plants! {
     StopCountsAsLoss "stop-counts-as-loss",
     /// A node keeps an address whose routes fail, or whose interface clients cannot reach.
     UnreachableAddressIsKept "unreachable-address-is-kept",
+    /// A peer whose stream opens is not sent the client connections that exist already.
+    LatePeerGetsNoConnections "late-peer-gets-no-connections",
 }

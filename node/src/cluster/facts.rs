@@ -84,11 +84,25 @@ pub(super) struct DuplicateWatch {
     revision: Option<u64>,
     provisional: BTreeSet<IpAddr>,
     reported: Vec<net::OtherHolder>,
+    last_claim: Option<std::time::Instant>,
 }
 
 impl DuplicateWatch {
     pub(super) const fn new(net: Net) -> Self {
-        Self { net: Some(net), revision: None, provisional: BTreeSet::new(), reported: Vec::new() }
+        Self {
+            net: Some(net),
+            revision: None,
+            provisional: BTreeSet::new(),
+            reported: Vec::new(),
+            last_claim: None,
+        }
+    }
+
+    /// A fact if another host has answered for a provisional address since the last call.
+    pub(super) fn new_claim(&mut self) -> Option<Fact> {
+        let claim = self.net.as_ref()?.last_provisional_claim().filter(|at| Some(*at) > self.last_claim)?;
+        self.last_claim = Some(claim);
+        Some(Fact::ProvisionalClaimed)
     }
 
     /// Watches the addresses that the node holds now. Returns a fact if other devices have appeared or gone.

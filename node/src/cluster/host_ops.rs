@@ -16,6 +16,7 @@ use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::{AbortHandle, spawn_local};
 
 use super::active::{Active, Loaded};
+use super::connections::Connections;
 use super::control::Control;
 use super::facts::{self, DuplicateWatch, Kernel};
 use super::fencing::Fencing;
@@ -49,6 +50,7 @@ pub(super) struct ClusterHostOps<E: Extension> {
     pub(super) fencing: Fencing,
     pub(super) duplicates: DuplicateWatch,
     pub(super) probes: Rc<Probes>,
+    pub(super) connections: Connections,
     pub(super) moves: MovesFile,
     pub(super) control: Control,
     pub(super) views: Views,
@@ -164,11 +166,14 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 kernel.settle().await;
                 Done::Address(added)
             }),
-            Job::RemoveAddress(placed) => self.spawn(job, async move {
-                let removed = addresses::remove(&kernel.net, &placed).await;
-                kernel.settle().await;
-                Done::Address(removed)
-            }),
+            Job::RemoveAddress(placed) => {
+                let removal = self.connections.remove_address(placed);
+                self.spawn(job, async move {
+                    let removed = removal.await;
+                    kernel.settle().await;
+                    Done::Address(removed)
+                });
+            }
             Job::Announce { interface, address } => {
                 let results = self.results.clone();
                 spawn_local(async move {
@@ -177,11 +182,10 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                     }
                 });
             }
-            Job::Tickle(connection) => {
-                spawn_local(async move {
-                    addresses::tickle(&kernel.net, connection.server, connection.client).await;
-                });
-            }
+            Job::Tickle { interface, connections } => self.connections.tickle(interface, connections),
+            Job::WatchConnections(placed) => self.connections.watch(placed),
+            Job::UnwatchConnections(address) => _ = self.connections.unwatch(address),
+            Job::CloseConnections(placed) => self.connections.close(placed),
             Job::SyncRoutes(sets) => self.sync_routes(job, sets),
             Job::Check { name, probe, timeout } => {
                 let (probes, limit) = (Rc::clone(&self.probes), std::time::Duration::from_micros(timeout.0));
@@ -268,7 +272,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             if std::mem::replace(&mut self.work.log_lines_dropped, dropped) != dropped {
                 let _ = self.facts.send(Fact::LogLinesDropped(dropped));
             }
-            if let Some(fact) = self.duplicates.follow(cluster) {
+            for fact in [self.duplicates.follow(cluster), self.duplicates.new_claim()].into_iter().flatten() {
                 let _ = self.facts.send(fact);
             }
         });

@@ -15,6 +15,7 @@
 mod active;
 pub mod checks;
 mod commands;
+mod connections;
 pub(crate) mod control;
 mod facts;
 mod fencing;
@@ -107,6 +108,8 @@ pub struct ClusterFile {
     pub return_home: bool,
     /// For how long that node has to be well before.
     pub return_home_after: Duration,
+    /// Whether connections are tracked, and their clients reset when an address moves.
+    pub reset_clients: bool,
     /// What a node has to pass to have addresses.
     pub checks: Vec<Check>,
     /// What is run when an address comes or goes.
@@ -294,6 +297,7 @@ impl ClusterFile {
         });
         config.addresses = link_sections::merged(&self.addresses);
         (config.return_home, config.return_home_after) = (self.return_home, self.return_home_after);
+        config.reset_clients = self.reset_clients;
         config.checks = self.checks.iter().map(Check::to_config).collect();
         let (hooks, Commands { address_up, address_down, start, unfit, fit, node_lost, timeout }) =
             (&mut config.hooks, self.commands.clone());

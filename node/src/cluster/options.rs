@@ -95,7 +95,7 @@ impl Default for Parsed {
     fn default() -> Self {
         let commands = Commands { timeout: Duration::from_secs(10), ..Commands::default() };
         let return_home_after = Duration::from_secs(40);
-        let file = ClusterFile { return_home_after, commands, ..ClusterFile::default() };
+        let file = ClusterFile { return_home_after, reset_clients: true, commands, ..ClusterFile::default() };
         Self { file, nodes_are_known: false }
     }
 }

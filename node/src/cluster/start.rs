@@ -12,6 +12,7 @@ use tokio::signal::unix::SignalKind;
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::active::{Active, Loaded};
+use super::connections::Connections;
 use super::control::Control;
 use super::facts::{DuplicateWatch, Kernel};
 use super::fencing::Fencing;
@@ -161,6 +162,8 @@ async fn drive<E: Extension>(
         fencing: Fencing::new(kernel.net.clone(), clock, guard, owner),
         duplicates: DuplicateWatch::new(kernel.net.clone()),
         probes: Rc::new(Probes::new(facts.clone())),
+        connections: Connections::start(kernel.net.clone(), facts.clone())
+            .map_err(system("cannot start a thread"))?,
         views: Views::new(NodeMetrics::new(active.metrics.clone(), clock)),
         work: Work::default(),
         extension,

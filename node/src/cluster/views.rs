@@ -29,6 +29,7 @@ impl Views {
             return;
         }
         self.checks.follow(cluster);
+        self.metrics.connections = Some(cluster.connection_counts());
         self.metrics.publish(|now| {
             let lease_left = cluster.lease_end().map_or(Duration::ZERO, |end| end.since(now));
             snapshot(&cluster.status(now), lease_left)

@@ -81,6 +81,11 @@ impl Held {
         self.provisional.lock().unwrap_or_else(PoisonError::into_inner).get(&address).copied()
     }
 
+    /// When another host last claimed any provisional address.
+    pub(super) fn last_claim(&self) -> Option<Instant> {
+        self.provisional.lock().unwrap_or_else(PoisonError::into_inner).values().flatten().max().copied()
+    }
+
     fn claimed(&self, address: IpAddr) {
         let mut known = self.provisional.lock().unwrap_or_else(PoisonError::into_inner);
         known.entry(address).and_modify(|last| *last = Some(Instant::now()));

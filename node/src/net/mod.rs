@@ -2,7 +2,8 @@
 //!
 //! Reading order: `kernel_state` (what the kernel has), `netlink_monitor` (that as facts), `addresses` (put on, taken
 //! off), `netlink` (how the kernel is asked), `request_thread` (where that may take its time), `arp`, `ndp` and `tickle` (packets as bytes),
-//! `raw_sockets` (sent), `tcp_kill` (connections ended), `duplicate_address` (who else has an address of
+//! `raw_sockets` (sent), `tcp_sockets` (connections listed), `tcp_kill` (ended), `connection_watch` (tracked),
+//! `tickle_thread` (their clients reset), `duplicate_address` (who else has an address of
 //! ours), `packet_fence` (what the kernel lets pass), [`routes`] (what comes with an address),
 //! `uplinks` and `link_layers` (interfaces that clients cannot reach), `link_scope` (link-local addresses),
 //! `guard` (the process that removes addresses when the daemon dies), `fence` (which of the two a host uses).
@@ -15,6 +16,7 @@ use std::sync::{Arc, OnceLock};
 use nix::errno::Errno;
 use socket2::{Domain, Socket, Type};
 use standin_core::address_options::is_link_local;
+use standin_core::cluster::Connection;
 use standin_core::host::{AddressError, Fact, Placed};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::{Mutex as AsyncMutex, Notify, oneshot};
@@ -23,6 +25,7 @@ use tokio::task::AbortHandle;
 mod addresses;
 mod arp;
 mod checksum;
+pub(crate) mod connection_watch;
 #[cfg(test)]
 mod ctdbd_frames;
 mod duplicate_address;
@@ -42,7 +45,9 @@ mod raw_sockets;
 mod request_thread;
 pub mod routes;
 mod tcp_kill;
+mod tcp_sockets;
 mod tickle;
+pub(crate) mod tickle_thread;
 pub(crate) mod uplinks;
 
 pub(crate) use addresses::{drop_everywhere, has_tentative, local_addresses};
@@ -52,7 +57,7 @@ use kernel_state::KernelState;
 pub use netlink_monitor::facts_of;
 use packet_fence::FencedInterfaces;
 use request_thread::{Request, RequestThread};
-pub use tcp_kill::connections_in;
+pub use tcp_sockets::connections_in;
 
 /// Whether a TCP listener could be opened there now.
 pub(crate) fn try_to_listen(at: SocketAddr) -> io::Result<()> {
@@ -261,6 +266,11 @@ impl Net {
         self.shared.links_changed.notified().await;
     }
 
+    /// When another host last claimed one of them.
+    pub(crate) fn last_provisional_claim(&self) -> Option<std::time::Instant> {
+        self.shared.held.last_claim()
+    }
+
     /// The devices that answer for addresses of ours now.
     pub(crate) fn other_holders(&self) -> Vec<OtherHolder> {
         self.shared.held.others()
@@ -325,7 +335,20 @@ impl Net {
     /// [`io::ErrorKind::Unsupported`] if the kernel cannot (before Linux 4.9, or built without),
     /// otherwise as it says.
     pub async fn kill_connections(&self, address: IpAddr) -> io::Result<usize> {
-        self.shared.connections.kill(address).await
+        Ok(self.shared.connections.kill(tcp_sockets::LocalEnd::anywhere(address)).await?.len())
+    }
+
+    /// The same, but returns the connections, and spares those of an equal link-local address on another interface.
+    pub(crate) async fn destroy_connections(&self, placed: &Placed) -> io::Result<Vec<Connection>> {
+        self.shared
+            .connections
+            .kill(tcp_sockets::LocalEnd::of(placed, self.index_of(&placed.interface).await))
+            .await
+    }
+
+    /// The kernel's number for an interface; 0 if there is none.
+    pub(crate) async fn index_of(&self, interface: &str) -> u32 {
+        self.link(interface).await.map_or(0, |link| link.index)
     }
 
     async fn link(&self, interface: &str) -> io::Result<netlink::Link> {

@@ -18,37 +18,46 @@ const WINDOW: u16 = 1234;
 /// # Errors
 /// If one end is IPv4 and the other IPv6.
 pub(super) fn packet(from: SocketAddr, to: SocketAddr) -> io::Result<Vec<u8>> {
+    numbered_packet(from, to, [0, 0])
+}
+
+/// The same with this sequence and acknowledgement number.
+pub(super) fn numbered_packet(from: SocketAddr, to: SocketAddr, numbers: [u32; 2]) -> io::Result<Vec<u8>> {
+    let mut header = [0; 12];
+    header[..2].copy_from_slice(&from.port().to_be_bytes());
+    header[2..4].copy_from_slice(&to.port().to_be_bytes());
+    header[4..].copy_from_slice(numbers.map(u32::to_be_bytes).as_flattened());
     match (from.ip(), to.ip()) {
-        (IpAddr::V4(source), IpAddr::V4(target)) => Ok(v4(source, target, from.port(), to.port())),
-        (IpAddr::V6(source), IpAddr::V6(target)) => Ok(v6(source, target, from.port(), to.port())),
+        (IpAddr::V4(source), IpAddr::V4(target)) => Ok(v4(source, target, header)),
+        (IpAddr::V6(source), IpAddr::V6(target)) => Ok(v6(source, target, header)),
         (IpAddr::V4(_), IpAddr::V6(_)) | (IpAddr::V6(_), IpAddr::V4(_)) => {
             Err(io::Error::new(io::ErrorKind::InvalidInput, "a connection has one address family"))
         }
     }
 }
 
-fn v4(source: Ipv4Addr, target: Ipv4Addr, from: u16, to: u16) -> Vec<u8> {
+fn v4(source: Ipv4Addr, target: Ipv4Addr, header: [u8; 12]) -> Vec<u8> {
     let mut packet = vec![0x45, 0, 0, 20 + SEGMENT_BYTES, 0, 0, 0, 0, 255, TCP, 0, 0];
     packet.extend(source.octets());
     packet.extend(target.octets());
     let pseudo = [0, TCP, 0, SEGMENT_BYTES];
-    packet.extend(segment(&[&source.octets(), &target.octets(), &pseudo], from, to));
+    packet.extend(segment(&[&source.octets(), &target.octets(), &pseudo], header));
     packet
 }
 
-fn v6(source: Ipv6Addr, target: Ipv6Addr, from: u16, to: u16) -> Vec<u8> {
+fn v6(source: Ipv6Addr, target: Ipv6Addr, header: [u8; 12]) -> Vec<u8> {
     let mut packet = vec![0x60, 0, 0, 0, 0, SEGMENT_BYTES, TCP, 64];
     packet.extend(source.octets());
     packet.extend(target.octets());
     let pseudo = [0, 0, 0, SEGMENT_BYTES, 0, 0, 0, TCP];
-    packet.extend(segment(&[&source.octets(), &target.octets(), &pseudo], from, to));
+    packet.extend(segment(&[&source.octets(), &target.octets(), &pseudo], header));
     packet
 }
 
-fn segment(pseudo: &[&[u8]; 3], from: u16, to: u16) -> [u8; SEGMENT_BYTES as usize] {
+/// `header` has the ports and the numbers.
+fn segment(pseudo: &[&[u8]; 3], header: [u8; 12]) -> [u8; SEGMENT_BYTES as usize] {
     let mut segment = [0; SEGMENT_BYTES as usize];
-    segment[..2].copy_from_slice(&from.to_be_bytes());
-    segment[2..4].copy_from_slice(&to.to_be_bytes());
+    segment[..12].copy_from_slice(&header);
     // Five words of header, ACK alone.
     segment[12..14].copy_from_slice(&[0x50, 0x10]);
     segment[14..16].copy_from_slice(&WINDOW.to_be_bytes());

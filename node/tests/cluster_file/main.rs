@@ -11,6 +11,7 @@ mod interfaces;
 mod manual;
 mod operator;
 mod options;
+mod resets;
 mod stalls;
 mod transcript;
 mod upgrade;

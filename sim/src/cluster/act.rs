@@ -5,9 +5,9 @@ use std::sync::Arc;
 use standin_core::cluster::{Cluster, Fact, Maintenance, Order, Request, RequestId};
 
 use super::host::{self, Faults, NODE_LIST};
-use super::options;
 use super::settings::Layout;
 use super::verbs::{Action, Edit, Verb, Whom};
+use super::{clients, options};
 use crate::kit_helpers::{able, hosts};
 use crate::world::fault::{Fault, Target};
 use crate::world::ids::HostId;
@@ -36,6 +36,9 @@ fn targets(world: &World<Cluster>, verb: &Verb) -> Vec<HostId> {
         | Verb::ListConnections(host, _)
         | Verb::CopyNodeList(_, host) => {
             vec![*host]
+        }
+        Verb::ClientsConnect(address, ..) | Verb::ClientsClose(address, _) => {
+            world.members().filter(|host| world.host(*host).answers_for(*address)).take(1).collect()
         }
         Verb::Restart(who)
         | Verb::StartDrained(who, _)
@@ -103,6 +106,10 @@ fn act_on(layout: &Layout, world: &mut World<Cluster>, host: HostId, verb: &Verb
         Verb::Connection(_, connection, true) => ask(world, host, Request::AddConnection(*connection)),
         Verb::Connection(_, connection, false) => ask(world, host, Request::RemoveConnection(*connection)),
         &Verb::ListConnections(_, address) => ask(world, host, Request::Connections { address }),
+        &Verb::ClientsConnect(address, count, unlisted) => {
+            clients::connect(world, host, address, count, unlisted);
+        }
+        &Verb::ClientsClose(address, count) => clients::close(world, host, address, count),
         Verb::Check(_, name, fault) | Verb::Hook(_, name, fault) => {
             let Faults { checks, hooks, .. } = host::faults_mut(world, host);
             let all = if matches!(verb, Verb::Check(..)) { checks } else { hooks };

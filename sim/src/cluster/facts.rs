@@ -27,6 +27,8 @@ pub(super) const FACTS: &[&str] = &[
     "source",
     "routes",
     "resets",
+    "clients-waiting",
+    "clients-known",
     "hooks",
     "stored-nodes",
     "running",
@@ -110,6 +112,8 @@ pub(crate) enum Claim {
     Source(HostId, IpAddr, IpAddr),
     Routes(HostId, IpAddr),
     Resets(HostId),
+    ClientsWaiting(u32),
+    ClientsKnown(HostId, u32),
     /// The hooks that were started last.
     Hooks(HostId, Vec<String>),
     StoredNodes(HostId, u32),
@@ -184,6 +188,8 @@ fn claim(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Claim, Problem> 
         "source" => Claim::Source(words.host()?, ip_address(words)?, ip_address(words)?),
         "routes" => Claim::Routes(words.host()?, ip_address(words)?),
         "resets" => Claim::Resets(words.host()?),
+        "clients-waiting" => Claim::ClientsWaiting(count(words)?),
+        "clients-known" => Claim::ClientsKnown(words.host()?, count(words)?),
         "hooks" => {
             let (host, mut names) = (words.host()?, vec![hook_name(words)?]);
             while words.peek().is_some() {
@@ -285,6 +291,10 @@ impl View<'_> {
             Claim::Source(host, to, from) => world.host(*host).kernel.source(*to) == Some(*from),
             Claim::Routes(host, address) => host::has_routes(world, *host, *address),
             Claim::Resets(host) => activity(host).is_some_and(|it| it.resets > 0),
+            Claim::ClientsWaiting(count) => host::clients(world).waiting(world).count() == *count as usize,
+            Claim::ClientsKnown(host, count) => machine(host)
+                .map(Cluster::connection_counts)
+                .is_some_and(|counts| counts.tracked + counts.standby == *count as usize),
             Claim::Hooks(host, names) => activity(host)
                 .is_some_and(|it| it.hooks.iter().rev().take(names.len()).eq(names.iter().rev())),
             Claim::StoredNodes(host, count) => {

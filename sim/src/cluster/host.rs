@@ -15,6 +15,7 @@ use standin_core::leases::node_list_file;
 use standin_core::machine::JobId;
 use standin_core::time::Duration;
 
+use super::clients::{self, Clients};
 use super::settings::Layout;
 use crate::compat::leases_only;
 use crate::kit_helpers::{STRANGER, daemon, second_address, usual_address};
@@ -84,6 +85,8 @@ pub(super) struct Activity {
     pub(super) unrouted: Option<IpAddr>,
     /// How many connections it has reset.
     pub(super) resets: u32,
+    /// The addresses whose connections it watches.
+    pub(super) watched: BTreeSet<IpAddr>,
     log_lines_dropped: u64,
     pub(super) last_request: u64,
     /// Its requests in the order of their ids, each with whether it was done, once it is answered.
@@ -99,6 +102,8 @@ struct State {
     activity: Activity,
     /// The start of the daemon that `activity` belongs to.
     life: u32,
+    /// Only the first host has these, for all.
+    clients: Clients,
 }
 
 pub(super) fn files(world: &World<Cluster>, host: HostId) -> &Files {
@@ -115,6 +120,14 @@ pub(super) fn faults(world: &World<Cluster>, host: HostId) -> &Faults {
 
 pub(super) fn faults_mut(world: &mut World<Cluster>, host: HostId) -> &mut Faults {
     &mut world.attachment(host).get_mut::<State>().faults
+}
+
+pub(super) fn clients(world: &World<Cluster>) -> &Clients {
+    &world.host(HostId(0)).attachment.get::<State>().clients
+}
+
+pub(super) fn clients_mut(world: &mut World<Cluster>) -> &mut Clients {
+    &mut world.attachment(HostId(0)).get_mut::<State>().clients
 }
 
 /// What the daemon that was started last has done; none if it has done nothing.
@@ -277,10 +290,11 @@ impl HostModel<Cluster> for Layout {
                 files_mut(world, host).last_holders.extend(moves.iter().map(|one| (one.address, one.to)));
                 None
             }
-            Job::Tickle(_) => {
-                activity_mut(world, host).resets += 1;
-                None
-            }
+            Job::Tickle { .. }
+            | Job::WatchConnections(_)
+            | Job::UnwatchConnections(_)
+            | Job::CloseConnections(_)
+            | Job::RemoveAddress(_) => return clients::start_job(world, host, what),
             Job::Respond(id, response) => {
                 let activity = activity_mut(world, host);
                 assert!(activity.unanswered.remove(&id), "{host} has answered {id:?} twice, or unasked");

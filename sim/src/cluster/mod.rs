@@ -3,10 +3,12 @@
 //! `settings` builds the hosts and their files from a run's settings, and `options` edits one file. `host` is what a host
 //! does for its daemon. `verbs` is what operators and hosts can do, and `act` does it; `facts` is what a scenario can
 //! expect. `check` holds the invariants, and `rehearsal` what `standin rehearse` needs to know. `seeds` draws
-//! random clusters and what is done to them. `downtime` tells reports why an address is down.
+//! random clusters and what is done to them. `downtime` tells reports why an address is down. `clients` has idle TCP
+//! connections.
 
 mod act;
 mod check;
+mod clients;
 mod downtime;
 pub(crate) mod facts;
 mod first_leader;
@@ -102,6 +104,7 @@ impl Kit for ClusterKit {
         (Plant::FirstPathOnly.name(), 2_000),
         (Plant::PairLeaderKeepsAll.name(), 2_000),
         (Plant::UnreachableAddressIsKept.name(), 2_000),
+        (Plant::LatePeerGetsNoConnections.name(), 2_000),
     ];
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {

@@ -46,6 +46,7 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
         "hooks",
         "`all`, `none`, or with commas between them: `address-up`, `address-down`, `start`, `fit`, `unfit`, `node-lost`",
     ),
+    ("reset-clients", "`true` or `false`"),
     ("hook-timeout", "a time from `100ms` to `20s`"),
 ];
 
@@ -131,6 +132,7 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
             }
         }
         "return-home" => config.return_home = choice(value, "false", "true").or_else(|| switch(value))?,
+        "reset-clients" => config.reset_clients = choice(value, "false", "true")?,
         "return-home-after" => config.return_home_after = time(value, Duration::ZERO..=HOUR)?,
         "checks" => {
             config.checks = items(value).map(check).collect::<Option<_>>()?;
@@ -163,6 +165,7 @@ pub(super) fn digest_sections(config: &mut Config) {
         ("commands".to_owned(), format!("{hooks:?}")),
     ];
     sections.extend(config.port.map(|port| ("port".to_owned(), port.to_string())));
+    sections.extend((!config.reset_clients).then(|| ("reset-clients".to_owned(), "false".to_owned())));
     sections
         .extend(config.checks.iter().map(|check| (format!("check {}", check.name), format!("{check:?}"))));
     let digested =

@@ -40,6 +40,7 @@ fn actions_and_what_undoes_them_are_read_as_they_print() {
         "add-connection n0 10.1.0.10:445 10.2.0.1:5000",
         "remove-connection n0 [fd01::10]:445 [fd02::1]:5000",
         "list-connections n0 10.1.0.10",
+        "clients-connect 10.1.0.10 3 and clients-connect fd01::10 1 unlisted and clients-close 10.1.0.10 2",
         "check-fail n0 web and check-hang n0 web and check-slow n0 web 2s and check-fine n0 web",
         "hook-fail n0 fit and hook-hang n0 start and hook-slow n0 address-up 2s and hook-fine n0 unfit",
         "service-stop n0 web and service-start n1 web",

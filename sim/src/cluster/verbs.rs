@@ -34,6 +34,8 @@ pub(super) const VERBS: &[&str] = &[
     "add-connection",
     "remove-connection",
     "list-connections",
+    "clients-connect",
+    "clients-close",
     "check-fail",
     "check-hang",
     "check-slow",
@@ -109,6 +111,10 @@ pub(crate) enum Verb {
     /// Registers a connection (true), or forgets it.
     Connection(HostId, Connection, bool),
     ListConnections(HostId, IpAddr),
+    /// So many clients connect to an address. With `true` its holder has not listed them yet.
+    ClientsConnect(IpAddr, u32, bool),
+    /// So many of its oldest open connections are closed.
+    ClientsClose(IpAddr, u32),
     Check(Target, String, Option<ScriptFault>),
     Hook(Target, String, Option<ScriptFault>),
     /// Whether the service behind a check runs.
@@ -203,6 +209,10 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
             Verb::Connection(host, Connection::new(server, socket(words)?), first.text == "add-connection")
         }
         "list-connections" => Verb::ListConnections(words.host()?, ip_address(words)?),
+        "clients-connect" => {
+            Verb::ClientsConnect(ip_address(words)?, client_count(words)?, words.take_if("unlisted"))
+        }
+        "clients-close" => Verb::ClientsClose(ip_address(words)?, client_count(words)?),
         "check-fail" | "check-hang" | "check-slow" | "check-fine" => {
             Verb::Check(words.who()?, check_name(words)?, command_fault(first, words)?)
         }
@@ -272,6 +282,10 @@ pub(crate) fn whole_seconds(words: &mut Words<'_, '_>) -> Result<u32, Problem> {
     whole.ok_or_else(|| {
         rest[0].problem(format!("{} is not in whole seconds", rest[0].quoted()), "a time: `60s`")
     })
+}
+
+fn client_count(words: &mut Words<'_, '_>) -> Result<u32, Problem> {
+    words.number(1, 200_000).map(|count| count as u32)
 }
 
 fn socket(words: &mut Words<'_, '_>) -> Result<SocketAddr, Problem> {
@@ -379,6 +393,10 @@ impl fmt::Display for Verb {
                 write!(f, "{}-connection {host} {server} {client}", if *add { "add" } else { "remove" })
             }
             Self::ListConnections(host, address) => write!(f, "list-connections {host} {address}"),
+            Self::ClientsConnect(address, count, unlisted) => {
+                write!(f, "clients-connect {address} {count}{}", if *unlisted { " unlisted" } else { "" })
+            }
+            Self::ClientsClose(address, count) => write!(f, "clients-close {address} {count}"),
             Self::Check(who, name, fault) | Self::Hook(who, name, fault) => {
                 let kind = if matches!(self, Self::Check(..)) { "check" } else { "hook" };
                 match fault {

@@ -158,6 +158,7 @@ impl<M: Machine> World<M> {
             return;
         }
         there.powered = false;
+        there.power_losses += 1;
         there.suspended = None;
         if let Some(process) = there.process.take() {
             self.translator.ended(&process.machine, &mut there.disk, true);

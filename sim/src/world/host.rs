@@ -44,6 +44,8 @@ pub struct Host<M: Machine> {
     pub process: Option<Process<M>>,
     /// How often the daemon was started; numbers its lives.
     pub lives: u32,
+    /// How often it has lost power.
+    pub(crate) power_losses: u32,
     /// Whether the daemon is started again once it has ended by itself.
     pub(super) returns: bool,
     pub(super) guard: Guard,
@@ -83,6 +85,7 @@ impl<M: Machine> Host<M> {
             set_back: Duration::ZERO,
             process: None,
             lives: 0,
+            power_losses: 0,
             returns: false,
             guard: Guard::default(),
             expires: false,

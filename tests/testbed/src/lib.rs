@@ -24,6 +24,7 @@ mod cluster_file;
 mod daemon;
 mod faults;
 mod files;
+mod idle_connections;
 mod keepalived;
 mod monitor;
 mod netns;
@@ -42,6 +43,7 @@ pub mod verdict;
 mod waiting;
 
 pub use client::{Client, Outage};
+pub use idle_connections::IdleConnections;
 pub use monitor::Monitor;
 pub use netns::{Namespace, enter_new};
 pub use observer::{Observer, Sighting};

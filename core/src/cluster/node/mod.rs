@@ -1,6 +1,7 @@
 //! A node that takes part in its cluster. Each input goes to the part that it concerns; [`Node::settle`] then carries
 //! the consequences from part to part, in a fixed order.
 
+mod clients;
 mod commands;
 mod fence;
 mod lease_messages;
@@ -44,6 +45,7 @@ use super::notice::Notice;
 use super::paths::Paths;
 use super::peers::Peers;
 use super::quorum::{Joining, Quorum};
+use super::resets::Resets;
 use super::routes::Routes;
 use super::status::{CheckStatus, KeyStatus, OtherHolder};
 use super::streams::Streams;
@@ -84,6 +86,8 @@ struct Clock {
     grace_ends: Instant,
     /// When a provisional address was last acquired, or claimed by another host.
     contested: Instant,
+    /// Until when the partner of a pair counts as serving, because it has answered for a provisional address.
+    partner_serves_until: Instant,
 }
 
 /// A running node.
@@ -109,6 +113,7 @@ pub(super) struct Node {
     local: LocalAddresses,
     routes: Routes,
     connections: Connections,
+    resets: Resets,
     checks: Checks,
     hooks: Hooks,
     drains: Drains,
@@ -158,6 +163,7 @@ impl Node {
                 peer_timeout: Instant::NEVER,
                 grace_ends: now,
                 contested: now,
+                partner_serves_until: now,
             },
             quorum: Quorum::new(now, joining)?,
             assignment: Assignment::default(),
@@ -168,6 +174,7 @@ impl Node {
             local,
             routes: Routes::default(),
             connections: Connections::default(),
+            resets: Resets::new(own, incarnation),
             checks: Checks::default(),
             hooks: Hooks::default(),
             drains: Drains::default(),
@@ -235,6 +242,10 @@ impl Node {
                 }
             }
             Input::Fact(Fact::ProcessExited(check)) => self.checks.process_exited(cx, &check),
+            Input::Fact(Fact::Connections { address, opened, closed }) => {
+                self.connections_changed(cx, address, (&opened, &closed));
+            }
+            Input::Fact(Fact::ProvisionalClaimed) => self.partner_answered(cx),
             Input::Fact(Fact::RoutesChanged) => self.routes.mark(),
             Input::Fact(fact @ (Fact::Host(_) | Fact::InterfaceProblems(_) | Fact::LogLinesDropped(_))) => {
                 self.host.note(cx, &mut self.local, fact);
@@ -270,6 +281,7 @@ impl Node {
                 self.local.job_finished(cx, address, true, result);
             }
             (Purpose::RemoveAddress(address), Done::Address(result)) => {
+                self.resets.watch_ended(address);
                 self.local.job_finished(cx, address, false, result);
             }
             (Purpose::Routes, Done::Routes(failures)) => self.routes_finished(cx, &failures),
@@ -327,6 +339,7 @@ impl Node {
             }
         }
         self.poll_announcements(cx);
+        self.poll_resets(cx);
         self.routes.poll(cx, || self.local.routes());
     }
 
@@ -390,10 +403,12 @@ impl Node {
     /// Takes the next step for each address whose assignment or kernel state has changed.
     fn reconcile(&mut self, cx: &mut Context<'_>) {
         while let Some(address) = self.local.next_marked() {
+            self.before_reconcile(cx, address);
             let outcome = self.local.reconcile(cx, address, self.is_assigned(address));
             if self.local.has_several_links(address) {
                 self.routes.mark();
             }
+            self.after_reconcile(cx, address, &outcome);
             if !self.blocked.is_empty() && !self.is_unwanted(address) {
                 self.blocked.remove(&address);
             }
@@ -425,6 +440,7 @@ impl Node {
             (Some(self.clock.peer_timeout), "peers"),
             (Some(self.streams.next_deadline()), "streams"),
             (self.local.next_deadline(), "addresses"),
+            (Some(self.resets.next_deadline()), "resets"),
             (self.checks.next_deadline(), "checks"),
             (self.routes.next_deadline(), "routes"),
             (self.drains.next_deadline(), "drain"),
@@ -440,6 +456,7 @@ impl Node {
     /// If an invariant is broken.
     pub(super) fn check(&self) {
         self.local.check();
+        self.resets.check();
         self.quorum.leases.check();
         self.quorum.membership.check();
         assert!(self.quorum.effects.is_empty(), "the leases' effects are carried out within their input");
@@ -498,7 +515,10 @@ impl HostFacts {
             Fact::Key(key) => self.key = Some(key),
             Fact::LogLinesDropped(lines) => self.log_lines_dropped = lines,
             Fact::PacketFence(state) => self.fence_failure = state.err(),
-            Fact::ProcessExited(_) | Fact::RoutesChanged => {}
+            Fact::ProcessExited(_)
+            | Fact::RoutesChanged
+            | Fact::Connections { .. }
+            | Fact::ProvisionalClaimed => {}
         }
     }
 }

@@ -106,15 +106,7 @@ impl Node {
         let address = match outcome {
             Outcome::Pending | Outcome::Present | Outcome::Absent(None) => return,
             Outcome::Acquired(place) => {
-                // This node has no connection yet: the registered ones were the previous holder's.
-                let connections = self.connections.take(place.address);
-                if !connections.is_empty() {
-                    self.streams.broadcast(
-                        cx,
-                        &Message::Connections { open: false, connections: connections.clone() },
-                    );
-                }
-                self.local.announce(cx, place.address, connections);
+                self.local.announce(cx, place.address);
                 self.address_hook(cx, &place, true);
                 self.move_arrived(cx, place.address);
                 place.address
@@ -147,7 +139,7 @@ impl Node {
 
     fn address_repaired(&mut self, cx: &mut Context<'_>, downtime: Duration, from: String, place: &Placed) {
         let (address, to) = (place.address, place.interface.clone());
-        self.local.announce(cx, address, Vec::new());
+        self.local.announce(cx, address);
         if from == to {
             // What the hook has set up may have vanished with the address.
             let reason = self.describe(&repair(from.clone(), to.clone()));
@@ -173,10 +165,13 @@ impl Node {
         let changed: BTreeSet<IpAddr> =
             before.holds.iter().chain(&after.holds).filter(differs).copied().collect();
         for address in changed {
+            if is_served(after, address) {
+                self.offer_clients(cx, peer, address);
+            }
             if self.local.holds(address) {
                 if !is_served(after, address) {
                     // A pair was partitioned, and has healed: clients may have cached the other node.
-                    self.local.announce(cx, address, Vec::new());
+                    self.local.announce(cx, address);
                 }
             } else if self.quorum.leases.lease_end().is_some() {
                 // Without a lease this node cannot know who serves.

@@ -55,7 +55,7 @@ impl Node {
     pub(super) fn other_holders_changed(&mut self, cx: &Context<'_>, now: &[OtherHolder]) {
         for OtherHolder { address, .. } in &self.host.other_holders {
             if self.provisional.contains(address) && !is_answered(now, *address) {
-                self.local.announce(cx, *address, Vec::new());
+                self.local.announce(cx, *address);
             }
         }
     }
@@ -82,7 +82,7 @@ impl Node {
         for address in own.filter(|address| !has(&peer.lists, *address)).collect::<Vec<_>>() {
             let was_provisional = settles && self.provisional.remove(&address);
             if was_provisional || returned || before.is_some_and(|before| has(before, address)) {
-                self.local.announce(cx, address, Vec::new());
+                self.local.announce(cx, address);
             }
         }
     }

@@ -142,6 +142,7 @@ impl Node {
                 for connections in all.filter(|connections| !connections.is_empty()) {
                     self.streams.send(cx, peer, &Message::Connections { open: true, connections });
                 }
+                self.share_clients(cx, peer);
             }
             Event::Received(remote, message) => self.message_received(cx, remote, message),
             Event::Undecodable(at, error) => cx.notice(Notice::FrameRefused { node: number(at), at, error }),
@@ -172,6 +173,12 @@ impl Node {
                     self.track_connection(connection, open);
                 }
             }
+            Message::Clients { list, replace, opened, closed } => {
+                self.clients_received(cx, (from, list), replace, (opened, closed));
+            }
+            Message::ClientsOffered { list, digest } => self.clients_offered(cx, from, list, digest),
+            Message::ClientsWanted { list } => self.clients_wanted(cx, from, list),
+            Message::ClientsReset { list } => self.clients_reset(cx, from, list),
             Message::Repaired { address, from: before, to, downtime } => {
                 if let Some(peer) = self.peers.get(from) {
                     self.moves.repaired(cx.now, (peer.member, address), (before, to), Duration(downtime));

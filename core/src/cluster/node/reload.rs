@@ -102,6 +102,7 @@ impl Node {
             self.moves.reloaded(cx.now);
         }
         self.follow_timing(cx);
+        self.reconfigure_resets(cx);
         if before.hooks.address_up != self.config.hooks.address_up {
             for place in self.local.held().filter(|place| self.local.configured(place.address).is_some()) {
                 self.hooks.address_event(cx, &self.config.hooks, (place, true), || {

@@ -95,6 +95,8 @@ pub(super) fn translate(config: &Config, own: IpAddr) -> cluster::Config {
         addresses,
         return_home,
         return_home_after,
+        // Its host cannot list connections.
+        reset_clients: false,
         checks: CHECKS.map(check).into(),
         hooks: HookConfig { start, address_up, address_down, timeout, ..HookConfig::default() },
         ..cluster::Config::default()

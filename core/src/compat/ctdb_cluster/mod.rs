@@ -259,9 +259,18 @@ impl Embedded {
             (cluster::Job::Announce { interface, address }, _) => {
                 (Job::Announce { interface, address }, None)
             }
-            (cluster::Job::Tickle(connection), _) => {
-                (Job::Tickle { from: connection.server, to: connection.client }, None)
+            (cluster::Job::Tickle { connections, .. }, _) => {
+                for cluster::Connection { server: from, client: to } in connections {
+                    self.start_on_host(turn, Job::Tickle { from, to }, Running::Forwarded(id, None));
+                }
+                return;
             }
+            (
+                cluster::Job::WatchConnections(_)
+                | cluster::Job::UnwatchConnections(_)
+                | cluster::Job::CloseConnections(_),
+                _,
+            ) => return,
             (cluster::Job::Check { name, .. }, _) => return self.start_check(turn, id, name),
             (cluster::Job::Hook { command, environment, .. }, _) => {
                 return self.run_event(turn, Event::for_hook(id, &command, &environment));

@@ -79,6 +79,14 @@ pub(super) const CLUSTER: &[Spec] = &[
             let fences = [Fence::Packets, Fence::Guard, Fence::Kernel].map(|fence| (fence.name(), fence));
             value.one_of(&fences).map(|fence| parsed.file.set_fence(fence))
         }),
+    Spec::new("reset-clients")
+        .takes("true or false")
+        .default("true")
+        .says(&[
+            "Whether to reset the TCP connections of an address when it moves, so that idle clients reconnect at once.",
+            "Each node tracks up to 100,000 connections, and sends them to the other nodes.",
+        ])
+        .read(|value, parsed| value.yes_no().map(|yes| parsed.file.reset_clients = yes)),
     Spec::new("metrics")
         .takes(metrics::TAKES)
         .unset("no metrics", "\"0.0.0.0:4380\"")

@@ -5,19 +5,25 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
 use nix::libc;
+use standin_core::cluster::Connection;
 use standin_core::host::{AddressError, Placed};
 
 use crate::net::Net;
 
 const DROP_LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Removes an address and destroys its connections, so that servers do not wait for answers that cannot come.
-pub(crate) async fn remove(net: &Net, placed: &Placed) -> Result<(), AddressError> {
+/// Removes an address and destroys its connections, so that servers do not wait for answers that cannot come. Returns these.
+pub(crate) async fn remove(net: &Net, placed: &Placed) -> Result<Vec<Connection>, AddressError> {
     net.drop(placed).await?;
-    if let Err(error) = net.kill_connections(placed.address).await {
+    Ok(destroy_connections(net, placed).await)
+}
+
+/// Destroys the connections of an address, and returns them.
+pub(crate) async fn destroy_connections(net: &Net, placed: &Placed) -> Vec<Connection> {
+    net.destroy_connections(placed).await.unwrap_or_else(|error| {
         tracing::warn!(address = %placed.address, %error, "cannot reset the TCP connections of a released address");
-    }
-    Ok(())
+        Vec::new()
+    })
 }
 
 /// Announces an address. Returns true if this host's own kernel has dropped the packets; the machine repeats those, so that

@@ -156,7 +156,7 @@ async fn run(tools: &Tools, what: Job) -> Done {
             None => Ok(()),
         }),
         Job::DropAddress(placed) => Done::Address(match &tools.net {
-            Some(net) => addresses::remove(net, &placed).await,
+            Some(net) => addresses::remove(net, &placed).await.map(drop),
             None => Ok(()),
         }),
         Job::Announce { interface, address } => {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use standin_core::cluster::ConnectionCounts;
 use standin_core::time::{Duration, Instant};
 
 use super::page::Page;
@@ -52,6 +53,8 @@ pub(crate) struct NodeMetrics {
     moves: BTreeMap<&'static str, u64>,
     /// How often the packet fence was repaired.
     pub(crate) fence_repairs: u64,
+    /// None by CTDB's rules.
+    pub(crate) connections: Option<ConnectionCounts>,
 }
 
 /// How much was left of the lease when it was renewed: the least since a time, and of the minute before.
@@ -94,6 +97,7 @@ struct NodeState {
     delays: Delays,
     moves: BTreeMap<&'static str, u64>,
     fence_repairs: u64,
+    connections: Option<ConnectionCounts>,
 }
 
 impl LeaseMargin {
@@ -122,7 +126,7 @@ impl NodeMetrics {
     pub(crate) fn new(metrics: Metrics, clock: Clock) -> Self {
         let (margin, delays) = (LeaseMargin::new(Instant::START), Delays::default());
         let moves = CAUSES.map(|cause| (cause, 0)).into();
-        Self { metrics, clock, margin, delays, moves, fence_repairs: 0 }
+        Self { metrics, clock, margin, delays, moves, fence_repairs: 0, connections: None }
     }
 
     /// Counts a move.
@@ -154,6 +158,7 @@ impl NodeMetrics {
                 delays: self.delays,
                 moves: self.moves.clone(),
                 fence_repairs: self.fence_repairs,
+                connections: self.connections,
             }
         });
     }
@@ -218,8 +223,22 @@ impl State for NodeState {
             let help = "How often the packet fence was found displaced or removed, and was attached again.";
             page.family("standin_fence_repairs_total", "counter", help).sample(&[], self.fence_repairs);
         }
+        if let Some(counts) = &self.connections {
+            write_connections(page, counts);
+        }
         self.delays.write(page);
     }
+}
+
+fn write_connections(page: &mut Page, counts: &ConnectionCounts) {
+    let help = "Open TCP connections to the addresses that this node holds.";
+    page.gauge("standin_connections_tracked", help, counts.tracked);
+    let help = "Connections of other or earlier holders, which this node resets when it has their address.";
+    page.gauge("standin_connections_standby", help, counts.standby);
+    let help = "Connections that were not kept because of a limit: their clients are not reset.";
+    page.family("standin_connections_ignored_total", "counter", help).sample(&[], counts.ignored);
+    let help = "Connections of earlier holders that this node has sent a tickle ACK for.";
+    page.family("standin_connections_reset_total", "counter", help).sample(&[], counts.reset);
 }
 
 impl Delays {
@@ -280,6 +299,7 @@ mod tests {
             delays: Delays::default(),
             moves: BTreeMap::new(),
             fence_repairs: 0,
+            connections: None,
         };
         let (mut page, begin) = (Page::default(), std::time::Instant::now());
         state.write(&mut page);

@@ -5,6 +5,7 @@
 //! files has one family of promises, as a [`Rule`].
 
 mod announced;
+mod clients;
 mod clocks;
 mod eligibility;
 mod history;
@@ -62,6 +63,8 @@ pub(super) const PROMISES: &[Promise] = &[
     ("clock-drift-is-logged", "clocks", "docs/reference/leases.md, Limits"),
     ("holder-can-announce", "announcements", "docs/reference/fencing.md, Dropped announcements"),
     ("holder-is-reachable", "reachability", "docs/guides/addresses.md, When clients cannot reach a host"),
+    ("client-is-reset", "clients", "docs/guides/client-connections.md, What to expect"),
+    ("resets-can-be-disabled", "clients", "docs/reference/configuration.md, All options"),
 ];
 
 /// How often rules look at what has lasted for a while.
@@ -118,6 +121,7 @@ pub(super) fn all(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<Cluster>>> {
         RuleChecker::<clocks::Clocks>::boxed(&observer, false),
         RuleChecker::<announced::Announced>::boxed(&observer, false),
         RuleChecker::<reachable::Reachable>::boxed(&observer, false),
+        RuleChecker::<clients::ClientsAreReset>::boxed(&observer, false),
     ]
 }
 

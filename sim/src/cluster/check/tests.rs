@@ -1,6 +1,6 @@
 //! Each promise is shown to break: by a planted bug, or by something that is done behind the checkers' back.
 
-use standin_core::cluster::{Maintenance, Order, Request, RequestId};
+use standin_core::cluster::{Job, Maintenance, Order, Request, RequestId};
 use standin_core::text::{Piece, lines};
 
 use super::super::{ClusterKit, host};
@@ -60,6 +60,7 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
         ("unreachable-address-is-kept", "routes/failing_route_moves_the_address", "holder-is-reachable"),
         ("unreachable-address-is-kept", "addresses/bridge_without_its_uplink", "holder-is-reachable"),
         ("unreachable-address-is-kept", "addresses/link_local_address_on_two_links", "holder-is-reachable"),
+        ("late-peer-gets-no-connections", "clients/restarted_peer", "client-is-reset"),
         ("first-path-only", "paths/pair_survives_the_loss_of_its_private_link", split),
         ("pair-leader-keeps-all", "pairs/split_heals_and_addresses_stay", "address-stays"),
     ] {
@@ -141,6 +142,16 @@ fn a_drained_node_that_serves_is_found() {
     assert_eq!(cluster.broken_within(5), None);
     cluster.ask_secretly(Request::Undrain { node: 0, state: Maintenance::Drained });
     assert_eq!(cluster.broken_within(3), Some("ineligible-node-is-idle"));
+}
+
+#[test]
+fn a_tickle_that_the_file_forbids_is_found() {
+    let mut cluster = CalmCluster::new(&[("reset-clients", "false")]);
+    cluster.act("clients-connect 10.1.0.10 1");
+    let connections = host::clients(&cluster.0.world).all.keys().copied().collect();
+    let tickle = Job::Tickle { interface: "eth1".into(), connections };
+    super::super::clients::start_job(&mut cluster.0.world, HostId(1), tickle);
+    assert_eq!(cluster.broken_within(1), Some("resets-can-be-disabled"));
 }
 
 #[test]

@@ -121,4 +121,8 @@ pub(in crate::cluster) const FAMILIES: &[Family<Action>] = &[
         let who = host_or(rng, setup, "all");
         said(setup, &format!("routes-refuse {who} and routes-flush {who}"))
     }),
+    Family::new("clients", AT_ONCE, |rng, setup| {
+        let verb = pick(rng, &["clients-connect", "clients-connect", "clients-close"]);
+        said(setup, &format!("{verb} {} {}", address(rng, setup)?, rng.between(1, 3)))
+    }),
 ];

@@ -72,6 +72,7 @@ const STAGES: [&[Row]; 3] = [
         ("both-links", 50, |rng, it| {
             it.address(rng).filter(|_| it.layout.interfaces.len() == 2).map(|address| address.to_string())
         }),
+        ("reset-clients", 5, |_, _| word("false")),
     ],
 ];
 

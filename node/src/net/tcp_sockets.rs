@@ -1,0 +1,158 @@
+//! The kernel's TCP sockets, listed and destroyed over netlink (`sock_diag`).
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+
+use netlink_packet_core::NLM_F_DUMP;
+use netlink_sys::protocols::NETLINK_SOCK_DIAG;
+use nix::errno::Errno;
+use nix::libc;
+use standin_core::address_options::is_link_local;
+use standin_core::cluster::Connection;
+use standin_core::host::Placed;
+
+use super::netlink::{Message, Netlink, attribute, errno, messages};
+
+const SOCK_DIAG_BY_FAMILY: u16 = 20;
+const SOCK_DESTROY: u16 = 21;
+const INET_DIAG_REQ_BYTECODE: u16 = 1;
+const INET_DIAG_BC_S_COND: u8 = 7;
+const IPV4: u8 = libc::AF_INET as u8;
+const IPV6: u8 = libc::AF_INET6 as u8;
+
+/// The states of a connection with a peer, as bits: from ESTABLISHED (1) to FIN_WAIT2 (5),
+/// CLOSE_WAIT (8), LAST_ACK (9), CLOSING (11) and a new SYN_RECV (12). What is closed, listens,
+/// waits for stray packets (TIME_WAIT) or is only bound stays.
+pub(super) const CONNECTED: u32 = 0b1_1011_0011_1110;
+/// The states in which the peer may be waiting for data: ESTABLISHED, FIN_WAIT1, CLOSE_WAIT and LAST_ACK. Handshakes are
+/// left out, since anyone can begin any number.
+pub(super) const AWAITED: u32 = 0b11_0001_0010;
+
+/// Family, state, timer and retransmissions stand before what tells a socket apart.
+const ANSWER_HEADER: usize = 4;
+/// Ports, addresses, interface, cookie: what tells a socket apart.
+const ID_BYTES: usize = 48;
+
+/// An address of this host, as the local end of connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct LocalEnd {
+    pub(super) address: IpAddr,
+    /// The index of its interface, for a link-local address: another interface may have an equal one.
+    interface: Option<u32>,
+}
+
+impl LocalEnd {
+    pub(super) const fn anywhere(address: IpAddr) -> Self {
+        Self { address: address.to_canonical(), interface: None }
+    }
+
+    /// `index` is that of its interface.
+    pub(super) fn of(placed: &Placed, index: u32) -> Self {
+        Self { interface: is_link_local(placed.address).then_some(index), ..Self::anywhere(placed.address) }
+    }
+}
+
+/// One socket, as the kernel names it.
+pub(super) struct Socket {
+    family: u8,
+    id: [u8; ID_BYTES],
+}
+
+impl Socket {
+    fn read(message: &Message<'_>) -> Option<Self> {
+        let (family, id) = (*message.body.first()?, *message.body.get(ANSWER_HEADER..)?.first_chunk()?);
+        (message.kind == SOCK_DIAG_BY_FAMILY && [IPV4, IPV6].contains(&family)).then_some(Self { family, id })
+    }
+
+    /// Its two ends. A socket of IPv6 serves IPv4 clients too, by addresses that contain theirs.
+    pub(super) fn connection(&self) -> Connection {
+        let end =
+            |port, address| SocketAddr::new(self.address(address), u16::from_be_bytes(self.field(port)));
+        Connection::new(end(0, 4), end(2, 20))
+    }
+
+    fn is_at(&self, ends: &BTreeSet<LocalEnd>) -> bool {
+        let (address, index) = (self.address(4), u32::from_ne_bytes(self.field(36)));
+        [None, Some(index)].iter().any(|&interface| ends.contains(&LocalEnd { address, interface }))
+    }
+
+    fn address(&self, at: usize) -> IpAddr {
+        if self.family == IPV4 {
+            self.field::<4>(at).into()
+        } else {
+            IpAddr::from(self.field::<16>(at)).to_canonical()
+        }
+    }
+
+    fn field<const BYTES: usize>(&self, at: usize) -> [u8; BYTES] {
+        *self.id[at..].first_chunk().expect("a field of the id")
+    }
+}
+
+/// A connection to the kernel. Its calls take time in proportion to the host's sockets.
+#[derive(Debug)]
+pub(super) struct TcpSockets(Netlink);
+
+impl TcpSockets {
+    pub(super) fn open() -> Result<Self, Errno> {
+        Netlink::open(NETLINK_SOCK_DIAG).map(Self).map_err(|error| errno(&error))
+    }
+
+    /// The sockets with one of these local ends, and in one of these states.
+    pub(super) fn list(&mut self, ends: &[LocalEnd], states: u32) -> Result<Vec<Socket>, Errno> {
+        let (wanted, mut all) = (ends.iter().copied().collect(), Vec::new());
+        let any_v4 = ends.iter().any(|end| end.address.is_ipv4());
+        let families: &[u8] = if any_v4 { &[IPV4, IPV6] } else { &[IPV6] };
+        for &family in families {
+            let mut body = request(family, states, &[0; ID_BYTES]);
+            // The kernel can look for one.
+            if let [end] = ends {
+                attribute(&mut body, INET_DIAG_REQ_BYTECODE, &condition(end.address));
+            }
+            let take = |message: &Message<'_>| Socket::read(message).filter(|socket| socket.is_at(&wanted));
+            match self.0.list(SOCK_DIAG_BY_FAMILY, NLM_F_DUMP, &body, take) {
+                Ok(sockets) => all.extend(sockets),
+                // A kernel without any IPv6.
+                Err(Errno::ENOENT) if any_v4 && family == IPV6 => {}
+                Err(Errno::ENOENT) => return Err(Errno::EOPNOTSUPP),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(all)
+    }
+
+    /// Aborts a connection; `ENOENT` if it has ended.
+    pub(super) fn destroy(&mut self, socket: &Socket) -> Result<(), Errno> {
+        self.0.ask(SOCK_DESTROY, 0, &request(socket.family, CONNECTED, &socket.id))
+    }
+}
+
+fn request(family: u8, states: u32, id: &[u8; ID_BYTES]) -> Vec<u8> {
+    let mut request = vec![family, libc::IPPROTO_TCP as u8, 0, 0];
+    request.extend(states.to_ne_bytes());
+    request.extend(id);
+    request
+}
+
+/// A filter the kernel runs, so that it lists only sockets with this address at our end: one
+/// operation, of which `yes` steps over itself and `no` beyond the end.
+fn condition(address: IpAddr) -> Vec<u8> {
+    let (family, prefix, octets) = match address {
+        IpAddr::V4(address) => (IPV4, 32, address.octets().to_vec()),
+        IpAddr::V6(address) => (IPV6, 128, address.octets().to_vec()),
+    };
+    let length = u8::try_from(12 + octets.len()).expect("a short operation");
+    let mut operation = vec![INET_DIAG_BC_S_COND, length];
+    operation.extend((u16::from(length) + 4).to_ne_bytes());
+    operation.extend([family, prefix, 0, 0]);
+    operation.extend((-1_i32).to_ne_bytes()); // any port
+    operation.extend(octets);
+    operation
+}
+
+/// How many connections a datagram of the kernel's tells of whose own end is this address.
+#[must_use]
+pub fn connections_in(datagram: &[u8], address: IpAddr) -> usize {
+    let sockets = messages(datagram).filter_map(|message| Socket::read(&message));
+    sockets.filter(|socket| socket.connection().server.ip() == address.to_canonical()).count()
+}

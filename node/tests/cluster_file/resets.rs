@@ -1,0 +1,103 @@
+//! Idle clients are reset when their address moves.
+
+use std::net::IpAddr;
+use std::process::Command;
+use std::time::Duration;
+
+use standin_testbed::test_network::http_get;
+use standin_testbed::{IdleConnections, Network, Testbed, assert_in_time};
+
+use crate::common::bed::wait;
+use crate::{LIMIT, STANDIN, hosts, nodes_line, shell, write};
+
+const ADDRESSES: [&str; 3] = ["10.78.1.1/16", "fd78::1/64", "fd79::1/128"];
+/// Shorter than the last round of tickles.
+const RESET_LIMIT: Duration = Duration::from_secs(20);
+
+/// Hosts that prefer the addresses in the order of their numbers. The last address is reachable only by its own rule.
+fn cluster(name: &str, count: usize) -> Option<Testbed> {
+    let bed = hosts(name, count)?;
+    let nodes = Vec::from_iter(0..count);
+    let prefer = nodes_line(&nodes).replace("nodes", "prefer");
+    let section = |address| format!("[[address]]\naddress = '{address}'\ninterface = 'eth1'\n{prefer}");
+    let routing = "routes = 'fd7a::/64 table 100'\nrules = 'from fd79::1 table 100'\n";
+    write(
+        &bed,
+        &(nodes_line(&nodes) + "metrics = '127.0.0.1:4380'\n" + &ADDRESSES.map(section).concat() + routing),
+    );
+    in_client(
+        &bed,
+        "ip address add fd78::fa/64 dev eth1 nodad && ip address add fd7a::fa/128 dev eth1 nodad && \
+         ip route add fd79::1 dev eth1 src fd7a::fa",
+    );
+    bed.start_all().unwrap();
+    wait(LIMIT, || bed.shell(0, &format!("{STANDIN} status")).unwrap().ok(), || "not healthy".into());
+    Some(bed)
+}
+
+fn in_client(bed: &Testbed, script: &str) {
+    let output = bed.inside_client(|| Command::new("sh").args(["-c", script]).output()).unwrap().unwrap();
+    assert!(output.status.success(), "{script}: {output:?}");
+}
+
+/// Twenty connections to each address, once `node` serves it.
+fn connect(bed: &Testbed, node: usize) -> Vec<IdleConnections> {
+    let state = || shell(bed, node, "ip address; ip -6 rule; ip -6 route show table all");
+    let is_there =
+        |state: String| ADDRESSES.iter().chain(&["fd7a::/64", "from fd79"]).all(|it| state.contains(it));
+    wait(LIMIT, || is_there(state()), state);
+    let address = |text: &str| text.split_once('/').unwrap().0.parse::<IpAddr>().unwrap();
+    ADDRESSES.map(|text| IdleConnections::open(bed, node, address(text), 20).unwrap()).into()
+}
+
+fn all_are_reset(all: &[IdleConnections], when: &str) {
+    for (connections, address) in all.iter().zip(ADDRESSES) {
+        let waiting = connections.wait_for_resets(RESET_LIMIT);
+        assert_in_time!(waiting == 0, "{waiting} clients of {address} still wait after {when}");
+    }
+}
+
+fn has_metric(bed: &Testbed, node: usize, line: &str) {
+    let page = || bed.inside(node, || http_get("127.0.0.1:4380", "/metrics")).unwrap();
+    wait(LIMIT, || page().lines().any(|one| one == line), page);
+}
+
+#[test]
+fn idle_clients_are_reset_after_a_power_loss_a_drain_and_the_last_hosts_drain() {
+    let Some(mut bed) = cluster("resets", 3) else { return };
+    // As the usual firewalls do.
+    in_client(
+        &bed,
+        "nft 'add table inet t; add chain inet t c { type filter hook input priority 0; }; \
+         add rule inet t c meta l4proto tcp ct state invalid drop'",
+    );
+    let connections = connect(&bed, 0);
+    has_metric(&bed, 0, "standin_connections_tracked 60");
+    has_metric(&bed, 1, "standin_connections_standby 60");
+    bed.power_off(0).unwrap();
+    all_are_reset(&connections, "a power loss");
+    has_metric(&bed, 1, "standin_connections_reset_total 60");
+
+    // These are too young to have been listed.
+    let connections = connect(&bed, 1);
+    shell(&bed, 1, &format!("{STANDIN} drain 1"));
+    all_are_reset(&connections, "a drain");
+
+    // Without a successor the holder resets them, while it has its routes.
+    let connections = connect(&bed, 2);
+    let mut drain = bed.command(2, STANDIN).unwrap().args(["drain", "--force", "2"]).spawn().unwrap();
+    all_are_reset(&connections, "the last host's drain");
+    // It would wait for a successor.
+    drain.kill().unwrap();
+    drain.wait().unwrap();
+}
+
+#[test]
+fn a_split_pair_resets_no_client_of_the_host_that_still_serves() {
+    let Some(bed) = cluster("resets-pair", 2) else { return };
+    let connections = connect(&bed, 0);
+    has_metric(&bed, 1, "standin_connections_standby 60");
+    bed.cable(1, Network::Private, false).unwrap();
+    wait(LIMIT, || !bed.addresses_on(1).unwrap().is_empty(), || "the partner does not take over".into());
+    assert_eq!(connections[0].wait_for_resets(Duration::from_secs(4)), 20);
+}
