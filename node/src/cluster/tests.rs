@@ -46,6 +46,24 @@ fn five_lines_are_a_cluster() {
 }
 
 #[test]
+fn a_link_local_address_has_a_section_for_each_link() {
+    let read = |second: &str| {
+        let section = "[[address]]\naddress = 'fe80::1/64'\n";
+        reads(&format!("nodes = '10.0.0.1'\n{section}interface = 'eth1'\ngroup = 'a'\n{section}{second}"))
+    };
+    let addresses = read("interface = 'eth2'\nroutes = 'fd00::/8'").unwrap().to_config().addresses;
+    let [one] = &addresses[..] else { panic!("{addresses:?}") };
+    assert_eq!(one.interfaces, ["eth1", "eth2"]);
+    assert_eq!(one.links.iter().map(|link| link.routes.len()).collect::<Vec<_>>(), [0, 1]);
+    assert!(read("interface = 'eth2'\ngroup = 'a'").is_ok());
+    assert_eq!(
+        read("interface = ['eth2', 'eth1']").unwrap_err(),
+        ["6:1: fe80::1 already has a section for eth1 (expected another interface)"]
+    );
+    assert!(read("interface = 'eth2'\ngroup = 'b'").unwrap_err()[0].contains("differs from that in line 2"));
+}
+
+#[test]
 fn the_template_with_its_examples_is_valid_and_says_every_option() {
     let uncommented = examples();
     let file =

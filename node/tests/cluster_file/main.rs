@@ -7,6 +7,7 @@ mod compatibility;
 mod control_protocol;
 mod fence;
 mod heartbeats;
+mod host_network;
 mod interfaces;
 mod manual;
 mod operator;

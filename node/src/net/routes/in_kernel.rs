@@ -187,12 +187,19 @@ impl OwnRoutes {
             read,
         ) {
             Ok(echo) => self.rules.extend(echo),
-            // Another of ours is the same rule in other words.
-            Err(Errno::EEXIST) => {}
+            Err(Errno::EEXIST) if self.rules.iter().any(|(known, _)| is_reworded(known, rule)) => {}
             Err(errno) => return Err(errno),
         }
         Ok(())
     }
+}
+
+/// Whether two rules differ only in their words or the order of those.
+fn is_reworded(Rule { message: one, .. }: &Rule, Rule { message: other, .. }: &Rule) -> bool {
+    let is_in_other = |attribute| other.attributes.contains(attribute);
+    one.header == other.header
+        && one.attributes.len() == other.attributes.len()
+        && one.attributes.iter().all(is_in_other)
 }
 
 /// The texts of the routes that conflict with another program's route on this host, whichever of their interfaces the
