@@ -4,7 +4,8 @@
 //! another node takes over. So the daemon starts this same program once more as its guard and
 //! tells it the public addresses. When their socket closes without a farewell, the daemon is dead,
 //! however it died, and the guard takes them off, on whatever interface and with whatever prefix
-//! the kernel has them.
+//! the kernel has them. It also closes their TCP connections, so that servers free the locks of
+//! clients that have moved on.
 //!
 //! The guard has a session of its own and blocks every signal. Only SIGKILL ends it: a service
 //! manager that kills a whole control group outright leaves no process that could release anything. (systemd
@@ -20,7 +21,7 @@ use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio, exit};
-use std::thread::sleep;
+use std::thread::{self, sleep};
 use std::time::Duration;
 use std::{env, fs};
 
@@ -37,6 +38,8 @@ use standin_core::host::Placed;
 
 #[doc(hidden)]
 pub use crate::compat::guard::*;
+use crate::net::tcp_kill::kill_connections;
+use crate::net::tcp_sockets::LocalEnd;
 use crate::net::{Kernel, drop_everywhere, routes};
 use crate::os::{log, realtime};
 use crate::runtime::clock::{a_tenth_early, steady_now};
@@ -198,7 +201,7 @@ impl Guard {
     /// Kills the guard, and collects it on another thread: its exit can hang with the file system of its log.
     pub(super) fn end_in_background(mut self) {
         let _ = self.child.kill();
-        let _ = std::thread::Builder::new().name("guard".into()).spawn(move || self.child.wait());
+        let _ = thread::Builder::new().name("guard".into()).spawn(move || self.child.wait());
     }
 
     fn stop(&mut self) {
@@ -296,11 +299,21 @@ fn guard(socket: BorrowedFd<'_>) -> io::Result<()> {
         }
     }
     release(&mut kernel, &held);
+    // On a thread, since many connections would delay the second look until a new daemon serves.
+    let ends = local_ends(&held);
+    let closing = thread::Builder::new().spawn(move || ends.is_empty() || kill_connections(&ends).is_ok());
     // What came along with them: it does no harm for a moment.
     let _ = routes::remove_all(&mut kernel);
     sleep(SECOND_LOOK);
     release(&mut kernel, &held);
+    let _ = closing.map(thread::JoinHandle::join);
     Ok(())
+}
+
+/// The guard knows no interfaces, so it spares link-local addresses: another interface may have the same one.
+fn local_ends(held: &BTreeSet<IpAddr>) -> Vec<LocalEnd> {
+    let is_link_local = |address: &IpAddr| matches!(address, IpAddr::V6(v6) if v6.is_unicast_link_local());
+    held.iter().copied().filter(|address| !is_link_local(address)).map(LocalEnd::anywhere).collect()
 }
 
 /// How long to wait before the clock is looked at again, from microseconds left.

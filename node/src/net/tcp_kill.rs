@@ -51,7 +51,7 @@ impl ConnectionKiller {
     }
 }
 
-fn kill_connections(ends: &[LocalEnd]) -> Result<BTreeMap<IpAddr, Vec<Connection>>, Errno> {
+pub(super) fn kill_connections(ends: &[LocalEnd]) -> Result<BTreeMap<IpAddr, Vec<Connection>>, Errno> {
     let (mut kernel, mut killed) = (TcpSockets::open()?, BTreeMap::<_, Vec<_>>::new());
     for socket in kernel.list(ends, CONNECTED)? {
         match kernel.destroy(&socket) {

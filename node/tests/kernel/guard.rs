@@ -1,7 +1,7 @@
 //! The guard against a real kernel: a daemon that dies, one that leaves, one that is signalled.
 
 use std::io::{BufRead, BufReader, Read};
-use std::net::IpAddr;
+use std::net::{IpAddr, TcpListener, TcpStream};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{ChildStdout, Command, Stdio};
@@ -102,6 +102,22 @@ fn addresses_of_a_killed_daemon_are_taken_off() {
         assert_eq!(left, ["10.0.0.98/24", "10.0.0.99/24", "10.1.0.1/24"]);
         wait_until("the guard's end", || !daemon.guard_is_there());
         assert_eq!(shown("left").len(), 3);
+    });
+}
+
+#[test]
+fn connections_of_a_killed_daemons_addresses_are_closed() {
+    in_namespace(|| {
+        cable();
+        ip("link set lo up");
+        let daemon = Daemon::start(&SOME, false);
+        put_on(&["10.0.0.98/24", "10.0.0.1/24"]);
+        let listener = TcpListener::bind("0.0.0.0:445").unwrap();
+        let connect = |to: &str| (TcpStream::connect((to, 445)).unwrap(), listener.accept().unwrap().0);
+        let ((_client, floating), (_other, own)) = (connect("10.0.0.1"), connect("10.0.0.98"));
+        killpg(daemon.child.pid(), Signal::SIGKILL).unwrap();
+        wait_until("the guard's end", || !daemon.guard_is_there());
+        assert!(floating.peer_addr().is_err() && own.peer_addr().is_ok());
     });
 }
 
