@@ -1,8 +1,8 @@
 //! The order in which hooks run. Addresses never wait for them.
 //!
 //! The hooks of one address run one after the other, and so do those of the whole node. An address's hook also waits
-//! for the node's hooks that were queued before it. `node-lost` is queued under the lost node's address, so that it
-//! delays no other hook.
+//! for the node's hooks that were queued before it. `node-lost` is queued under the lost node's address. It neither
+//! delays other hooks nor waits for them.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::{String, ToString as _};
@@ -17,6 +17,8 @@ use crate::host::Placed;
 
 /// The most hooks in one queue. Beyond that the two oldest that wait are dropped: an event and its opposite.
 const QUEUED_MAX: usize = 64;
+
+const NODE_LOST: &str = "node-lost";
 
 /// An event of the whole node.
 #[derive(Clone, Copy, Debug)]
@@ -97,7 +99,7 @@ impl Hooks {
                 ("LOST_NODE_ADDRESSES", addresses.join(" ")),
                 ("REASON", alloc::format!("the lease of node {node} has ended")),
             ];
-            self.queue(cx, Some(node), "node-lost", job(&config.hooks, "node-lost", command, variables));
+            self.queue(cx, Some(node), NODE_LOST, job(&config.hooks, NODE_LOST, command, variables));
         }
     }
 
@@ -163,8 +165,8 @@ impl Hooks {
     fn start_next(&mut self, cx: &mut Context<'_>, address: Option<IpAddr>) {
         let oldest_of_node = self.node.front().map_or(u64::MAX, |hook| hook.serial);
         let first = self.queue_of(address).and_then(VecDeque::front_mut);
-        if let Some(job) = first.filter(|hook| hook.serial <= oldest_of_node).and_then(|hook| hook.job.take())
-        {
+        let may_start = |hook: &&mut Hook| hook.serial <= oldest_of_node || hook.name == NODE_LOST;
+        if let Some(job) = first.filter(may_start).and_then(|hook| hook.job.take()) {
             cx.start(Purpose::Hook(address), job);
         }
     }
