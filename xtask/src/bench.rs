@@ -1,4 +1,4 @@
-//! `bench failover`, `calm`, `resets`, `status`, `bus` and `deaths`: one command line for what measures real daemons.
+//! `bench failover`, `calm`, `resets`, `samba`, `status`, `bus` and `deaths`: one command line for what measures real daemons.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -8,7 +8,7 @@ use standin_testbed::{Options, Testbed};
 
 use crate::cluster::Shape;
 use crate::failure::Failure;
-use crate::{bench_bus, bench_calm, bench_failover, bench_resets, bench_status};
+use crate::{bench_bus, bench_calm, bench_failover, bench_resets, bench_samba, bench_status};
 
 #[derive(Parser)]
 #[command(name = "cargo xtask bench", bin_name = "cargo xtask bench")]
@@ -17,6 +17,7 @@ enum Args {
     Calm(bench_calm::Args),
     Resets(bench_resets::Args),
     Status(bench_status::Args),
+    Samba(bench_samba::Args),
     #[command(flatten)]
     Bus(bench_bus::Args),
 }
@@ -34,6 +35,7 @@ pub fn run(root: &Path, args: &[OsString]) -> i32 {
         Ok(Args::Calm(args)) => bench_calm::run(root, &args),
         Ok(Args::Resets(args)) => bench_resets::run(root, &args),
         Ok(Args::Status(args)) => bench_status::run(root, &args),
+        Ok(Args::Samba(args)) => bench_samba::run(root, &args),
         Ok(Args::Bus(args)) => bench_bus::run(root, args),
         Err(status) => Ok(status),
     };

@@ -14,6 +14,7 @@ mod bench_bus;
 mod bench_calm;
 mod bench_failover;
 mod bench_resets;
+mod bench_samba;
 mod bench_status;
 mod build;
 mod busy;

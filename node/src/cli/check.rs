@@ -206,6 +206,11 @@ fn look_for_programs(file: &ClusterFile, host: &Host, findings: &mut Findings) -
             // It only keeps Samba's databases.
         } else if !has_common {
             findings.warnings.push(format!("{name} runs here too, and {serves}"));
+        } else if name == "ctdbd" {
+            findings.wrong.push(format!(
+                "ctdbd runs here and {serves}: stop it before the daemon starts on this host, or remove its \
+                 public_addresses to run both, as docs/guides/samba.md explains"
+            ));
         } else {
             findings.wrong.push(format!(
                 "{name} runs here and {serves}: stop it before the daemon starts on this host; \

@@ -13,6 +13,7 @@ mod manual;
 mod operator;
 mod options;
 mod resets;
+mod samba;
 mod stalls;
 mod transcript;
 mod upgrade;

@@ -11,7 +11,8 @@
 //!
 //! Reading order: `options` and `testbed` (what there is), `node`, `program` and `daemon` (what runs),
 //! `faults`, `client`, `responder`, `observer`, `monitor`, `usage`; below them `switch`, `files`, `cleanup`,
-//! `netns`, `shell`, `background`, `waiting`. [`test_network`] is for tests of one host, and [`verdict`] says which
+//! `netns`, `shell`, `background`, `waiting`. [`samba`] adds clustered Samba.
+//! [`test_network`] is for tests of one host, and [`verdict`] says which
 //! failures of a test may be retried.
 
 use std::fmt;
@@ -34,6 +35,7 @@ mod options;
 mod program;
 mod published;
 mod responder;
+pub mod samba;
 mod shell;
 mod switch;
 pub mod test_network;

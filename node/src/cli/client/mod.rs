@@ -15,8 +15,8 @@ use std::{env, fmt};
 use standin_core::cluster::{Request, Response, Status};
 
 use super::failure::{Failure, Outcome};
-use crate::cluster::RUN;
 use crate::cluster::control::{READ_ONLY_SOCKET, SOCKET};
+use crate::cluster::{self, RUN};
 use crate::ctdb::moves::Move;
 use crate::ctdb::paths::installed_socket;
 
@@ -146,12 +146,20 @@ impl Client {
 pub(crate) fn sockets(given: Option<&Path>) -> Vec<PathBuf> {
     let from_environment = env::var_os("CTDB_SOCKET").filter(|path| !path.is_empty());
     let Some(named) = given.map(PathBuf::from).or(from_environment.map(PathBuf::from)) else {
-        return vec![Path::new(RUN).join(SOCKET), Path::new(RUN).join(CTDB_SOCKET), installed_socket()];
+        let own = [SOCKET, CTDB_SOCKET].map(|name| Path::new(RUN).join(name));
+        let installed = Some(installed_socket()).filter(|socket| !is_beside_ctdbd(socket));
+        return own.into_iter().chain(installed).collect();
     };
     let pairs = [(CTDB_SOCKET, SOCKET), (CTDB_READ_ONLY_SOCKET, READ_ONLY_SOCKET)];
     let beside =
         pairs.iter().find(|(ctdb, _)| named.ends_with(ctdb)).map(|(_, json)| named.with_file_name(json));
     beside.filter(|socket| socket.exists()).into_iter().chain([named]).collect()
+}
+
+/// Whether this host runs a `standin.toml` cluster on a port of its own, beside the ctdbd that has this socket. While
+/// standind is down, that ctdbd must not answer in its place.
+fn is_beside_ctdbd(socket: &Path) -> bool {
+    socket.exists() && cluster::read(Path::new(cluster::PATH)).is_ok_and(|file| file.port.is_some())
 }
 
 fn speaks_json(socket: &Path) -> bool {

@@ -19,18 +19,8 @@ use crate::runtime::jobs::scripts::is_enabled;
 /// Scripts that only serve CTDB itself.
 const OWN: [&str; 4] = ["00.ctdb", "01.reclock", "05.system", "10.interface"];
 /// Scripts of services that keep state in CTDB's databases, or are told by them what to do.
-const SERVICES: [&str; 10] = [
-    "06.nfs",
-    "20.multipathd",
-    "31.clamd",
-    "40.vsftpd",
-    "41.httpd",
-    "48.netbios",
-    "49.winbind",
-    "50.samba",
-    "60.nfs",
-    "95.database",
-];
+const SERVICES: [&str; 7] =
+    ["06.nfs", "20.multipathd", "31.clamd", "40.vsftpd", "41.httpd", "60.nfs", "95.database"];
 
 /// Whether this folder has such files.
 pub(super) fn is_folder(path: &Path) -> bool {
@@ -168,6 +158,12 @@ fn scripts(folder: &Path, taken: &mut Vec<String>, notes: &mut Notes) -> Vec<Sec
         let script = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
         let place = Place { file: notes.file(&path), line: 1 };
         if OWN.contains(&script.as_str()) || taken.contains(&script) {
+            continue;
+        }
+        if ["48.netbios", "49.winbind", "50.samba"].contains(&script.as_str()) {
+            let what = "the service queries CTDB: keep ctdbd for its databases, and run Standin beside it \
+                (docs/guides/samba.md)";
+            notes.add(Kind::Missing, place, what);
             continue;
         }
         if SERVICES.contains(&script.as_str()) {
