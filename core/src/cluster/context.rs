@@ -21,6 +21,7 @@ pub(super) enum Purpose {
     LoadConfig,
     AddAddress(IpAddr),
     RemoveAddress(IpAddr),
+    RemoveCopy(IpAddr),
     Routes,
     Check(String),
     /// The hook of an address, or of the whole node.

@@ -36,6 +36,9 @@ pub enum Job {
     /// Remove an address from an interface, with every prefix, and destroy its connections: [`Done::Address`].
     /// If they were being watched that ends, and the destroyed ones are reported as opened before the result.
     RemoveAddress(Placed),
+    /// Remove an address from an interface while this node serves it on another: [`Done::Address`]. Its connections stay,
+    /// but for those that are bound to that link.
+    RemoveCopy(Placed),
     /// Announce an address to its neighbours, once: [`Done::AnnouncementDropped`] if it does not leave the host.
     Announce {
         /// The interface that it is on.
@@ -54,7 +57,8 @@ pub enum Job {
     WatchConnections(Placed),
     /// Stop reporting the connections of an address.
     UnwatchConnections(IpAddr),
-    /// Destroy the connections of an address, which resets their clients. A [`Job::RemoveAddress`] waits for that briefly.
+    /// Destroy the connections of an address, which resets their clients if the address is still here. A
+    /// [`Job::RemoveAddress`] waits for that briefly.
     CloseConnections(Placed),
     /// Make these the only routes and rules that the daemon has installed: [`Done::Routes`].
     SyncRoutes(Vec<RouteSet>),

@@ -182,7 +182,14 @@ impl LocalAddresses {
             return Outcome::Pending;
         }
         let Step { remove, then } = self.reconciler.step(&target, places);
-        remove.into_iter().for_each(|place| self.remove(cx, place));
+        for place in remove {
+            if self.place(address).is_some_and(|held| held.interface != place.interface) {
+                self.reconciler.started(address);
+                cx.start(Purpose::RemoveCopy(address), Job::RemoveCopy(place));
+            } else {
+                self.remove(cx, place);
+            }
+        }
         if then == Then::Present {
             return self.arrived(cx, target);
         }

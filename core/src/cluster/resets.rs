@@ -83,6 +83,8 @@ pub(super) struct Resets {
     last_serial: u64,
     lists: ClientLists,
     watches: BTreeMap<IpAddr, Watch>,
+    /// The addresses that have been served since their sockets were last destroyed.
+    with_sockets: BTreeSet<IpAddr>,
     /// The clients in the lists of `watches`.
     tracked: usize,
     running: BTreeMap<ListId, Reset>,
@@ -102,6 +104,7 @@ impl Resets {
             last_serial: incarnation,
             lists: ClientLists::default(),
             watches: BTreeMap::new(),
+            with_sockets: BTreeSet::new(),
             tracked: 0,
             running: BTreeMap::new(),
             due: Instant::NEVER,
@@ -133,6 +136,19 @@ impl Resets {
         let list = self.watches.remove(&address)?.list;
         self.tracked -= self.lists.len_of(list);
         Some(list)
+    }
+
+    /// This node serves an address, whether it tracks its connections or not.
+    pub(super) fn serving(&mut self, address: IpAddr) {
+        self.with_sockets.insert(address);
+    }
+
+    /// A job has removed an address and destroyed its sockets, or has failed. Either has ended the watch.
+    pub(super) fn removal_finished(&mut self, address: IpAddr, has_succeeded: bool) {
+        self.watch_ended(address);
+        if has_succeeded {
+            self.with_sockets.remove(&address);
+        }
     }
 
     /// Has the host reset the clients of a tracked address itself, once.
@@ -237,9 +253,13 @@ impl Resets {
         is_wanted
     }
 
-    /// This node no longer holds an address.
-    pub(super) fn released(&mut self, address: IpAddr) {
-        self.requests.retain(|(_, list)| list.address != address);
+    /// This node no longer holds an address. If the guard or the kernel has removed it, its sockets are still there, and
+    /// their servers would keep locks for clients that have moved on.
+    pub(super) fn released(&mut self, cx: &mut Context<'_>, place: &Placed) {
+        self.requests.retain(|(_, list)| list.address != place.address);
+        if self.with_sockets.remove(&place.address) {
+            cx.run(Job::CloseConnections(place.clone()));
+        }
     }
 
     /// Resets the clients of all earlier holders of an address, and the `registered` ones.

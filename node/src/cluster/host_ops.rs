@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::UNIX_EPOCH;
 
+use standin_core::address_options::is_link_local;
 use standin_core::cluster::{
     Done, Fact, Job, MoveRecord, Notice, RequestId, Response, RouteFailure, RouteSet, is_peer_port,
 };
@@ -174,6 +175,14 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                     Done::Address(removed)
                 });
             }
+            Job::RemoveCopy(placed) => self.spawn(job, async move {
+                let removed = kernel.net.drop(&placed).await;
+                if is_link_local(placed.address) {
+                    addresses::destroy_connections(&kernel.net, &placed).await;
+                }
+                kernel.settle().await;
+                Done::Address(removed)
+            }),
             Job::Announce { interface, address } => {
                 let results = self.results.clone();
                 spawn_local(async move {

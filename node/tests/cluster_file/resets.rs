@@ -93,6 +93,19 @@ fn idle_clients_are_reset_after_a_power_loss_a_drain_and_the_last_hosts_drain() 
 }
 
 #[test]
+fn a_holder_whose_guard_has_removed_its_addresses_destroys_their_sockets() {
+    let Some(bed) = cluster("resets-pause", 3) else { return };
+    let connections = connect(&bed, 0);
+    has_metric(&bed, 1, "standin_connections_standby 60");
+    bed.pause(0, true).unwrap();
+    all_are_reset(&connections, "a stall");
+    wait(LIMIT, || bed.addresses_on(0).unwrap().is_empty(), || "the guard does nothing".into());
+    bed.pause(0, false).unwrap();
+    let sockets = || shell(&bed, 0, "ss -Htn state established '( src 10.78.1.1 or src [fd78::1] )'");
+    wait(LIMIT, || sockets().is_empty(), sockets);
+}
+
+#[test]
 fn a_split_pair_resets_no_client_of_the_host_that_still_serves() {
     let Some(bed) = cluster("resets-pair", 2) else { return };
     let connections = connect(&bed, 0);

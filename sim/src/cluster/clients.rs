@@ -119,18 +119,24 @@ pub(super) fn start_job(world: &mut World<Cluster>, host: HostId, job: Job) -> O
         if world.host(host).answers_for(place.address) {
             forget(world, &sockets(world, host, place.address));
         }
+        destroy(world, host, place.address);
     } else if let Job::Tickle { connections, .. } = &job {
         tickle(world, host, connections);
     } else if let Job::RemoveAddress(place) = &job {
         if host::activity_mut(world, host).watched.remove(&place.address) {
             list(world, host, place.address);
         }
-        for connection in sockets(world, host, place.address) {
-            host::clients_mut(world).all.entry(connection).and_modify(|socket| socket.is_destroyed = true);
-        }
+        destroy(world, host, place.address);
         return Some(job);
     }
     None
+}
+
+/// Destroys the sockets of an address; no packet reaches their clients.
+fn destroy(world: &mut World<Cluster>, host: HostId, address: IpAddr) {
+    for connection in sockets(world, host, address) {
+        host::clients_mut(world).all.entry(connection).and_modify(|socket| socket.is_destroyed = true);
+    }
 }
 
 /// Reports all connections of an address to the daemon.

@@ -233,7 +233,7 @@ impl Translator<Cluster> for Layout {
     fn job(&self, job: Job) -> host::Job {
         match job {
             Job::AddAddress(placed) => host::Job::AddAddress(placed),
-            Job::RemoveAddress(placed) => host::Job::DropAddress(placed),
+            Job::RemoveAddress(placed) | Job::RemoveCopy(placed) => host::Job::DropAddress(placed),
             Job::Announce { interface, address } => host::Job::Announce { interface, address },
             other => unreachable!("no simulated host can do {other:?}"),
         }

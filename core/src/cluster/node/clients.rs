@@ -46,9 +46,9 @@ impl Node {
     pub(super) fn after_reconcile(&mut self, cx: &mut Context<'_>, address: IpAddr, outcome: &Outcome) {
         match outcome {
             Outcome::Pending | Outcome::Absent(None) => {}
-            Outcome::Absent(Some(_)) => {
+            Outcome::Absent(Some(place)) => {
                 self.unwatch(cx, address);
-                self.resets.released(address);
+                self.resets.released(cx, place);
                 if self.local.configured(address).is_none() {
                     self.forget_unless_served(self.resets.lists().ids_of(address).collect());
                 }
@@ -67,6 +67,7 @@ impl Node {
     }
 
     fn watch(&mut self, cx: &mut Context<'_>, address: IpAddr) {
+        self.resets.serving(address);
         let place = self.local.place(address).filter(|_| self.config.reset_clients);
         if place.is_some_and(|place| self.resets.watch(cx, place)) {
             // The connections are gone if the address was removed meanwhile, if only to change its interface.

@@ -281,7 +281,10 @@ impl Node {
                 self.local.job_finished(cx, address, true, result);
             }
             (Purpose::RemoveAddress(address), Done::Address(result)) => {
-                self.resets.watch_ended(address);
+                self.resets.removal_finished(address, result.is_ok());
+                self.local.job_finished(cx, address, false, result);
+            }
+            (Purpose::RemoveCopy(address), Done::Address(result)) => {
                 self.local.job_finished(cx, address, false, result);
             }
             (Purpose::Routes, Done::Routes(failures)) => self.routes_finished(cx, &failures),

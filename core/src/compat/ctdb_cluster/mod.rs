@@ -253,7 +253,7 @@ impl Embedded {
             (cluster::Job::AddAddress(place), _) => {
                 (Job::AddAddress(place.clone()), Some(Fact::Appeared(place)))
             }
-            (cluster::Job::RemoveAddress(place), _) => {
+            (cluster::Job::RemoveAddress(place) | cluster::Job::RemoveCopy(place), _) => {
                 (Job::DropAddress(place.clone()), Some(Fact::Vanished(place)))
             }
             (cluster::Job::Announce { interface, address }, _) => {
