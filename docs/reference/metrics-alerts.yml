@@ -43,8 +43,16 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is {{ $labels.state }}"
           description: "`standin status` shows which health check fails, or which interface has no link."
+      - alert: StandinCheckDown
+        expr: max by (job, check) (standin_check_alarm) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The check {{ $labels.check }} of {{ $labels.job }} is down"
+          description: "`standin status` shows on which hosts it fails, and why."
       - alert: StandinAddressesAtRisk
-        expr: count by (job) (sum by (job, address) (standin_address_able) == 1) > 0
+        expr: count by (job) (sum by (job, address) (standin_address_able) == 1 unless on(job, address) (standin_address_standby == 1 and standin_address_able == 0)) > 0
         for: 5m
         labels:
           severity: warning

@@ -58,7 +58,7 @@ fn every_bug_planted_in_gossip_is_found_within_its_seeds() {
 }
 
 /// For each bug that is planted in a cluster, a seed that finds it. `sim --protocol cluster --seeds 2000 --plant NAME` names one.
-const CLUSTER_SEEDS: [(&str, u64); 25] = [
+const CLUSTER_SEEDS: [(&str, u64); 27] = [
     ("lease-without-margin", 15),
     ("majority-of-the-living", 18),
     ("gives-unheard", 3),
@@ -84,6 +84,8 @@ const CLUSTER_SEEDS: [(&str, u64); 25] = [
     ("pair-leader-keeps-all", 561),
     ("unreachable-address-is-kept", 1),
     ("late-peer-gets-no-connections", 1),
+    ("holder-ignores-its-checks", 1),
+    ("weights-are-ignored", 1),
 ];
 
 /// Whether a seed breaks a promise with a planted bug, and none without it.

@@ -4,6 +4,8 @@
 //! configured delay first: its switch port may not forward yet, or its cable may flap.
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use core::net::IpAddr;
 
 use crate::leases::Member;
 use crate::leases::message::{Addresses, Report};
@@ -22,6 +24,16 @@ const FOUND_AT_ONCE: Duration = Duration::from_secs(1);
 pub(crate) struct Failback {
     started: bool,
     startup_ends: Option<Instant>,
+    /// For the addresses that are in none of the `sets`.
+    eligible_since: BTreeMap<Member, Instant>,
+    sets: BTreeMap<String, Set>,
+}
+
+/// Addresses for which a node becomes eligible together, but apart from the others.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Set {
+    addresses: Addresses,
     eligible_since: BTreeMap<Member, Instant>,
 }
 
@@ -48,39 +60,61 @@ impl Failback {
     /// This node does not lead, and so does not follow which nodes are eligible.
     pub(crate) fn forget_nodes(&mut self) {
         self.eligible_since.clear();
+        self.sets.values_mut().for_each(|set| set.eligible_since.clear());
     }
 
-    /// How many nodes have been eligible for `delay`. Placement is repeated when this changes.
+    /// Follows eligibility for each of these named sets of addresses by itself. A new set inherits the nodes' times.
+    pub(crate) fn distinguish(&mut self, sets: BTreeMap<String, Addresses>) {
+        let mut before = core::mem::take(&mut self.sets);
+        for (name, addresses) in sets {
+            let known = before.remove(&name).map(|set| set.eligible_since);
+            let eligible_since = known.unwrap_or_else(|| self.eligible_since.clone());
+            self.sets.insert(name, Set { addresses, eligible_since });
+        }
+    }
+
+    /// How many nodes have been eligible for `delay`, summed over the sets. Placement is repeated when this changes.
     pub(crate) fn stable_nodes(&self, now: Instant, delay: Duration) -> usize {
-        self.eligible_since.values().filter(|since| self.is_stable(now, **since, delay)).count()
-    }
-
-    fn is_stable(&self, now: Instant, since: Instant, delay: Duration) -> bool {
-        !self.started || now.since(since) >= delay
+        let all = self.sets.values().map(|set| &set.eligible_since).chain([&self.eligible_since]);
+        all.flat_map(BTreeMap::values).filter(|since| !self.started || now.since(**since) >= delay).count()
     }
 
     /// Turns the offers of nodes that are not stable yet into last resorts. Such a node keeps what it holds, and gets
     /// what an operator moves there.
     pub(crate) fn hold_back(&mut self, now: Instant, delay: Duration, reports: &mut [(Member, Report)]) {
-        let eligible = |(member, report): &(Member, Report)| {
-            let since = self.eligible_since.get(member).copied().unwrap_or(now);
-            (report.leased && !report.lists().offers.is_empty()).then_some((*member, since))
-        };
-        self.eligible_since = reports.iter().filter_map(eligible).collect();
-        let first = self.eligible_since.values().min().map_or(now, |first| *first + FOUND_AT_ONCE);
-        let is_stable = |since: Instant| self.is_stable(now, since, delay) || since <= first;
-        let stable = self.eligible_since.iter().filter(|(_, since)| is_stable(**since));
-        let stable: BTreeSet<Member> = stable.map(|(member, _)| *member).collect();
-        if stable.len() == self.eligible_since.len() {
-            return;
+        let delay = if self.started { delay } else { Duration::ZERO };
+        let is_plain = |address: &IpAddr| self.sets.values().all(|set| !set.addresses.contains(address));
+        hold_back((now, delay), &is_plain, &mut self.eligible_since, reports);
+        for Set { addresses, eligible_since } in self.sets.values_mut() {
+            hold_back((now, delay), &|address| addresses.contains(address), eligible_since, reports);
         }
-        let offered = reports.iter().filter(|(member, _)| stable.contains(member));
-        let offered: Addresses =
-            offered.flat_map(|(_, report)| report.lists().offers.iter().copied()).collect();
-        for (_, report) in reports.iter_mut().filter(|(member, _)| !stable.contains(member)) {
-            report.offer_as_last_resort(|lists, address| {
-                offered.contains(address) && !lists.holds.contains(address) && !lists.wants.contains(address)
-            });
-        }
+    }
+}
+
+/// Holds back the offers of the addresses that are `meant`, and notes since when each node has offered any of those.
+fn hold_back(
+    (now, delay): (Instant, Duration),
+    meant: &dyn Fn(&IpAddr) -> bool,
+    eligible_since: &mut BTreeMap<Member, Instant>,
+    reports: &mut [(Member, Report)],
+) {
+    let eligible = |(member, report): &(Member, Report)| {
+        let since = eligible_since.get(member).copied().unwrap_or(now);
+        (report.leased && report.lists().offers.iter().any(meant)).then_some((*member, since))
+    };
+    *eligible_since = reports.iter().filter_map(eligible).collect();
+    let first = eligible_since.values().min().map_or(now, |first| *first + FOUND_AT_ONCE);
+    let stable = eligible_since.iter().filter(|(_, since)| now.since(**since) >= delay || **since <= first);
+    let stable: BTreeSet<Member> = stable.map(|(member, _)| *member).collect();
+    if stable.len() == eligible_since.len() {
+        return;
+    }
+    let offered = reports.iter().filter(|(member, _)| stable.contains(member));
+    let offered: Addresses =
+        offered.flat_map(|(_, report)| report.lists().offers.iter().copied()).filter(meant).collect();
+    for (_, report) in reports.iter_mut().filter(|(member, _)| !stable.contains(member)) {
+        report.offer_as_last_resort(|lists, address| {
+            offered.contains(address) && !lists.holds.contains(address) && !lists.wants.contains(address)
+        });
     }
 }

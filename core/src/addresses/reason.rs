@@ -57,6 +57,16 @@ pub(crate) enum Obstacle {
     NoLink {
         interfaces: Vec<String>,
     },
+    /// A check that the address requires is down: which, and what it printed.
+    CheckDown {
+        check: String,
+    },
+    /// Another node has the `best` score. The weighted checks that are `down` here are up there.
+    LowerScore {
+        score: u8,
+        best: (Member, u8),
+        down: Vec<String>,
+    },
     KernelRefused,
     ScriptFailed,
     AnnouncementsDropped,
@@ -83,6 +93,8 @@ impl Reason {
                 Obstacle::ShuttingDown => "shutdown",
                 Obstacle::NoQuorum => "no_majority",
                 Obstacle::Unhealthy { .. } => "unhealthy",
+                Obstacle::CheckDown { .. } => "check",
+                Obstacle::LowerScore { .. } => "score",
                 Obstacle::NoLink { .. } | Obstacle::Unreachable { .. } => "no_link",
                 Obstacle::KernelRefused
                 | Obstacle::ScriptFailed
@@ -138,6 +150,11 @@ impl Obstacle {
             Self::Unhealthy { check: None } => "was unhealthy".into(),
             Self::Unhealthy { check: Some(check) } => format!("was unhealthy: {check}"),
             Self::NoLink { interfaces } => format!("had no link on {}", interfaces.join(", ")),
+            Self::CheckDown { check } => format!("could not serve it: {check}"),
+            Self::LowerScore { score, best: (other, best), down } => {
+                let down: Vec<_> = down.iter().map(|check| format!(", check {check} is down")).collect();
+                format!("had a lower score than {} ({score} against {best}{})", node(*other), down.concat())
+            }
             Self::KernelRefused => "could not add it to an interface: its kernel refused".into(),
             Self::ScriptFailed => "could not serve it: an event script failed there".into(),
             Self::AnnouncementsDropped => "could not announce it: its own kernel dropped the packets".into(),

@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use super::config::Config;
+use super::criteria::{Criteria, Ranking};
 use super::heartbeat::NodeState;
 use super::quorum::Quorum;
 use crate::addresses::failback::Failback;
@@ -25,7 +26,8 @@ pub(super) struct Assignment {
 }
 
 impl Assignment {
-    pub(super) fn configure(&mut self, config: &Config) {
+    pub(super) fn configure(&mut self, config: &Config, criteria: &Criteria) {
+        self.failback.distinguish(criteria.by_required_checks());
         self.preferences = config.preferences();
         self.invalidate();
     }
@@ -45,7 +47,7 @@ impl Assignment {
     }
 
     /// Tracks the cluster's start-up. If this node leads, places the addresses whenever an input of that has changed.
-    pub(super) fn poll(&mut self, now: Instant, config: &Config, quorum: &mut Quorum) {
+    pub(super) fn poll(&mut self, now: Instant, config: &Config, criteria: &Criteria, quorum: &mut Quorum) {
         let Quorum { leases, membership, effects, .. } = quorum;
         if !self.failback.has_started() && leases.lease_end().is_some() {
             self.failback.poll_startup(now, leases.all_report(now, has_arrived));
@@ -68,10 +70,18 @@ impl Assignment {
         if membership.is_pair() {
             resolve_claims(&mut reports, |address| leases.partner_keeps(address));
         }
+        let (offered, manual) = (reports.clone(), manual_moves(&reports));
         self.failback.hold_back(now, config.return_home_after, &mut reports);
+        let ranking = Ranking {
+            offered: &offered,
+            manual: &manual,
+            address_of: &|member| list.get(member).map(|entry| entry.address),
+            starting: !self.failback.has_started(),
+        };
+        criteria.rank(&mut reports, &ranking);
         let policy = Policy {
             preferences: &self.preferences,
-            manual: &manual_moves(&reports),
+            manual: &manual,
             numbers: list.iter().last().map_or(0, |(Member(last), _)| last as usize + 1),
             number_of: &|address| list.find(address),
             algorithm: Algorithm::Lcp2,
@@ -82,9 +92,12 @@ impl Assignment {
     }
 }
 
-/// Whether a node has come as far as the start-up waits for: it has a lease, and offers something unless it is a witness.
+/// Whether a node has come as far as the start-up waits for: it has a lease, and offers something, unless it is a witness
+/// or only the checks of addresses keep it from that.
 fn has_arrived(report: &Report) -> bool {
-    report.leased && (NodeState::decode(report.word, None).witness || !report.lists().offers.is_empty())
+    let (state, lists) = (NodeState::decode(report.word, None), report.lists());
+    let is_standby = state.flags.is_empty() && !lists.checks.is_empty();
+    report.leased && (state.witness || is_standby || !lists.offers.is_empty())
 }
 
 /// Where both nodes of a pair hold an address after a partition, only one claim counts: the partner's if

@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::config::CheckConfig;
+use super::config::{Alarm, CheckConfig};
 use super::context::{Context, Purpose};
 use super::host::Job;
 use super::notice::Notice;
@@ -12,7 +12,7 @@ use super::status::CheckStatus;
 use crate::machine::JobId;
 use crate::time::Instant;
 
-/// What the checks say of a node.
+/// What the checks that no address names say of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Health {
     /// Not all have run since the daemon started.
@@ -44,11 +44,16 @@ pub(super) struct Checks {
 
 impl Checks {
     /// Runs these checks from now on. An unchanged check keeps its schedule; a changed one restarts and keeps its state.
-    pub(super) fn configure(&mut self, cx: &mut Context<'_>, configs: &[CheckConfig]) {
+    pub(super) fn configure(
+        &mut self,
+        cx: &mut Context<'_>,
+        configs: &[CheckConfig],
+        for_addresses: impl Fn(&str) -> bool,
+    ) {
         let mut before = core::mem::take(&mut self.all);
         for config in configs {
             let known = before.iter().position(|check| check.config.name == config.name);
-            let check = match known {
+            let mut check = match known {
                 Some(at) if before[at].config == *config => before.swap_remove(at),
                 _ => {
                     let status = known.map(|at| before[at].status.clone()).unwrap_or_default();
@@ -57,6 +62,7 @@ impl Checks {
                     Check { config: config.clone(), status, running: None, next_start: cx.now }
                 }
             };
+            check.status.for_addresses = for_addresses(&config.name);
             self.all.push(check);
         }
         before.into_iter().filter_map(|check| check.running).for_each(|job| cx.cancel(job));
@@ -114,9 +120,12 @@ impl Checks {
         count(&mut check.status, &check.config, failure);
         let changed = check.status != before;
         if check.status.up != before.up {
+            let may_be_down = check.status.for_addresses && check.config.alarm != Alarm::AnyDown;
             let CheckStatus { name: check, up, failure, .. } = check.status.clone();
             cx.notice(if up == Some(true) {
                 Notice::CheckUp { check }
+            } else if may_be_down {
+                Notice::AddressCheckDown { check, failure }
             } else {
                 Notice::CheckDown { check, failure }
             });
@@ -129,8 +138,13 @@ impl Checks {
         self.all.iter().map(|check| &check.status)
     }
 
+    /// The state of a check; none before its first result.
+    pub(super) fn is_up(&self, name: &str) -> Option<bool> {
+        self.statuses().find(|status| status.name == name)?.up
+    }
+
     pub(super) fn health(&self) -> Health {
-        let down = self.statuses().filter(|status| status.up == Some(false));
+        let down = self.statuses().filter(|status| status.makes_unhealthy());
         match down.map(|status| status.serves_last).min() {
             _ if !self.started => Health::Starting,
             None => Health::Healthy,
@@ -142,6 +156,10 @@ impl Checks {
 
 /// Counts one result. The first result decides alone.
 fn count(status: &mut CheckStatus, config: &CheckConfig, failure: Option<String>) {
+    let failure = match failure {
+        None if config.invert => Some("it succeeds, and has `invert`".into()),
+        failure => failure.filter(|_| !config.invert),
+    };
     let passed = failure.is_none();
     let (streak, other, needed) = match passed {
         true => (&mut status.successes, &mut status.failures, config.up_after),
@@ -156,7 +174,7 @@ fn count(status: &mut CheckStatus, config: &CheckConfig, failure: Option<String>
 
 /// The check that makes a node unhealthy, in words. One that takes all addresses away comes before one with `serve-last`.
 pub(super) fn describe_failure(checks: &[CheckStatus]) -> Option<String> {
-    let down = checks.iter().filter(|check| check.up == Some(false));
+    let down = checks.iter().filter(|check| check.makes_unhealthy());
     let CheckStatus { name, serves_last, successes, failure, .. } =
         down.min_by_key(|check| check.serves_last)?;
     let effect = if *serves_last { ", so this node serves only what no other can" } else { "" };

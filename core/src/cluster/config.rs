@@ -7,6 +7,7 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
+use core::ops::RangeInclusive;
 
 use super::probe::{FileProbe, HttpProbe, ProgramProbe};
 use crate::addresses::placement::Preference;
@@ -19,6 +20,12 @@ pub const PORT: u16 = 4379;
 
 /// The most addresses that a node may have, and so the most heartbeat paths between two nodes.
 pub const PATHS_MAX: usize = 4;
+
+/// The range of priorities, to which scores are clamped too, as in VRRP.
+pub const SCORES: RangeInclusive<u8> = 1..=254;
+
+/// The priority of a node that [`AddressConfig::priority`] does not name.
+pub const PRIORITY_DEFAULT: u8 = 100;
 
 /// A cluster's configuration; the same on all its nodes. [`Default`] has the manual's defaults, and no nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -207,10 +214,18 @@ pub struct AddressConfig {
     /// hold those of all links.
     #[cfg_attr(feature = "serde", serde(default))]
     pub links: Vec<LinkConfig>,
+    /// The checks that must be up on its node. Like the next three fields, this applies to its whole group.
+    pub checks: Vec<String>,
+    /// The base of each node's score. The eligible node with the highest score serves the address.
+    pub priority: BTreeMap<IpAddr, u8>,
+    /// What checks add to a node's score: a positive weight while the check is up, a negative one while it is down.
+    pub weights: BTreeMap<String, i16>,
+    /// Whether a node with a higher score takes the address from an eligible holder.
+    pub preempt: bool,
 }
 
 impl AddressConfig {
-    /// An address without preference, group, routes or rules.
+    /// An address without preference, group, routes, rules or checks of its own.
     #[must_use]
     pub const fn new(address: IpAddr, prefix: u8, interfaces: Vec<String>) -> Self {
         Self {
@@ -222,6 +237,10 @@ impl AddressConfig {
             routes: Vec::new(),
             rules: Vec::new(),
             links: Vec::new(),
+            checks: Vec::new(),
+            priority: BTreeMap::new(),
+            weights: BTreeMap::new(),
+            preempt: true,
         }
     }
 
@@ -270,6 +289,10 @@ pub struct CheckConfig {
     pub down_after: u32,
     /// Consecutive successes after which it is up again.
     pub up_after: u32,
+    /// A run that fails counts as a success, and the reverse.
+    pub invert: bool,
+    /// When it is a problem that the check is down, if an address names it.
+    pub alarm: Alarm,
 }
 
 impl CheckConfig {
@@ -277,8 +300,29 @@ impl CheckConfig {
     #[must_use]
     pub const fn new(name: String, probe: Probe) -> Self {
         let (every, timeout) = (Duration::from_secs(1), Duration::from_secs(3));
-        Self { name, probe, serve_last: false, every, timeout, down_after: 2, up_after: 2 }
+        let (invert, alarm) = (false, Alarm::AllDown);
+        Self { name, probe, serve_last: false, every, timeout, down_after: 2, up_after: 2, invert, alarm }
     }
+}
+
+/// When a check that an address names is reported as a problem.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
+#[non_exhaustive]
+pub enum Alarm {
+    /// While it is up on no node.
+    #[default]
+    AllDown,
+    /// While it is down on any node.
+    AnyDown,
+    /// Never.
+    Never,
+}
+
+impl Alarm {
+    /// Each with its name as a value of the option `alarm`.
+    pub const NAMES: [(&'static str, Self); 3] =
+        [("all-down", Self::AllDown), ("any-down", Self::AnyDown), ("never", Self::Never)];
 }
 
 /// What a health check tests.

@@ -8,6 +8,7 @@
 //! |---|---|
 //! | `config` `host` `control` `status` `notice` | the public types |
 //! | `plan` | a dry run of the placement, from a status |
+//! | `criteria` | the checks and scores of single addresses |
 //! | `boot` | from the first input until the node takes part |
 //! | `node` | the running node: routes each input to a part, then settles what follows from it |
 //! | `node/*` | what concerns several parts: lease messages, offers, the fence, commands, reloads, moves, losses, snapshots, shutdown |
@@ -28,6 +29,7 @@ mod config;
 mod connections;
 mod context;
 mod control;
+mod criteria;
 mod datagram;
 mod drains;
 mod heartbeat;
@@ -55,8 +57,8 @@ use core::net::{IpAddr, SocketAddr};
 
 use self::boot::Boot;
 pub use self::config::{
-    AddressConfig, CheckConfig, Config, Fence, HookConfig, LinkConfig, PATHS_MAX, PORT, Probe, Startup,
-    TimingProfile,
+    AddressConfig, Alarm, CheckConfig, Config, Fence, HookConfig, LinkConfig, PATHS_MAX, PORT,
+    PRIORITY_DEFAULT, Probe, SCORES, Startup, TimingProfile,
 };
 use self::context::{Context, Jobs};
 pub use self::control::{Maintenance, Request, RequestId, Response};
@@ -69,7 +71,7 @@ pub use self::probe::{FileProbe, HttpProbe, ProgramProbe};
 pub use self::resets::{CONNECTIONS_MAX, ConnectionCounts};
 pub use self::status::{
     AddressStatus, CheckStatus, InterfaceStatus, KeyStatus, NodeName, NodeStatus, OtherHolder, PathStatus,
-    PeerKey, Problem, Status, Warning, rounded_up, summarise,
+    PeerKey, Problem, Score, Status, Warning, rounded_up, summarise,
 };
 pub use crate::compat::ctdb_tools::WithCtdbTools;
 use crate::host::Placed;

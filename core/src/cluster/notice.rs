@@ -178,6 +178,11 @@ notices! {
     /// There are more connections than this node can keep. Logged at most every ten minutes.
     "too-many-connections" Warn TooManyConnections { limit: u32 } [limit] =>
         "some clients will not be reset at a failover: each node tracks at most {limit} connections";
+    /// A check that addresses name is down on this node, which is no problem while it is up on another.
+    "address-check-down" Info AddressCheckDown { check: String, failure: String } [check] =>
+        "check {check} is down on this node: {failure}";
+    /// Such a check has been up on no node for a few seconds.
+    "check-down-everywhere" Warn CheckDownEverywhere { check: String } [check] => "check {check} is up on no node";
 }
 
 words! {

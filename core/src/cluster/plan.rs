@@ -6,7 +6,8 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use super::config::Config;
-use super::status::{NodeStatus, Problem, Status};
+use super::criteria::{Criteria, Ranking};
+use super::status::{CheckStatus, NodeStatus, Problem, Status};
 use crate::addresses::placement::{Policy, manual_moves};
 use crate::addresses::spread::Algorithm;
 use crate::leases::Member;
@@ -15,18 +16,23 @@ use crate::leases::message::{Lists, Report};
 /// The node that would serve each address of `config` if all nodes of a cluster in this state switched to it at once.
 ///
 /// Nodes are named by their addresses. A node that is not running yet gets none, and a healthy node is assumed to have
-/// an interface for an address that is new to it.
+/// an interface for an address that is new to it. A new check is assumed to be up.
 #[must_use]
 pub fn plan(config: &Config, status: &Status) -> BTreeMap<IpAddr, Option<IpAddr>> {
     let running = |address: &IpAddr| status.nodes.iter().find(|node| node.address == *address && node.up);
-    let reports: Vec<_> = (0..)
+    let criteria = Criteria::of(config);
+    let mut reports: Vec<_> = (0..)
         .map(Member)
         .zip(&config.nodes)
-        .filter_map(|(member, address)| Some((member, report(config, status, running(address)?))))
+        .filter_map(|(member, address)| Some((member, report(config, &criteria, status, running(address)?))))
         .collect();
+    let (offered, manual) = (reports.clone(), manual_moves(&reports));
+    let address_of = |Member(number)| config.nodes.get(number as usize).copied();
+    let ranking = Ranking { offered: &offered, manual: &manual, address_of: &address_of, starting: false };
+    criteria.rank(&mut reports, &ranking);
     let policy = Policy {
         preferences: &config.preferences(),
-        manual: &manual_moves(&reports),
+        manual: &manual,
         numbers: config.nodes.len(),
         number_of: &|address| {
             (0..).map(Member).zip(&config.nodes).find(|(_, node)| **node == address).map(|(at, _)| at)
@@ -36,14 +42,21 @@ pub fn plan(config: &Config, status: &Status) -> BTreeMap<IpAddr, Option<IpAddr>
         failback: config.return_home,
     };
     let placed = policy.place(&reports);
-    let holder = |address| config.nodes.get(placed.get(&address)?.0 as usize).copied();
+    let holder = |address| address_of(*placed.get(&address)?);
     config.addresses.iter().map(|one| (one.address, holder(one.address))).collect()
 }
 
 /// What a node would report to the leader under `config`.
-fn report(config: &Config, status: &Status, node: &NodeStatus) -> Report {
+fn report(config: &Config, criteria: &Criteria, status: &Status, node: &NodeStatus) -> Report {
     let lacks_addresses = node.witness || node.problems.contains(&Problem::FewerAddresses);
-    let is_eligible = node.problems.iter().all(|problem| *problem == Problem::FewerAddresses);
+    // The file may turn a check of the host into one of addresses, or the reverse.
+    let is_down = |name: &str| node.checks.iter().any(|check| check.name == name && check.up == Some(false));
+    let of_host = config.checks.iter().filter(|check| !criteria.names(&check.name) && is_down(&check.name));
+    let at_most_last_resort = of_host.map(|check| check.serve_last).min();
+    let recovers = at_most_last_resort.is_none() && node.checks.iter().any(CheckStatus::makes_unhealthy);
+    let is_eligible = node.problems.iter().all(|problem| {
+        *problem == Problem::FewerAddresses || recovers && matches!(problem, Problem::Unhealthy { .. })
+    });
     let serves_last = status.addresses.iter().any(|one| one.last_resort.contains(&node.number));
     let [mut holds, mut wants, mut offers, mut failed] = [const { Vec::new() }; 4];
     for address in config.addresses_of(node.address).iter().map(|one| one.address) {
@@ -53,6 +66,9 @@ fn report(config: &Config, status: &Status, node: &NodeStatus) -> Report {
             wants.extend(held.moved_by_hand.then_some(address));
         }
         match known {
+            _ if at_most_last_resort == Some(false) => {}
+            _ if recovers && is_eligible => offers.push(address),
+            Some(one) if one.standby.contains(&node.number) => offers.push(address),
             Some(one) if one.eligible.contains(&node.number) => offers.push(address),
             Some(one) if one.last_resort.contains(&node.number) => failed.push(address),
             Some(_) if !lacks_addresses => {}
@@ -60,9 +76,14 @@ fn report(config: &Config, status: &Status, node: &NodeStatus) -> Report {
             _ => failed.extend(serves_last.then_some(address)),
         }
     }
+    if at_most_last_resort.is_some() {
+        failed.append(&mut offers);
+    }
     let [holds, wants, offers, failed] =
         [holds, wants, offers, failed].map(|list| list.into_iter().collect());
-    let lists = Lists { holds, wants, offers, failed, ..Lists::default() };
+    let checks = criteria.results(|name| Some(!is_down(name)));
+    let mut lists = Lists { holds, wants, offers, failed, checks, ..Lists::default() };
+    criteria.restrict(&mut lists, |_| true);
     Report { leased: true, lists: Some(Arc::new(lists)), ..Report::default() }
 }
 
@@ -71,7 +92,7 @@ mod tests {
     use alloc::vec;
 
     use super::*;
-    use crate::cluster::{AddressConfig, AddressStatus};
+    use crate::cluster::{AddressConfig, AddressStatus, CheckConfig, Probe};
 
     fn node(number: u8) -> IpAddr {
         [10, 0, 0, number].into()
@@ -104,6 +125,21 @@ mod tests {
         assert_eq!(plan(&config, &status)[&floating(0)], Some(node(1)));
         status.addresses[0].moved_by_hand = true;
         assert_eq!(plan(&config, &status)[&floating(0)], Some(node(0)));
+    }
+
+    #[test]
+    fn a_check_of_the_host_that_an_address_names_counts_only_for_that() {
+        let (mut config, mut status) = cluster();
+        config.checks.push(CheckConfig::new("primary".into(), Probe::Process("postgres".into())));
+        for node in &mut status.nodes {
+            let up = node.number == 2;
+            node.checks.push(CheckStatus { name: "primary".into(), up: Some(up), ..CheckStatus::default() });
+            node.problems.extend((!up).then_some(Problem::Unhealthy { reason: None }));
+        }
+        status.addresses.iter_mut().for_each(|one| (one.node, one.eligible) = (Some(2), vec![2]));
+        config.addresses[0].checks.push("primary".into());
+        config.addresses[1].priority.insert(node(1), 101);
+        assert!(plan(&config, &status).into_values().eq([2, 1, 2].map(|number| Some(node(number)))));
     }
 
     #[test]

@@ -65,7 +65,7 @@ pub struct NodeStatus {
     pub witness: bool,
     /// Whether it counts towards a majority. A node that is being added does not yet.
     pub votes: bool,
-    /// Whether its checks pass and one of its interfaces has a link.
+    /// Whether the checks that count for the whole node pass, and one of its interfaces has a link.
     pub healthy: Option<bool>,
     /// What keeps it from serving addresses.
     pub problems: Vec<Problem>,
@@ -156,13 +156,42 @@ pub struct AddressStatus {
     pub eligible: Vec<u32>,
     /// The nodes that would serve it if no other could.
     pub last_resort: Vec<u32>,
+    /// The checks that must be up on its node.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
+    pub checks: Vec<String>,
+    /// The healthy nodes on which one of those is down, such as the replicas for the address of a primary.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
+    pub standby: Vec<u32>,
+    /// The nodes' scores, if it has priorities or weights.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
+    pub scores: Vec<Score>,
+}
+
+/// How much a node is preferred for an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct Score {
+    /// The node's number.
+    pub node: u32,
+    /// Its priority plus the weights of its checks.
+    pub score: u8,
 }
 
 impl AddressStatus {
     /// An address that no node serves, or could.
     #[must_use]
     pub const fn new(address: IpAddr) -> Self {
-        Self { address, node: None, moved_by_hand: false, eligible: Vec::new(), last_resort: Vec::new() }
+        Self {
+            address,
+            node: None,
+            moved_by_hand: false,
+            eligible: Vec::new(),
+            last_resort: Vec::new(),
+            checks: Vec::new(),
+            standby: Vec::new(),
+            scores: Vec::new(),
+        }
     }
 }
 
@@ -183,6 +212,17 @@ pub struct CheckStatus {
     pub successes: u32,
     /// Why the last run failed, and the last line that it printed; empty after a success.
     pub failure: String,
+    /// Addresses name it, so it counts for those and not for the node.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "core::ops::Not::not"))]
+    pub for_addresses: bool,
+}
+
+impl CheckStatus {
+    /// Whether it counts for the whole node, and is down.
+    #[must_use]
+    pub fn makes_unhealthy(&self) -> bool {
+        self.up == Some(false) && !self.for_addresses
+    }
 }
 
 /// An interface that floating addresses may be on.
@@ -394,6 +434,23 @@ with_texts! {
             /// Why, in words that follow the interface's name.
             problem: String,
         } => "on node {node}, {interface} {problem}: clients may not reach an address there";
+        /// A check that addresses name is up on no node.
+        CheckDownEverywhere {
+            /// The check.
+            check: String,
+            /// The addresses that require or weigh it.
+            addresses: Vec<IpAddr>,
+        } => "check {check}, used by {}, is up on no node: repair the service that it tests",
+            summarise(addresses.iter().copied()).unwrap_or_default();
+        /// A check that addresses name, and that has `alarm = "any-down"`, is down on a node.
+        CheckDown {
+            /// The check.
+            check: String,
+            /// That node.
+            node: NodeName,
+            /// Why its last run has failed, if that is known.
+            failure: Option<String>,
+        } => "check {check} is down on node {node}{}", failure.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
     }
 }
 
@@ -458,7 +515,11 @@ impl Status {
         // With one serving node by design, having no second is no news.
         if self.nodes.iter().filter(|node| !node.witness).count() >= 2 {
             for node in &self.nodes {
-                let addresses = summarise(self.only_on(node.number));
+                // A standby node takes over once its check is up, as a replica does after its promotion.
+                let has_standby = |one: &AddressStatus| one.standby.iter().any(|other| *other != node.number);
+                let alone =
+                    self.only_on(node.number).filter(|one| !self.address(*one).is_some_and(has_standby));
+                let addresses = summarise(alone);
                 risks.extend(addresses.map(|all| format!("only node {} can serve {all} now", node.name())));
             }
         }

@@ -171,9 +171,9 @@ trait Field: Sized {
 }
 
 /// Encodes each struct as its fields in this order, after their length. Fields that a later release has appended are
-/// skipped.
+/// skipped. A field after `;` is not sent.
 macro_rules! records {
-    ($($name:ident { $($field:ident),* })*) => {$(
+    ($($name:ident { $($field:ident),* $(; $unsent:ident)? })*) => {$(
         impl Field for $name {
             fn put(&self, out: &mut Writer<'_>) {
                 let start = out.position();
@@ -184,7 +184,7 @@ macro_rules! records {
 
             fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
                 let from = &mut Reader::new(from.counted_le()?);
-                Ok(Self { $($field: Field::take(from)?),* })
+                Ok(Self { $($field: Field::take(from)?,)* $($unsent: Default::default())? })
             }
         }
     )*};
@@ -231,7 +231,7 @@ records! {
     Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
         fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem }
     SilentPath { node, local, remote }
-    CheckStatus { name, up, serves_last, failures, successes, failure }
+    CheckStatus { name, up, serves_last, failures, successes, failure; for_addresses }
     InterfaceStatus { name, up, problem }
     OtherHolder { address, mac }
     Connection { server, client }

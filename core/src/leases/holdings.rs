@@ -152,8 +152,8 @@ impl Holdings {
     /// Publishes which addresses this node can serve. Returns whether that changed.
     pub(super) fn offer(&mut self, could: &Lists) -> bool {
         let known = &**self.lists();
-        let changed = (&known.offers, &known.refused, &known.failed, &known.wants)
-            != (&could.offers, &could.refused, &could.failed, &could.wants);
+        let changed = (&known.offers, &known.refused, &known.failed, &known.wants, &known.checks)
+            != (&could.offers, &could.refused, &could.failed, &could.wants, &could.checks);
         if changed {
             let Lists { holds, coming, leaving, .. } = known.clone();
             self.published = Digested::new(Lists { holds, coming, leaving, ..could.clone() });

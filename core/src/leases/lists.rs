@@ -6,10 +6,13 @@ use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use crate::bytes::{DecodeError, Reader, Writer};
 pub use crate::compat::leases::lists::*;
-use crate::sorted::SortedSet;
+use crate::sorted::{SortedMap, SortedSet};
 
 /// A set of addresses.
 pub type Addresses = SortedSet<IpAddr>;
+
+/// Whether health checks are up, by the [`digest`] of their names.
+pub type CheckResults = SortedMap<u64, bool>;
 
 /// The most addresses that a cluster can serve by leases.
 pub const SERVED_MAX: usize = 5_000;
@@ -49,6 +52,8 @@ pub struct Lists {
     pub failed: Addresses,
     /// Addresses that an operator has moved to it.
     pub wants: Addresses,
+    /// The results of the checks that placement depends on. Earlier releases ignore them.
+    pub checks: CheckResults,
 }
 
 impl Lists {
@@ -62,9 +67,9 @@ impl Lists {
 
     /// Whether both lead to the same placement. The progress of acquiring and releasing does not matter.
     pub(super) fn same_placement_inputs(&self, other: &Self) -> bool {
-        let Self { holds, coming: _, leaving: _, offers, refused, failed, wants } = self;
-        (holds, offers, refused, failed, wants)
-            == (&other.holds, &other.offers, &other.refused, &other.failed, &other.wants)
+        let Self { holds, coming: _, leaving: _, offers, refused, failed, wants, checks } = self;
+        (holds, offers, refused, failed, wants, checks)
+            == (&other.holds, &other.offers, &other.refused, &other.failed, &other.wants, &other.checks)
     }
 
     /// The digest of the encoded lists.
@@ -80,7 +85,7 @@ impl Lists {
     }
 
     pub(super) fn encode(&self, out: &mut Writer<'_>) {
-        let Self { holds, coming, leaving, offers, refused, failed, wants } = self;
+        let Self { holds, coming, leaving, offers, refused, failed, wants, checks } = self;
         put_addresses(out, holds);
         // One bit for each address of `holds`.
         let mut bits = alloc::vec![0_u8; holds.len().div_ceil(8)];
@@ -88,6 +93,13 @@ impl Lists {
         coming.for_each(|(at, _)| bits[at / 8] |= 1 << (at % 8));
         out.bytes(&bits);
         [leaving, offers, refused, failed, wants].into_iter().for_each(|list| put_addresses(out, list));
+        if !checks.is_empty() {
+            out.count_le(checks.len());
+            for (name, up) in checks {
+                out.u64_le(*name);
+                out.u8((*up).into());
+            }
+        }
     }
 
     /// Decodes what [`encode`](Self::encode) wrote, and returns it with its digest.
@@ -100,7 +112,10 @@ impl Lists {
         let coming = coming.collect();
         let mut next = || take_addresses(&mut from);
         let (leaving, offers, refused, failed, wants) = (next()?, next()?, next()?, next()?, next()?);
-        Ok((digest(bytes), Arc::new(Self { holds, coming, leaving, offers, refused, failed, wants })))
+        let count = if from.is_empty() { 0 } else { from.u32_le()? };
+        let checks = (0..count).map(|_| Ok((from.u64_le()?, from.u8()? != 0)));
+        let checks = checks.collect::<Result<_, DecodeError>>()?;
+        Ok((digest(bytes), Arc::new(Self { holds, coming, leaving, offers, refused, failed, wants, checks })))
     }
 }
 
@@ -218,6 +233,17 @@ impl Block {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn check_results_follow_the_lists_of_earlier_releases() {
+        let plain =
+            Lists { offers: [IpAddr::from([192, 0, 2, 1])].into_iter().collect(), ..Lists::default() };
+        let lists = Lists { checks: [(7, true), (9, false)].into_iter().collect(), ..plain.clone() };
+        assert!(lists.to_bytes().starts_with(&plain.to_bytes()));
+        for one in [plain, lists] {
+            assert_eq!(Lists::decode(&one.to_bytes()), Ok((one.digest(), Arc::new(one))));
+        }
+    }
 
     #[test]
     fn thousands_of_addresses_fit_into_a_datagram() {

@@ -12,7 +12,7 @@ use core::net::IpAddr;
 
 use super::Member;
 pub use super::lists::{Addresses, Lists};
-use super::lists::{put_addresses, take_addresses};
+use super::lists::{CheckResults, put_addresses, take_addresses};
 use super::members::Members;
 use super::node_list::{ListVersion, NodeList};
 use crate::bytes::layout::{By, Form as _, layouts, variants};
@@ -78,6 +78,7 @@ impl Report {
             refused: Addresses::new(),
             failed: Addresses::new(),
             wants: Addresses::new(),
+            checks: CheckResults::new(),
         };
         self.lists.as_deref().unwrap_or(&NONE)
     }

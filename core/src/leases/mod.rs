@@ -297,8 +297,8 @@ impl Leases {
         self.lease.is_held() && self.others().all(passes)
     }
 
-    /// Sets which addresses this node can serve: `offers`, `refused`, `failed` and `wants` of `could`. Its other fields
-    /// are ignored. A change is sent immediately.
+    /// Sets which addresses this node can serve: `offers`, `refused`, `failed`, `wants` and `checks` of `could`. Its
+    /// other fields are ignored. A change is sent immediately.
     pub fn offer(&mut self, now: Instant, could: &Lists) {
         if self.holdings.offer(could) {
             self.offers_changed += 1;

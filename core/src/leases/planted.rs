@@ -82,4 +82,8 @@ plants! {
     UnreachableAddressIsKept "unreachable-address-is-kept",
     /// A peer whose stream opens is not sent the client connections that exist already.
     LatePeerGetsNoConnections "late-peer-gets-no-connections",
+    /// A node keeps offering an address that it holds, although a check that this requires is down.
+    HolderIgnoresItsChecks "holder-ignores-its-checks",
+    /// A node reports the checks of addresses as up, so that only priorities rank it.
+    WeightsAreIgnored "weights-are-ignored",
 }

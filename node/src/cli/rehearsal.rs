@@ -9,7 +9,7 @@ use standin_core::ctdb::files::public_addresses::{PublicAddress, PublicAddresses
 use standin_core::ctdb::files::{ctdb_conf, nodes::Nodes, tunables};
 use standin_core::text::decode;
 
-use crate::cluster::{Check, ClusterFile, Commands, IfDown, Profile};
+use crate::cluster::{Address, Check, ClusterFile, Commands, IfDown, Profile};
 use crate::config::words::joined;
 use crate::runtime::jobs::files::{parsed, parsed_if_there, read_if_there, tunables_files};
 
@@ -17,6 +17,10 @@ use crate::runtime::jobs::files::{parsed, parsed_if_there, read_if_there, tunabl
 const ADDRESSES_MAX: usize = 50;
 /// Checks that take longer to go down or up are not simulated run by run.
 const CHECK_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// What a file does not say about the checks that addresses name.
+pub(super) const PASS_EVERYWHERE: &str = "the checks of single addresses pass on every node; if one passes on one node \
+    only, add the time that your service needs to promote another, or use --live";
 
 /// A cluster to rehearse, and what was assumed of it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -131,6 +135,7 @@ impl Rehearsal {
             new.set("groups", joined(groups.iter().map(members), ","));
         }
         new.set_checks(&file.checks);
+        new.set_address_checks(file, some);
         let Commands { address_up, address_down, start, fit, unfit, node_lost, timeout } = &file.commands;
         let hooks = [
             ("address-up", address_up),
@@ -162,6 +167,38 @@ impl Rehearsal {
         } else if !checks.is_empty() {
             self.simulates_checks = true;
             self.set("checks", joined(checks.iter().map(check_in_words), ", "));
+        }
+    }
+
+    fn set_address_checks(&mut self, file: &ClusterFile, addresses: &[Address]) {
+        let [mut required, mut priority, mut weights, mut no_preempt] = [const { Vec::new() }; 4];
+        for address in addresses.iter().map(|one| one.public.address) {
+            let Some(its) = file.address_checks.get(&address) else { continue };
+            let item = |words: String| (!words.is_empty()).then(|| format!("{address} {words}"));
+            let hosts = file.nodes.iter().enumerate();
+            let hosts = hosts.filter_map(|(host, node)| Some(format!("n{host}={}", its.priority.get(node)?)));
+            priority.extend(item(joined(hosts, " ")));
+            no_preempt.extend((its.preempt == Some(false)).then(|| address.to_string()));
+            required.extend(item(its.required.join(" ")));
+            weights.extend(item(joined(
+                its.weights.iter().map(|(name, weight)| format!("{name}={weight}")),
+                " ",
+            )));
+        }
+        if !self.simulates_checks && required.len() + weights.len() > 0 {
+            (required, weights) = (Vec::new(), Vec::new());
+            self.assume("the checks of single addresses count for the whole host");
+        } else if required.len() + weights.len() > 0 {
+            self.assume(PASS_EVERYWHERE);
+        }
+        let options = [
+            ("address-checks", required),
+            ("priority", priority),
+            ("weights", weights),
+            ("no-preempt", no_preempt),
+        ];
+        for (option, items) in options.into_iter().filter(|(_, items)| !items.is_empty()) {
+            self.set(option, items.join(", "));
         }
     }
 
@@ -271,6 +308,17 @@ mod tests {
             "{assumed:?}"
         );
         assert!(!simulates_checks);
+    }
+
+    #[test]
+    fn the_checks_and_scores_of_addresses_are_simulated() {
+        let file = "nodes = ['10.0.0.1', '10.0.0.2']\n[[address]]\naddress = '192.0.2.10/24'\ninterface = 'eth0'\n\
+                    checks = ['db']\npriority = { '10.0.0.2' = 150 }\nweights = { db = -3 }\npreempt = false\n\
+                    [[check]]\nname = 'db'\ncommand = 'true'\n";
+        let Rehearsal { head, assumed, .. } = Rehearsal::of(&cluster::parse(file).unwrap());
+        let lines = "set address-checks 192.0.2.10 db\nset priority 192.0.2.10 n1=150\nset weights 192.0.2.10 db=-3\n\
+                     set no-preempt 192.0.2.10\n";
+        assert!(head.contains(lines) && assumed.iter().any(|one| one == PASS_EVERYWHERE), "{head}");
     }
 
     #[test]

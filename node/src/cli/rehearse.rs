@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use standin_core::cluster::Status;
 
-use crate::cli::rehearsal::Rehearsal;
+use crate::cli::rehearsal::{PASS_EVERYWHERE, Rehearsal};
 use crate::cluster;
 use crate::cluster::last_reload::IN_FORCE;
 use crate::config::words::joined;
@@ -120,6 +120,18 @@ fn as_it_is(rehearsal: &mut Rehearsal, now: &Status) {
             let _ = writeln!(rehearsal.head, "at 10s {}", step.replace('#', &host.to_string()));
         }
         rehearsal.assumed.push(format!("node {} stays as it is ({})", node.name(), nodes::state(now, node)));
+    }
+    let Some(assumed) = rehearsal.assumed.iter_mut().find(|assumed| *assumed == PASS_EVERYWHERE) else {
+        return;
+    };
+    "the checks of single addresses stay down where they are down now: no other node is promoted"
+        .clone_into(assumed);
+    for (host, (_, address)) in rehearsal.nodes.iter().enumerate() {
+        let checks = now.nodes.iter().filter(|node| node.address == *address).flat_map(|node| &node.checks);
+        let is_simulated = |name: &String| rehearsal.checks.iter().any(|(known, _)| known == name);
+        for check in checks.filter(|it| it.for_addresses && it.up == Some(false) && is_simulated(&it.name)) {
+            let _ = writeln!(rehearsal.head, "at 10s check-fail n{host} {}", check.name);
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! `standin status` and `standin addresses`: views of one [`Status`] for people, programs and monitoring systems.
 
 use serde_json::{Value, json};
-use standin_core::cluster::{AddressStatus, NodeStatus, Status, Warning};
+use standin_core::cluster::{AddressStatus, CheckStatus, NodeStatus, Status, Warning};
 
 use super::failure::{Outcome, well_if};
 use super::{key, nodes, table};
@@ -31,6 +31,7 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
         table::say("");
         print_addresses(status);
         table::say("");
+        print_address_checks(status);
         table::say(majority(status));
         print_fences(status);
         status.warnings.iter().for_each(|warning| table::say(format_args!("Problem: {warning}.")));
@@ -98,7 +99,35 @@ fn node_json(status: &Status, node: &NodeStatus) -> Value {
     if !node.paths.is_empty() {
         object["paths"] = json!(node.paths);
     }
+    if node.checks.iter().any(|check| check.for_addresses) {
+        object["address_checks"] = address_checks(node).map(|check| json!(check)).collect();
+    }
     object
+}
+
+fn address_checks(node: &NodeStatus) -> impl Iterator<Item = &CheckStatus> {
+    node.checks.iter().filter(|check| check.for_addresses)
+}
+
+/// Where each check that addresses name is up, and why it is down elsewhere.
+fn print_address_checks(status: &Status) {
+    let mut rows = Vec::new();
+    for node in &status.nodes {
+        rows.extend(address_checks(node).map(|check| {
+            let state = match check.up {
+                None => "not run yet".to_owned(),
+                Some(true) => "up".to_owned(),
+                Some(false) if check.failure.is_empty() => "down, recovering".to_owned(),
+                Some(false) => format!("down: {}", check.failure),
+            };
+            [check.name.clone(), node.name().to_string(), state]
+        }));
+    }
+    if !rows.is_empty() {
+        rows.sort_by(|[one, ..], [other, ..]| one.cmp(other));
+        table::print(["CHECK", "ON NODE", "STATE"], rows.into_iter());
+        table::say("");
+    }
 }
 
 /// As `standin check` has it; null if the node has not reported it.
@@ -127,6 +156,12 @@ fn address_json(address: &AddressStatus) -> Value {
     if address.moved_by_hand {
         object["moved_by_hand"] = true.into();
     }
+    if !address.checks.is_empty() {
+        object["checks"] = json!(address.checks);
+    }
+    if !address.scores.is_empty() {
+        object["scores"] = json!(address.scores);
+    }
     object
 }
 
@@ -150,7 +185,13 @@ fn print_addresses(status: &Status) {
     }
     let row = |one: &AddressStatus| {
         let holder = one.node.map_or_else(|| "NOT SERVED".to_owned(), |node| nodes::name(status, node));
-        [one.address.to_string(), holder, if one.moved_by_hand { "moved manually" } else { "" }.to_owned()]
+        let scores = one.scores.iter().map(|one| format!("{} on node {}", one.score, one.node));
+        let notes = [
+            one.moved_by_hand.then(|| "moved manually".to_owned()),
+            (!one.checks.is_empty()).then(|| format!("requires {}", one.checks.join(", "))),
+            (!one.scores.is_empty()).then(|| format!("scores: {}", joined(scores, ", "))),
+        ];
+        [one.address.to_string(), holder, joined(notes.into_iter().flatten(), "; ")]
     };
     table::print(["ADDRESS", "SERVED BY NODE", ""], status.addresses.iter().map(row));
 }

@@ -3,6 +3,7 @@
 //! | module | job |
 //! |---|---|
 //! | this file, `options`, `option_values`, `ip_words`, `link_sections`, `reader` | the file: its content, options, template and parser |
+//! | `address_checks` | the checks and scores of single addresses in the file |
 //! | [`host`], `late_network`, `network_warnings` | what the file means on this host |
 //! | [`start`] | from the command line to a running driver |
 //! | `host_ops`, `facts` | the machine's jobs and facts |
@@ -13,6 +14,7 @@
 //! | `log`, `views`, [`checks`] | the log, metrics, systemd's status line and `checks.json` |
 
 mod active;
+mod address_checks;
 pub mod checks;
 mod commands;
 mod connections;
@@ -50,6 +52,7 @@ use crate::net::routes::{Route, Rule};
 use crate::os::services::service_port;
 use crate::runtime::cluster_key::{Keys, key_file};
 
+pub use self::address_checks::{AddressChecks, CheckOptions};
 pub(crate) use self::options::man_page;
 pub use self::options::template;
 pub(crate) use self::probes::check_requirements;
@@ -114,6 +117,10 @@ pub struct ClusterFile {
     pub checks: Vec<Check>,
     /// What is run when an address comes or goes.
     pub commands: Commands,
+    /// The checks, priorities and weights of the addresses that have any.
+    pub address_checks: BTreeMap<IpAddr, AddressChecks>,
+    /// How the results of checks count, by name, where the file specifies it.
+    pub check_options: BTreeMap<String, CheckOptions>,
 }
 
 /// How soon a silent node counts as lost.
@@ -299,6 +306,7 @@ impl ClusterFile {
         (config.return_home, config.return_home_after) = (self.return_home, self.return_home_after);
         config.reset_clients = self.reset_clients;
         config.checks = self.checks.iter().map(Check::to_config).collect();
+        self.add_address_checks(&mut config);
         let (hooks, Commands { address_up, address_down, start, unfit, fit, node_lost, timeout }) =
             (&mut config.hooks, self.commands.clone());
         (hooks.address_up, hooks.address_down) = (address_up, address_down);
@@ -348,6 +356,7 @@ impl ClusterFile {
         if self.addresses.is_empty() {
             warnings.push("there is no address to serve (expected an [[address]])".into());
         }
+        warnings.extend(self.address_check_warnings());
         warnings
     }
 }

@@ -2,6 +2,7 @@
 //! of it. The template and the man page are generated from this table, and files are read by it.
 
 mod address;
+mod address_checks;
 mod check;
 mod cluster;
 mod commands;
@@ -18,7 +19,7 @@ use standin_core::time::Duration;
 pub(crate) use self::man_page::man_page;
 pub(super) use self::probe::KINDS;
 use super::option_values::node;
-use super::{Address, Check, ClusterFile, Commands, IfDown, Test};
+use super::{Address, AddressChecks, Check, CheckOptions, ClusterFile, Commands, IfDown, Test};
 use crate::config::toml_options::OptionSpec;
 use crate::config::toml_value::{InvalidValue, Value};
 
@@ -89,6 +90,8 @@ pub(super) struct Parsed {
     pub(super) file: ClusterFile,
     /// No node was misspelt, so an address that is not in the list is no node.
     pub(super) nodes_are_known: bool,
+    /// The names of all checks, known before their sections are read.
+    pub(super) check_names: Vec<String>,
 }
 
 impl Default for Parsed {
@@ -96,7 +99,7 @@ impl Default for Parsed {
         let commands = Commands { timeout: Duration::from_secs(10), ..Commands::default() };
         let return_home_after = Duration::from_secs(40);
         let file = ClusterFile { return_home_after, reset_clients: true, commands, ..ClusterFile::default() };
-        Self { file, nodes_are_known: false }
+        Self { file, nodes_are_known: false, check_names: Vec::new() }
     }
 }
 
@@ -134,6 +137,16 @@ impl Parsed {
         self.file.addresses.last_mut().expect("its section has begun")
     }
 
+    fn address_checks(&mut self) -> &mut AddressChecks {
+        let address = self.address().public.address;
+        self.file.address_checks.entry(address).or_default()
+    }
+
+    fn check_options(&mut self) -> &mut CheckOptions {
+        let name = self.check().name.clone();
+        self.file.check_options.entry(name).or_default()
+    }
+
     fn check(&mut self) -> &mut Check {
         self.file.checks.last_mut().expect("its section has begun")
     }
@@ -161,7 +174,10 @@ pub(super) fn of(section: Section) -> impl Iterator<Item = &'static Spec> + Clon
 }
 
 fn one_of_the_nodes(value: &Value<'_>, parsed: &Parsed) -> Result<IpAddr, InvalidValue> {
-    let node = node(value)?;
+    known_node(node(value)?, parsed)
+}
+
+fn known_node(node: IpAddr, parsed: &Parsed) -> Result<IpAddr, InvalidValue> {
     if let Some(first) = parsed.file.node_at(node).filter(|first| *first != node) {
         let what = format!("{node} is not the first address of its node");
         return Err(InvalidValue::says(what).meant(format!("\"{first}\"")));

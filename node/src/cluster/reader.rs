@@ -87,6 +87,9 @@ struct Reading<'a> {
 impl<'a> Reading<'a> {
     fn file(&mut self, table: &'a DeTable<'a>) {
         self.section(Section::Top, table, 0);
+        let checks = table.get(Section::Check.name()).map(|checks| Value::of(self.text, checks).items());
+        let name = |check: &Value<'_>| Some(check.value.get("name")?.get_ref().as_str()?.to_owned());
+        self.parsed.check_names = checks.iter().flatten().filter_map(name).collect();
         for section in &Section::ALL[1..] {
             let Some(value) = table.get(section.name()) else { continue };
             let one = std::slice::from_ref(value);

@@ -83,6 +83,41 @@ fn the_template_with_its_examples_is_valid_and_says_every_option() {
 }
 
 #[test]
+fn checks_and_scores_of_an_address_reach_the_machine() {
+    let options =
+        "checks = 'db'\npriority = { '10.0.0.2' = 150 }\npreempt = false\n[address.weights]\ndb = -30\n";
+    let check = "[[check]]\nname = 'db'\ncommand = 'true'\ninvert = true\nalarm = 'never'\n";
+    let file = reads(&format!("{SMALL}{options}{check}")).unwrap();
+    let Config { addresses, checks, .. } = file.to_config();
+    assert_eq!((&addresses[0].checks[..], addresses[0].preempt), (&["db".to_owned()][..], false));
+    assert_eq!((addresses[0].priority[&file.nodes[1]], addresses[0].weights["db"]), (150, -30));
+    assert_eq!((checks[0].invert, checks[0].alarm, file.warnings()), (true, machine::Alarm::Never, vec![]));
+    assert_eq!(reads(&format!("{SMALL}preempt = false\n{check}")).unwrap().warnings().len(), 2);
+}
+
+#[test]
+fn wrong_checks_and_scores_of_an_address_are_refused_with_place_and_cause() {
+    let second = "group = 'a'\nweights = { primary = 5 }\n[[address]]\naddress = '192.0.2.11/24'\ninterface = 'eth0'\n\
+                  group = 'a'\nweights = { primary = 6 }";
+    for (options, problem) in [
+        ("checks = ['primry']", "5:11: no [[check]] has the name `primry`"),
+        ("weights = { replica = 5 }", "5:13: no [[check]] has the name `replica`"),
+        ("weights = { primary = 0 }", "5:23: a weight of 0 has no effect"),
+        ("weights = { primary = -254 }", "5:23: `-254` is not between -253 and 253"),
+        ("weights = ['primary']", "5:11: `['primary']` is a list, not a table"),
+        ("priority = 150", "5:12: `150` is a number, not a table"),
+        ("priority = { '10.0.0.1' = 255 }", "5:27: `255` is not between 1 and 254"),
+        ("priority = { '10.0.0.9' = 5 }", "5:14: 10.0.0.9 is not one of the nodes"),
+        ("priority = { 10.0.0.1 = 5 }", "5:14: a key that contains a dot must be in quotes"),
+        (second, "11:23: 192.0.2.10 has 5 here, and one node serves both"),
+    ] {
+        let file = format!("{SMALL}{options}\n[[check]]\nname = 'primary'\ncommand = 'true'\n");
+        let problems = reads(&file).unwrap_err();
+        assert!(matches!(&problems[..], [only] if only.starts_with(problem)), "{options}: {problems:?}");
+    }
+}
+
+#[test]
 fn more_addresses_than_nodes_can_tell_each_other_of_are_refused() {
     let file = |count: u32, address: fn(u32) -> String| {
         let addresses = (0..count).map(|at| format!("[[address]]\naddress = \"{}\"\n", address(at)));

@@ -1,11 +1,13 @@
 //! The metrics and systemd's status line: views of the machine's [`Status`].
 
-use standin_core::cluster::{Cluster, Problem, Status};
+use std::collections::BTreeSet;
+
+use standin_core::cluster::{Cluster, Problem, Status, Warning};
 use standin_core::time::{Duration, Instant};
 
 use super::checks::ChecksFile;
 use crate::os::systemd::{Service, serving, waiting};
-use crate::runtime::metrics::node::{NodeMetrics, Snapshot};
+use crate::runtime::metrics::node::{AddressChecks, NodeMetrics, Snapshot};
 
 /// What shows the machine's state to other programs.
 #[derive(Debug)]
@@ -71,7 +73,27 @@ fn snapshot(status: &Status, lease_left: Duration) -> Snapshot {
         paths: paths.collect(),
         states: states.unwrap_or_default(),
         checks: checks.filter_map(|check| Some((check.name.clone(), check.up?))).collect(),
+        address_checks: address_checks(status),
         lease_left: Some(lease_left),
         fence: status.fence.map(|fence| (fence.name(), this.and_then(|node| node.fence_fallback.clone()))),
+    }
+}
+
+fn address_checks(status: &Status) -> AddressChecks {
+    let checks = status.nodes.iter().flat_map(|node| &node.checks).filter(|check| check.for_addresses);
+    let names: BTreeSet<&String> = checks.map(|check| &check.name).collect();
+    let has_alarm = |name: &String| {
+        status.warnings.iter().any(|warning| {
+            matches!(warning, Warning::CheckDownEverywhere { check, .. } | Warning::CheckDown { check, .. } if check == name)
+        })
+    };
+    let with_checks = status.addresses.iter().filter(|one| !one.checks.is_empty());
+    let scores = status.addresses.iter().filter_map(|one| {
+        Some((one.address, one.scores.iter().find(|score| score.node == status.this_node)?.score))
+    });
+    AddressChecks {
+        alarms: names.into_iter().map(|name| (name.clone(), has_alarm(name))).collect(),
+        standby: with_checks.map(|one| (one.address, one.standby.contains(&status.this_node))).collect(),
+        scores: scores.collect(),
     }
 }

@@ -18,6 +18,8 @@ pub(crate) struct Value<'a> {
     pub(crate) written: &'a str,
     /// The first of its bytes in the file.
     start: usize,
+    /// The whole file.
+    text: &'a str,
 }
 
 /// Why a value is not taken.
@@ -58,7 +60,7 @@ impl<'a> Value<'a> {
     /// A value of a file with this text.
     pub(crate) fn of(text: &'a str, value: &'a Spanned<DeValue<'a>>) -> Self {
         let span = value.span();
-        Self { value: value.get_ref(), start: span.start, written: &text[span] }
+        Self { value: value.get_ref(), start: span.start, written: &text[span], text }
     }
 
     /// The items of a list; any other value is a list of one.
@@ -67,9 +69,24 @@ impl<'a> Value<'a> {
             let Range { start, end } = item.span();
             // A list that is not closed may end before its items do.
             let written = start.checked_sub(self.start).and_then(|at| self.written.get(at..at + end - start));
-            Self { value: item.get_ref(), start, written: written.unwrap_or_default() }
+            Self { value: item.get_ref(), start, written: written.unwrap_or_default(), text: self.text }
         };
         self.value.as_array().map_or_else(|| vec![Self { ..*self }], |list| list.iter().map(item).collect())
+    }
+
+    /// The keys of a table, each with its value. Both can be blamed with [`InvalidValue::at`].
+    pub(crate) fn entries(&self) -> Result<Vec<(&'a str, Self, Self)>, InvalidValue> {
+        let table = self.value.as_table().ok_or_else(|| self.is_no("a table"))?;
+        let part = |value, span: Range<usize>| Self {
+            value,
+            text: self.text,
+            start: span.start,
+            written: &self.text[span],
+        };
+        let entries = table.iter().map(|(key, value)| {
+            (key.get_ref().as_ref(), part(value.get_ref(), key.span()), part(value.get_ref(), value.span()))
+        });
+        Ok(entries.collect())
     }
 
     /// What is wrong with it, where it stands.

@@ -9,7 +9,7 @@ use standin_core::time::{Duration, Instant};
 
 use super::fencing::Fencing;
 use crate::runtime::jobs::scripts::Scripts;
-use crate::runtime::metrics::node::Snapshot;
+use crate::runtime::metrics::node::{AddressChecks, Snapshot};
 
 const STATES: [NodeFlags; 4] =
     [NodeFlags::UNHEALTHY, NodeFlags::PERMANENTLY_DISABLED, NodeFlags::STOPPED, NodeFlags::BANNED];
@@ -63,6 +63,7 @@ pub(super) fn snapshot(
         paths: Vec::new(),
         states: STATES.map(|flag| flags.contains(flag)),
         checks: scripts.checks(),
+        address_checks: AddressChecks::default(),
         lease_left: machine.leases_in_force().map(|_| left()),
         fence: fencing.map(Fencing::state),
     }

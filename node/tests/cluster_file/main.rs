@@ -1,6 +1,7 @@
 //! `standind --config` in network namespaces: three nodes start from one `standin.toml` and no other file, and
 //! its checks, commands and rules hold.
 
+mod address_checks;
 #[path = "../common/mod.rs"]
 mod common;
 mod compatibility;

@@ -91,3 +91,23 @@ tests:
           - { labels: '{alertname="StandinDaemonHangs"}', value: 1 }
           - { labels: '{alertname="StandinHostPauses"}', value: 1 }
           - { labels: '{alertname="StandinPathDown"}', value: 1 }
+  # A check passes on the primary only, which is no alert, and from 10:00 on no host.
+  - interval: 15s
+    input_series:
+      - series: standin_address_able{job="standin",instance="a",address="192.0.2.1"}
+        values: 1x40 0x80
+      - series: standin_address_able{job="standin",instance="b",address="192.0.2.1"}
+        values: 0x120
+      - series: standin_address_standby{job="standin",instance="b",address="192.0.2.1"}
+        values: 1x120
+      - series: standin_check_up{job="standin",instance="b",check="primary"}
+        values: 0x120
+      - series: standin_check_alarm{job="standin",instance="b",check="primary"}
+        values: 0x40 1x80
+    promql_expr_test:
+      - expr: count(ALERTS) or vector(0)
+        eval_time: 10m
+        exp_samples: [{ labels: "{}", value: 0 }]
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: [{ labels: '{alertname="StandinCheckDown"}', value: 1 }]

@@ -191,8 +191,15 @@ fn edit(layout: &Layout, world: &mut World<Cluster>, host: HostId, edit: &Edit) 
 fn service(world: &mut World<Cluster>, host: HostId, check: &str, runs: bool) {
     let stopped = &mut host::faults_mut(world, host).stopped;
     let changed = if runs { stopped.remove(check) } else { stopped.insert(check.to_owned()) };
-    let is_down = !stopped.is_empty();
+    let (stopped, config) = (&host::faults(world, host).stopped, host::active_config(world, host));
+    let is_down = stopped.iter().any(|check| !options::is_for_addresses(config, check));
+    let served = config.addresses.iter().filter(|one| stopped.iter().any(|check| options::names(one, check)));
+    let addresses: Vec<_> = served
+        .flat_map(|one| options::members_of_group(config, one.address))
+        .map(|one| one.address)
+        .collect();
     world.set_service_down(host, is_down);
+    world.set_addresses_without_service(host, addresses);
     let mut checks = host::active_config(world, host).checks.iter();
     if changed && !runs && checks.any(|one| one.name == check && one.probe.watches_process()) {
         world.report(host, Fact::ProcessExited(check.to_owned()));
@@ -207,6 +214,7 @@ pub(super) fn heal(layout: &Layout, world: &mut World<Cluster>) {
         act_on(layout, world, host, &Verb::Uplink(Target::One(host), true));
         *host::faults_mut(world, host) = Faults::default();
         world.set_service_down(host, false);
+        world.set_addresses_without_service(host, Vec::new());
         world.set_guard_killed(host, false);
         act_on(layout, world, host, &Verb::Fence(Target::One(host), true));
         // It may be on its way out.

@@ -70,9 +70,11 @@ const PROBLEMS: [Named<NodeProblem>; 10] = [
     (|it| matches!(it, NodeProblem::FewerAddresses), "fewer-addresses"),
 ];
 
-const WARNINGS: [Named<Warning>; 8] = [
+const WARNINGS: [Named<Warning>; 10] = [
     (|it| matches!(it, Warning::RoutesFailed { .. }), "routes-failed"),
     (|it| matches!(it, Warning::InterfaceUnreachable { .. }), "interface-unreachable"),
+    (|it| matches!(it, Warning::CheckDownEverywhere { .. }), "check-down-everywhere"),
+    (|it| matches!(it, Warning::CheckDown { .. }), "check-down"),
     (|it| matches!(it, Warning::AnnouncementsDropped { .. }), "announcements-dropped"),
     (|it| matches!(it, Warning::PathDown { .. }), "path-down"),
     (|it| matches!(it, Warning::UdpBlocked { .. }), "udp-blocked"),

@@ -382,19 +382,30 @@ fn run_check(
 ) -> (Duration, Done) {
     let is_process = probe.watches_process();
     let takes = world.draw_effort(if is_process { QUICK } else { COMMAND });
-    let faults = faults(world, host);
-    if faults.stopped.contains(name) {
+    let (faults, checks) = (faults(world, host), &active_config(world, host).checks);
+    let (takes, done) = if faults.stopped.contains(name) {
         let end = if is_process { CommandEnd::NoProcess } else { CommandEnd::Exited(1) };
-        return (takes, Done::Command(end, String::new()));
+        (takes, Done::Command(end, String::new()))
+    } else {
+        let fault = faults.checks.get(name).copied();
+        command(
+            takes,
+            fault.or_else(|| leases_only::check_fault(&world.host(host).scripts, checks, name)),
+            timeout,
+        )
+    };
+    // An inverted check looks for something that a healthy host does not have, such as a maintenance flag.
+    let is_inverted = checks.iter().any(|check| check.name == name && check.invert);
+    if let Done::Command(end, _) = &done
+        && is_inverted
+        && *end != CommandEnd::TimedOut
+    {
+        return (
+            takes,
+            Done::Command(CommandEnd::Exited((*end == CommandEnd::Exited(0)).into()), String::new()),
+        );
     }
-    let fault = faults.checks.get(name).copied();
-    command(
-        takes,
-        fault.or_else(|| {
-            leases_only::check_fault(&world.host(host).scripts, &active_config(world, host).checks, name)
-        }),
-        timeout,
-    )
+    (takes, done)
 }
 
 fn run_hook(world: &mut World<Cluster>, host: HostId, name: String, timeout: Duration) -> (Duration, Done) {

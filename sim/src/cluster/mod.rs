@@ -25,7 +25,7 @@ use std::net::IpAddr;
 use std::ops::Range;
 use std::rc::Rc;
 
-use standin_core::cluster::{Cluster, Fence};
+use standin_core::cluster::{CheckStatus, Cluster, Fence};
 use standin_core::leases::Plant;
 use standin_core::rng::Rng;
 use standin_core::text::{Piece, Problem};
@@ -105,6 +105,8 @@ impl Kit for ClusterKit {
         (Plant::PairLeaderKeepsAll.name(), 2_000),
         (Plant::UnreachableAddressIsKept.name(), 2_000),
         (Plant::LatePeerGetsNoConnections.name(), 2_000),
+        (Plant::HolderIgnoresItsChecks.name(), 500),
+        (Plant::WeightsAreIgnored.name(), 500),
     ];
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {
@@ -183,7 +185,7 @@ impl Kit for ClusterKit {
         match machine.lease_end() {
             _ if machine.node_list().is_none() || machine.checks().any(|check| check.up.is_none()) => '?',
             None => 'o',
-            Some(_) if machine.checks().any(|check| check.up == Some(false)) => '!',
+            Some(_) if machine.checks().any(CheckStatus::makes_unhealthy) => '!',
             Some(_) => '.',
         }
     }

@@ -1,11 +1,13 @@
 //! The options of `standin.toml` in the words of a scenario: each changes a typed [`Config`]. A `set` line applies one to
 //! every host's file, the verb `edit` to some.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
-use standin_core::cluster::{AddressConfig, CheckConfig, Config, Fence, HookConfig, Probe, TimingProfile};
+use standin_core::cluster::{
+    AddressConfig, Alarm, CheckConfig, Config, Fence, HookConfig, Probe, TimingProfile,
+};
 use standin_core::leases::lists::digest;
 use standin_core::text::parse_duration;
 use standin_core::time::Duration;
@@ -40,8 +42,18 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
     (
         "checks",
         "`none`, or with commas between them: a name, then any of `process`, `if-down=serve-last`, `every=1s`, \
-         `timeout=3s`, `down-after=2`, `up-after=2`",
+         `timeout=3s`, `down-after=2`, `up-after=2`, `invert`, `alarm=any-down`",
     ),
+    (
+        "address-checks",
+        "an address and names from `checks`, `10.1.0.10 web db`, with commas between them, or `none`",
+    ),
+    ("priority", "`10.1.0.10 n0=150 n1=90` with commas between them, or `none`"),
+    (
+        "weights",
+        "an address and names from `checks`, `10.1.0.10 web=20 db=-30`, with commas between them, or `none`",
+    ),
+    ("no-preempt", "addresses with commas between them, or `none`"),
     (
         "hooks",
         "`all`, `none`, or with commas between them: `address-up`, `address-down`, `start`, `fit`, `unfit`, `node-lost`",
@@ -138,6 +150,44 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
             config.checks = items(value).map(check).collect::<Option<_>>()?;
             let names: BTreeSet<_> = config.checks.iter().map(|check| &check.name).collect();
             (names.len() == config.checks.len() && names.len() <= CHECKS_MAX).then_some(())?;
+            for one in &mut config.addresses {
+                one.checks.retain(|name| names.contains(name));
+                one.weights.retain(|name, _| names.contains(name));
+            }
+        }
+        "address-checks" => {
+            let mut all = by_address(value, |name| Some((name.to_owned(), ())))?;
+            for one in &mut config.addresses {
+                one.checks = all.remove(&one.address).unwrap_or_default().into_keys().collect();
+            }
+            names_only_its_checks(config).then_some(())?;
+        }
+        "priority" => {
+            let mut all = by_address(value, |word| {
+                let (node, priority) = word.split_once('=')?;
+                Some((*scope.nodes(node)?.first()?, number(priority, 1..=254)? as u8))
+            })?;
+            config
+                .addresses
+                .iter_mut()
+                .for_each(|one| one.priority = all.remove(&one.address).unwrap_or_default());
+        }
+        "weights" => {
+            let mut all = by_address(value, |word| {
+                let (name, weight) = word.split_once('=')?;
+                let weight =
+                    weight.parse().ok().filter(|weight: &i16| (1..=253).contains(&weight.unsigned_abs()));
+                Some((name.to_owned(), weight?))
+            })?;
+            config
+                .addresses
+                .iter_mut()
+                .for_each(|one| one.weights = all.remove(&one.address).unwrap_or_default());
+            names_only_its_checks(config).then_some(())?;
+        }
+        "no-preempt" => {
+            let all: Vec<IpAddr> = items(value).map(|word| word.parse().ok()).collect::<Option<_>>()?;
+            config.addresses.iter_mut().for_each(|one| one.preempt = !all.contains(&one.address));
         }
         "hooks" => set_hooks(&mut config.hooks, value)?,
         "hook-timeout" => config.hooks.timeout = time(value, SHORTEST..=Duration::from_secs(20))?,
@@ -178,9 +228,28 @@ pub(super) fn check_in_words(check: &CheckConfig) -> String {
     let CheckConfig { name, probe, serve_last, every, timeout, down_after, up_after, .. } = check;
     let process = if probe.watches_process() { " process" } else { "" };
     let last = if *serve_last { " if-down=serve-last" } else { "" };
+    let invert = if check.invert { " invert" } else { "" };
     format!(
-        "{name}{process}{last} every={every} timeout={timeout} down-after={down_after} up-after={up_after}"
+        "{name}{process}{last} every={every} timeout={timeout} down-after={down_after} up-after={up_after}{invert}"
     )
+}
+
+/// Whether an address names this check, so that it does not count for the host.
+pub(super) fn is_for_addresses(config: &Config, check: &str) -> bool {
+    config.addresses.iter().any(|one| names(one, check))
+}
+
+pub(super) fn names(address: &AddressConfig, check: &str) -> bool {
+    address.checks.iter().any(|name| name == check) || address.weights.contains_key(check)
+}
+
+/// The sections of an address and the others of its group; none if the file does not have it.
+pub(super) fn members_of_group(config: &Config, address: IpAddr) -> impl Iterator<Item = &AddressConfig> {
+    let group = config.addresses.iter().find(|one| one.address == address).and_then(|own| own.group.as_ref());
+    config
+        .addresses
+        .iter()
+        .filter(move |one| one.address == address || group.is_some() && one.group.as_ref() == group)
 }
 
 /// `10.1.0.10/16`.
@@ -268,6 +337,23 @@ fn set_lines(
     Some(())
 }
 
+/// Items of an address and at least one `word`.
+fn by_address<K: Ord, V>(
+    value: &str,
+    word: impl Fn(&str) -> Option<(K, V)>,
+) -> Option<BTreeMap<IpAddr, BTreeMap<K, V>>> {
+    let item = |item: &str| {
+        let (address, words) = item.split_once(' ')?;
+        Some((address.parse().ok()?, words.split_whitespace().map(&word).collect::<Option<_>>()?))
+    };
+    items(value).map(item).collect()
+}
+
+fn names_only_its_checks(config: &Config) -> bool {
+    let mut named = config.addresses.iter().flat_map(|one| one.checks.iter().chain(one.weights.keys()));
+    named.all(|name| config.checks.iter().any(|check| check.name == *name))
+}
+
 fn check(text: &str) -> Option<CheckConfig> {
     let mut words = text.split_whitespace();
     let is_name = |name: &&str| name.chars().all(|char| char.is_ascii_alphanumeric() || "-_.".contains(char));
@@ -276,6 +362,10 @@ fn check(text: &str) -> Option<CheckConfig> {
     for word in words {
         match word.split_once('=') {
             None if word == "process" => check.probe = Probe::Process(name.to_owned()),
+            None if word == "invert" => check.invert = true,
+            Some(("alarm", value)) => {
+                check.alarm = Alarm::NAMES.into_iter().find(|(name, _)| *name == value)?.1;
+            }
             Some(("if-down", value)) => check.serve_last = choice(value, "serve-nothing", "serve-last")?,
             Some(("every", value)) => check.every = time(value, SHORTEST..=HOUR)?,
             Some(("timeout", value)) => check.timeout = time(value, SHORTEST..=Duration::from_secs(60))?,

@@ -42,6 +42,7 @@ fn report(rng: &mut Rng) -> Report {
         refused: some(rng),
         failed: some(rng),
         wants: some(rng),
+        ..Lists::default()
     };
     Report {
         life,

@@ -161,11 +161,13 @@ impl Node {
 
     fn check_can_serve(&self, now: Instant, address: IpAddr) -> Result<(), String> {
         let (node, lists) = (self.endpoint.ip(), self.quorum.leases.lists());
+        let failing = self.failing_check(&self.own_view(), address);
         let problem = match self.own_problems(now).first() {
             _ if self.local.configured(address).is_none() => {
                 "does not have this address in its configuration".into()
             }
             Some(problem) => format!("cannot serve it: {problem}"),
+            None if failing.is_some() => format!("cannot serve it: {}", failing.unwrap_or_default()),
             None if lists.refused.contains(&address) => "recently failed to add it: see its log".into(),
             None if !lists.offers.contains(&address) => "has no interface with a link for it".into(),
             None if self.commands.moves.len() >= WAITING_MAX => "has too many requests waiting".to_string(),

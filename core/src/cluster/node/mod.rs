@@ -1,6 +1,7 @@
 //! A node that takes part in its cluster. Each input goes to the part that it concerns; [`Node::settle`] then carries
 //! the consequences from part to part, in a fixed order.
 
+mod address_checks;
 mod clients;
 mod commands;
 mod fence;
@@ -16,12 +17,14 @@ mod reload;
 mod shutdown;
 mod snapshot;
 mod stalls;
+mod view;
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 
+use self::address_checks::DownEverywhere;
 use self::commands::Commands;
 use self::moves::Moves;
 use self::offers::OwnReport;
@@ -35,6 +38,7 @@ use super::config::{Config, Fence, Startup};
 use super::connections::Connections;
 use super::context::{Context, Purpose};
 use super::control::Maintenance;
+use super::criteria::Criteria;
 use super::drains::Drains;
 use super::heartbeat::RequestOrigin;
 use super::hooks::{Hooks, NodeEvent};
@@ -115,6 +119,8 @@ pub(super) struct Node {
     connections: Connections,
     resets: Resets,
     checks: Checks,
+    criteria: Criteria,
+    down_everywhere: DownEverywhere,
     hooks: Hooks,
     drains: Drains,
     own: OwnReport,
@@ -176,6 +182,8 @@ impl Node {
             connections: Connections::default(),
             resets: Resets::new(own, incarnation),
             checks: Checks::default(),
+            criteria: Criteria::default(),
+            down_everywhere: DownEverywhere::default(),
             hooks: Hooks::default(),
             drains: Drains::default(),
             own: OwnReport::new(now),
@@ -319,6 +327,7 @@ impl Node {
             self.poll_peers(cx);
             self.poll_commands(cx);
             self.poll_reload(cx);
+            self.poll_check_alarms(cx);
             self.list_write.poll(cx);
             self.poll_ready(cx.now);
             self.record_moves(cx, false);
@@ -331,7 +340,7 @@ impl Node {
             self.quorum.poll(cx.now);
             self.quorum.poll_membership(cx, &self.config.nodes);
             self.apply_lease_effects(cx);
-            self.assignment.poll(cx.now, &self.config, &mut self.quorum);
+            self.assignment.poll(cx.now, &self.config, &self.criteria, &mut self.quorum);
             self.apply_lease_effects(cx);
             self.lease_changes(cx);
             self.reconcile(cx);

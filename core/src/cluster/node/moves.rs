@@ -17,7 +17,7 @@ use crate::cluster::peers::{Peer, is_served};
 use crate::cluster::wire::Message;
 use crate::host::Placed;
 use crate::leases::Member;
-use crate::leases::message::Lists;
+use crate::leases::lists::{CheckResults, Lists};
 use crate::time::{Duration, Instant};
 
 /// The most addresses that one log line names.
@@ -44,6 +44,19 @@ impl Moves {
 
     pub(super) fn node_eligible(&mut self, now: Instant, node: Member) {
         self.history.node_eligible(now, node);
+    }
+
+    /// A node on which a check of an address has come up may have become eligible for that.
+    pub(super) fn checks_changed(
+        &mut self,
+        now: Instant,
+        node: Member,
+        before: &CheckResults,
+        after: &CheckResults,
+    ) {
+        if after.iter().any(|(check, up)| *up && before.get(check) == Some(&false)) {
+            self.node_eligible(now, node);
+        }
     }
 
     pub(super) const fn reloaded(&mut self, now: Instant) {
@@ -161,6 +174,7 @@ impl Node {
         for address in after.wants.iter().filter(|address| !before.wants.contains(*address)) {
             self.moves.manual_move(cx.now, *address, peer);
         }
+        self.moves.checks_changed(cx.now, peer, &before.checks, &after.checks);
         let differs = |address: &&IpAddr| is_served(before, **address) != is_served(after, **address);
         let changed: BTreeSet<IpAddr> =
             before.holds.iter().chain(&after.holds).filter(differs).copied().collect();

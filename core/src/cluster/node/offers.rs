@@ -12,8 +12,8 @@ use crate::cluster::hooks::NodeEvent;
 use crate::cluster::notice::Notice;
 use crate::cluster::wire::{Details, Message};
 use crate::leases::Plant;
+use crate::leases::lists::{CheckResults, Lists};
 use crate::leases::membership::nodes_digest;
-use crate::leases::message::Lists;
 use crate::time::{Duration, Instant};
 
 /// Details that do not change the node's state are sent at most this often: a check may print something new each time.
@@ -42,6 +42,8 @@ pub(super) struct OwnReport {
     details_sent: Instant,
     details_unsent: bool,
     eligibility: Eligibility,
+    /// The results of the checks that addresses name.
+    results: CheckResults,
     /// The addresses that operators have moved here.
     pinned: BTreeSet<IpAddr>,
     offers_dirty: bool,
@@ -64,6 +66,7 @@ impl OwnReport {
             details_sent: now,
             details_unsent: false,
             eligibility: Eligibility::No,
+            results: CheckResults::new(),
             pinned: BTreeSet::new(),
             offers_dirty: true,
             offered: (0, 0),
@@ -174,6 +177,9 @@ impl Node {
             }
         }
         self.own.offers_dirty |= core::mem::replace(&mut self.own.eligibility, eligibility) != eligibility;
+        let results = self.criteria.results(|name| self.checks.is_up(name));
+        self.moves.checks_changed(cx.now, self.quorum.me, &self.own.results, &results);
+        self.own.offers_dirty |= core::mem::replace(&mut self.own.results, results) != self.own.results;
         self.quorum.leases.set_flags(cx.now, state.word());
         self.revision += 1;
 
@@ -227,6 +233,18 @@ impl Node {
                 self.local.offers(eligibility == Eligibility::LastResort)
             }
         };
+        lists.checks.clone_from(&self.own.results);
+        let holds = |address| self.quorum.leases.serves(address);
+        if self.plants.has(Plant::HolderIgnoresItsChecks) {
+            let held: Vec<IpAddr> = lists.offers.iter().copied().filter(|address| holds(*address)).collect();
+            self.criteria.restrict(&mut lists, holds);
+            lists.offers.extend(held);
+        } else {
+            self.criteria.restrict(&mut lists, holds);
+        }
+        if self.plants.has(Plant::WeightsAreIgnored) {
+            lists.checks.values_mut().for_each(|up| *up = true);
+        }
         self.withhold_unreachable(&mut lists);
         if self.own.state.stopping && self.plants.has(Plant::StopReleasesAtOnce) {
             lists = Lists::default();

@@ -10,6 +10,7 @@ use super::stalls::DISK_TIMEOUT;
 use crate::cluster::config::Config;
 use crate::cluster::context::{Context, Purpose};
 use crate::cluster::control::{RequestId, Response};
+use crate::cluster::criteria::Criteria;
 use crate::cluster::host::Job;
 use crate::cluster::notice::Notice;
 use crate::machine::JobId;
@@ -115,10 +116,11 @@ impl Node {
     /// Passes each part its share of the configuration. Returns how many addresses were added and removed.
     pub(super) fn apply_config(&mut self, cx: &mut Context<'_>) -> (u32, u32) {
         let own = self.endpoint.ip();
+        self.criteria = Criteria::of(&self.config);
         if !self.shutdown.is_releasing() {
-            self.checks.configure(cx, self.config.checks_of(own));
+            self.checks.configure(cx, self.config.checks_of(own), |name| self.criteria.names(name));
         }
-        self.assignment.configure(&self.config);
+        self.assignment.configure(&self.config, &self.criteria);
         self.routes.reloaded();
         self.own.mark_offers();
         self.local.configure(cx, self.config.addresses_of(own))

@@ -1,122 +1,27 @@
 //! The state of every node as this one knows it, and the [`Status`] that follows from it.
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::format;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use super::Node;
 use super::reachability::unreachable;
+use super::view::View;
 use crate::addresses::reason::Obstacle;
-use crate::cluster::checks::describe_failure;
 use crate::cluster::control::Maintenance;
 use crate::cluster::heartbeat::{NodeFlags, NodeState};
-use crate::cluster::peers::Peer;
 use crate::cluster::status::{AddressStatus, NodeName, NodeStatus, Problem, Status, Warning};
-use crate::cluster::wire::Details;
 use crate::leases::Member;
-use crate::leases::message::Lists;
 use crate::time::Instant;
 
-/// A node that is up: this one or a peer.
-struct View<'a> {
-    name: NodeName,
-    leased: bool,
-    state: NodeState,
-    lists: Arc<Lists>,
-    /// With the time at which they were true. A node of the previous release has none.
-    details: Option<(&'a Details, Instant)>,
-}
-
-impl<'a> View<'a> {
-    fn of_peer(address: IpAddr, peer: &'a Peer) -> Self {
-        let (name, details) = (NodeName { number: peer.member.0, address }, peer.details.as_ref());
-        let details = details.map(|(details, at)| (details, *at));
-        Self { name, leased: peer.leased, state: peer.state, lists: Arc::clone(&peer.lists), details }
-    }
-
-    fn details(&self) -> Option<&'a Details> {
-        self.details.map(|(details, _)| details)
-    }
-
-    /// The interfaces among `names`, or among all, if none of them has a link.
-    fn without_link(&self, names: Option<&[String]>) -> Option<Vec<String>> {
-        let interfaces = self
-            .details()?
-            .interfaces
-            .iter()
-            .filter(|one| names.is_none_or(|names| names.contains(&one.name)));
-        let down: Option<Vec<String>> = interfaces.map(|one| (!one.up).then(|| one.name.clone())).collect();
-        down.filter(|down| !down.is_empty())
-    }
-
-    fn failed_check(&self) -> Option<String> {
-        describe_failure(&self.details()?.checks)
-    }
-
-    fn problems(&self, now: Instant) -> Vec<Problem> {
-        let NodeState { flags, starting, stopping, .. } = self.state;
-        if starting || stopping {
-            return [if stopping { Problem::ShuttingDown } else { Problem::Starting }].into();
-        }
-        let no_link = || self.without_link(None).map(|down| format!("no link on {}", down.join(", ")));
-        let left =
-            self.details.and_then(|(details, at)| Some(details.drain_left?.saturating_sub(now.since(at).0)));
-        let seconds_left = left.map(|left| u32::try_from(left.div_ceil(1_000_000)).unwrap_or(u32::MAX));
-        let problems = [
-            flags
-                .contains(NodeFlags::UNHEALTHY)
-                .then(|| Problem::Unhealthy { reason: no_link().or_else(|| self.failed_check()) }),
-            flags.is_in(Maintenance::Drained).then_some(Problem::Drained { seconds_left }),
-            flags.is_in(Maintenance::Stopped).then_some(Problem::Stopped),
-            flags.is_in(Maintenance::Banned).then_some(Problem::Banned),
-            (!self.leased).then_some(Problem::NoMajority),
-        ];
-        problems.into_iter().flatten().collect()
-    }
-
-    /// `addresses`: how many the cluster has.
-    fn status(&self, now: Instant, addresses: usize) -> NodeStatus {
-        let mut problems = self.problems(now);
-        if self.details().is_some_and(|details| (1..addresses).contains(&(details.addresses as usize))) {
-            problems.push(Problem::FewerAddresses);
-        }
-        NodeStatus {
-            up: true,
-            witness: self.state.witness,
-            healthy: Some(!self.state.flags.contains(NodeFlags::UNHEALTHY)),
-            problems,
-            checks: self.details().map(|details| details.checks.clone()).unwrap_or_default(),
-            interfaces: self.details().map(|details| details.interfaces.clone()).unwrap_or_default(),
-            fence: self.details().and_then(|details| details.fence),
-            fence_fallback: self.details().and_then(|details| details.fence_fallback.clone()),
-            ..NodeStatus::new(self.name.number, self.name.address)
-        }
-    }
-}
-
 impl Node {
-    fn own_view(&self) -> View<'_> {
-        View {
-            name: NodeName { number: self.quorum.me.0, address: self.endpoint.ip() },
-            leased: self.quorum.leases.lease_end().is_some(),
-            state: self.own.state(),
-            lists: self.quorum.leases.lists(),
-            details: Some(self.own.details()),
-        }
-    }
-
     pub(super) fn own_problems(&self, now: Instant) -> Vec<Problem> {
         self.own_view().problems(now)
     }
 
     pub(in crate::cluster) fn status(&self, now: Instant) -> Status {
-        let up =
-            self.peers.iter().filter(|(_, peer)| peer.up).map(|(address, peer)| View::of_peer(address, peer));
-        let mut views: Vec<View<'_>> = up.chain([self.own_view()]).collect();
-        views.sort_by_key(|view| view.name.number);
+        let views = self.views();
         let addresses = self.address_statuses(&views);
         let mut nodes: Vec<NodeStatus> = views.iter().map(|view| view.status(now, addresses.len())).collect();
         for (address, peer) in self.peers.iter().filter(|(_, peer)| !peer.up) {
@@ -178,11 +83,12 @@ impl Node {
                 lists.failed.iter().for_each(|address| update(address, &|one| one.last_resort.push(*number)));
             }
         }
+        all.values_mut().for_each(|one| self.add_criteria(one, views));
         all.into_values().collect()
     }
 
     fn warnings(&self, status: &Status, views: &[View<'_>]) -> Vec<Warning> {
-        let mut warnings = Vec::new();
+        let mut warnings = self.check_warnings(views);
         let own = &self.config.sections;
         for (node, details) in views.iter().filter_map(|view| Some((view.name, view.details()?))) {
             let blocked = views.iter().filter(|from| details.udp_blocked.contains(&from.name.address));
@@ -254,6 +160,7 @@ impl Node {
             self.local.configured(address).or_else(|| config.iter().find(|one| one.address == address));
         let unreachable = interfaces.zip(view.details()).and_then(|(one, details)| unreachable(one, details));
         let no_link = view.without_link(interfaces.map(|one| &one.interfaces[..]));
+        let failing = self.failing_check(&view, address);
         Some(match no_link {
             _ if stopping => Obstacle::ShuttingDown,
             _ if self.quorum.membership.list().get(member).is_some_and(|entry| !entry.stays) => {
@@ -270,12 +177,15 @@ impl Node {
             None if flags.contains(NodeFlags::UNHEALTHY) => {
                 Obstacle::Unhealthy { check: view.failed_check() }
             }
+            None if failing.is_some() => Obstacle::CheckDown { check: failing? },
             None if view.details().is_some_and(|details| details.unannounced.contains(&address)) => {
                 Obstacle::AnnouncementsDropped
             }
             None if view.lists.refused.contains(&address) => unreachable.unwrap_or(Obstacle::KernelRefused),
+            None if view.lists.refused.contains(&address) => Obstacle::KernelRefused,
+            None if view.lists.offers.contains(&address) => return self.lower_score(&view, address),
             // An address that a reload has removed is no longer offered either.
-            None if view.lists.offers.contains(&address) || interfaces.is_none() => return None,
+            None if interfaces.is_none() => return None,
             None => Obstacle::Unknown,
         })
     }

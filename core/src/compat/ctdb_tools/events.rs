@@ -52,7 +52,7 @@ impl WithCtdbTools {
         }
         let (at, output): (_, String) = match event.as_ref().and_then(Text::as_str) {
             Some("monitor") if self.cluster.checks().all(|check| check.up.is_some()) => {
-                (now, self.cluster.checks().filter(|check| check.up == Some(false)).map(describe).collect())
+                (now, self.cluster.checks().filter(|check| check.makes_unhealthy()).map(describe).collect())
             }
             Some("init" | "setup" | "startup") => (Instant(0), String::new()),
             _ => return Err(EINVAL),

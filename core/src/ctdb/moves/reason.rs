@@ -158,7 +158,10 @@ impl Unfit {
                 Self::Refused
             }
             Obstacle::ScriptFailed => Self::ScriptFailed,
-            Obstacle::Unreachable { .. } | Obstacle::Unknown => Self::Unable,
+            Obstacle::Unreachable { .. }
+            | Obstacle::CheckDown { .. }
+            | Obstacle::LowerScore { .. }
+            | Obstacle::Unknown => Self::Unable,
         }
     }
 

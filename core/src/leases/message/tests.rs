@@ -31,6 +31,7 @@ fn report() -> impl Strategy<Value = Report> {
         refused: offers.clone(),
         failed: leaving.clone(),
         wants: holds.clone(),
+        checks: (0..).zip(&offers).map(|(name, address)| (name, address.is_ipv4())).collect(),
         holds,
         leaving,
         offers,

@@ -5,7 +5,7 @@ use standin_core::address_syntax::interface;
 
 use super::super::ip_words;
 use super::super::option_values::{label, name, one_line, public_address, word};
-use super::{Spec, one_of_the_nodes};
+use super::{Spec, address_checks, one_of_the_nodes};
 use crate::config::toml_value::InvalidValue;
 
 pub(super) const ADDRESS: &[Spec] = &[
@@ -59,6 +59,38 @@ pub(super) const ADDRESS: &[Spec] = &[
         .unset("no group", "\"web\"")
         .says(&["The addresses of a group always stay together on one node."])
         .read(|value, parsed| name(value).map(|name| parsed.address().group = Some(name))),
+    Spec::new("checks")
+        .takes_list("a list of names of checks")
+        .unset("none", "[\"web\"]")
+        .says(&[
+            "The checks that must be up on the node that serves this address. A check that any address names here or in",
+            "`weights` no longer counts for the whole node. This and the next three options apply to the whole group.",
+        ])
+        .read(address_checks::required),
+    Spec::new("priority")
+        .takes("a table of nodes with numbers from 1 to 254: { \"10.0.0.1\" = 150 }")
+        .unset("100 for each node", "{ \"10.0.0.1\" = 150 }")
+        .says(&[
+            "The base of each node's score. The eligible node with the highest score serves the address, and `prefer` only",
+            "breaks ties. A node that has just become eligible waits for `return-home-after`, unless its checks weigh more.",
+        ])
+        .read(address_checks::priority),
+    Spec::new("weights")
+        .takes("a table of checks with numbers from -253 to 253, except 0: { web = 20 }")
+        .unset("none", "{ web = 20 }")
+        .says(&[
+            "What checks add to a node's score: a positive weight while the check is up, a negative one while it is down.",
+            "The sum is limited to the range from 1 to 254.",
+        ])
+        .read(address_checks::weights),
+    Spec::new("preempt")
+        .takes("true or false")
+        .default("true")
+        .says(&[
+            "Whether a node with a higher score takes the address from an eligible node. With false, scores only choose",
+            "the next node, and the first while the cluster starts.",
+        ])
+        .read(address_checks::preempt),
     Spec::new("label")
         .takes("at most 15 characters, starting with the interface name")
         .unset("none", "\"eth0:web\"")

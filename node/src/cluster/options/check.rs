@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use standin_core::cluster::Alarm;
 use standin_core::time::Duration;
 
 use super::super::IfDown;
@@ -16,7 +17,7 @@ pub(super) const CHECK: &[Spec] = &[
         .takes("\"serve-nothing\" or \"serve-last\"")
         .default("\"serve-nothing\"")
         .says(&[
-            "What a node does while the check is down:",
+            "What a node does while the check is down, with all addresses or with those that have it in `checks`:",
             "  serve-nothing  it releases its addresses; if the check is down on all nodes, no address is served",
             "  serve-last     it serves only what no other node can; if the check is down on all nodes, they keep \
              serving",
@@ -56,4 +57,19 @@ pub(super) const CHECK: &[Spec] = &[
         .default("2")
         .says(&["Consecutive successes after which the check is up again."])
         .read(|value, parsed| value.number(COUNTS).map(|count| parsed.check().up_after = count as u32)),
+    Spec::new("invert")
+        .takes("true or false")
+        .default("false")
+        .says(&["Whether a run that fails or times out counts as a success, and one that succeeds as a failure."])
+        .read(|value, parsed| value.yes_no().map(|yes| parsed.check_options().invert = yes)),
+    Spec::new("alarm")
+        .takes("\"all-down\", \"any-down\" or \"never\"")
+        .default("\"all-down\"")
+        .says(&[
+            "When a check that addresses name is a problem in the status, the log and the metrics:",
+            "  all-down  while it is up on no node; for a check that passes on one node only, such as a primary",
+            "  any-down  while it is down on any node; for a service that runs on all of them",
+            "  never     for a check that may be down everywhere",
+        ])
+        .read(|value, parsed| value.one_of(&Alarm::NAMES).map(|alarm| parsed.check_options().alarm = alarm)),
 ];

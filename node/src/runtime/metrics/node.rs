@@ -22,9 +22,11 @@ const BOUNDS: [u64; 6] = [1_000, 10_000, 50_000, 150_000, 500_000, 2_000_000];
 const STATES: [&str; 4] = ["unhealthy", "drained", "stopped", "banned"];
 
 /// Causes of moves, as their label has them.
-const CAUSES: [&str; 17] = [
+const CAUSES: [&str; 19] = [
     "lost",
     "unhealthy",
+    "check",
+    "score",
     "no_link",
     "refused",
     "drained",
@@ -84,10 +86,22 @@ pub(crate) struct Snapshot {
     /// Whether this node is unhealthy, drained, stopped and banned.
     pub(crate) states: [bool; 4],
     pub(crate) checks: Vec<(String, bool)>,
+    pub(crate) address_checks: AddressChecks,
     /// The time left of this node's lease, zero without one; none by CTDB's rules.
     pub(crate) lease_left: Option<Duration>,
     /// The fence that this node relies on, and why that is not the packet fence; none without leases.
     pub(crate) fence: Option<(&'static str, Option<String>)>,
+}
+
+/// What follows from the checks that addresses name.
+#[derive(Default)]
+pub(crate) struct AddressChecks {
+    /// Each such check, and whether it is a problem.
+    pub(crate) alarms: Vec<(String, bool)>,
+    /// Each address that requires checks, and whether only those keep this node from serving it.
+    pub(crate) standby: Vec<(IpAddr, bool)>,
+    /// This node's score for each address that has scores.
+    pub(crate) scores: Vec<(IpAddr, u8)>,
 }
 
 /// The copy that the server's thread reads.
@@ -209,6 +223,7 @@ impl State for NodeState {
         page.flags("standin_node_state", help, "state", states);
         let checks = checks.iter().cloned();
         page.flags("standin_check_up", "Whether a check of this node succeeds.", "check", checks);
+        self.snapshot.address_checks.write(page);
         if let Some(margin) = self.margin {
             let help = "Minimum remaining time of this node's lease during the last minute; 0 without one.";
             page.gauge("standin_lease_margin_seconds", help, seconds(margin));
@@ -239,6 +254,27 @@ fn write_connections(page: &mut Page, counts: &ConnectionCounts) {
     page.family("standin_connections_ignored_total", "counter", help).sample(&[], counts.ignored);
     let help = "Connections of earlier holders that this node has sent a tickle ACK for.";
     page.family("standin_connections_reset_total", "counter", help).sample(&[], counts.reset);
+}
+
+impl AddressChecks {
+    fn write(&self, page: &mut Page) {
+        if !self.alarms.is_empty() {
+            let help =
+                "Whether a check that addresses name is down where its option `alarm` requires it to be up.";
+            page.flags("standin_check_alarm", help, "check", self.alarms.iter().cloned());
+        }
+        if !self.standby.is_empty() {
+            let help = "Whether this node is healthy, but a check that the address requires is down on it.";
+            page.flags("standin_address_standby", help, "address", self.standby.iter().copied());
+        }
+        if !self.scores.is_empty() {
+            let help = "This node's priority for the address plus the weights of its checks.";
+            let mut family = page.family("standin_address_score", "gauge", help);
+            for (address, score) in &self.scores {
+                family.sample(&[("address", &address.to_string())], score);
+            }
+        }
+    }
 }
 
 impl Delays {
@@ -290,6 +326,7 @@ mod tests {
             paths: Vec::new(),
             states: [false; 4],
             checks: Vec::new(),
+            address_checks: AddressChecks::default(),
             lease_left: None,
             fence: None,
         };

@@ -3,6 +3,7 @@
 use standin_core::cluster::Cluster;
 use standin_core::time::Duration;
 
+use super::address_checks::Demands;
 use super::observer::{Holders, Observer};
 use super::timeline::before;
 use super::{Rule, Verdict};
@@ -28,7 +29,7 @@ impl Rule for Announced {
             if !is_mute.was(true, from) {
                 continue;
             }
-            let Some((nodes, _)) = seen.agreed(from).filter(|(nodes, _)| nodes.contains(host)) else {
+            let Some((nodes, file)) = seen.agreed(from).filter(|(nodes, _)| nodes.contains(host)) else {
                 continue;
             };
             let Some(other) = nodes.iter().find(|other| seen.is_eligible(*other, from)) else { continue };
@@ -37,6 +38,7 @@ impl Rule for Announced {
                 if holders.was(Holders::One(host), from)
                     && holders.since > is_mute.since.max(seen.hosts.disturbed)
                     && !world.is_added_by_hand(host, address)
+                    && Demands::of(seen, file, address).are_met(other, from)
                 {
                     let what = format!(
                         "{host} keeps {address}, which it cannot announce, although {other} can serve it"

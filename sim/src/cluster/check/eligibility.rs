@@ -1,10 +1,14 @@
 //! Whether a host can serve addresses, judged by the faults of its services and its kernel. For a while after a fault has
 //! begun or ended, neither that nor the opposite is certain.
 
-use standin_core::cluster::{CheckConfig, Cluster};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use standin_core::cluster::{CheckConfig, Cluster, Config};
 use standin_core::time::Duration;
 
 use super::super::host;
+use super::super::options::is_for_addresses;
 use super::reachable::Reach;
 use super::timeline::{Lingering, Since};
 use crate::compat::leases_only;
@@ -20,13 +24,25 @@ const RETRY_MAX: Duration = Duration::from_secs(16);
 /// The same if another node can.
 const WITHHELD_MAX: Duration = Duration::from_secs(160);
 
+/// What is known of one check.
+#[derive(Clone, Copy, Debug, Default)]
+struct Check {
+    /// Addresses name it, so it does not count for the host.
+    for_addresses: bool,
+    may_be_down: Lingering,
+    /// Whether its runs fail, and the time until it is surely down then.
+    fails: Since<Option<Duration>>,
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Eligibility {
+    /// The checks of its file, by name.
+    checks: BTreeMap<String, Check>,
     /// A bit for each interface on the clients' network that has a link.
     links: Since<u8>,
     /// A check that keeps it from serving may be down, or a check may lack its first result.
     may_be_unhealthy: Lingering,
-    /// Any check may be down.
+    /// Any check of the host may be down.
     may_be_degraded: Lingering,
     /// The first check that fails and keeps it from serving, and the time until it is surely down.
     failing: Since<Option<(usize, Duration)>>,
@@ -56,14 +72,26 @@ impl Eligibility {
         };
         let recovery = checks.iter().map(|check| check.timeout + check.every.times(check.up_after.into()));
         let recovery = recovery.max().unwrap_or_default();
-        let faulty = || checks.iter().filter(|check| fault(check).is_some());
-        self.may_be_unhealthy.update(now, faulty().any(|check| !check.serve_last), recovery);
-        self.may_be_degraded.update(now, faulty().next().is_some(), recovery);
-        let fails = |(_, check): &(usize, &CheckConfig)| {
-            !check.serve_last && fault(check).is_some_and(|fault| !matches!(fault, ScriptFault::Slow(_)))
+        // An inverted check passes when it times out.
+        let surely_fails = |check: &CheckConfig| match fault(check) {
+            None | Some(ScriptFault::Slow(_)) => false,
+            Some(ScriptFault::Hangs) => !check.invert,
+            Some(ScriptFault::Fails(_) | ScriptFault::FailsLate(_)) => true,
         };
         let delay =
             |check: &CheckConfig| check.every.max(check.timeout).times(u64::from(check.down_after) + 1);
+        for check in checks {
+            if let Some(known) = self.checks.get_mut(&check.name) {
+                known.may_be_down.update(now, fault(check).is_some(), recovery);
+                known.fails.set(now, surely_fails(check).then(|| delay(check)));
+            }
+        }
+        let of_host = |check: &CheckConfig| self.checks.get(&check.name).is_some_and(|it| !it.for_addresses);
+        let faulty = || checks.iter().filter(|check| of_host(check) && fault(check).is_some());
+        self.may_be_unhealthy.update(now, faulty().any(|check| !check.serve_last), recovery);
+        self.may_be_degraded.update(now, faulty().next().is_some(), recovery);
+        let fails =
+            |(_, check): &(usize, &CheckConfig)| of_host(check) && !check.serve_last && surely_fails(check);
         self.failing.set(now, checks.iter().enumerate().find(fails).map(|(at, check)| (at, delay(check))));
 
         let refuses =
@@ -78,16 +106,39 @@ impl Eligibility {
     }
 
     /// A daemon has started, or has loaded another file: its checks begin anew.
-    pub(super) fn loaded(&mut self, world: &World<Cluster>, host: HostId, checks: &[CheckConfig]) {
-        let now = world.now();
+    pub(super) fn loaded(&mut self, world: &World<Cluster>, host: HostId, file: &Config, node: IpAddr) {
+        let (now, checks) = (world.now(), file.checks_of(node));
+        let before = std::mem::take(&mut self.checks);
+        for check in checks {
+            let known = before.get(&check.name).copied().unwrap_or_default();
+            let (for_addresses, mut may_be_down) = (is_for_addresses(file, &check.name), known.may_be_down);
+            if may_be_down.applies(now) {
+                may_be_down.update(now, true, Duration::ZERO);
+                // A check keeps its state when it begins to count for the host.
+                if known.for_addresses && !for_addresses {
+                    self.may_be_unhealthy.update(now, true, Duration::ZERO);
+                    self.may_be_degraded.update(now, true, Duration::ZERO);
+                }
+            }
+            self.checks.insert(check.name.clone(), Check { for_addresses, may_be_down, ..Check::default() });
+        }
         for doubt in [&mut self.may_be_unhealthy, &mut self.may_be_degraded] {
             doubt.update(now, doubt.applies(now), Duration::ZERO);
         }
         self.follow_faults(world, host, checks);
         self.failing.since = now;
-        if self.may_be_degraded.applies(now) {
+        if self.may_be_degraded.applies(now)
+            || self.checks.values().any(|check| check.may_be_down.applies(now))
+        {
             self.checked = now + checks.iter().map(|check| check.timeout).max().unwrap_or_default();
         }
+    }
+
+    /// Whether a check has surely been up since `from`, or surely down.
+    pub(super) fn is_up(&self, check: &str, from: Moment) -> Option<bool> {
+        let Check { may_be_down, fails, .. } = self.checks.get(check)?;
+        let is_down = fails.value.is_some_and(|delay| fails.since + delay <= from);
+        (is_down || !may_be_down.applies(from)).then_some(!is_down)
     }
 
     /// Whether it has surely been able to serve since `from`, at least as a last resort.
@@ -98,7 +149,7 @@ impl Eligibility {
             && !self.refuses.applies(from)
     }
 
-    /// Whether all checks have been up since `from`, and no address was withheld.
+    /// Whether all checks of the host have been up since `from`, and no address was withheld.
     pub(super) fn is_flawless(&self, from: Moment) -> bool {
         !self.may_be_degraded.applies(from) && !self.withholds.applies(from) && self.reach.is_flawless(from)
     }
@@ -114,6 +165,9 @@ impl Eligibility {
 
     /// Whether its eligibility has surely been the same since `from`.
     pub(super) fn is_steady(&self, from: Moment) -> bool {
-        self.links.since <= from && self.is_flawless(from) || self.obstacle(from).is_some()
+        let mut of_addresses = self.checks.iter().filter(|(_, check)| check.for_addresses);
+        let are_decided =
+            of_addresses.all(|(name, _)| self.checked <= from && self.is_up(name, from).is_some());
+        self.links.since <= from && self.is_flawless(from) && are_decided || self.obstacle(from).is_some()
     }
 }

@@ -4,6 +4,7 @@
 //! One [`Observer`] follows the run for all of them, with `eligibility`, `requests` and `membership`. Each of the other
 //! files has one family of promises, as a [`Rule`].
 
+mod address_checks;
 mod announced;
 mod clients;
 mod clocks;
@@ -55,6 +56,9 @@ pub(super) const PROMISES: &[Promise] = &[
     ("group-on-one-node", "placement", "docs/reference/configuration.md, All options"),
     ("preferred-node-serves", "placement", "docs/reference/configuration.md, All options"),
     ("ineligible-node-is-idle", "placement", "docs/guides/health-checks.md, Watch a process"),
+    ("required-check-is-up", "placement", "docs/guides/health-checks.md, Checks for one address"),
+    ("highest-score-serves", "placement", "docs/guides/health-checks.md, Priorities and weights"),
+    ("alarm-follows-checks", "placement", "docs/guides/health-checks.md, Checks for one address"),
     ("move-arrives", "placement", "docs/reference/configuration.md, All options"),
     ("status-matches-kernels", "status", "docs/reference/standin-command.md, `status`"),
     ("recorded-move-happened", "history", "docs/reference/configuration.md, Files"),

@@ -280,7 +280,7 @@ impl Observer {
         if !Rc::ptr_eq(&it.file, &file) || it.started == now {
             (it.file, it.loaded, self.changed) = (file, now, now);
             it.eligibility.reach.follow(world, host, &it.file);
-            it.eligibility.loaded(world, host, it.file.checks_of(self.layout.address(host)));
+            it.eligibility.loaded(world, host, &it.file, self.layout.address(host));
         }
         let has_list = world.host(host).disk.read(host::NODE_LIST).is_ok();
         self.membership.loaded(now, host, (it.nodes.value, nodes), has_list);

@@ -7,6 +7,8 @@ use std::net::IpAddr;
 use standin_core::cluster::{Cluster, Config};
 use standin_core::time::Duration;
 
+use super::super::options::{is_for_addresses, members_of_group};
+use super::address_checks::{Demands, check_alarms, check_holder};
 use super::host_set::HostSet;
 use super::observer::Observer;
 use super::requests::Move;
@@ -34,12 +36,7 @@ pub(super) struct Placement {
 
 /// An address and the others of its group; empty if the file does not have it.
 pub(super) fn group_of(file: &Config, address: IpAddr) -> Vec<IpAddr> {
-    let Some(own) = file.addresses.iter().find(|one| one.address == address) else { return Vec::new() };
-    let members = file
-        .addresses
-        .iter()
-        .filter(|one| one.address == address || own.group.is_some() && one.group == own.group);
-    members.map(|one| one.address).collect()
+    members_of_group(file, address).map(|one| one.address).collect()
 }
 
 /// The node whose daemon serves an address.
@@ -60,11 +57,17 @@ impl Placement {
                 let what = format!("{host} serves {address}, although it {obstacle}");
                 return Err(Violation::liveness("ineligible-node-is-idle", what));
             }
+            if !one.checks.is_empty() || !one.priority.is_empty() || !one.weights.is_empty() {
+                check_holder(seen, (nodes, file), (address, host), from)?;
+            }
             let first = one.group.as_ref().map(|group| *groups.entry(group).or_insert((address, host)));
             if let Some((first, other)) = first.filter(|(_, other)| *other != host) {
                 let what = format!("{first} on {other} and {address} on {host} are a group");
                 return Err(Violation::liveness("group-on-one-node", what));
             }
+        }
+        if file.checks.iter().any(|check| is_for_addresses(file, &check.name)) {
+            check_alarms(seen, world, (nodes, file), from)?;
         }
         Ok(())
     }
@@ -75,9 +78,12 @@ impl Placement {
         let Some((nodes, _)) = seen.calm(from) else { return Ok(()) };
         for one in file.addresses.iter().filter(|one| !one.prefer.is_empty()) {
             let mut preferred = one.prefer.iter().filter_map(|node| seen.layout.host_at(*node));
-            let best = preferred.find(|host| nodes.contains(*host) && seen.obstacle(*host, from).is_none());
+            let demands = Demands::of(seen, file, one.address);
+            let best = preferred.find(|host| {
+                nodes.contains(*host) && seen.obstacle(*host, from).is_none() && demands.are_met(*host, from)
+            });
             let (Some(best), Some(host)) = (best, server(world, nodes, one.address)) else { continue };
-            if host == best {
+            if host == best || demands.has_scores() {
                 continue;
             }
             // The manual does not say which address of a group decides.
@@ -109,6 +115,7 @@ impl Placement {
             || !nodes.contains(on)
             || !nodes.contains(to)
             || !seen.is_eligible(to, from)
+            || !Demands::of(seen, file, address).are_met(to, from)
             || seen.requests.moves.iter().enumerate().any(competes)
         {
             return Ok(());

@@ -7,6 +7,7 @@ use standin_core::cluster::{AddressConfig, Cluster, Config};
 use standin_core::time::Duration;
 
 use super::super::host;
+use super::address_checks::Demands;
 use super::observer::{Holders, Observer};
 use super::timeline::{Lingering, Since, before};
 use super::{Rule, Verdict};
@@ -80,7 +81,7 @@ impl Rule for Reachable {
         if seen.hosts.running.iter().all(|host| reach(host).is_flawless(from)) {
             return Ok(());
         }
-        let Some((nodes, _)) = seen.agreed(from) else { return Ok(()) };
+        let Some((nodes, file)) = seen.agreed(from) else { return Ok(()) };
         let Some(other) = nodes.iter().find(|other| seen.is_eligible(*other, from)) else { return Ok(()) };
         self.looked += 1;
         for (address, holders) in seen.addresses(world) {
@@ -89,6 +90,7 @@ impl Rule for Reachable {
                 && nodes.contains(host)
                 && !world.is_added_by_hand(host, address)
                 && let Some(obstacle) = reach(host).obstacle(address, from)
+                && Demands::of(seen, file, address).are_met(other, from)
             {
                 let what = format!("{host} keeps {address} {obstacle}, although {other} can serve it");
                 return Err(Violation::liveness("holder-is-reachable", what));

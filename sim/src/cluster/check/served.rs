@@ -4,6 +4,7 @@
 use standin_core::cluster::Cluster;
 use standin_core::time::Duration;
 
+use super::address_checks::Demands;
 use super::host_set::HostSet;
 use super::observer::{Daemon, Holders, Link, Observer};
 use super::timeline::before;
@@ -66,9 +67,11 @@ impl Rule for Served {
             else {
                 continue;
             };
-            if let Some((address, _)) =
-                unserved().find(|(address, _)| it.file.addresses.iter().any(|one| one.address == *address))
-            {
+            let can_serve = |address| {
+                it.file.addresses.iter().any(|one| one.address == address)
+                    && Demands::of(seen, &it.file, address).permit(server, from)
+            };
+            if let Some((address, _)) = unserved().find(|(address, _)| can_serve(*address)) {
                 let quorum = hosts_in_sentence(&quorum.iter().collect::<Vec<_>>());
                 let what = format!(
                     "{address} has been on no host for {patience}, although {server} can serve it and has a quorum: {quorum}"

@@ -8,6 +8,7 @@ use std::rc::Rc;
 use standin_core::cluster::{Cluster, Notice};
 use standin_core::time::Duration;
 
+use super::address_checks::Demands;
 use super::observer::{Daemon, Holders, Link, Observer};
 use super::placement::group_of;
 use super::reunion::Reunion;
@@ -74,10 +75,13 @@ impl Stability {
     ) -> Verdict {
         let (it, established) = (seen.hosts.get(host), self.hosts[host.index()].established);
         let Some(from) = seen.horizon(world.now()).filter(|_| !it.file.return_home) else { return Ok(()) };
+        let demands = Demands::of(seen, &it.file, address);
         let has_served = |from: Moment| {
             established.is_some_and(|established| established <= from)
                 && seen.hosts.steady(from).contains(host)
                 && seen.is_eligible(host, from)
+                && demands.are_met(host, from)
+                && !demands.may_preempt(host, from)
         };
         let group = group_of(&it.file, address);
         if group.is_empty()

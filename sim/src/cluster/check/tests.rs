@@ -63,6 +63,8 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
         ("late-peer-gets-no-connections", "clients/restarted_peer", "client-is-reset"),
         ("first-path-only", "paths/pair_survives_the_loss_of_its_private_link", split),
         ("pair-leader-keeps-all", "pairs/split_heals_and_addresses_stay", "address-stays"),
+        ("holder-ignores-its-checks", "checks/addresses_follow_primary_and_replica", "required-check-is-up"),
+        ("weights-are-ignored", "checks/weights_are_added_up", "highest-score-serves"),
     ] {
         let path = format!("{}/../scenarios/cluster/{scenario}.scn", env!("CARGO_MANIFEST_DIR"));
         let text = std::fs::read_to_string(path).expect(scenario);

@@ -3,6 +3,7 @@
 //!
 //! All of it is drawn as the text of a scenario, so whatever a seed does, a scenario can do.
 
+mod address_checks;
 mod clients;
 mod families;
 mod membership;
@@ -47,7 +48,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 29] = [
+const SEQUENCES: [Sequence; 30] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -100,6 +101,11 @@ const SEQUENCES: [Sequence; 29] = [
     sequence("change-paths", |it| when(it.has_second_path(), 6), paths::change),
     sequence("split-pair", |it| when(it.nodes.len() == 2, 8), paths::split_pair),
     sequence("idle-clients", |it| when(!it.config().addresses.is_empty(), 8), clients::idle_clients),
+    sequence(
+        "switch-roles",
+        |it| when(!it.address_checks().is_empty() && it.servers().len() > 1, 40),
+        address_checks::switch_roles,
+    ),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];

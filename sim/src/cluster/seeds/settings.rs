@@ -6,6 +6,7 @@ use standin_core::rng::Rng;
 
 use super::super::options::{HOOKS, OPTIONS};
 use super::super::settings::{HOST_SETTINGS, Layout};
+use super::address_checks;
 use super::script::{first_nodes, joined, sample, without};
 use crate::plan::Setup;
 use crate::plan::fault_families::pick;
@@ -73,6 +74,15 @@ const STAGES: [&[Row]; 3] = [
             it.address(rng).filter(|_| it.layout.interfaces.len() == 2).map(|address| address.to_string())
         }),
         ("reset-clients", 5, |_, _| word("false")),
+        ("address-checks", 25, |rng, it| address_checks::required(rng, &it.layout.files[0])),
+        ("weights", 25, |rng, it| address_checks::weights(rng, &it.layout.files[0])),
+        ("priority", 15, |rng, it| address_checks::priority(rng, &it.layout.files[0], it.nodes)),
+        ("no-preempt", 25, |rng, it| {
+            it.layout.files[0]
+                .checks
+                .first()
+                .and_then(|_| address_checks::no_preempt(rng, &it.layout.files[0]))
+        }),
     ],
 ];
 
@@ -173,10 +183,13 @@ fn checks(rng: &mut Rng, _: &Cluster<'_>) -> Option<String> {
         &["", " up-after=1", " up-after=3"],
     ];
     let names = &["web", "db"][..pick(rng, &[1, 1, 2])];
-    Some(joined(
-        names.iter().map(|name| format!("{name}{}", WORDS.map(|words| pick(rng, words)).concat())),
-        ", ",
-    ))
+    let mut all: Vec<_> =
+        names.iter().map(|name| format!("{name}{}", WORDS.map(|words| pick(rng, words)).concat())).collect();
+    for check in &mut all {
+        check.push_str(pick(rng, &["", "", "", "", "", " invert"]));
+        check.push_str(pick(rng, &["", "", "", "", " alarm=any-down", " alarm=never"]));
+    }
+    Some(joined(all, ", "))
 }
 
 fn groups(rng: &mut Rng, it: &Cluster<'_>) -> Option<String> {

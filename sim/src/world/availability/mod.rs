@@ -35,6 +35,8 @@ pub struct Client {
     reachable: ReachableTime,
     /// The hosts to which the way is not open.
     paths: BTreeMap<HostId, Path>,
+    /// The addresses at which a host does not answer although it may have them.
+    without_service: BTreeMap<HostId, Vec<IpAddr>>,
     distances: BTreeMap<HostId, Duration>,
     watched: BTreeMap<IpAddr, Watched>,
     /// Whether addresses that are watched from now on get a history.
@@ -124,6 +126,7 @@ impl Client {
         Self {
             reachable: ReachableTime::new(seed),
             paths: BTreeMap::new(),
+            without_service: BTreeMap::new(),
             distances: BTreeMap::new(),
             watched: BTreeMap::new(),
             keeps_history: false,
@@ -235,6 +238,7 @@ impl Client {
     fn answering(&self, address: IpAddr, lan: &Lan) -> Vec<HostId> {
         let mut hosts: Vec<HostId> =
             lan.holders(address).filter(|&host| self.path(host) == Path::OPEN).collect();
+        hosts.retain(|host| self.without_service.get(host).is_none_or(|all| !all.contains(&address)));
         hosts.sort_by_key(|host| (self.distances.get(host).copied().unwrap_or_default(), *host));
         hosts
     }

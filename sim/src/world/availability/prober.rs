@@ -76,6 +76,18 @@ impl<M: Machine> World<M> {
         self.prober.lan.holders(address)
     }
 
+    /// The client gets no answers from a host at these addresses, because the service behind them has stopped.
+    pub(crate) fn set_addresses_without_service(&mut self, host: HostId, addresses: Vec<IpAddr>) {
+        let Prober { lan, client, .. } = &mut self.prober;
+        let before = client.without_service.insert(host, addresses.clone()).unwrap_or_default();
+        if before != addresses {
+            for address in before.into_iter().chain(addresses) {
+                client.holders_changed(self.now, address, lan);
+            }
+            self.prober_schedule();
+        }
+    }
+
     /// Kernels, power or cuts may not be what they were.
     pub(in crate::world) fn prober_changed(&mut self) {
         if self.prober.watched.is_empty() {

@@ -1,0 +1,83 @@
+//! The checks and scores of single addresses, as the file specifies them.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use standin_core::cluster::{Alarm, Config};
+
+use super::{Address, ClusterFile};
+
+/// What one `[[address]]` asks of a node beyond its health.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct AddressChecks {
+    /// The option `checks`.
+    pub required: Vec<String>,
+    /// The option `priority`.
+    pub priority: BTreeMap<IpAddr, u8>,
+    /// The option `weights`.
+    pub weights: BTreeMap<String, i16>,
+    /// The option `preempt`, if it is set.
+    pub preempt: Option<bool>,
+}
+
+/// How the results of one `[[check]]` count.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct CheckOptions {
+    /// The option `invert`.
+    pub invert: bool,
+    /// The option `alarm`.
+    pub alarm: Alarm,
+}
+
+impl ClusterFile {
+    /// The options of each address of this one's group, or its own if it has no group.
+    pub(super) fn checks_of_group(&self, of: &Address) -> impl Iterator<Item = (IpAddr, &AddressChecks)> {
+        let members = self.addresses.iter().filter(move |one| {
+            one.public.address == of.public.address || of.group.is_some() && one.group == of.group
+        });
+        members.filter_map(|one| Some((one.public.address, self.address_checks.get(&one.public.address)?)))
+    }
+
+    pub(super) fn add_address_checks(&self, config: &mut Config) {
+        for one in &mut config.addresses {
+            if let Some(AddressChecks { required, priority, weights, preempt }) =
+                self.address_checks.get(&one.address).cloned()
+            {
+                (one.checks, one.priority, one.weights) = (required, priority, weights);
+                one.preempt = preempt.unwrap_or(true);
+            }
+        }
+        for check in &mut config.checks {
+            let options = self.check_options.get(&check.name).copied().unwrap_or_default();
+            (check.invert, check.alarm) = (options.invert, options.alarm);
+        }
+    }
+
+    /// The options that have no effect.
+    pub(super) fn address_check_warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for one in &self.addresses {
+            let has_scores = |(_, it): (_, &AddressChecks)| !it.priority.is_empty() || !it.weights.is_empty();
+            let own = self.address_checks.get(&one.public.address);
+            if own.is_some_and(|own| own.preempt == Some(false)) && !self.checks_of_group(one).any(has_scores)
+            {
+                warnings.push(format!(
+                    "`preempt` has no effect on {} (expected `priority` or `weights` beside it)",
+                    one.public.address
+                ));
+            }
+        }
+        for (name, _) in self.check_options.iter().filter(|(_, options)| options.alarm == Alarm::Never) {
+            let names = |it: &AddressChecks| it.required.contains(name) || it.weights.contains_key(name);
+            if !self.address_checks.values().any(names) {
+                warnings.push(format!(
+                    "`alarm` has no effect on check {name}, which counts for the whole node (expected its name in \
+                     `checks` or `weights` of an address)"
+                ));
+            }
+        }
+        warnings
+    }
+}
