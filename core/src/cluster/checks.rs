@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use super::config::{Alarm, CheckConfig};
 use super::context::{Context, Purpose};
-use super::host::Job;
+use super::host::{CommandEnd, Job};
 use super::notice::Notice;
 use super::status::CheckStatus;
 use crate::machine::JobId;
@@ -113,10 +113,22 @@ impl Checks {
     }
 
     /// Counts the result of a run. Returns whether the check's status has changed.
-    pub(super) fn finished(&mut self, cx: &mut Context<'_>, name: &str, failure: Option<String>) -> bool {
+    pub(super) fn finished(
+        &mut self,
+        cx: &mut Context<'_>,
+        name: &str,
+        end: &CommandEnd,
+        output: &str,
+    ) -> bool {
         let Some(check) = self.all.iter_mut().find(|check| check.config.name == name) else { return false };
         let before = check.status.clone();
         check.running = None;
+        // A check that cannot be run has no result to invert.
+        let inverts = check.config.invert && !matches!(end, CommandEnd::NotStarted(_));
+        let failure = match end.failure(output) {
+            None if inverts => Some("it succeeds, and has `invert`".into()),
+            failure => failure.filter(|_| !inverts),
+        };
         count(&mut check.status, &check.config, failure);
         let changed = check.status != before;
         if check.status.up != before.up {
@@ -156,10 +168,6 @@ impl Checks {
 
 /// Counts one result. The first result decides alone.
 fn count(status: &mut CheckStatus, config: &CheckConfig, failure: Option<String>) {
-    let failure = match failure {
-        None if config.invert => Some("it succeeds, and has `invert`".into()),
-        failure => failure.filter(|_| !config.invert),
-    };
     let passed = failure.is_none();
     let (streak, other, needed) = match passed {
         true => (&mut status.successes, &mut status.failures, config.up_after),

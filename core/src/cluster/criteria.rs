@@ -188,6 +188,11 @@ impl Group {
         Some(sum.clamp((*SCORES.start()).into(), (*SCORES.end()).into()) as u8)
     }
 
+    /// Whether the checks add less to a node's priority than they did `before`.
+    pub(super) fn has_fallen(&self, before: &CheckResults, now: &CheckResults) -> bool {
+        self.weight(before).zip(self.weight(now)).is_some_and(|(before, now)| now < before)
+    }
+
     /// What the checks add to a node's priority.
     fn weight(&self, results: &CheckResults) -> Option<i32> {
         let counted = |(name, weight): (&String, &i16)| {

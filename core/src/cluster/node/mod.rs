@@ -300,7 +300,7 @@ impl Node {
                 self.hooks.finished(cx, address, end.failure(&output));
             }
             (Purpose::Check(name), Done::Command(end, output)) => {
-                if self.checks.finished(cx, &name, end.failure(&output)) {
+                if self.checks.finished(cx, &name, &end, &output) {
                     self.own.mark();
                 }
             }

@@ -178,6 +178,12 @@ impl Node {
         }
         self.own.offers_dirty |= core::mem::replace(&mut self.own.eligibility, eligibility) != eligibility;
         let results = self.criteria.results(|name| self.checks.is_up(name));
+        // A manual move must not keep an address on a service that has failed since.
+        self.own.pinned.retain(|address| {
+            self.criteria
+                .group_of(*address)
+                .is_none_or(|group| !group.has_fallen(&self.own.results, &results))
+        });
         self.moves.checks_changed(cx.now, self.quorum.me, &self.own.results, &results);
         self.own.offers_dirty |= core::mem::replace(&mut self.own.results, results) != self.own.results;
         self.quorum.leases.set_flags(cx.now, state.word());

@@ -65,6 +65,7 @@ pub(super) const ADDRESS: &[Spec] = &[
         .says(&[
             "The checks that must be up on the node that serves this address. A check that any address names here or in",
             "`weights` no longer counts for the whole node. This and the next three options apply to the whole group.",
+            "For a service that runs on every node, give the check `alarm = \"any-down\"`.",
         ])
         .read(address_checks::required),
     Spec::new("priority")
