@@ -41,7 +41,11 @@ fn addresses_follow_the_primary_and_the_highest_score() {
         prints(2, &status, "Cluster healthy.\nexit 0");
         prints(2, &nagios, "OK: ");
         // Only a move that has settled is recorded.
-        prints(2, &format!("{STANDIN} why {writes}"), Network::Private.address(primary).to_string().as_str());
+        prints(
+            2,
+            &format!("{STANDIN} why {writes}"),
+            Network::Private.address(primary).split('/').next().unwrap(),
+        );
     }
     prints(
         0,

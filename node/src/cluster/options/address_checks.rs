@@ -72,7 +72,9 @@ fn check(name: &str, parsed: &Parsed) -> Result<String, InvalidValue> {
 }
 
 fn serving_node(text: &str, parsed: &Parsed) -> Result<IpAddr, InvalidValue> {
-    let node = text.parse::<IpAddr>().map(|node| node.to_canonical());
+    // As in `nodes`, a prefix length is ignored.
+    let address = text.split_once('/').map_or(text, |(address, _)| address);
+    let node = address.parse::<IpAddr>().map(|node| node.to_canonical());
     let node = node.map_err(|_| InvalidValue::says(format!("{} is not an IP address", quoted(text))))?;
     if parsed.file.witnesses.contains(&node) {
         return Err(InvalidValue::says(format!("{node} is a witness and serves no address")));
