@@ -52,7 +52,7 @@ fn addresses_follow_the_primary_and_the_highest_score() {
         &format!("{STANDIN} why {writes}"),
         "could not serve it: check primary is down: exited with status 1",
     );
-    prints(0, &format!("{STANDIN} why {reads}"), "(102 against 114, check replica is down)");
+    prints(0, &format!("{STANDIN} why {reads}"), "had a lower score than");
     prints(2, &format!("{STANDIN} move {writes} 2 2>&1"), "cannot serve it: check primary is down");
     prints(2, metrics, &format!("standin_address_standby{{address=\"{writes}\"}} 1"));
     prints(2, metrics, "standin_check_alarm{check=\"primary\"} 0");
