@@ -8,7 +8,7 @@ use standin_node::cluster_file;
 use standin_node::import::import;
 
 /// What files are made of, and what breaks them.
-const PIECES: [&str; 60] = [
+const PIECES: [&str; 66] = [
     "vrrp_instance",
     "vrrp_script",
     "vrrp_sync_group",
@@ -21,6 +21,12 @@ const PIECES: [&str; 60] = [
     "track_script",
     "track_interface",
     "track_process",
+    "track_file",
+    "file /run/a\n",
+    "a weight 254\n",
+    "priority 255\n",
+    "init_file\n",
+    "param_match\n",
     "unicast_peer",
     "group",
     "state MASTER\n",

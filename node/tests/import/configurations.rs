@@ -34,8 +34,11 @@ fn becomes(files: &[&str], nodes: &[&str], lines: &[&str], notes: &[&str]) {
 
 #[test]
 fn two_web_hosts_become_a_cluster() {
-    let lines =
-        ["nodes = [\"10.0.0.1\", \"10.0.0.2\"]", "address = \"192.0.2.10/24\"", "prefer = [\"10.0.0.1\"]"];
+    let lines = [
+        "nodes = [\"10.0.0.1\", \"10.0.0.2\"]",
+        "address = \"192.0.2.10/24\"",
+        "weights = { \"chk_nginx\" = -20 }",
+    ];
     let notes = ["a.conf:4,8, tests/import/configurations/web-pair/b.conf:4,8: no mail is sent"];
     becomes(&["web-pair/a.conf", "web-pair/b.conf"], &TWO, &lines, &notes);
 }
@@ -48,9 +51,12 @@ fn two_balancers_name_each_other() {
 
 #[test]
 fn two_hosts_that_both_serve_keep_their_shares() {
-    let lines = ["prefer = [\"10.0.0.1\"]", "prefer = [\"10.0.0.2\"]", "return-home = true"];
-    let notes = ["once its host has been healthy for 40 s"];
-    becomes(&["both-serve/1.conf", "both-serve/2.conf"], &TWO, &lines, &notes);
+    let lines = [
+        r#"priority = { "10.0.0.1" = 150, "10.0.0.2" = 100 }"#,
+        r#"priority = { "10.0.0.1" = 100, "10.0.0.2" = 150 }"#,
+        "return-home-after = \"0s\"",
+    ];
+    becomes(&["both-serve/1.conf", "both-serve/2.conf"], &TWO, &lines, &[]);
 }
 
 #[test]
@@ -58,10 +64,15 @@ fn two_firewalls_keep_their_group_and_delay() {
     let lines = [
         "group = \"GATEWAY\"",
         "return-home-after = \"60s\"",
-        "command = \"grep -qx 1 /sys/class/net/eth0/carrier\"",
+        "file = \"/sys/class/net/eth0/carrier\"",
         "/etc/conntrackd/primary-backup.sh primary",
     ];
-    becomes(&["firewalls/fw1.conf", "firewalls/fw2.conf"], &TWO, &lines, &["`link-eth0` applies to all"]);
+    becomes(
+        &["firewalls/fw1.conf", "firewalls/fw2.conf"],
+        &TWO,
+        &lines,
+        &["also run for FAULT when the node is drained"],
+    );
 }
 
 #[test]
@@ -70,7 +81,7 @@ fn three_hosts_of_a_control_plane_become_a_cluster() {
     let lines = [
         "nodes = [\"10.0.0.1\", \"10.0.0.2\", \"10.0.0.3\"]",
         "address = \"192.0.2.14/32\"",
-        "prefer = [\"10.0.0.1\", \"10.0.0.2\"]",
+        r#"priority = { "10.0.0.1" = 101, "10.0.0.2" = 100, "10.0.0.3" = 99 }"#,
         "down-after = 10",
     ];
     becomes(&files.each_ref().map(String::as_str), &[], &lines, &["create a cluster key with `standin key`"]);
@@ -97,9 +108,10 @@ fn addresses_of_both_families_stay_together() {
 fn one_file_may_speak_of_two_hosts() {
     let lines = [
         "nodes = [\"10.0.0.1\", \"10.0.0.2\"]",
-        "prefer = [\"10.0.0.1\"]",
-        "command = \"runuser -u postgres -- /usr/local/bin/pg_is_primary\"",
-        "address-up = \"/usr/local/bin/pg_role INSTANCE PGSQL MASTER 100\"",
+        r#"priority = { "10.0.0.1" = 120, "10.0.0.2" = 110 }"#,
+        "preempt = false",
+        "user = \"postgres\"",
+        "address-up = \"/usr/local/bin/pg_role INSTANCE PGSQL MASTER 120\"",
     ];
     becomes(&["database/db.conf"], &[], &lines, &["`notify_stop`"]);
 }

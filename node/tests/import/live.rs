@@ -55,7 +55,7 @@ fn a_live_pair_moves_over_without_a_lost_answer() {
     let toml = import(&files, &[node(0), node(1)]).unwrap().toml;
     // Where addresses are while hosts change, they stay.
     let stays: String =
-        toml.lines().filter(|line| !line.starts_with("prefer")).map(|line| format!("{line}\n")).collect();
+        toml.lines().filter(|line| !line.starts_with("priority")).map(|line| format!("{line}\n")).collect();
     assert!(toml.len() > stays.len(), "{toml}");
     bed.go_by(&stays).unwrap();
     let said = bed.command(0, env!("CARGO_BIN_EXE_standin")).unwrap().args(["check", FILE]).output().unwrap();

@@ -4,5 +4,7 @@ mod any_text;
 #[path = "../common/mod.rs"]
 mod common;
 mod configurations;
+mod differential;
 mod live;
 mod mistakes;
+mod statements;

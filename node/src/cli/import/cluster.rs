@@ -1,229 +1,141 @@
-//! The files of all hosts → one cluster: each address once, with the nodes that had the highest priority for it;
-//! scripts and their weights as checks.
+//! The files of all hosts → one cluster: each address once, with its priorities, checks, routes and hooks.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use standin_core::leases::lists::exceeded_limit;
-use standin_core::time::Duration;
 
+use super::checks::checks;
 use super::commands::commands;
-use super::draft::{Draft, Section, duration, interfaces, list, name, quoted};
-use super::keepalived::addresses::Address;
+use super::draft::{Draft, check_nodes, list, name, quoted, table};
 use super::keepalived::host::{Host, Instance};
-use super::keepalived::tracking::Check;
 use super::nodes::nodes;
 use super::notes::{Kind, Notes, Place, quoted as shown};
-use crate::cluster::Test;
-
-/// An address as all hosts have it.
-struct Shared<'a> {
-    first: &'a Address,
-    /// Of the first file that has it.
-    instance: &'a Instance,
-    interfaces: Vec<&'a str>,
-    /// The nodes that have it, with its instance there.
-    hosts: Vec<(IpAddr, &'a Instance)>,
-}
+use super::scores::{placement, scores};
+use super::units::{self, Shared, shared, units};
 
 /// Makes one cluster.
 ///
 /// # Errors
-/// If the files do not say which nodes there are.
+/// If the files do not say which nodes there are, or exceed a limit.
 pub(super) fn cluster(hosts: &[Host], named: &[IpAddr], notes: &mut Notes) -> Result<Draft, String> {
     let (nodes, owners) = nodes(hosts, named)?;
+    check_nodes(&nodes)?;
     if hosts.len() < nodes.len() {
-        let what = "the files of the other hosts were not given: their priorities, interfaces and scripts are not known";
+        let what = "the files of the other hosts were not given: their priorities are guessed, and they get the same \
+                    interfaces and scripts";
         notes.add(Kind::Missing, Place::default(), what);
     }
-    let shared = shared(hosts, &owners, &nodes, notes);
+    let mut shared = shared(hosts, &owners, &nodes, notes);
     if let Some(expected) = exceeded_limit(&shared.iter().map(|one| one.first.address).collect()) {
         return Err(format!("{} addresses are too many for a cluster (expected {expected})", shared.len()));
     }
-    let mut sections: Vec<Section> = Vec::new();
-    let groups = groups(&shared);
-    let mut instances_seen: Vec<&str> = Vec::new();
+    shared.retain(|one| {
+        let problem = one.section().problem(&nodes);
+        problem.inspect(|why| notes.add(Kind::Missing, one.first.place, format!("omitted: {why}"))).is_none()
+    });
+    report_instances_without_addresses(hosts, &owners, &shared, notes);
+    let units = units(hosts, &owners, &mut shared, notes);
+    let scores: Vec<_> = units.iter().map(|unit| scores(unit, &owners, &nodes, notes)).collect();
+    let (checks, named) = checks(&units, &nodes, notes)?;
+    let mut taken = Vec::new();
+    let groups: Vec<_> =
+        units.iter().map(|unit| (unit.size > 1).then(|| name(unit.name, &mut taken))).collect();
+
+    let (mut sections, mut firsts) = (Vec::new(), Vec::new());
+    let (mut instances_seen, mut units_seen) = (BTreeSet::new(), BTreeSet::new());
     for one in &shared {
-        let first = one.first;
-        // What belongs to the instance comes and goes with its first address.
-        let is_first = !instances_seen.contains(&one.instance.name.as_str());
-        instances_seen.push(&one.instance.name);
-        let of_instance = |all: &[String]| (is_first && !all.is_empty()).then(|| list(all));
-        let prefer = preferred(one, &nodes);
-        let address = quoted(&format!("{}/{}", first.address, bits(first)));
-        sections.push(
-            Section::new("[[address]]", first.place)
-                .required("address", address)
-                .required("interface", interfaces(&one.interfaces))
-                .optional("prefer", (!prefer.is_empty()).then(|| list(&prefer)))
-                .optional("group", groups.get(group_of(one.instance)).map(|group| quoted(group)))
-                .optional("label", first.label.as_deref().map(quoted))
-                .optional("routes", of_instance(&one.instance.routes))
-                .optional("rules", of_instance(&one.instance.rules)),
-        );
+        let mut section = one
+            .section()
+            .optional("group", groups[one.unit].as_deref().map(quoted))
+            .optional("label", one.first.label.as_deref().map(quoted));
+        // What belongs to an instance comes and goes with its first address.
+        let keys = one.hosts.iter().map(|(node, instance)| (*node, &instance.name));
+        if keys.filter(|key| !instances_seen.insert(*key)).count() == 0 {
+            section = section
+                .optional("routes", entries(one, "routes", |instance| &instance.routes, &nodes, notes))
+                .optional("rules", entries(one, "rules", |instance| &instance.rules, &nodes, notes));
+            firsts.push((one, !named[one.unit].required.is_empty()));
+        }
+        // These apply to the whole group.
+        if units_seen.insert(one.unit) {
+            let (scores, named) = (&scores[one.unit], &named[one.unit]);
+            let is_ranked = !scores.priority.is_empty() || !named.weights.is_empty();
+            section = section
+                .linked("priority", table(&scores.priority))
+                .linked("weights", table(&named.weights))
+                .linked("preempt", (is_ranked && !scores.preempts).then(|| "false".to_owned()))
+                .linked("checks", (!named.required.is_empty()).then(|| list(&named.required)));
+        }
+        sections.push(section);
+        sections.extend(one.repeats.iter().map(|repeat| units::section(repeat, &[&repeat.interface])));
     }
-    sections.extend(placement(&shared, &nodes, notes));
-    sections.extend(checks(hosts, notes));
-    let first: Vec<_> = shared.iter().map(|one| (one.first.address, one.instance)).collect();
-    sections.push(commands(hosts, &first, notes));
+    sections.extend(placement(&scores, notes));
+    sections.extend(checks);
+    sections.push(commands(hosts, &owners, &firsts, notes));
     Ok(Draft { nodes, sections })
 }
 
-fn shared<'a>(hosts: &'a [Host], owners: &[IpAddr], nodes: &[IpAddr], notes: &mut Notes) -> Vec<Shared<'a>> {
-    let mut shared: Vec<Shared<'a>> = Vec::new();
-    let mut places: BTreeMap<IpAddr, usize> = BTreeMap::new();
+/// In clouds an instance often has no address, and its `notify_master` claims one through the provider's API.
+fn report_instances_without_addresses(
+    hosts: &[Host],
+    owners: &[IpAddr],
+    shared: &[Shared<'_>],
+    notes: &mut Notes,
+) {
+    let used: BTreeSet<_> =
+        shared.iter().flat_map(|one| &one.hosts).map(|(node, one)| (node, &one.name)).collect();
+    if hosts.iter().all(|host| host.instances.is_empty()) {
+        notes.add(
+            Kind::Missing,
+            Place::default(),
+            "there is no `vrrp_instance`, so the new file has no address",
+        );
+    }
     for (host, owner) in hosts.iter().zip(owners) {
-        for (instance, address) in host.addresses() {
-            let (ip, place) = (address.address, address.place);
-            if nodes.contains(&ip) {
-                let what =
-                    format!("{ip} is a node's own address, which never moves: give clients another one");
-                notes.add(Kind::Missing, place, what);
-                continue;
-            }
-            let at = *places.entry(ip).or_insert(shared.len());
-            if at == shared.len() {
-                shared.push(Shared { first: address, instance, interfaces: Vec::new(), hosts: Vec::new() });
-            }
-            let one = &mut shared[at];
-            if !one.interfaces.contains(&address.interface.as_str()) {
-                one.interfaces.push(&address.interface);
-            }
-            if one.hosts.iter().all(|(known, _)| known != owner) {
-                one.hosts.push((*owner, instance));
-            } else {
-                notes.mistake(place, format!("{ip} is a duplicate: this line is omitted"));
-            }
-        }
-    }
-    for one in shared.iter().filter(|one| hosts.len() > 1 && one.hosts.len() < hosts.len()) {
-        let what = format!(
-            "{} is not in the files of all hosts: with Standin, any of them may serve it",
-            one.first.address
-        );
-        notes.add(Kind::Different, one.first.place, what);
-    }
-    shared
-}
-
-/// keepalived takes the network itself, and its broadcast address, for a host's.
-fn bits(address: &Address) -> u8 {
-    let IpAddr::V4(v4) = address.address else { return if address.bits == 0 { 128 } else { address.bits } };
-    let host = v4.to_bits().checked_shl(address.bits.into()).unwrap_or(0);
-    let all = u32::MAX.checked_shl(address.bits.into()).unwrap_or(0);
-    if address.bits == 0 || (address.bits < 31 && (host == 0 || host == all)) { 32 } else { address.bits }
-}
-
-/// What keeps addresses together: a group of instances, else the instance itself.
-fn group_of(instance: &Instance) -> &str {
-    instance.group.as_deref().unwrap_or(&instance.name)
-}
-
-/// The new names of groups that have more than one address.
-fn groups<'a>(shared: &[Shared<'a>]) -> BTreeMap<&'a str, String> {
-    let mut taken = Vec::new();
-    let mut sizes: BTreeMap<&str, usize> = BTreeMap::new();
-    shared.iter().for_each(|one| *sizes.entry(group_of(one.instance)).or_default() += 1);
-    sizes.retain(|_, size| *size > 1);
-    sizes.into_keys().map(|group| (group, name(group, &mut taken))).collect()
-}
-
-/// The nodes of an address by their priority, without those that have the least.
-fn preferred(one: &Shared<'_>, nodes: &[IpAddr]) -> Vec<IpAddr> {
-    if let [(owner, instance)] = one.hosts[..] {
-        // The other hosts' priorities are not known.
-        return if instance.is_master && nodes.len() > 1 { vec![owner] } else { Vec::new() };
-    }
-    let least = one.hosts.iter().map(|(_, instance)| instance.priority).min();
-    let mut best: Vec<_> = one.hosts.iter().filter(|(_, instance)| Some(instance.priority) > least).collect();
-    best.sort_by_key(|(_, instance)| -instance.priority);
-    best.into_iter().map(|(owner, _)| *owner).collect()
-}
-
-/// Whether addresses go back to the host with the highest priority.
-fn placement(shared: &[Shared<'_>], nodes: &[IpAddr], notes: &mut Notes) -> Option<Section> {
-    let prefers = shared.iter().filter(|one| !preferred(one, nodes).is_empty());
-    let best = prefers.filter_map(|one| one.hosts.iter().max_by_key(|(_, instance)| instance.priority));
-    let best: Vec<_> = best.map(|(_, instance)| *instance).collect();
-    let stays = best.iter().find(|instance| !instance.preempts);
-    let returns: Vec<_> = best.iter().filter(|instance| instance.preempts).collect();
-    if let (Some(_), Some(first)) = (stays, returns.first()) {
-        let what =
-            "`return-home` applies to all addresses: since one instance has `nopreempt`, none fails back";
-        notes.add(Kind::Different, first.place, what);
-    }
-    let delay =
-        returns.iter().map(|instance| instance.preempt_delay).max().filter(|delay| *delay > Duration::ZERO);
-    let goes_home = !returns.is_empty() && stays.is_none();
-    if goes_home && delay.is_none() {
-        let what = "an address fails back once its host has been healthy for 40 s, not immediately: see \
-                    `return-home-after`";
-        notes.add(Kind::Different, returns[0].place, what);
-    }
-    goes_home.then(|| {
-        Section::new("[placement]", returns[0].place)
-            .optional("return-home", Some("true".to_owned()))
-            .optional("return-home-after", delay.map(duration))
-    })
-}
-
-fn checks(hosts: &[Host], notes: &mut Notes) -> Vec<Section> {
-    let mut taken = Vec::new();
-    let mut known: Vec<&Check> = Vec::new();
-    let mut sections = Vec::new();
-    let difference = difference(hosts);
-    for check in hosts.iter().flat_map(|host| &host.checks) {
-        let called = shown(&check.name);
-        if let Some(same) = known.iter().find(|known| known.name == check.name) {
-            if same.test != check.test {
-                let what = format!("{called} differs between the hosts: the first file's is used");
-                notes.add(Kind::Different, check.place, what);
-            }
-            continue;
-        }
-        known.push(check);
-        let all = hosts.iter().map(|host| host.instances.len()).max().unwrap_or(0);
-        if check.instances.len() < all && check.weight == 0 {
-            let some = check.instances.join(", ");
-            let what = format!("{called} applies to all addresses of a host, not only to those of {some}");
-            notes.add(Kind::Different, check.place, what);
-        }
-        if check.weight != 0 && check.weight.abs() <= difference {
+        for instance in host.instances.iter().filter(|one| !used.contains(&(owner, &one.name))) {
             let what = format!(
-                "{called} has the weight {}, and the hosts' priorities differ by {difference}: with keepalived its \
-                 failure alone causes no failover; with Standin it does",
-                check.weight
+                "the instance {} has no address that can be imported, so its notify scripts, routes and rules are \
+                 omitted. Standin elects a host for each address: give the instance one, even an unused one, and import \
+                 again",
+                shown(&instance.name)
             );
-            notes.mistake(check.place, what);
+            let scripts = instance.notify.iter().map(|script| script.place);
+            let entries = instance.routes.iter().chain(&instance.rules).map(|(place, _)| *place);
+            scripts
+                .chain(entries)
+                .chain([instance.place])
+                .for_each(|place| notes.add(Kind::Missing, place, &what));
         }
-        let section =
-            Section::new("[[check]]", check.place).required("name", quoted(&name(&check.name, &mut taken)));
-        let section = match &check.test {
-            Test::Command(command) => section.required("command", quoted(command)),
-            Test::Process(process) => section.required("process", quoted(process)),
-            Test::Other(_) => section,
-        };
-        let timeout = check.timeout.min(Duration::from_secs(60));
-        sections.push(
-            section
-                .optional("every", Some(duration(check.every.min(Duration::from_secs(3_600)))))
-                .optional("timeout", matches!(check.test, Test::Command(_)).then(|| duration(timeout)))
-                .optional("down-after", Some(check.fall.min(1_000).to_string()))
-                .optional("up-after", Some(check.rise.min(1_000).to_string()))
-                .optional("if-down", (check.weight != 0).then(|| quoted("serve-last"))),
-        );
     }
-    sections
 }
 
-/// By how much the priorities of two hosts differ for the same address, at least.
-fn difference(hosts: &[Host]) -> i64 {
-    let priorities = |host: &Host| -> BTreeMap<IpAddr, i64> {
-        host.addresses().map(|(instance, address)| (address.address, instance.priority)).collect()
-    };
-    let all: Vec<_> = hosts.iter().map(priorities).collect();
-    let pairs = all.windows(2).flat_map(|pair| {
-        pair[0].iter().filter_map(|(address, priority)| Some(priority - pair[1].get(address)?))
-    });
-    pairs.map(i64::abs).min().unwrap_or(0)
+/// The value of `routes` or `rules`. Each entry is tried alone, so that a bad one does not cost the others.
+fn entries(
+    one: &Shared<'_>,
+    option: &str,
+    of: fn(&Instance) -> &Vec<(Place, String)>,
+    nodes: &[IpAddr],
+    notes: &mut Notes,
+) -> Option<String> {
+    let texts = |instance| of(instance).iter().map(|(_, text)| text).collect::<BTreeSet<_>>();
+    let first = texts(one.instance());
+    for (_, other) in &one.hosts[1..] {
+        let own = texts(other);
+        let extra = of(other).iter().filter(|(_, text)| !first.contains(text));
+        for (place, _) in extra.chain(of(one.instance()).iter().filter(|(_, text)| !own.contains(text))) {
+            let what = format!("the hosts' {option} differ: those of the first file are used on all hosts");
+            notes.add(Kind::Different, *place, what);
+        }
+    }
+    let mut kept = Vec::new();
+    for (place, text) in of(one.instance()) {
+        match one.section().required(option, list(&[text])).problem(nodes) {
+            Some(why) => {
+                notes.add(Kind::Missing, *place, format!("this line is omitted from `{option}`: {why}"));
+            }
+            None => kept.push(text),
+        }
+    }
+    (!kept.is_empty()).then(|| list(&kept))
 }

@@ -1,63 +1,131 @@
-//! Notify scripts → `[commands]`. keepalived runs one for each instance, Standin for each address: the first address of an
-//! instance stands for it.
+//! Notify scripts → `[commands]`. keepalived runs them for each instance, Standin for each address: the first address of
+//! an instance stands for it.
+//!
+//! A host that fails runs both `unfit` and `address-down`, where keepalived enters only FAULT. A marker file therefore
+//! defers BACKUP until the host has recovered.
 
 use std::net::IpAddr;
 
 use super::draft::{Section, quoted};
-use super::keepalived::host::{Host, Instance, Notify};
-use super::notes::{Kind, Notes};
+use super::keepalived::host::Host;
+use super::keepalived::notify::State;
+use super::notes::{Kind, Notes, Place};
+use super::probe::is_one_of;
+use super::units::Shared;
+use crate::cluster::RUN;
 
-/// The section; it is empty if no command is run.
-pub(super) fn commands(hosts: &[Host], addresses: &[(IpAddr, &Instance)], notes: &mut Notes) -> Section {
-    let mut instances: Vec<(IpAddr, &Instance)> = Vec::new();
-    for (address, instance) in addresses {
-        if instances.iter().all(|(_, known)| known.name != instance.name) {
-            instances.push((*address, instance));
-        }
+/// The section; it is empty if no command is run. `instances` has the first address of each instance, and whether that
+/// address requires checks of its own.
+pub(super) fn commands(
+    hosts: &[Host],
+    owners: &[IpAddr],
+    instances: &[(&Shared<'_>, bool)],
+    notes: &mut Notes,
+) -> Section {
+    let marker = format!("{RUN}/notify-fault");
+    let (mut up, mut down, mut faults, mut backups) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    for (one, has_own_checks) in instances {
+        report(one, *has_own_checks, notes);
+        let [master, backup, fault] =
+            [State::Master, State::Backup, State::Fault].map(|state| scripts(one, state));
+        let address = one.first.address;
+        up.extend(master.map(|master| (address, master)));
+        down.extend(backup.as_ref().map(|backup| match fault {
+            Some(_) => (address, format!("if [ ! -e {marker} ]; then\n{backup}\nfi")),
+            None => (address, backup.clone()),
+        }));
+        faults.extend(fault);
+        backups.extend(backup);
     }
-    tell_of_differences(hosts, &instances, notes);
-    let alone = addresses.len() == 1;
-    let for_address = |of: fn(&Notify) -> &Vec<String>| {
-        let with = instances.iter().filter(|(_, instance)| !of(&instance.notify).is_empty());
-        let cases: Vec<_> =
-            with.map(|(address, instance)| (address, of(&instance.notify).join("\n"))).collect();
-        if let ([(_, only)], true) = (&cases[..], alone) {
-            return Some(only.clone());
+    let startup: Vec<_> =
+        owners.iter().zip(hosts).map(|(node, host)| (*node, host.startup.clone())).collect();
+    let mut start: Vec<String> = merged(&startup).into_iter().collect();
+    let mut fit = Vec::new();
+    if !backups.is_empty() {
+        let backups = backups.join("\n");
+        faults.insert(0, format!("touch {marker}"));
+        fit.push(format!("if rm {marker} 2>/dev/null; then\n{backups}\nfi"));
+        // keepalived begins as a backup.
+        start.extend([format!("rm -f {marker}"), backups]);
+    }
+    let is_alone = hosts.iter().all(|host| host.addresses().count() == 1) && instances.len() == 1;
+    let for_addresses = |cases: Vec<(IpAddr, String)>| {
+        if let ([(_, only)], true) = (&cases[..], is_alone) {
+            return Some(quoted(only));
         }
         let cases: String = cases.iter().map(|(address, run)| format!("{address})\n{run}\n;;\n")).collect();
-        (!cases.is_empty()).then(|| format!("case \"$STANDIN_ADDRESS\" in\n{cases}esac\n"))
+        (!cases.is_empty()).then(|| quoted(&format!("case \"$STANDIN_ADDRESS\" in\n{cases}esac\n")))
     };
-    let for_host = |first: Option<&String>, of: fn(&Notify) -> &Vec<String>| {
-        let mut all: Vec<&str> = first.into_iter().map(String::as_str).collect();
-        for command in instances.iter().flat_map(|(_, instance)| of(&instance.notify)) {
-            if !all.contains(&command.as_str()) {
-                all.push(command);
-            }
-        }
-        (!all.is_empty()).then(|| all.join("\n"))
-    };
-    let startup = hosts.iter().find_map(|host| host.startup.as_ref());
-    let (up, down) = (for_address(|notify| &notify.master), for_address(|notify| &notify.backup));
-    let unfit = for_host(None, |notify| &notify.fault);
-    // keepalived begins as a backup.
-    let start = for_host(startup, |notify| &notify.backup);
-    let place = instances.first().map_or_else(Default::default, |(_, instance)| instance.place);
-    let text = |command: Option<String>| command.map(|command| quoted(&command));
+    let for_host = |lines: Vec<String>| (!lines.is_empty()).then(|| quoted(&lines.join("\n")));
+    let place = instances.first().map_or_else(Place::default, |(one, _)| one.instance().place);
     Section::new("[commands]", place)
-        .optional("address-up", text(up))
-        .optional("address-down", text(down))
-        .optional("unfit", text(unfit))
-        .optional("start", text(start))
+        .optional("address-up", for_addresses(up))
+        .optional("address-down", for_addresses(down))
+        .optional("unfit", for_host(faults))
+        .optional("fit", for_host(fit))
+        .optional("start", for_host(start))
 }
 
-/// All nodes have one file, and so the same commands.
-fn tell_of_differences(hosts: &[Host], instances: &[(IpAddr, &Instance)], notes: &mut Notes) {
-    for (_, first) in instances {
-        let same = hosts.iter().flat_map(|host| &host.instances).filter(|other| other.name == first.name);
-        for other in same.filter(|other| other.notify != first.notify) {
-            let what = "the hosts' notify scripts differ: the first file's are used; a script can run `hostname` to \
-                tell the hosts apart";
-            notes.add(Kind::Different, other.place, what);
+/// The shell lines for one state of an instance.
+fn scripts(one: &Shared<'_>, state: State) -> Option<String> {
+    let priority = one.instance().priority;
+    let of_hosts = one.hosts.iter().map(|(node, instance)| {
+        let scripts = instance.notify.iter().filter(|script| script.state == state);
+        let lines = scripts.map(|script| match script.takes_priority {
+            true => format!("{} {priority}", script.line),
+            false => script.line.clone(),
+        });
+        (*node, lines.collect())
+    });
+    merged(&of_hosts.collect::<Vec<_>>())
+}
+
+/// One text from the lines of all hosts, in which each line runs only on the hosts that have it.
+fn merged(hosts: &[(IpAddr, Vec<String>)]) -> Option<String> {
+    let mut lines = Vec::new();
+    for (at, (_, own)) in hosts.iter().enumerate() {
+        for line in own.iter().filter(|line| !hosts[..at].iter().any(|(_, earlier)| earlier.contains(line))) {
+            let others: Vec<_> =
+                hosts.iter().filter(|(_, own)| !own.contains(line)).map(|(node, _)| *node).collect();
+            lines.push(match others.is_empty() {
+                true => line.clone(),
+                false => format!("if ! {}; then\n{line}\nfi", is_one_of(&others)),
+            });
+        }
+    }
+    (!lines.is_empty()).then(|| lines.join("\n"))
+}
+
+/// Where hooks differ from notify scripts.
+fn report(one: &Shared<'_>, has_own_checks: bool, notes: &mut Notes) {
+    let scripts = || one.hosts.iter().flat_map(|(_, instance)| &instance.notify);
+    let has_fault = scripts().any(|script| script.state == State::Fault);
+    for script in scripts() {
+        let mut add = |what: &str| notes.add(Kind::Different, script.place, what);
+        add(
+            "the scripts of an event run one after the other, and are killed after 10 s: see `timeout` in [commands]",
+        );
+        if script.takes_priority {
+            add("the last argument of `notify` is always the `priority` of the first file");
+        }
+        match script.state {
+            State::Fault => {
+                add(
+                    "the script is also run for FAULT when the node is drained, loses its quorum or shuts down. A host \
+                     whose check fails from the start, or that loses the link of an address, is in BACKUP instead",
+                );
+                if has_own_checks {
+                    add(
+                        "a failed check that only some addresses require (`checks`) causes BACKUP, not FAULT",
+                    );
+                }
+            }
+            State::Backup if !has_fault => {
+                add(
+                    "`notify_backup` is also run at every start, and when a fault or a shutdown releases the addresses",
+                );
+            }
+            State::Backup | State::Master => {}
         }
     }
 }

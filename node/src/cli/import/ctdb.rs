@@ -11,8 +11,8 @@ use standin_core::text::decode;
 use standin_core::time::Duration;
 
 use super::draft::{Draft, Section, duration, interfaces, list, name, quoted};
-use super::keepalived::shell_lines::word;
 use super::notes::{Kind, Notes, Place, quoted as shown};
+use super::probe::word;
 use crate::runtime::jobs::files::{parsed, parsed_if_there, read_if_there, tunables_files};
 use crate::runtime::jobs::scripts::is_enabled;
 

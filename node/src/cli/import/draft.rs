@@ -18,11 +18,13 @@ pub(super) struct Section {
     /// Without one of these the section is left out.
     required: Vec<String>,
     optional: Vec<String>,
+    /// These refer to other sections, so only the whole file can be tried with them.
+    linked: Vec<String>,
 }
 
 impl Section {
     pub(super) fn new(header: &'static str, place: Place) -> Self {
-        Self { header, place, required: Vec::new(), optional: Vec::new() }
+        Self { header, place, required: Vec::new(), optional: Vec::new(), linked: Vec::new() }
     }
 
     pub(super) fn required(mut self, name: &str, value: impl AsRef<str>) -> Self {
@@ -33,6 +35,17 @@ impl Section {
     pub(super) fn optional(mut self, name: &str, value: Option<String>) -> Self {
         self.optional.extend(value.map(|value| format!("{name} = {value}")));
         self
+    }
+
+    pub(super) fn linked(mut self, name: &str, value: Option<String>) -> Self {
+        self.linked.extend(value.map(|value| format!("{name} = {value}")));
+        self
+    }
+
+    /// Why a file with these nodes would be refused for the required options.
+    pub(super) fn problem(&self, nodes: &[IpAddr]) -> Option<String> {
+        let required: Vec<&str> = self.required.iter().map(String::as_str).collect();
+        refused(&(top(nodes) + &self.written(&required)))
     }
 
     fn written(&self, options: &[&str]) -> String {
@@ -53,8 +66,8 @@ impl Draft {
     /// # Errors
     /// If it would describe no cluster: too many nodes, addresses or checks.
     pub(super) fn write(&self, notes: &mut Notes) -> Result<String, String> {
-        let top = format!("nodes = {}\n", list(&self.nodes));
-        refused(&top).map_or(Ok(()), Err)?;
+        let top = top(&self.nodes);
+        check_nodes(&self.nodes)?;
         let mut text = top.clone();
         for section in &self.sections {
             let fits = |kept: &[&str]| refused(&(top.clone() + &section.written(kept)));
@@ -76,6 +89,7 @@ impl Draft {
                     }
                 }
             }
+            kept.extend(section.linked.iter().map(String::as_str));
             if !kept.is_empty() {
                 text.push('\n');
                 text += &section.written(&kept);
@@ -83,6 +97,18 @@ impl Draft {
         }
         refused(&text).map_or(Ok(text), Err)
     }
+}
+
+/// Refuses nodes that make no cluster.
+///
+/// # Errors
+/// What `standin check` reports about them.
+pub(super) fn check_nodes(nodes: &[IpAddr]) -> Result<(), String> {
+    refused(&top(nodes)).map_or(Ok(()), Err)
+}
+
+fn top(nodes: &[IpAddr]) -> String {
+    format!("nodes = {}\n", list(nodes))
 }
 
 /// Why `standin check` would not take this file.
@@ -123,6 +149,12 @@ fn is_odd(letter: char) -> bool {
 /// A list of texts.
 pub(super) fn list(texts: &[impl ToString]) -> String {
     format!("[{}]", joined(texts.iter().map(|text| quoted(&text.to_string())), ", "))
+}
+
+/// An inline table of numbers; none if it is empty.
+pub(super) fn table(entries: &[(impl ToString, i64)]) -> Option<String> {
+    let entry = |(key, value): &(_, i64)| format!("{} = {value}", quoted(&ToString::to_string(key)));
+    (!entries.is_empty()).then(|| format!("{{ {} }}", joined(entries.iter().map(entry), ", ")))
 }
 
 /// The interfaces of an address: most have one.

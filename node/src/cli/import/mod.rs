@@ -1,8 +1,10 @@
 //! `standin import`: a `standin.toml` from what keepalived or CTDB went by, and what has no counterpart there.
 //!
 //! Reading order: this file, `keepalived` (its language), `ctdb`, `cluster` (the hosts' files → one cluster), `nodes`,
-//! `commands`, `draft` (the new file, which is always accepted), `notes` (what a person has to know).
+//! `units` (addresses that move together), `scores`, `checks`, `probe`, `commands`, `draft` (the new file, which is always
+//! accepted), `notes` (what a person has to know).
 
+mod checks;
 mod cluster;
 mod commands;
 mod ctdb;
@@ -10,6 +12,9 @@ mod draft;
 mod keepalived;
 mod nodes;
 mod notes;
+mod probe;
+mod scores;
+mod units;
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};

@@ -27,6 +27,9 @@ pub(super) fn nodes(hosts: &[Host], named: &[IpAddr]) -> Result<(Vec<IpAddr>, Ve
             }
         }
     }
+    if all.len() < 2 && hosts.iter().all(|host| host.instances.is_empty()) {
+        return Err("there is nothing to import (expected a `vrrp_instance`)".to_owned());
+    }
     if all.len() < 2 {
         return Err(unknown(hosts.len()));
     }

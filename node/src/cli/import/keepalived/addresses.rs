@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use super::super::notes::{Kind, Notes, Place, quoted};
 use super::blocks::Statement;
+use super::keywords::VIRTUAL_MAC;
 use super::values;
 
 /// An address that moves.
@@ -26,9 +27,15 @@ pub(super) fn address(line: &Statement, interface: &str, notes: &mut Notes) -> O
             "dev" => read.interface = words.next().cloned().unwrap_or_default(),
             "label" => read.label = words.next().cloned(),
             "brd" | "broadcast" | "preferred_lft" => {
-                words.next();
+                let value = words.next().map_or("", String::as_str);
+                if value != "forever" {
+                    let what =
+                        format!("`{word}` is omitted: if needed, set it in `address-up` with `ip address`");
+                    notes.add(Kind::Missing, line.place, what);
+                }
             }
-            "use_vmac" | "-nodad" | "nodad" | "home" => {}
+            "-nodad" | "nodad" => {}
+            "use_vmac" => notes.add(Kind::Different, line.place, VIRTUAL_MAC),
             "scope" if words.clone().next().is_some_and(|scope| scope == "global") => {
                 words.next();
             }
@@ -36,7 +43,7 @@ pub(super) fn address(line: &Statement, interface: &str, notes: &mut Notes) -> O
                 let what = "`no_track`: an address that vanishes is always restored";
                 notes.add(Kind::Different, line.place, what);
             }
-            "mngtmpaddr" | "noprefixroute" | "autojoin" | "scope" | "peer" | "track_group" => {
+            "home" | "mngtmpaddr" | "noprefixroute" | "autojoin" | "scope" | "peer" | "track_group" => {
                 if matches!(word.as_str(), "scope" | "peer" | "track_group") {
                     words.next();
                 }
@@ -56,11 +63,12 @@ pub(super) fn address(line: &Statement, interface: &str, notes: &mut Notes) -> O
     Some(read)
 }
 
-/// A route as `ip route` takes it.
-pub(super) fn route(line: &Statement, notes: &mut Notes) -> String {
-    let mut words = kernel_words(&line.words).into_iter();
+/// A route as `ip route` takes it, for an address of this family.
+pub(super) fn route(line: &Statement, is_v4: bool, notes: &mut Notes) -> String {
+    let mut words = kernel_words(line, notes).into_iter();
     let mut route: Vec<&str> = Vec::new();
     let mut source = None;
+    let has_gateway = line.words.iter().any(|word| word == "via" || word == "gw");
     while let Some(word) = words.next() {
         match word {
             "src" if route.is_empty() => source = words.next(),
@@ -72,7 +80,12 @@ pub(super) fn route(line: &Statement, notes: &mut Notes) -> String {
                             `nexthop via … nexthop via …`";
                 notes.add(Kind::Different, line.place, what);
             }
-            "0.0.0.0/0" | "::/0" if route.is_empty() => route.push("default"),
+            // `default` takes the family of the gateway, else that of the address.
+            "0.0.0.0/0" | "::/0" if route.is_empty() && (has_gateway || is_v4 == (word != "::/0")) => {
+                route.push("default");
+            }
+            "default6" => route.push(if has_gateway || !is_v4 { "default" } else { "::/0" }),
+            "inet" | "inet6" if route.last() == Some(&"via") => {}
             word => route.push(word),
         }
     }
@@ -81,19 +94,31 @@ pub(super) fn route(line: &Statement, notes: &mut Notes) -> String {
 }
 
 /// A rule as `ip rule` takes it.
-pub(super) fn rule(line: &Statement) -> String {
-    kernel_words(&line.words).join(" ")
+pub(super) fn rule(line: &Statement, notes: &mut Notes) -> String {
+    kernel_words(line, notes).join(" ")
 }
 
-/// The words that are not keepalived's own.
-fn kernel_words(words: &[String]) -> Vec<&str> {
-    let mut words = words.iter().map(String::as_str);
+/// The words that Standin passes to the kernel.
+fn kernel_words<'a>(line: &'a Statement, notes: &mut Notes) -> Vec<&'a str> {
+    let mut words = line.words.iter().map(String::as_str);
     let mut kept = Vec::new();
     while let Some(word) = words.next() {
         match word {
-            "no_track" => {}
+            "no_track" => {
+                notes.add(
+                    Kind::Different,
+                    line.place,
+                    "`no_track`: a route or rule that vanishes is always restored",
+                );
+            }
             "track_group" => {
                 words.next();
+            }
+            "proto" | "protocol" => {
+                words.next();
+                let what =
+                    "`protocol` is omitted: Standin marks its routes and rules with a protocol of its own";
+                notes.add(Kind::Different, line.place, what);
             }
             word => kept.push(word),
         }

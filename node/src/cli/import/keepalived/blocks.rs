@@ -34,6 +34,11 @@ impl Statement {
         self.block.iter().rfind(|line| line.keyword() == keyword)
     }
 
+    /// The first line of its block with a keyword, where keepalived ignores later ones.
+    pub(super) fn find(&self, keyword: &str) -> Option<&Self> {
+        self.block.iter().find(|line| line.keyword() == keyword)
+    }
+
     /// The first word behind the keyword.
     pub(super) fn first(&self) -> &str {
         self.words.get(1).map_or("", String::as_str)
@@ -95,8 +100,7 @@ impl Parser<'_> {
             self.unknown(section, name, place, &keyword, opens);
             return None;
         };
-        let stands_alone = ["nopreempt", "preempt", "full_command"].contains(&keyword.as_str());
-        if meaning == Meaning::Line && words.len() == 1 && !stands_alone {
+        if meaning == Meaning::Line && words.len() == 1 {
             let what = format!("`{keyword}` has no value: keepalived exits at startup and serves nothing");
             self.mistake(place, what);
             return None;
@@ -107,7 +111,7 @@ impl Parser<'_> {
                 self.notes.add(kind, place, what);
                 inner
             }
-            Meaning::Line => None,
+            Meaning::Line | Meaning::Flag => None,
         };
         let block = match inner {
             None => Vec::new(),

@@ -9,19 +9,21 @@ use standin_core::time::Duration;
 use super::super::notes::{Kind, Notes, Place, quoted};
 use super::addresses::{Address, address, route, rule};
 use super::blocks::{Statement, blocks};
-use super::shell_lines::{command, word};
+use super::notify::{Notify, notify};
+use super::scripts::{self, Defaults};
 use super::source;
-use super::tracking::{Check, Tracked};
+use super::tracking::{Entry, Track, Trackers, Unweighted, own_interface, tracks};
 use super::values::{number, seconds};
+
+/// The priority of a host that owns the addresses: it ignores weights and always preempts.
+pub(in super::super) const OWNER: i64 = 255;
 
 /// A host, as its file has it.
 #[derive(Debug, Default)]
 pub(in super::super) struct Host {
     pub(in super::super) instances: Vec<Instance>,
-    /// What decides whether it serves.
-    pub(in super::super) checks: Vec<Check>,
-    /// Run when keepalived starts.
-    pub(in super::super) startup: Option<String>,
+    /// Shell lines that run when keepalived starts.
+    pub(in super::super) startup: Vec<String>,
 }
 
 impl Host {
@@ -38,28 +40,33 @@ pub(in super::super) struct Instance {
     pub(in super::super) name: String,
     /// Instances of one group are on one host.
     pub(in super::super) group: Option<String>,
+    pub(in super::super) router_id: String,
     pub(in super::super) priority: i64,
     /// Whether it begins as the one that serves.
     pub(in super::super) is_master: bool,
     /// Whether it takes its addresses back from a host with a lower priority, and after how long.
     pub(in super::super) preempts: bool,
     pub(in super::super) preempt_delay: Duration,
+    /// The line of `nopreempt` or `preempt_delay`, else that of the instance.
+    pub(in super::super) preempt_place: Place,
     /// This host's address.
     pub(in super::super) own: Option<IpAddr>,
     /// The other hosts' addresses.
     pub(in super::super) peers: Vec<IpAddr>,
     pub(in super::super) addresses: Vec<Address>,
-    pub(in super::super) routes: Vec<String>,
-    pub(in super::super) rules: Vec<String>,
-    pub(in super::super) notify: Notify,
+    pub(in super::super) routes: Vec<(Place, String)>,
+    pub(in super::super) rules: Vec<(Place, String)>,
+    /// With those of its sync group.
+    pub(in super::super) tracks: Vec<Track>,
+    /// The first instance of a sync group that has addresses also has the group's.
+    pub(in super::super) notify: Vec<Notify>,
 }
 
-/// Commands for what happens to an instance.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(in super::super) struct Notify {
-    pub(in super::super) master: Vec<String>,
-    pub(in super::super) backup: Vec<String>,
-    pub(in super::super) fault: Vec<String>,
+/// A `vrrp_sync_group`.
+struct Group<'a> {
+    block: &'a Statement,
+    entries: Vec<Entry>,
+    notify: Vec<Notify>,
 }
 
 /// Reads a file: each host that it speaks of.
@@ -73,32 +80,28 @@ pub(in super::super) fn hosts(path: &Path, notes: &mut Notes) -> Result<Vec<Host
 
 fn host(blocks: &[Statement], notes: &mut Notes) -> Host {
     let mut host = Host::default();
-    let mut tracked = Tracked::default();
-    let mut groups: BTreeMap<String, String> = BTreeMap::new();
-    let mut group_blocks = Vec::new();
-    let mut default_interface = "eth0".to_owned();
+    let (mut trackers, mut defaults) = (Trackers::default(), Defaults::default());
+    let (mut instances, mut groups) = (Vec::new(), Vec::new());
+    let mut default_interface = "eth0";
     let mut names = BTreeSet::new();
     for block in blocks {
         match block.keyword() {
             "global_defs" => {
-                for line in &block.block {
-                    match line.keyword() {
-                        "script_user" => tracked.user = Some(line.first().to_owned()),
-                        "default_interface" => line.first().clone_into(&mut default_interface),
-                        _ => host.startup = Some(line.value()),
-                    }
+                let user = block.last("script_user").and_then(|line| scripts::user(&line.words[1..]));
+                defaults.user = user.or(defaults.user);
+                defaults.is_secure |= block.last("enable_script_security").is_some();
+                default_interface =
+                    block.last("default_interface").map_or(default_interface, Statement::first);
+                host.startup.extend(block.find("startup_script").and_then(|line| defaults.hook(line, notes)));
+                if let Some(line) = block.last("enable_script_security") {
+                    let what =
+                        "`enable_script_security`: Standin also runs scripts that other users can modify";
+                    notes.add(Kind::Different, line.place, what);
                 }
             }
             "vrrp_sync_group" => {
-                let members = block.block.iter().filter(|line| line.keyword() == "group");
-                let members: Vec<_> =
-                    members.flat_map(|group| &group.block).flat_map(|line| &line.words).collect();
-                if members.is_empty() {
-                    let what = "the group names no instance in `group { … }`: keepalived ignores it";
-                    notes.mistake(block.place, what);
-                }
-                groups.extend(members.into_iter().map(|member| (member.clone(), block.first().to_owned())));
-                group_blocks.push(block);
+                let entries = trackers.entries(block, notes);
+                groups.push(Group { block, entries, notify: notify(block, &defaults, notes) });
             }
             "vrrp_instance" => {
                 if block.first().is_empty() || !names.insert(block.first()) {
@@ -108,43 +111,86 @@ fn host(blocks: &[Statement], notes: &mut Notes) -> Host {
                     notes.mistake(block.place, format!("{why}: keepalived ignores this one"));
                     continue;
                 }
-                let in_group = groups.contains_key(block.first());
-                let instance = instance(block, &default_interface, tracked.user.as_deref(), notes);
-                tracked.by(block, in_group, notes);
-                host.instances.push(instance);
+                let mut instance = instance(block, default_interface, notes);
+                instance.notify = notify(block, &defaults, notes);
+                let mut entries = trackers.entries(block, notes);
+                if let Some(line) = block.last("interface") {
+                    // Standin already requires the link of an address's own interface.
+                    let has_address = instance.addresses.iter().any(|one| one.interface == line.first());
+                    let untracked = block.last("dont_track_primary");
+                    if let Some(line) = untracked.filter(|_| has_address) {
+                        let what = "`dont_track_primary`: a host never serves an address whose interface has no link";
+                        notes.add(Kind::Different, line.place, what);
+                    }
+                    let required = (!has_address && untracked.is_none()).then_some(line.place);
+                    own_interface(&mut entries, line.first(), required, notes);
+                }
+                instances.push((instance, entries));
             }
-            _ => tracked.define(block, notes),
+            _ => trackers.define(block, &defaults, notes),
         }
     }
-    host.instances.iter_mut().for_each(|instance| instance.group = groups.get(&instance.name).cloned());
-    for (member, group) in groups.iter().filter(|(member, _)| !names.contains(member.as_str())) {
-        let block = group_blocks.iter().find(|block| block.first() == group);
-        let what =
-            format!("there is no vrrp_instance {}: keepalived leaves it out of the group", quoted(member));
-        notes.mistake(block.map_or_else(Place::default, |block| block.place), what);
-    }
-    for block in group_blocks {
-        let notify = notify(block, "GROUP", tracked.user.as_deref(), notes);
-        // A group's commands are run once: when the first of its instances changes.
-        let first = host.instances.iter_mut().find(|one| one.group.as_deref() == Some(block.first()));
-        if let Some(first) = first {
-            tracked.by(block, false, notes);
-            first.notify.master.extend(notify.master);
-            first.notify.backup.extend(notify.backup);
-            first.notify.fault.extend(notify.fault);
+    let members = members(&groups, &names, notes);
+    for (mut instance, entries) in instances {
+        let mut group = members.get(instance.name.as_str()).map(|at| &mut groups[*at]);
+        let allows_weights = |group: &Group<'_>| {
+            group.block.last("sync_group_tracking_weight").or(group.block.last("global_tracking")).is_some()
+        };
+        let unweighted = match &group {
+            _ if instance.priority == OWNER => Some(Unweighted::Owner),
+            Some(group) if !allows_weights(group) => Some(Unweighted::InGroup),
+            _ => None,
+        };
+        let of_group = group.as_ref().map_or(&[][..], |group| &group.entries);
+        instance.tracks = tracks(entries, of_group, unweighted, notes);
+        instance.group = group.as_ref().map(|group| group.block.first().to_owned());
+        if let Some(group) = group.as_mut().filter(|_| !instance.addresses.is_empty()) {
+            instance.notify.append(&mut group.notify);
         }
+        host.instances.push(instance);
+    }
+    for script in groups.iter().flat_map(|group| &group.notify) {
+        notes.add(Kind::Missing, script.place, "the sync group has no address, so this script is never run");
     }
     would_not_start(&host.instances, blocks, notes);
-    host.checks = tracked.checks(notes);
+    host.startup.splice(..0, trackers.finish(notes));
     host
 }
 
-fn instance(block: &Statement, default_interface: &str, user: Option<&str>, notes: &mut Notes) -> Instance {
+/// The index of each instance's group, by the instance's name.
+fn members<'a>(
+    groups: &[Group<'a>],
+    instances: &BTreeSet<&str>,
+    notes: &mut Notes,
+) -> BTreeMap<&'a str, usize> {
+    let mut members = BTreeMap::new();
+    for (at, Group { block, .. }) in groups.iter().enumerate() {
+        let lists = block.block.iter().filter(|line| line.keyword() == "group");
+        let names: Vec<_> = lists.flat_map(|list| &list.block).flat_map(|line| &line.words).collect();
+        if names.is_empty() {
+            notes.mistake(block.place, "the group names no instance in `group { … }`: keepalived ignores it");
+        }
+        for name in names {
+            let why = if !instances.contains(name.as_str()) {
+                format!("there is no vrrp_instance {}", quoted(name))
+            } else if *members.entry(name.as_str()).or_insert(at) != at {
+                format!("{} is already in another group", quoted(name))
+            } else {
+                continue;
+            };
+            notes.mistake(block.place, format!("{why}: keepalived leaves it out of the group"));
+        }
+    }
+    members
+}
+
+fn instance(block: &Statement, default_interface: &str, notes: &mut Notes) -> Instance {
     let mut instance = Instance {
         place: block.place,
         name: block.first().to_owned(),
         priority: 100,
         preempts: true,
+        preempt_place: block.last("nopreempt").or(block.last("preempt_delay")).unwrap_or(block).place,
         ..Instance::default()
     };
     let interface = block.last("interface").map_or(default_interface, Statement::first);
@@ -158,19 +204,15 @@ fn instance(block: &Statement, default_interface: &str, user: Option<&str>, note
                 }
             }
             "priority" => instance.priority = number(line, 1..=255, 100, notes),
-            "nopreempt" => instance.preempts = false,
+            "virtual_router_id" => line.first().clone_into(&mut instance.router_id),
+            "nopreempt" | "preempt" => instance.preempts = line.keyword() == "preempt",
             "preempt_delay" => instance.preempt_delay = seconds(line.first()).unwrap_or(Duration::ZERO),
-            "unicast_src_ip" | "mcast_src_ip" => instance.own = line.first().parse().ok(),
+            "unicast_src_ip" | "mcast_src_ip" => {
+                instance.own = host_address(line, line.first(), "it", notes);
+            }
             "unicast_peer" => {
-                for line in &line.block {
-                    match line.keyword().parse() {
-                        Ok(peer) => instance.peers.push(peer),
-                        Err(_) => {
-                            let what = "is not an IP address: keepalived ignores this peer";
-                            notes.mistake(line.place, format!("{} {what}", quoted(line.keyword())));
-                        }
-                    }
-                }
+                let peer = |line: &Statement| host_address(line, line.keyword(), "this peer", notes);
+                instance.peers.extend(line.block.iter().filter_map(peer));
             }
             "virtual_ipaddress" | "virtual_ipaddress_excluded" => {
                 let is_excluded = line.keyword() != "virtual_ipaddress";
@@ -187,44 +229,36 @@ fn instance(block: &Statement, default_interface: &str, user: Option<&str>, note
                     }
                 }
             }
-            "virtual_routes" => instance.routes.extend(line.block.iter().map(|line| route(line, notes))),
-            "virtual_rules" => instance.rules.extend(line.block.iter().map(rule)),
             _ => {}
         }
     }
-    if instance.is_master && (!instance.preempts || instance.preempt_delay > Duration::ZERO) {
-        let line = block.last("nopreempt").or_else(|| block.last("preempt_delay")).unwrap_or(block);
-        let what = format!("`{}` applies only with `state BACKUP`: keepalived ignores it", line.keyword());
-        notes.mistake(line.place, what);
+    let is_v4 = instance.addresses.first().is_none_or(|first| first.address.is_ipv4());
+    let lines = |keyword: &'static str| {
+        block.block.iter().filter(move |list| list.keyword() == keyword).flat_map(|list| &list.block)
+    };
+    instance.routes = lines("virtual_routes").map(|line| (line.place, route(line, is_v4, notes))).collect();
+    instance.rules = lines("virtual_rules").map(|line| (line.place, rule(line, notes))).collect();
+    let waits = !instance.preempts || instance.preempt_delay > Duration::ZERO;
+    if waits && (instance.is_master || instance.priority == OWNER) {
+        let keyword = if instance.preempts { "preempt_delay" } else { "nopreempt" };
+        let needs = if instance.is_master { "`state BACKUP`" } else { "a priority below 255" };
+        let what = format!("`{keyword}` applies only with {needs}: keepalived ignores it");
+        notes.mistake(instance.preempt_place, what);
         (instance.preempts, instance.preempt_delay) = (true, Duration::ZERO);
     }
-    instance.notify = notify(block, "INSTANCE", user, notes);
     instance
 }
 
-/// The commands of an instance or a group.
-fn notify(block: &Statement, kind: &str, user: Option<&str>, notes: &mut Notes) -> Notify {
-    let mut notify = Notify::default();
-    for line in block.block.iter().filter(|line| line.keyword().starts_with("notify")) {
-        let command = command(line, user, notes);
-        let with = |state: &str| format!("{command} {kind} {} {state} 100", word(block.first()));
-        match line.keyword() {
-            "notify_master" => notify.master.push(command),
-            "notify_backup" => notify.backup.push(command),
-            "notify_fault" => notify.fault.push(command),
-            "notify" => {
-                notify.master.push(with("MASTER"));
-                notify.backup.push(with("BACKUP"));
-                notify.fault.push(with("FAULT"));
-            }
-            _ => {
-                let what =
-                    "`notify_stop`: a shutdown releases all addresses, and `address-down` is run for each";
-                notes.add(Kind::Different, line.place, what);
-            }
-        }
+/// The address of a host. keepalived ignores a prefix length after it.
+fn host_address(line: &Statement, text: &str, ignored: &str, notes: &mut Notes) -> Option<IpAddr> {
+    let address = text.split('/').next().and_then(|address| address.parse().ok());
+    if address.is_none() {
+        notes.mistake(
+            line.place,
+            format!("{} is not an IP address: keepalived ignores {ignored}", quoted(text)),
+        );
     }
-    notify
+    address
 }
 
 /// What keepalived ends for, right after its start.

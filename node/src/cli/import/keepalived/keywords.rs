@@ -24,13 +24,15 @@ pub(super) enum Section {
 pub(super) enum Meaning {
     /// The keyword is read with its line.
     Line,
+    /// The same for a keyword that needs no value.
+    Flag,
     /// The keyword has a block, which is read.
     Block(Section),
     /// The keyword has no counterpart, and a block or none.
     Without(Kind, &'static str, Option<Section>),
 }
 
-use Meaning::{Block, Line, Without};
+use Meaning::{Block, Flag, Line, Without};
 
 /// Keywords that are treated alike.
 type Row = (&'static [&'static str], Meaning);
@@ -47,6 +49,17 @@ const VRRP: Meaning = needless("VRRP settings: Standin uses a different protocol
 const ANNOUNCED: &str =
     "addresses are announced when they are acquired, and repeatedly while a host has them";
 const BFD: &str = "a failed node is detected within half a second without BFD";
+const TRACK_BFD: Meaning = Without(
+    Kind::Missing,
+    "`track_bfd`: Standin detects failed nodes without BFD; if the session watches a router, add a [[check]] for that",
+    Some(Section::List),
+);
+const DELETED: Meaning = instead("`notify_deleted`: when a reload removes an address, `address-down` is run");
+const STRICT: Meaning = Without(
+    Kind::Different,
+    "in strict mode keepalived drops packets to the virtual addresses, unless `accept` is set; Standin accepts them",
+    None,
+);
 const PROCESSES: Meaning = needless("settings of keepalived's own processes");
 const FIREWALL: Meaning = needless("settings of the packet filter that keepalived uses for VRRP");
 const MAIL: &str = "no mail is sent: let your monitoring run `standin status --nagios`, or a command under [commands] send it";
@@ -60,7 +73,7 @@ const FIFO: Meaning = instead(
 const BALANCER: &str = "IPVS load balancing stays with keepalived: keep these blocks in keepalived.conf, remove the \
     vrrp_instance blocks, and see docs/guides/migrate-from-keepalived.md";
 const STATIC: &str = "static addresses, routes and rules do not move between hosts: put them into the host's own network configuration";
-const VIRTUAL_MAC: &str = "addresses have the MAC address of their host's interface, and gratuitous ARP or \
+pub(super) const VIRTUAL_MAC: &str = "addresses have the MAC address of their host's interface, and gratuitous ARP or \
     neighbour advertisements announce a change: see docs/guides/migrate-from-keepalived.md";
 
 const TOP: &[Row] = &[
@@ -119,6 +132,8 @@ const TOP: &[Row] = &[
 const GLOBALS: &[Row] = &[
     (&["script_user", "startup_script"], Line),
     (&["default_interface"], Line),
+    (&["vrrp_strict"], STRICT),
+    (&["enable_script_security"], Flag),
     (
         &["shutdown_script"],
         instead("`shutdown_script`: have systemd run it: ExecStopPost= in `systemctl edit standin`"),
@@ -187,7 +202,6 @@ const GLOBALS: &[Row] = &[
             "vrrp_version",
             "vrrp_check_unicast_src",
             "vrrp_skip_check_adv_addr",
-            "vrrp_strict",
             "vrrp_startup_delay",
             "log_unknown_vrids",
             "vmac_prefix",
@@ -251,7 +265,6 @@ const GLOBALS: &[Row] = &[
             "vrrp_rlimit_rttime",
             "checker_rlimit_rttime",
             "bfd_rlimit_rttime",
-            "enable_script_security",
             "dynamic_interfaces",
             "vrrp_netlink_cmd_rcv_bufs",
             "vrrp_netlink_cmd_rcv_bufs_force",
@@ -280,23 +293,31 @@ const GLOBALS: &[Row] = &[
 
 const SCRIPT: &[Row] = &[
     (&["script", "interval", "timeout", "weight", "rise", "fall", "user"], Line),
-    (&["init_fail"], needless("when the daemon starts, a check's first run decides")),
+    (
+        &["init_fail"],
+        Without(
+            Kind::Different,
+            "`init_fail`: when the daemon starts, a check's first run decides, whatever `rise` is",
+            None,
+        ),
+    ),
 ];
 
 const PROCESS: &[Row] = &[
-    (&["process", "weight", "quorum", "quorum_max", "terminate_delay", "delay", "full_command"], Line),
-    (&["param_match", "fork_delay"], needless("a process counts as soon as it runs")),
+    (&["process", "weight", "quorum", "quorum_max", "terminate_delay", "fork_delay", "delay"], Line),
+    (&["param_match", "full_command"], Flag),
 ];
 
-const FILE: &[Row] = &[(&["file", "weight"], Line), (&["init_file"], needless("the file is not written"))];
+const FILE: &[Row] = &[(&["file", "weight"], Line), (&["init_file"], Flag)];
 
 const GROUP: &[Row] = &[
     (&["group", "track_interface", "track_script", "track_file", "track_process"], Block(Section::List)),
-    (&["track_bfd"], Without(Kind::Needless, BFD, Some(Section::List))),
+    (&["track_bfd"], TRACK_BFD),
     (&["notify_master", "notify_backup", "notify_fault", "notify_stop", "notify"], Line),
-    (&["notify_deleted", "notify_priority_changes"], FIFO),
+    (&["notify_deleted"], DELETED),
+    (&["notify_priority_changes"], FIFO),
     (&["smtp_alert"], instead(MAIL)),
-    (&["global_tracking", "sync_group_tracking_weight"], VRRP),
+    (&["global_tracking", "sync_group_tracking_weight"], Flag),
 ];
 
 const INSTANCE: &[Row] = &[
@@ -308,8 +329,6 @@ const INSTANCE: &[Row] = &[
             "priority",
             "mcast_src_ip",
             "unicast_src_ip",
-            "nopreempt",
-            "preempt",
             "preempt_delay",
             "notify_master",
             "notify_backup",
@@ -333,7 +352,7 @@ const INSTANCE: &[Row] = &[
         ],
         Block(Section::List),
     ),
-    (&["track_bfd"], Without(Kind::Needless, BFD, Some(Section::List))),
+    (&["track_bfd"], TRACK_BFD),
     (
         &["authentication"],
         Without(
@@ -349,8 +368,15 @@ const INSTANCE: &[Row] = &[
             "`no_accept`: packets to the address itself are accepted here: drop them in the host's firewall",
         ),
     ),
+    (&["strict_mode"], STRICT),
     (&["vrf"], instead("`vrf`: name the VRF's interface as the address's `interface`")),
-    (&["notify_master_rx_lower_pri", "notify_priority_changes"], FIFO),
+    (&["nopreempt", "preempt", "dont_track_primary"], Flag),
+    (&["notify_deleted"], DELETED),
+    (
+        &["notify_master_rx_lower_pri"],
+        instead("`notify_master_rx_lower_pri`: no hook is run when a split brain ends"),
+    ),
+    (&["notify_priority_changes"], FIFO),
     (&["smtp_alert"], instead(MAIL)),
     (&["lvs_sync_daemon_interface"], instead(BALANCER)),
     (
@@ -369,7 +395,6 @@ const INSTANCE: &[Row] = &[
         &[
             "vmac_xmit_base",
             "native_ipv6",
-            "dont_track_primary",
             "mcast_dst_ip",
             "track_src_ip",
             "version",
@@ -383,7 +408,6 @@ const INSTANCE: &[Row] = &[
             "advert_int",
             "accept",
             "skip_check_adv_addr",
-            "strict_mode",
             "debug",
             "kernel_rx_buf_size",
             "linkbeat_use_polling",

@@ -1,15 +1,17 @@
 //! `keepalived.conf`, as keepalived 2.2.7 reads it: by its manual, and by what it did when it was tried.
 //!
 //! Reading order: `source` (files → lines, with definitions and conditions), `repeats`, `keywords` (what there is, and what
-//! to do instead), `blocks` (lines → blocks), [`host`] (blocks → what one host does), `addresses`, `tracking`, `shell_lines`,
-//! `values`.
+//! to do instead), `blocks` (lines → blocks), [`host`] (blocks → what one host does), `addresses`, `trackers` (what can be
+//! tracked), `tracking` (what an instance tracks), `notify`, `scripts`, `values`.
 
 pub(super) mod addresses;
 mod blocks;
 pub(super) mod host;
 mod keywords;
+pub(super) mod notify;
 mod repeats;
-pub(super) mod shell_lines;
+mod scripts;
 mod source;
+mod trackers;
 pub(super) mod tracking;
 mod values;

@@ -1,208 +1,260 @@
-//! What keepalived watches to know whether a host may serve: scripts, processes, files, interfaces.
+//! What an instance tracks, as checks and weights with keepalived's meaning.
 
 use std::collections::BTreeMap;
 
-use standin_core::time::Duration;
-
 use super::super::notes::{Kind, Notes, Place, quoted};
+use super::super::probe::{Check, Probe};
 use super::blocks::Statement;
-use super::shell_lines::{as_user, tell_of_operators, word};
-use super::values::{number, seconds};
-use crate::cluster::Test;
+use super::scripts::Defaults;
+use super::trackers::{List, Tracker, Weight};
 
-/// A check of a host.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(in super::super) struct Check {
+/// The largest change of a priority. A file's value that lowers it by more causes the state FAULT.
+const WEIGHT_MAX: i64 = 253;
+
+/// A check that counts for an instance.
+#[derive(Clone, Debug)]
+pub(in super::super) struct Track {
+    /// The line that tracks it.
     pub(in super::super) place: Place,
-    pub(in super::super) name: String,
-    pub(in super::super) test: Test,
-    pub(in super::super) every: Duration,
-    pub(in super::super) timeout: Duration,
-    pub(in super::super) fall: i64,
-    pub(in super::super) rise: i64,
-    /// By how much it changes the priority; 0 if a host on which it fails serves nothing.
+    pub(in super::super) check: Check,
+    /// Added to the priority while the check is up if positive, while it is down if negative. With 0 the check is
+    /// required.
     pub(in super::super) weight: i64,
-    /// The instances that it counts for.
-    pub(in super::super) instances: Vec<String>,
 }
 
-impl Check {
-    /// With keepalived's defaults.
-    fn new(place: Place, name: String, test: Test) -> Self {
-        let (every, timeout) = (SECOND, SECOND);
-        Self { place, name, test, every, timeout, fall: 1, rise: 1, weight: 0, instances: Vec::new() }
-    }
+/// A line of a `track_…` list.
+#[derive(Clone, Debug)]
+pub(super) struct Entry {
+    place: Place,
+    tracker: Tracker,
+    weight: Weight,
 }
 
-/// What is defined, and what of it is used.
+/// Why an instance may have no weights of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Unweighted {
+    InGroup,
+    Owner,
+}
+
+/// The definitions so far, and whether each is tracked.
 #[derive(Debug, Default)]
-pub(super) struct Tracked {
-    /// The user that scripts run as, if it is not root.
-    pub(super) user: Option<String>,
-    /// By the keyword that tracks them, and their names.
-    defined: BTreeMap<(&'static str, String), (Check, bool)>,
-    used: Vec<Check>,
-}
+pub(super) struct Trackers(BTreeMap<(List, String), (Tracker, bool)>);
 
-const SECOND: Duration = Duration::from_secs(1);
-
-const SCRIPT: &str = "track_script";
-const PROCESS: &str = "track_process";
-const FILE: &str = "track_file";
-const INTERFACE: &str = "track_interface";
-
-impl Tracked {
-    /// Reads a `vrrp_script`, `vrrp_track_process` or `vrrp_track_file`.
-    pub(super) fn define(&mut self, block: &Statement, notes: &mut Notes) {
-        let mut check = Check::new(block.place, block.first().to_owned(), Test::Command(String::new()));
-        let (mut timeout, mut is_reverse) = (None, false);
-        let (mut least, mut most) = (1, None);
-        let mut user = self.user.clone();
-        let mut words: Vec<String> = Vec::new();
-        for line in &block.block {
-            match line.keyword() {
-                "script" | "process" | "file" => words = line.words[1..].to_vec(),
-                "interval" => check.every = whole_seconds(line, SECOND, notes),
-                "timeout" => timeout = Some(whole_seconds(line, check.every, notes)),
-                "fall" => check.fall = number(line, 1..=i64::from(u32::MAX), 1, notes),
-                "rise" => check.rise = number(line, 1..=i64::from(u32::MAX), 1, notes),
-                "weight" => {
-                    check.weight = number(line, -254..=254, 0, notes);
-                    is_reverse = line.words.iter().any(|word| word == "reverse");
-                }
-                "user" => user = Some(line.first().to_owned()),
-                "quorum" => least = number(line, 0..=65_535, 1, notes),
-                "quorum_max" => most = Some(number(line, 0..=65_535, 65_535, notes)),
-                "delay" | "terminate_delay" => {
-                    let delay = seconds(line.first()).unwrap_or(Duration::ZERO);
-                    check.fall = i64::try_from(delay.as_secs()).unwrap_or(1).max(1);
-                }
-                _ => {}
-            }
+impl Trackers {
+    /// Reads a `vrrp_script`, `vrrp_track_process` or `track_file`.
+    pub(super) fn define(&mut self, block: &Statement, defaults: &Defaults, notes: &mut Notes) {
+        let Some(tracker) = Tracker::read(block, defaults, notes) else { return };
+        let key = (tracker.list, block.first().to_owned());
+        let (first, _) = self.0.entry(key).or_insert((tracker, false));
+        if first.place != block.place {
+            let what = format!("{} is already defined: keepalived uses the first one", quoted(block.first()));
+            notes.mistake(block.place, what);
         }
-        check.timeout = timeout.unwrap_or(check.every);
-        if words.is_empty() || words[0].trim().is_empty() {
-            let what = format!("{} specifies nothing to check: keepalived ignores it", quoted(&check.name));
-            return notes.mistake(block.place, what);
-        }
-        let (tracked_by, test) = match block.keyword() {
-            "vrrp_script" => {
-                let text = words.join(" ");
-                tell_of_operators(&text, block.place, notes);
-                (SCRIPT, of_script(&text, user.as_deref()))
-            }
-            "vrrp_track_process" => (PROCESS, of_process(&words, least, most)),
-            _ => (FILE, Test::Command(format!("test \"$(cat {})\" = 0", word(&words[0])))),
-        };
-        check.test = if is_reverse { reversed(test) } else { test };
-        self.defined.insert((tracked_by, check.name.clone()), (check, false));
     }
 
-    /// Reads what an instance or a group tracks. In a group, weights of its instances do not count.
-    pub(super) fn by(&mut self, block: &Statement, in_group: bool, notes: &mut Notes) {
-        for (list, line) in
-            block.block.iter().flat_map(|list| list.block.iter().map(move |line| (list, line)))
-        {
-            let keyword =
-                [SCRIPT, PROCESS, FILE, INTERFACE].into_iter().find(|keyword| *keyword == list.keyword());
-            let Some(keyword) = keyword else { continue };
-            let name = line.keyword();
-            if keyword == INTERFACE {
-                self.defined
-                    .entry((INTERFACE, name.to_owned()))
-                    .or_insert_with(|| (of_interface(line), false));
-            }
-            let Some((check, is_used)) = self.defined.get_mut(&(keyword, name.to_owned())) else {
-                let what =
-                    format!("{} is not defined above this line: keepalived does not watch it", quoted(name));
-                notes.mistake(line.place, what);
-                continue;
+    /// Reads the lists of an instance or a sync group.
+    pub(super) fn entries(&mut self, block: &Statement, notes: &mut Notes) -> Vec<Entry> {
+        let mut entries: Vec<Entry> = Vec::new();
+        for statement in &block.block {
+            let list = match statement.keyword() {
+                "track_script" => List::Script,
+                "track_process" => List::Process,
+                "track_file" => List::File,
+                "track_interface" => List::Interface,
+                _ => continue,
             };
-            let weight =
-                line.words.iter().position(|word| word == "weight").and_then(|at| line.words.get(at + 1));
-            let weight = weight.and_then(|weight| weight.parse().ok()).unwrap_or(check.weight);
-            *is_used = true;
-            if in_group && weight != 0 {
-                let what = "keepalived ignores weighted tracking in an instance of a group";
-                notes.mistake(line.place, format!("{}: {what}", quoted(name)));
-                continue;
-            }
-            let instance = block.first().to_owned();
-            match self.used.iter_mut().find(|used| used.name == check.name && used.test == check.test) {
-                // Without a weight it counts for more.
-                Some(used) => {
-                    used.weight = if weight == 0 { 0 } else { used.weight };
-                    used.instances.push(instance);
+            for line in &statement.block {
+                let Some(entry) = self.entry(list, line, notes) else { continue };
+                if entries.iter().any(|known| known.has_tracker_of(&entry)) {
+                    let what =
+                        format!("{} is tracked twice: keepalived ignores this line", quoted(line.keyword()));
+                    notes.mistake(line.place, what);
+                } else {
+                    entries.push(entry);
                 }
-                None => self.used.push(Check { weight, instances: vec![instance], ..check.clone() }),
             }
         }
+        entries
     }
 
-    /// All that is watched.
-    pub(super) fn checks(self, notes: &mut Notes) -> Vec<Check> {
-        for (check, _) in self.defined.values().filter(|(_, is_used)| !is_used) {
-            let what = format!("{} is tracked by no instance: keepalived never runs it", quoted(&check.name));
-            notes.add(Kind::Needless, check.place, what);
+    fn entry(&mut self, list: List, line: &Statement, notes: &mut Notes) -> Option<Entry> {
+        let name = line.keyword();
+        let tracker = if list == List::Interface {
+            Tracker::interface(name, line.place)
+        } else if let Some((tracker, is_tracked)) = self.0.get_mut(&(list, name.to_owned())) {
+            *is_tracked = true;
+            tracker.clone()
+        } else {
+            let what =
+                format!("{} is not defined above this line: keepalived does not watch it", quoted(name));
+            notes.mistake(line.place, what);
+            return None;
+        };
+        let weight = weight(line, tracker.weight, notes)?;
+        Some(Entry { place: line.place, tracker, weight })
+    }
+
+    /// Reports what nothing tracks. Returns the shell lines that initialise tracked files.
+    pub(super) fn finish(self, notes: &mut Notes) -> Vec<String> {
+        for (tracker, _) in self.0.values().filter(|(_, is_tracked)| !is_tracked) {
+            let what = format!(
+                "{} is tracked by no instance: keepalived never runs it",
+                quoted(&tracker.check.name)
+            );
+            notes.add(Kind::Needless, tracker.place, what);
         }
-        self.used
+        self.0.into_values().filter_map(|(tracker, _)| tracker.init).collect()
     }
 }
 
-/// This version of keepalived counts these in whole seconds, later ones do not.
-fn whole_seconds(line: &Statement, otherwise: Duration, notes: &mut Notes) -> Duration {
-    seconds(line.first()).filter(|time| *time > Duration::ZERO).unwrap_or_else(|| {
-        let (keyword, value, instead) = (line.keyword(), quoted(line.first()), otherwise.as_secs());
-        let what = format!("`{keyword}` takes seconds, not {value}: keepalived uses {instead}");
+/// `NAME [weight NUMBER [reverse|noreverse]]`; none if keepalived ignores the line.
+fn weight(line: &Statement, default: Weight, notes: &mut Notes) -> Option<Weight> {
+    let words: Vec<&str> = line.words[1..].iter().map(String::as_str).collect();
+    let ["weight", value, ref rest @ ..] = words[..] else {
+        if !words.is_empty() {
+            notes.mistake(
+                line.place,
+                "expected one name on a line, then `weight NUMBER`: keepalived ignores the line",
+            );
+        }
+        return words.is_empty().then_some(default);
+    };
+    let value = value.parse().ok().filter(|value| (-254..=254).contains(value)).unwrap_or_else(|| {
+        let what =
+            format!("{} is not a weight from -254 to 254: keepalived uses {}", quoted(value), default.value);
         notes.mistake(line.place, what);
-        otherwise
-    })
-}
-
-/// Most scripts only look for a process.
-fn of_script(text: &str, user: Option<&str>) -> Test {
-    let words: Vec<&str> = text.split_whitespace().collect();
-    let program = words.first().map_or("", |program| program.rsplit('/').next().unwrap_or(program));
-    let process = match (program, &words[1..]) {
-        ("killall" | "pkill", ["-0", name]) | ("pidof", [name]) | ("pgrep", ["-x", name]) => Some(*name),
-        _ => None,
-    };
-    let is_name =
-        |name: &&str| name.chars().all(|letter| letter.is_ascii_alphanumeric() || "_-.".contains(letter));
-    match process.filter(is_name) {
-        Some(name) => Test::Process(name.to_owned()),
-        // Only bash knows such files.
-        None if text.contains("/dev/tcp/") && program != "bash" => {
-            Test::Command(as_user(&format!("bash -c {}", word(text)), user))
+        default.value
+    });
+    let is_reverse = match rest.first() {
+        Some(&"reverse") => true,
+        Some(&"noreverse") => false,
+        Some(other) => {
+            notes.mistake(
+                line.place,
+                format!("{} is neither `reverse` nor `noreverse`: it is ignored", quoted(other)),
+            );
+            default.is_reverse
         }
-        None => Test::Command(as_user(text, user)),
-    }
-}
-
-fn of_process(words: &[String], least: i64, most: Option<i64>) -> Test {
-    let name = words[0].rsplit('/').next().unwrap_or(&words[0]);
-    if words.len() == 1 && least == 1 && most.is_none() {
-        return Test::Process(name.to_owned());
-    }
-    let found = if words.len() == 1 {
-        format!("$(pgrep -cx {})", word(name))
-    } else {
-        format!("$(pgrep -cfx {})", word(&words.join(" ")))
+        None => default.is_reverse,
     };
-    let most = most.map_or(String::new(), |most| format!(" && test \"{found}\" -le {most}"));
-    Test::Command(format!("test \"{found}\" -ge {least}{most}"))
+    Some(Weight { value, is_reverse })
 }
 
-fn of_interface(line: &Statement) -> Check {
-    let name = line.keyword();
-    let command = format!("grep -qx 1 {}", word(&format!("/sys/class/net/{name}/carrier")));
-    Check::new(line.place, format!("link-{name}"), Test::Command(command))
+/// Leaves out `track_interface` for the interface that VRRP runs on, which keepalived always requires. If `required`
+/// gives a line, that requirement becomes an entry.
+pub(super) fn own_interface(
+    entries: &mut Vec<Entry>,
+    name: &str,
+    required: Option<Place>,
+    notes: &mut Notes,
+) {
+    let place = required.unwrap_or_default();
+    let own = Entry { place, tracker: Tracker::interface(name, place), weight: Weight::default() };
+    for entry in entries.extract_if(.., |entry| entry.has_tracker_of(&own)) {
+        notes.add(
+            Kind::Needless,
+            entry.place,
+            "keepalived ignores `track_interface` for an instance's own interface",
+        );
+    }
+    entries.extend(required.map(|_| own));
 }
 
-fn reversed(test: Test) -> Test {
-    Test::Command(match test {
-        Test::Command(command) => format!("! ( {command} )"),
-        Test::Process(name) => format!("! pgrep -x {}", word(&name)),
-        Test::Other(_) => return test,
-    })
+/// The checks of an instance, from its own entries and those of its sync group.
+pub(super) fn tracks(
+    own: Vec<Entry>,
+    of_group: &[Entry],
+    unweighted: Option<Unweighted>,
+    notes: &mut Notes,
+) -> Vec<Track> {
+    let mut entries: Vec<Entry> =
+        own.into_iter().filter_map(|entry| entry.limited(unweighted, notes)).collect();
+    for entry in of_group {
+        let Some(entry) = entry.clone().limited(unweighted.filter(|why| *why == Unweighted::Owner), notes)
+        else {
+            continue;
+        };
+        match entries.iter_mut().find(|known| known.has_tracker_of(&entry)) {
+            Some(known) if known.weight.value == 0 => {}
+            Some(known) => *known = entry,
+            None => entries.push(entry),
+        }
+    }
+    entries.iter().flat_map(|entry| entry.tracks(notes)).collect()
+}
+
+impl Entry {
+    fn has_tracker_of(&self, other: &Self) -> bool {
+        (self.tracker.list, &self.tracker.check.name) == (other.tracker.list, &other.tracker.check.name)
+    }
+
+    /// What keepalived makes of the entry in an instance that may have no weights.
+    fn limited(mut self, unweighted: Option<Unweighted>, notes: &mut Notes) -> Option<Self> {
+        let Some(why) = unweighted.filter(|_| self.weight.value != 0) else { return Some(self) };
+        let within = if why == Unweighted::Owner { "with priority 255" } else { "of a sync group" };
+        let (result, is_kept) = match self.tracker.list {
+            // 1 is the default weight of a file.
+            List::File if self.weight.value == 1 => ("uses weight 0, so any number but 0 is a fault", true),
+            List::Script | List::Process | List::File => ("does not track it", false),
+            List::Interface => ("logs that it ignores the weight; Standin omits this line", false),
+        };
+        let name = quoted(&self.tracker.check.name);
+        notes
+            .mistake(self.place, format!("{name} has a weight in an instance {within}: keepalived {result}"));
+        self.weight.value = 0;
+        is_kept.then_some(self)
+    }
+
+    fn tracks(&self, notes: &mut Notes) -> Vec<Track> {
+        let Weight { value, is_reverse } = self.weight;
+        let weight = if is_reverse { -value } else { value };
+        let mut check = self.tracker.check.clone();
+        let checks = match &mut check.probe {
+            Probe::File { least, most, .. } if self.tracker.list == List::File && weight == 0 => {
+                (*least, *most) = (Some(0), Some(0));
+                vec![(if is_reverse { check.inverted() } else { check }, 0)]
+            }
+            Probe::File { path, .. } if self.tracker.list == List::File => {
+                let path = path.clone();
+                self.weighted_file(&path, weight, notes)
+            }
+            Probe::File { .. } | Probe::Program(_) | Probe::Shell(_) | Probe::Process(_) => {
+                // With `reverse` and a weight, failure on all hosts is as normal as success.
+                let inverted = Check { is_flag: weight != 0, ..check.inverted() };
+                vec![(if is_reverse { inverted } else { check }, weight)]
+            }
+        };
+        let track = |(check, weight): (Check, i64)| Track {
+            place: self.place,
+            check,
+            weight: weight.clamp(-WEIGHT_MAX, WEIGHT_MAX),
+        };
+        checks.into_iter().map(track).collect()
+    }
+
+    /// keepalived adds the file's number times the weight to the priority. A check is only up or down, so there is one
+    /// for the fault and one for each sign.
+    fn weighted_file(&self, path: &str, weight: i64, notes: &mut Notes) -> Vec<(Check, i64)> {
+        let (name, step) = (&self.tracker.check.name, weight.abs());
+        // Passes while the number, with the sign of the weight, is at least `bound`.
+        let from = |suffix: &str, bound: i64| {
+            let (least, most) = if weight > 0 { (Some(bound), None) } else { (None, Some(-bound)) };
+            let probe = Probe::File { path: path.to_owned(), least, most };
+            let name = format!("{name}{suffix}");
+            Check { name, probe, is_flag: !suffix.is_empty(), ..self.tracker.check.clone() }
+        };
+        let mut checks = vec![(from("", -(WEIGHT_MAX / step)), 0), (from("-raises", 1), step)];
+        if step <= WEIGHT_MAX {
+            checks.push((from("-does-not-lower", 0), -step));
+            let what = format!(
+                "{}: keepalived adds the file's number times {weight} to the priority; in Standin any positive number \
+                 counts as 1 and any negative one as -1. Numbers that cause a fault still do. For other steps, add \
+                 checks with `at-least` or `at-most` to `weights`",
+                quoted(name)
+            );
+            notes.add(Kind::Different, self.place, what);
+        }
+        checks
+    }
 }

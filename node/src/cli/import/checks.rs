@@ -1,0 +1,116 @@
+//! What the instances of all hosts track → `[[check]]` sections, and the `checks` and `weights` of addresses.
+
+use std::net::IpAddr;
+
+use super::draft::{Section, duration, name, quoted};
+use super::keepalived::tracking::Track;
+use super::notes::{Kind, Notes, Place};
+use super::probe::{Check, Probe, is_one_of};
+use super::units::{Member, Unit};
+
+/// The most checks that a file may have.
+const CHECKS_MAX: usize = 100;
+
+/// What the first address of a unit names.
+#[derive(Debug, Default)]
+pub(super) struct Named {
+    pub(super) required: Vec<String>,
+    pub(super) weights: Vec<(String, i64)>,
+}
+
+/// A check of the new file.
+struct Planned {
+    place: Place,
+    check: Check,
+    /// The index of each unit that it counts for, and its weight there.
+    units: Vec<(usize, i64)>,
+}
+
+/// The sections, and what each unit names. A check that all units require counts for the host.
+///
+/// # Errors
+/// There are too many checks.
+pub(super) fn checks(
+    units: &[Unit<'_>],
+    nodes: &[IpAddr],
+    notes: &mut Notes,
+) -> Result<(Vec<Section>, Vec<Named>), String> {
+    let mut planned: Vec<Planned> = Vec::new();
+    for (at, unit) in units.iter().enumerate() {
+        for track in unit.hosts.iter().flat_map(tracks) {
+            let check = on_its_hosts(track, unit, notes);
+            match planned.iter_mut().find(|known| known.check == check) {
+                Some(known) if known.units.last() == Some(&(at, track.weight)) => {}
+                Some(known) => known.units.push((at, track.weight)),
+                None => planned.push(Planned { place: track.place, check, units: vec![(at, track.weight)] }),
+            }
+            if planned.len() > CHECKS_MAX {
+                let place = notes.shown(track.place);
+                return Err(format!("{place}: there are too many checks (expected at most {CHECKS_MAX})"));
+            }
+        }
+    }
+    let mut named: Vec<Named> = units.iter().map(|_| Named::default()).collect();
+    let (mut sections, mut taken) = (Vec::new(), Vec::new());
+    for Planned { place, check, units: users } in planned {
+        let name = name(&check.name, &mut taken);
+        let section = section(&check, &name, place);
+        if let Some(why) = section.problem(nodes) {
+            notes.add(Kind::Missing, place, format!("the check is omitted: {why}"));
+            continue;
+        }
+        if users.len() == units.len() && users.iter().all(|(_, weight)| *weight == 0) {
+            sections.push(section);
+            continue;
+        }
+        for (at, weight) in users {
+            if weight == 0 {
+                named[at].required.push(name.clone());
+            } else {
+                named[at].weights.push((name.clone(), weight));
+            }
+        }
+        sections.push(section.linked("alarm", check.is_flag.then(|| quoted("never"))));
+    }
+    Ok((sections, named))
+}
+
+/// A fault of any instance of a sync group is a fault of all; the weights are those of the first.
+fn tracks<'a>(host: &Member<'a>) -> impl Iterator<Item = &'a Track> {
+    let required = host.instances.iter().flat_map(|one| &one.tracks).filter(|track| track.weight == 0);
+    required.chain(host.first.tracks.iter().filter(|track| track.weight != 0))
+}
+
+/// The check of a track. On hosts whose files lack it, it must change nothing.
+fn on_its_hosts(track: &Track, unit: &Unit<'_>, notes: &mut Notes) -> Check {
+    let is_same = |other: &Track| (&other.check, other.weight) == (&track.check, track.weight);
+    let others: Vec<_> =
+        unit.hosts.iter().filter(|host| !tracks(host).any(is_same)).map(|host| host.node).collect();
+    if others.is_empty() {
+        return track.check.clone();
+    }
+    let what = "this is not tracked in the same way on all hosts: its check runs `ip address` to find out whether it \
+                applies to the host";
+    notes.add(Kind::Different, track.place, what);
+    // A positive weight changes nothing while its check is down, any other while it is up.
+    let status = u8::from((track.weight > 0) != track.check.invert);
+    let line = format!("{} && exit {status}\n{}", is_one_of(&others), track.check.probe.shell_line());
+    Check {
+        probe: Probe::Shell(line),
+        is_flag: track.check.is_flag || track.weight > 0,
+        ..track.check.clone()
+    }
+}
+
+fn section(check: &Check, name: &str, place: Place) -> Section {
+    let mut section = check.probe.write(Section::new("[[check]]", place).required("name", quoted(name)));
+    if let Some(user) = &check.user {
+        section = section.required("user", quoted(user));
+    }
+    section
+        .optional("invert", check.invert.then(|| "true".to_owned()))
+        .optional("every", Some(duration(check.every)))
+        .optional("timeout", check.timeout.map(duration))
+        .optional("down-after", Some(check.down_after.to_string()))
+        .optional("up-after", Some(check.up_after.to_string()))
+}

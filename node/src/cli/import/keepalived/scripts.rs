@@ -1,0 +1,148 @@
+//! How keepalived runs a script: without a shell, and as which user.
+
+use std::env;
+use std::path::Path;
+
+use nix::unistd::User;
+
+use super::super::notes::{Kind, Notes, Place, quoted};
+use super::super::probe::{Probe, word};
+use super::blocks::Statement;
+
+/// keepalived runs scripts as this user if it exists and the file names no other.
+const DEFAULT_USER: &str = "keepalived_script";
+
+/// First words that only a shell can run.
+const SHELL_WORDS: [&str; 13] =
+    ["exit", "exec", "[[", "if", "for", "while", "until", "case", "cd", "!", ".", "source", ":"];
+
+/// What `global_defs` specifies for all scripts.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Defaults {
+    /// `script_user`, as `NAME` or `NAME:GROUP`.
+    pub(super) user: Option<String>,
+    /// `enable_script_security`.
+    pub(super) is_secure: bool,
+}
+
+impl Defaults {
+    /// The user of a script that names this one or none; none for root.
+    pub(super) fn user(&self, named: Option<String>, place: Place, notes: &mut Notes) -> Option<String> {
+        let exists = |name: &str| User::from_name(name).is_ok_and(|user| user.is_some());
+        let Some(user) = named.or_else(|| self.user.clone()) else {
+            let found = exists(DEFAULT_USER);
+            let otherwise = if self.is_secure { "ignores it" } else { "runs it as root" };
+            let here = if found { "does, so it runs as that user" } else { "does not, so it runs as root" };
+            let what = format!(
+                "no user is specified: keepalived runs the script as `{DEFAULT_USER}` if that user exists, and otherwise \
+                 {otherwise}; on this machine it {here}"
+            );
+            notes.add(Kind::Different, place, what);
+            return found.then(|| DEFAULT_USER.to_owned());
+        };
+        let name = user.split(':').next().unwrap_or_default();
+        if !exists(name) {
+            let what = format!(
+                "this machine has no user {}: on a host without it, keepalived ignores the script, while Standin \
+                 reports an error",
+                quoted(name)
+            );
+            notes.add(Kind::Different, place, what);
+        }
+        (user != "root" && user != "root:root").then_some(user)
+    }
+
+    /// The line of a hook for `KEYWORD SCRIPT [USER [GROUP]]`.
+    pub(super) fn hook(&self, line: &Statement, notes: &mut Notes) -> Option<String> {
+        let probe = program(line.first(), line.place, notes)?;
+        let Some(user) = self.user(user(&line.words[2..]), line.place, notes) else {
+            return Some(probe.shell_line());
+        };
+        let (name, group) =
+            user.split_once(':').map_or((user.as_str(), None), |(name, group)| (name, Some(group)));
+        let group = group.map_or(String::new(), |group| format!(" -g {}", word(group)));
+        let run = if let Probe::Shell(text) = &probe {
+            format!("sh -c {}", word(text))
+        } else {
+            probe.shell_line()
+        };
+        Some(format!("runuser -u {}{group} -- {run}", word(name)))
+    }
+}
+
+/// `NAME [GROUP]` as `NAME[:GROUP]`.
+pub(super) fn user(words: &[String]) -> Option<String> {
+    (!words.is_empty()).then(|| words[..words.len().min(2)].join(":"))
+}
+
+/// What a script's text runs; none if it is empty. Text that is plainly written for a shell gets one, as it did in
+/// keepalived 1.2.
+pub(super) fn program(text: &str, place: Place, notes: &mut Notes) -> Option<Probe> {
+    let (words, has_operators) = split(text);
+    let first = words.first().filter(|first| !first.is_empty())?;
+    let is_assignment = first.split('/').next().is_some_and(|start| start.contains('='));
+    let needs_bash = text.contains("/dev/tcp/") || text.contains("[[");
+    let difference = if first.starts_with('<') {
+        needs_bash.then_some("keepalived uses /bin/sh, and the script always fails unless that is bash")
+    } else if SHELL_WORDS.contains(&first.as_str()) || first.starts_with(['(', '{']) || is_assignment {
+        Some("keepalived 2.2.7 finds no such program and ignores the script")
+    } else if has_operators {
+        Some("keepalived 2.2.7 passes characters like `|`, `;` and `>` to the program as arguments")
+    } else {
+        return Some(Probe::Program(words));
+    };
+    if let Some(difference) = difference {
+        notes.add(
+            Kind::Different,
+            place,
+            format!("{}: Standin runs this in a shell; {difference}", quoted(text)),
+        );
+    }
+    Some(Probe::Shell(if needs_bash { format!("bash -c {}", word(text)) } else { text.to_owned() }))
+}
+
+/// keepalived drops a check whose program is missing, so such a configuration can seem to work for years.
+pub(super) fn report_if_missing(probe: &Probe, place: Place, notes: &mut Notes) {
+    let Probe::Program(words) = probe else { return };
+    let path = env::var_os("PATH").unwrap_or_default();
+    let found = if words[0].contains('/') {
+        Path::new(&words[0]).is_file()
+    } else {
+        env::split_paths(&path).any(|directory| directory.join(&words[0]).is_file())
+    };
+    if !found {
+        let what = format!(
+            "this machine has no program {}: on a host without it, keepalived ignores the script, while Standin's \
+             check fails",
+            quoted(&words[0])
+        );
+        notes.add(Kind::Different, place, what);
+    }
+}
+
+/// The arguments that keepalived makes of a text, and whether a shell would see operators in it.
+fn split(text: &str) -> (Vec<String>, bool) {
+    let (mut words, mut word, mut quote, mut has_operators) = (Vec::new(), None::<String>, None, false);
+    let mut letters = text.chars().peekable();
+    while let Some(letter) = letters.next() {
+        match (quote, letter) {
+            (Some(open), _) if open == letter => quote = None,
+            (_, '\\') => word.get_or_insert_default().extend(letters.next()),
+            (Some(_), _) => word.get_or_insert_default().push(letter),
+            (None, '"' | '\'') => {
+                quote = Some(letter);
+                word.get_or_insert_default();
+            }
+            (None, _) if letter.is_whitespace() => words.extend(word.take()),
+            (None, _) => {
+                // A single `&` within a word belongs to a URL.
+                has_operators |= "|;<>`".contains(letter)
+                    || letter == '&' && (word.is_none() || letters.peek() == Some(&'&'))
+                    || letter == '$' && letters.peek() == Some(&'(');
+                word.get_or_insert_default().push(letter);
+            }
+        }
+    }
+    words.extend(word);
+    (words, has_operators)
+}

@@ -1,0 +1,175 @@
+//! VRRP priorities and preemption → `priority`, `preempt` and `return-home-after`.
+
+use std::net::IpAddr;
+
+use standin_core::time::Duration;
+
+use super::draft::{Section, duration};
+use super::keepalived::host::{Instance, OWNER};
+use super::keepalived::tracking::Track;
+use super::notes::{Kind, Notes, Place};
+use super::units::{Member, Unit};
+
+/// The priority of a node that `priority` does not name.
+const DEFAULT: i64 = 100;
+const PRIORITY_MAX: i64 = 254;
+const DELAY_MAX: Duration = Duration::from_secs(3_600);
+
+/// How the holder of a unit is chosen.
+pub(super) struct Scores {
+    /// Empty if all are equal.
+    pub(super) priority: Vec<(IpAddr, i64)>,
+    pub(super) preempts: bool,
+    /// How long each host that can take the unit from another waits first.
+    delays: Vec<(Place, Duration)>,
+}
+
+/// The scores of a unit. `owners` are the nodes whose files were given.
+pub(super) fn scores(unit: &Unit<'_>, owners: &[IpAddr], nodes: &[IpAddr], notes: &mut Notes) -> Scores {
+    report_members(unit, notes);
+    let has_unknown_hosts = owners.len() < nodes.len();
+    let mut priority = priorities(unit, owners, nodes);
+    let weighted: Vec<&Track> = unit.hosts.iter().flat_map(|host| weights(host.first)).collect();
+    // Equal priorities matter only where weights make scores reach the limits.
+    let common = if owners.len() == 1 || !weighted.is_empty() { DEFAULT } else { priority[0].1 };
+    if priority.iter().all(|(_, priority)| *priority == common) {
+        priority.clear();
+    }
+    if let Some(owner) = unit.hosts.iter().find(|host| host.first.priority == OWNER)
+        && unit.hosts.iter().any(|host| host.node != owner.node && range(host.first).1 >= PRIORITY_MAX)
+    {
+        let what = "priority 255 is imported as 254, which another host can reach: in a tie the address stays where it is";
+        notes.add(Kind::Different, owner.first.place, what);
+    }
+
+    // Preemption is a setting of the host that would take over, so only hosts that can outrank another count.
+    let can_outrank = |host: &&Member<'_>| {
+        let mut others = unit.hosts.iter().filter(|other| other.node != host.node);
+        let is_alone = has_unknown_hosts || unit.hosts.len() < owners.len();
+        is_alone || others.any(|other| range(host.first).1 > range(other.first).0)
+    };
+    let challengers: Vec<&Member<'_>> = unit.hosts.iter().filter(can_outrank).collect();
+    let waiting =
+        |host: &Member<'_>| host.instances.iter().find(|one| !one.preempts).map(|one| one.preempt_place);
+    let best = challengers.iter().max_by_key(|host| host.first.priority);
+    // With weights, failover itself depends on preemption.
+    let preempts = if weighted.is_empty() {
+        best.is_none_or(|host| waiting(host).is_none())
+    } else {
+        challengers.is_empty() || challengers.iter().any(|host| waiting(host).is_none())
+    };
+    if challengers.iter().any(|host| waiting(host).is_none() != preempts) {
+        let all = if preempts { "every host takes" } else { "no host takes" };
+        let what = format!(
+            "only some hosts have `nopreempt`, but `preempt` applies to all: {all} the addresses from one with a lower \
+             priority"
+        );
+        challengers
+            .iter()
+            .filter_map(|host| waiting(host))
+            .for_each(|place| notes.add(Kind::Different, place, &what));
+    }
+    for place in challengers.iter().filter(|_| !preempts).filter_map(|host| waiting(host)) {
+        let what = "`nopreempt` applies once the cluster has started: until all hosts are healthy, for up to 2 minutes, \
+                    a higher priority still takes the addresses";
+        notes.add(Kind::Different, place, what);
+    }
+    let is_fixed = |host: &Member<'_>| {
+        let ((least, most), mut others) =
+            (range(host.first), unit.hosts.iter().filter(|other| other.node != host.node));
+        others.all(|other| range(other.first).1 < least || range(other.first).0 > most)
+    };
+    let useless = if !preempts {
+        Some("with `nopreempt` a weight never moves an address from its holder, in keepalived and in Standin")
+    } else {
+        (!has_unknown_hosts && unit.hosts.len() > 1 && unit.hosts.iter().all(is_fixed)).then_some(
+            "the weights are smaller than the difference of the priorities: they never move an address, in keepalived \
+             and in Standin",
+        )
+    };
+    if let Some(useless) = useless {
+        let what = format!("{useless}; to fail over, require the check in `checks`");
+        weighted.iter().for_each(|track| notes.mistake(track.place, &what));
+    }
+
+    let is_ranked = !priority.is_empty() || !weighted.is_empty();
+    let delay = |host: &&Member<'_>| {
+        let slowest = host.instances.iter().max_by_key(|one| one.preempt_delay).unwrap_or(&host.first);
+        (slowest.preempt_place, slowest.preempt_delay)
+    };
+    let delays: Vec<_> = challengers.iter().filter(|_| preempts && is_ranked).map(delay).collect();
+    for (place, _) in delays.iter().filter(|(_, delay)| *delay > Duration::ZERO && !weighted.is_empty()) {
+        let what = "`preempt_delay` applies to a host that has started or recovered; a change of a weighted check \
+                    moves the addresses at once";
+        notes.add(Kind::Different, *place, what);
+    }
+    Scores { priority, preempts: preempts || !is_ranked, delays }
+}
+
+/// A host whose file is missing gets the lowest known priority. A single file tells only whether its host is preferred.
+fn priorities(unit: &Unit<'_>, owners: &[IpAddr], nodes: &[IpAddr]) -> Vec<(IpAddr, i64)> {
+    if let [owner] = owners {
+        return vec![(*owner, DEFAULT + i64::from(unit.hosts[0].first.is_master))];
+    }
+    let lowest = unit.hosts.iter().map(|host| host.first.priority).min().unwrap_or(DEFAULT);
+    let of = |node: &IpAddr| match unit.hosts.iter().find(|host| host.node == *node) {
+        Some(host) => host.first.priority,
+        None if owners.contains(node) => 1,
+        None => lowest,
+    };
+    nodes.iter().map(|node| (*node, of(node).min(PRIORITY_MAX))).collect()
+}
+
+fn weights(instance: &Instance) -> impl Iterator<Item = &Track> {
+    instance.tracks.iter().filter(|track| track.weight != 0)
+}
+
+/// The lowest and the highest priority that an instance can have.
+fn range(instance: &Instance) -> (i64, i64) {
+    if instance.priority == OWNER {
+        return (OWNER, OWNER);
+    }
+    let with = |part: fn(i64, i64) -> i64| {
+        let sum: i64 = weights(instance).map(|track| part(track.weight, 0)).sum();
+        (instance.priority + sum).clamp(1, PRIORITY_MAX)
+    };
+    (with(i64::min), with(i64::max))
+}
+
+/// The instances of a sync group each have their own priorities and weights; a group in Standin has one set.
+fn report_members(unit: &Unit<'_>, notes: &mut Notes) {
+    let has_weights =
+        unit.hosts.iter().flat_map(|host| &host.instances).any(|one| weights(one).next().is_some());
+    let listed = |instance| weights(instance).map(|track| (&track.check, track.weight)).collect::<Vec<_>>();
+    for host in &unit.hosts {
+        for instance in &host.instances {
+            let ranks_differently = |other: &Member<'_>| {
+                other.instances.iter().find(|same| same.name == instance.name).is_some_and(|same| {
+                    let (own, first) =
+                        (instance.priority - same.priority, host.first.priority - other.first.priority);
+                    if has_weights { own != first } else { own.signum() != first.signum() }
+                })
+            };
+            if listed(instance) != listed(host.first) || unit.hosts.iter().any(ranks_differently) {
+                let what = "the instances of this sync group have different priorities or weights: those of the \
+                            instance with the first address are used";
+                notes.add(Kind::Different, instance.place, what);
+            }
+        }
+    }
+}
+
+/// `[placement]`: how long a host waits before it takes addresses back.
+pub(super) fn placement(all: &[Scores], notes: &mut Notes) -> Option<Section> {
+    let delays = || all.iter().flat_map(|scores| &scores.delays);
+    let (place, longest) = delays().max_by_key(|(_, delay)| *delay)?;
+    let longest = DELAY_MAX.min(*longest);
+    for (place, _) in delays().filter(|(_, delay)| *delay != longest) {
+        let what = format!(
+            "`preempt_delay` becomes `return-home-after`, which applies to all hosts and addresses: it is {}",
+            duration(longest)
+        );
+        notes.add(Kind::Different, *place, what);
+    }
+    Some(Section::new("[placement]", *place).optional("return-home-after", Some(duration(longest))))
+}

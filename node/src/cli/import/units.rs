@@ -1,0 +1,197 @@
+//! The addresses of all hosts' files, and which of them move together.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use super::draft::{Section, interfaces, quoted};
+use super::keepalived::addresses::Address;
+use super::keepalived::host::{Host, Instance};
+use super::notes::{Kind, Notes};
+
+/// An address as all hosts have it.
+pub(super) struct Shared<'a> {
+    /// As in the first file that has it.
+    pub(super) first: &'a Address,
+    interfaces: Vec<&'a str>,
+    /// The same link-local address on further interfaces of the first host that has it.
+    pub(super) repeats: Vec<&'a Address>,
+    /// The nodes that have it, with its instance there. Never empty.
+    pub(super) hosts: Vec<(IpAddr, &'a Instance)>,
+    /// Its index among the units.
+    pub(super) unit: usize,
+}
+
+/// Addresses that are always on one host: those of a sync group, or of an instance outside of one.
+pub(super) struct Unit<'a> {
+    pub(super) name: &'a str,
+    /// How many addresses it has.
+    pub(super) size: usize,
+    /// The nodes that have it. Never empty.
+    pub(super) hosts: Vec<Member<'a>>,
+}
+
+/// A unit on one host.
+pub(super) struct Member<'a> {
+    pub(super) node: IpAddr,
+    /// The instance of the unit's first address.
+    pub(super) first: &'a Instance,
+    /// All its instances.
+    pub(super) instances: Vec<&'a Instance>,
+}
+
+impl<'a> Shared<'a> {
+    /// Its instance in the first file that has it.
+    pub(super) fn instance(&self) -> &'a Instance {
+        self.hosts[0].1
+    }
+
+    /// Its section, with only the required options.
+    pub(super) fn section(&self) -> Section {
+        section(self.first, &self.interfaces)
+    }
+}
+
+/// The section of an address on one of these interfaces, with only the required options.
+pub(super) fn section(address: &Address, names: &[&str]) -> Section {
+    Section::new("[[address]]", address.place)
+        .required("address", quoted(&format!("{}/{}", address.address, prefix_length(address))))
+        .required("interface", interfaces(names))
+}
+
+/// Each address once. `owners` are the nodes of the files.
+pub(super) fn shared<'a>(
+    hosts: &'a [Host],
+    owners: &[IpAddr],
+    nodes: &[IpAddr],
+    notes: &mut Notes,
+) -> Vec<Shared<'a>> {
+    let mut shared: Vec<Shared<'a>> = Vec::new();
+    let mut places: BTreeMap<IpAddr, usize> = BTreeMap::new();
+    for (host, owner) in hosts.iter().zip(owners) {
+        for (instance, address) in host.addresses() {
+            let (ip, place) = (address.address, address.place);
+            if nodes.contains(&ip) {
+                let what =
+                    format!("{ip} is a node's own address, which never moves: give clients another one");
+                notes.add(Kind::Missing, place, what);
+                continue;
+            }
+            let at = *places.entry(ip).or_insert(shared.len());
+            if at == shared.len() {
+                shared.push(Shared {
+                    first: address,
+                    interfaces: Vec::new(),
+                    repeats: Vec::new(),
+                    hosts: Vec::new(),
+                    unit: 0,
+                });
+            }
+            let one = &mut shared[at];
+            if one.hosts.iter().any(|(known, _)| known == owner) {
+                let is_link_local = matches!(ip, IpAddr::V6(six) if six.is_unicast_link_local());
+                let is_same = |known: &Address| known.interface == address.interface;
+                if !is_link_local || one.interfaces.contains(&address.interface.as_str()) {
+                    notes.mistake(place, format!("{ip} is a duplicate: this line is omitted"));
+                    continue;
+                }
+                let what = format!(
+                    "{ip} is on several interfaces, named as in the first file: one host has it on all of them, chosen \
+                     by the priorities and checks of its first instance"
+                );
+                notes.add(Kind::Different, place, what);
+                if one.hosts.len() == 1 && !one.repeats.iter().copied().any(is_same) {
+                    one.repeats.push(address);
+                }
+                continue;
+            }
+            if !one.interfaces.contains(&address.interface.as_str()) {
+                one.interfaces.push(&address.interface);
+            }
+            one.hosts.push((*owner, instance));
+            if (address.bits, &address.label) != (one.first.bits, &one.first.label) {
+                let what = "the prefix length or label differs between the hosts: the first file's is used";
+                notes.add(Kind::Different, place, what);
+            }
+            if instance.router_id != one.instance().router_id {
+                let what = "the `virtual_router_id` differs between the hosts: with keepalived they all serve the \
+                            addresses, with Standin one does";
+                notes.mistake(instance.place, what);
+            }
+        }
+    }
+    for one in &shared {
+        let (Address { address, place, bits, .. }, length) = (one.first, prefix_length(one.first));
+        if one.hosts.len() < hosts.len() {
+            let what = format!(
+                "{address} is not in the files of all hosts: the others now serve it as a last resort"
+            );
+            notes.add(Kind::Different, *place, what);
+        }
+        if length != *bits {
+            let what = format!(
+                "{address}/{bits} is not a host's address in a network: it is imported with /{length}"
+            );
+            notes.add(Kind::Different, *place, what);
+        }
+    }
+    shared
+}
+
+/// keepalived takes the network itself, and its broadcast address, for a host's.
+fn prefix_length(address: &Address) -> u8 {
+    let IpAddr::V4(v4) = address.address else { return if address.bits == 0 { 128 } else { address.bits } };
+    let host = v4.to_bits().checked_shl(address.bits.into()).unwrap_or(0);
+    let all = u32::MAX.checked_shl(address.bits.into()).unwrap_or(0);
+    if address.bits == 0 || (address.bits < 31 && (host == 0 || host == all)) { 32 } else { address.bits }
+}
+
+/// The name of an instance's sync group, else its own; and which of the two it is.
+fn key(instance: &Instance) -> (&str, bool) {
+    (instance.group.as_deref().unwrap_or(&instance.name), instance.group.is_some())
+}
+
+/// Sorts the addresses into units, as the first file that has each does.
+pub(super) fn units<'a>(
+    hosts: &'a [Host],
+    owners: &[IpAddr],
+    shared: &mut [Shared<'a>],
+    notes: &mut Notes,
+) -> Vec<Unit<'a>> {
+    let mut instances: BTreeMap<_, Vec<&Instance>> = BTreeMap::new();
+    for (host, owner) in hosts.iter().zip(owners) {
+        host.instances.iter().for_each(|one| instances.entry((*owner, key(one))).or_default().push(one));
+    }
+    let (mut units, mut indices) = (Vec::<Unit<'a>>::new(), BTreeMap::new());
+    // The first address of each instance and of each unit, by host. The hosts must agree on them.
+    let (mut of_instance, mut of_unit) = (BTreeMap::new(), BTreeMap::new());
+    for one in shared {
+        let mut expected = None;
+        for (node, instance) in &one.hosts {
+            let firsts = (
+                *of_instance.entry((*node, &instance.name)).or_insert(one.first.address),
+                *of_unit.entry((*node, key(instance))).or_insert(one.first.address),
+            );
+            if *expected.get_or_insert(firsts) != firsts {
+                let what = "the hosts divide the addresses differently into instances or sync groups: the first \
+                            file's division is used";
+                notes.add(Kind::Different, instance.place, what);
+            }
+        }
+        // The name may differ between the hosts, and the same name may stand for other addresses.
+        one.unit = *indices.entry(expected.map(|(_, first)| first)).or_insert(units.len());
+        if one.unit == units.len() {
+            let member = |&(node, first): &(IpAddr, &'a Instance)| Member {
+                node,
+                first,
+                instances: instances[&(node, key(first))].clone(),
+            };
+            units.push(Unit {
+                name: key(one.instance()).0,
+                size: 0,
+                hosts: one.hosts.iter().map(member).collect(),
+            });
+        }
+        units[one.unit].size += 1;
+    }
+    units
+}

@@ -1,0 +1,161 @@
+//! Single statements: each keeps its meaning, or a note names its line.
+
+use std::fs;
+use std::process::Command;
+
+use standin_node::import::{Imported, import, report};
+
+/// Imports two hosts with the priorities 150 and 100. `top` begins on line 1, and `own` follows it inside the instance.
+fn imported(top: &str, own: [&str; 2]) -> (String, String) {
+    let directory = tempfile::tempdir().unwrap();
+    let files = [(1, 150), (2, 100)].map(|(host, priority)| {
+        let text = format!(
+            "{top}\nvrrp_instance A {{ {}\ninterface eth0\nvirtual_router_id 1\npriority {priority}\n\
+             unicast_src_ip 10.0.0.{host}/24\nunicast_peer {{ 10.0.0.{}/24 }}\n\
+             virtual_ipaddress {{ 192.0.2.10/24 }}\n}}\n",
+            own[host - 1],
+            3 - host
+        );
+        let file = directory.path().join(format!("{host}.conf"));
+        fs::write(&file, text).unwrap();
+        file
+    });
+    let Imported { toml, notes } = import(&files, &[]).unwrap();
+    (toml, report(&notes).replace(&format!("{}/", directory.path().display()), ""))
+}
+
+/// The new file has these texts, and the notes have those.
+#[track_caller]
+fn becomes(top: &str, own: &str, texts: &[&str], notes: &[&str]) {
+    let (toml, said) = imported(top, [own, own]);
+    texts.iter().for_each(|text| assert!(toml.contains(text), "{text} is not in:\n{toml}"));
+    notes.iter().for_each(|note| assert!(said.contains(note), "{note} is not in:\n{said}"));
+}
+
+#[test]
+fn scripts_keep_their_arguments_and_users() {
+    let script = |lines: &str, texts: &[&str], notes: &[&str]| {
+        becomes(&format!("vrrp_script s {{ {lines} }}"), "track_script { s }", texts, notes);
+    };
+    script("script \"pkill -0 mysql\"", &[r#"command = ["pkill", "-0", "mysql"]"#], &["`keepalived_script`"]);
+    script("script \"curl http://h/?a&b 'c d' *\"", &[r#"["curl", "http://h/?a&b", "c d", "*"]"#], &[]);
+    script("script /bin/true\nuser nobody daemon", &["user = \"nobody:daemon\""], &[]);
+    script("script /no/such x", &[r#"["/no/such"]"#], &["ignores the arguments", "no program `/no/such`"]);
+    script("script \"[[ -f /x ]]\"", &["bash -c '[[ -f /x ]]'"], &["1.conf:1, 2.conf:1: `[[ -f /x ]]`"]);
+    script("script /bin/true\nweight 0 reverse\nfall 3", &["invert = true", "up-after = 3"], &[]);
+    let user = "global_defs { script_user nobody }";
+    becomes(user, "notify_master \"/bin/up $x\"", &["runuser -u nobody -- /bin/up '$x'"], &[]);
+}
+
+#[test]
+fn weights_that_move_nothing_are_kept_and_reported() {
+    let top = "vrrp_script s { script /bin/true }";
+    becomes(top, "track_script { s weight -20 }", &["weights = { \"s\" = -20 }"], &["weights are smaller"]);
+    becomes(
+        top,
+        "nopreempt\ntrack_script { s weight -60 }",
+        &["preempt = false"],
+        &["2.conf:3: with `nopreempt`"],
+    );
+    let (toml, said) =
+        imported(top, ["nopreempt\ntrack_script { s weight -60 }", "track_script { s weight -60 }"]);
+    assert!(
+        !toml.contains("preempt") && said.contains("1.conf:2: only some hosts have `nopreempt`"),
+        "{said}"
+    );
+    // The other host could never take the address anyway.
+    let (toml, said) = imported("", ["nopreempt", ""]);
+    assert!(toml.contains("preempt = false") && !said.contains("only some hosts"), "{toml}{said}");
+}
+
+#[test]
+fn a_tracked_file_is_initialised_and_its_limits_are_reported() {
+    let top = "track_file f {\nfile /run/f\nweight -50\ninit_file 1\n}";
+    let texts =
+        ["at-most = 5\n", "\"f-does-not-lower\" = -50", "start = \"test -e /run/f || echo 1 >/run/f\""];
+    becomes(
+        top,
+        "track_file { f }",
+        &texts,
+        &["1.conf:6, 2.conf:6: `f`: keepalived adds the file's number times -50"],
+    );
+}
+
+/// keepalived gets no process events in a namespace, so its manual is the reference here.
+#[test]
+fn tracked_processes_match_their_arguments() {
+    let mark = format!("60.{}", std::process::id());
+    let mut child = Command::new("sleep").args([&mark, "12"]).spawn().unwrap();
+    let found = |lines: &str| {
+        let top = format!("vrrp_track_process p {{\n{}\n}}", lines.replace("MARK", &mark));
+        let (toml, _) = imported(&top, ["track_process { p }"; 2]);
+        let command = toml.lines().find_map(|line| line.strip_prefix("command = ")).unwrap();
+        let line = match command.strip_prefix('[') {
+            Some(words) => words.trim_end_matches(']').replace(", ", " "),
+            None => serde_json::from_str(command).unwrap(),
+        };
+        Command::new("sh").args(["-c", &line]).output().unwrap().status.success()
+    };
+    let cases = [
+        ("process sleep MARK 12", true),
+        ("process sleep MARK", false),
+        ("process sleep MARK\nparam_match partial", true),
+        ("process sleep MARK 1\nparam_match partial", false),
+        ("process sleep MARK 1\nparam_match initial", true),
+        ("process sleep MARK 12\nquorum 2", false),
+        ("process sleep MARK 12\nquorum_max 0", false),
+        ("process sleep MARK 13\nquorum_max 0", true),
+    ];
+    let results = cases.map(|(lines, _)| (lines, found(lines)));
+    child.kill().and_then(|()| child.wait()).unwrap();
+    assert_eq!(results, cases);
+    let texts = ["process = \"nginx\"", "any-namespace = true", "down-after = 4", "up-after = 1"];
+    becomes(
+        "vrrp_track_process p {\nprocess nginx\nterminate_delay 3\n}",
+        "track_process { p }",
+        &texts,
+        &[],
+    );
+}
+
+#[test]
+fn a_bad_route_or_rule_costs_only_itself() {
+    let own = "virtual_routes {\n0.0.0.0/0 via 192.0.2.1 protocol static\n10.1.0.0/16 dev eth0 realms 5\n\
+               10.2.0.0/16 dev eth0\n}\nvirtual_rules {\nfrom 192.0.2.10 goto 7\nfrom 192.0.2.10 table 5\n}";
+    let texts =
+        [r#"routes = ["default via 192.0.2.1", "10.2.0.0/16 dev eth0"]"#, r#"["from 192.0.2.10 table 5"]"#];
+    let notes = [
+        "2.conf:3: `protocol` is omitted",
+        "1.conf:4: this line is omitted",
+        "1.conf:8: this line is omitted",
+    ];
+    becomes("", own, &texts, &notes);
+}
+
+#[test]
+fn no_notify_script_vanishes() {
+    let cloud = "vrrp_instance CLOUD {\nvirtual_router_id 2\nnotify_master /bin/claim\n}";
+    becomes(
+        cloud,
+        "notify_stop /bin/stop",
+        &[],
+        &["2.conf:1,3: the instance `CLOUD`", "2.conf:5: `notify_stop`"],
+    );
+    let (toml, _) = imported("", ["notify_master \"/bin/up 1\"", "notify_master \"/bin/up 2\""]);
+    assert!(toml.contains("grep -qF -e \" 10.0.0.1/\"; then\n/bin/up 2\nfi"), "{toml}");
+}
+
+#[test]
+fn an_empty_file_is_refused_for_being_empty() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let refused = import(&[file.path().to_owned()], &[]).unwrap_err();
+    assert!(refused.contains("expected a `vrrp_instance`"), "{refused}");
+}
+
+#[test]
+fn a_link_local_address_stays_on_each_of_its_interfaces() {
+    let own = "virtual_ipaddress_excluded {\nfe80::1/64 dev eth1\nfe80::1/64 dev eth2\n}";
+    let top = "vrrp_instance B {\ninterface eth0\nvirtual_router_id 2\n";
+    let texts = ["fe80::1/64\"\ninterface = \"eth1\"", "fe80::1/64\"\ninterface = \"eth2\""];
+    becomes(&format!("{top}{own}\n}}"), "", &texts, &["2.conf:6: fe80::1 is on several interfaces"]);
+}
