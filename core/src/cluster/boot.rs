@@ -15,7 +15,7 @@ use super::notice::Notice;
 use super::{Cluster, PEER_PORT};
 use crate::host::FileError;
 use crate::leases::node_list::NodeList;
-use crate::leases::node_list_file;
+use crate::leases::{Plant, node_list_file};
 use crate::machine::{Deadline, Effect, Endpoint, Input, Why};
 use crate::time::{Duration, Instant};
 
@@ -101,7 +101,9 @@ impl Boot {
                 return self.join(cx, false);
             }
             Input::Port(_, Err(Why::NoAddress))
-                if self.startup.address.is_ipv6() && self.listen_retries < LISTEN_RETRIES =>
+                if self.startup.address.is_ipv6()
+                    && self.listen_retries < LISTEN_RETRIES
+                    && !self.startup.plants.has(Plant::TentativeAddressIsFatal) =>
             {
                 self.listen_retries += 1;
                 self.listen_at = Some(cx.now + LISTEN_RETRY);

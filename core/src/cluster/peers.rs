@@ -23,6 +23,9 @@ const LATE: Duration = Duration::from_millis(150);
 /// Queued heartbeats arrive together. If later ones seem late too, the sender's clock has stood still.
 const BURST: Duration = Duration::from_millis(50);
 
+/// Incarnations that are closer than this are of one process: each starts at the time of day in microseconds, and counts up.
+const INCARNATIONS_APART: u64 = 1_000;
+
 /// Another node of the list.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -30,6 +33,8 @@ pub(super) struct Peer {
     pub(super) member: Member,
     /// Its heartbeats arrive, and name this node's list.
     pub(super) up: bool,
+    /// When the first of those arrived.
+    pub(super) up_since: Instant,
     /// When the last of those arrived.
     pub(super) heard: Option<Instant>,
     /// The incarnation and number of the newest.
@@ -110,7 +115,8 @@ impl Peer {
         trailer: Option<Trailer>,
     ) -> Option<Update> {
         // After a silence an earlier incarnation counts too: its clock may have been set back before it restarted.
-        if (self.up || report.life == self.newest.0) && (report.life, number) <= self.newest {
+        let is_same_process = self.newest.0.abs_diff(report.life) < INCARNATIONS_APART;
+        if (self.up || is_same_process) && (report.life, number) <= self.newest {
             return None;
         }
         if !self.up && report.life == self.newest.0 && self.is_outdated(now, trailer) {
@@ -122,6 +128,9 @@ impl Peer {
         let restarted = self.up && number < self.newest.1;
         if restarted || !self.up {
             self.clock = ClockRate::default();
+        }
+        if !self.up {
+            self.up_since = now;
         }
         let new = report.lists.as_ref().filter(|_| report.digest != self.digest);
         if let Some(lists) = new {

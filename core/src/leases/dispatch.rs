@@ -9,6 +9,9 @@ use super::timing::CONFIRMATION_VALIDITY_MAX;
 use super::{Effect, Leases, Member, Plant};
 use crate::time::{Duration, Instant};
 
+/// More incarnations than a process goes through unnoticed by one of its peers.
+const INCARNATION_GAP: u64 = 1_000_000;
+
 impl Leases {
     pub(super) fn receive(&mut self, now: Instant, from: Member, message: Message, out: &mut Vec<Effect>) {
         let was_silent = self.peers.record_contact(now, from, self.timing.lease);
@@ -78,8 +81,19 @@ impl Leases {
         {
             // The peer knows a later incarnation of this node: the time of day was set back before this start. A node of a
             // pair has a lease even so.
-            self.incarnation = incarnation;
+            self.incarnation = incarnation.saturating_add(self.incarnation_gap());
             self.start_incarnation(out);
+        }
+    }
+
+    /// How far to skip beyond an incarnation of an earlier process. That process may have gone on to further ones, and a peer
+    /// that knows one of them would take this node's heartbeats for duplicates: it would answer, and renew no grant. The
+    /// gap differs from process to process.
+    fn incarnation_gap(&self) -> u64 {
+        if self.plants.has(Plant::IncarnationIsReused) {
+            0
+        } else {
+            INCARNATION_GAP + self.incarnation % INCARNATION_GAP
         }
     }
 

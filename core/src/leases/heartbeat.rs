@@ -137,6 +137,9 @@ impl Leases {
         let length = match requested {
             _ if self.plants.has(Plant::NoMargin) => self.timing.lease,
             requested if requested >= EXTERNAL_GRANT => EXTERNAL_GRANT,
+            requested if self.plants.has(Plant::OtherFenceIsIgnored) && requested > self.timing.longest() => {
+                return;
+            }
             // The start-up silence would not cover such a grant. In a pair no lease depends on it.
             requested if requested > self.timing.longest() && !self.voters.one_suffices() => {
                 if report.leased && report.reaches.contains(self.me) {

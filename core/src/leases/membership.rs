@@ -76,6 +76,8 @@ pub struct Membership {
     removed_nodes: BTreeSet<IpAddr>,
     /// A later committed list that omits this node.
     removed_by: Option<NodeList>,
+    /// When this node last sent that list unasked.
+    announced_at: Instant,
     had_lease: bool,
     /// When the configured nodes last changed.
     configured_at: Instant,
@@ -138,6 +140,7 @@ impl Membership {
             informed: BTreeSet::new(),
             removed_nodes: BTreeSet::new(),
             removed_by: None,
+            announced_at: Instant::START,
             had_lease: false,
             configured_at: Instant::START,
             mismatch_reported: false,
@@ -497,10 +500,14 @@ impl Membership {
     /// A later list omits this node.
     fn leave(&mut self, now: Instant, list: &NodeList, leases: &mut Leases, out: &mut Vec<Effect>) {
         if self.removed_by.replace(list.clone()).is_none() {
-            (self.is_pair, self.changed) = (false, true);
+            // A node of a pair may have been serving alone, beside the nodes that have removed it.
+            let start_over = core::mem::take(&mut self.is_pair);
+            self.changed = true;
             // This node's number may belong to another node by now.
             let me = leases.me;
-            leases.adopt_voters(now, (me, list.voters().filter(|voter| *voter != me).collect()), false, out);
+            let voters = list.voters().filter(|voter| *voter != me).collect();
+            leases.adopt_voters(now, (me, voters), start_over, out);
+            self.constrain(leases);
         }
     }
 
@@ -516,14 +523,18 @@ impl Membership {
         self.had_lease |= leases.lease_end().is_some();
         self.constrain(leases);
         self.store(now, leases, out);
+        self.announce_removal(now, leases, out);
         if leases.leads() && leases.lease_end().is_some() {
             return self.lead(now, leases, out);
         }
         (self.proposal, self.outvoted_since) = (None, None);
-        // A node that has never been part of a cluster follows its configuration, as it would at a restart.
-        let is_new = !self.had_lease && self.list.made.max(self.promised) == ListVersion::default();
-        if is_new && !self.list.matches(&self.configured) && self.configured.contains(&self.me) {
-            self.activate(now, NodeList::from_config(&self.configured), Adoption::First, leases, out);
+        if self.is_unconfirmed()
+            && !self.list.matches(&self.configured)
+            && self.configured.contains(&self.me)
+            && let Some(adoption) = self.adoption_of_configured(now, leases)
+        {
+            self.had_lease = false;
+            self.activate(now, NodeList::from_config(&self.configured), adoption, leases, out);
         }
     }
 }

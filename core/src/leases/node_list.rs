@@ -73,6 +73,12 @@ pub struct NodeList {
 }
 
 impl NodeList {
+    /// Whether both lists have an identity, and the same one.
+    #[must_use]
+    pub fn is_of_same_cluster(&self, other: &Self) -> bool {
+        self.identity.is_some() && self.identity == other.identity
+    }
+
     /// The initial list of a configuration: all nodes vote, numbered by position.
     #[must_use]
     pub fn from_config(nodes: &[IpAddr]) -> Self {

@@ -86,4 +86,20 @@ plants! {
     HolderIgnoresItsChecks "holder-ignores-its-checks",
     /// A node reports the checks of addresses as up, so that only priorities rank it.
     WeightsAreIgnored "weights-are-ignored",
+    /// A node without a list gives its vote to a list that a running node has superseded.
+    OutdatedListIsRevived "outdated-list-is-revived",
+    /// A node joins another cluster only if that has the configured nodes, although no cluster has a majority.
+    StuckListsWait "stuck-lists-wait",
+    /// A removed node sends nothing, although its configuration names it.
+    RemovedNodeIsSilent "removed-node-is-silent",
+    /// A node ignores the heartbeats of one that has another fence: in a pair too, and although it leads.
+    OtherFenceIsIgnored "other-fence-is-ignored",
+    /// A peer's outdated report that it holds an address is recorded as a move.
+    OutdatedReportIsAMove "outdated-report-is-a-move",
+    /// After a peer's quick reboot, a command is the first thing to be written to its old stream.
+    HalfOpenStreamIsKept "half-open-stream-is-kept",
+    /// A daemon exits if its own IPv6 address is still tentative.
+    TentativeAddressIsFatal "tentative-address-is-fatal",
+    /// After a start with an earlier time of day, a node continues right after the incarnation that a peer knows.
+    IncarnationIsReused "incarnation-is-reused",
 }

@@ -330,6 +330,7 @@ impl Node {
             self.poll_check_alarms(cx);
             self.list_write.poll(cx);
             self.poll_ready(cx.now);
+            self.confirm_holders(cx.now);
             self.record_moves(cx, false);
         }
         // The second pass sends what the first has changed: an assignment, an offer, a finished move.

@@ -16,8 +16,8 @@ use crate::cluster::notice::Notice;
 use crate::cluster::peers::{Peer, is_served};
 use crate::cluster::wire::Message;
 use crate::host::Placed;
-use crate::leases::Member;
 use crate::leases::lists::{CheckResults, Lists};
+use crate::leases::{Member, Plant};
 use crate::time::{Duration, Instant};
 
 /// The most addresses that one log line names.
@@ -34,6 +34,8 @@ pub(super) struct Moves {
     manual: BTreeMap<IpAddr, (Member, Instant)>,
     /// The last holder of each address, and when this node learnt of it.
     arrivals: BTreeMap<IpAddr, (Member, Instant)>,
+    /// The addresses that a peer claims which may no longer run.
+    unconfirmed: BTreeSet<IpAddr>,
 }
 
 impl Moves {
@@ -201,11 +203,12 @@ impl Node {
 
     fn observe_holder(&mut self, now: Instant, address: IpAddr) {
         let is_local = self.local.holds(address);
-        let last = self.moves.arrivals.get(&address).copied();
+        let is_credulous = self.plants.has(Plant::OutdatedReportIsAMove);
+        let last = self.moves.arrivals.get(&address).copied().filter(|_| !is_credulous);
         // What a peer has reported is outdated once its lease has ended, or another node has acquired the address.
         let serves = |peer: &&Peer| {
             peer.serves(address)
-                && !self.quorum.leases.is_revoked(peer.member, peer.incarnation())
+                && (is_credulous || !self.quorum.leases.is_revoked(peer.member, peer.incarnation()))
                 && last.is_none_or(|(holder, at)| holder == peer.member || peer.heard >= Some(at))
         };
         let claims = self.peers.iter().map(|(_, peer)| peer).filter(serves);
@@ -213,6 +216,10 @@ impl Node {
         let rank = |peer: &&Peer| (last.is_some_and(|(holder, _)| holder == peer.member), peer.heard);
         let peer = || claims.max_by_key(rank).map(|peer| peer.member);
         let holder = is_local.then_some(self.quorum.me).or_else(peer);
+        if !is_credulous && holder.is_some_and(|holder| self.may_be_gone(now, holder)) {
+            self.moves.unconfirmed.insert(address);
+            return;
+        }
         if let Some(holder) = holder.filter(|holder| is_local || last.is_none_or(|(last, _)| last != *holder))
         {
             self.moves.arrivals.insert(address, (holder, now));
@@ -220,6 +227,22 @@ impl Node {
         self.with_history(now, |history, evidence| {
             history.observe(now, (address, holder), is_local, evidence);
         });
+    }
+
+    /// Whether a peer is known only from a few heartbeats, which may have arrived after its exit. It runs if it accepts a
+    /// stream, or outlasts the timeout.
+    fn may_be_gone(&self, now: Instant, member: Member) -> bool {
+        self.peers.by_member(member).is_some_and(|(at, peer)| {
+            now.since(peer.up_since) < self.quorum.leases.peer_timeout().times(2) && !self.streams.is_open(at)
+        })
+    }
+
+    /// Looks again at the claims that were in doubt.
+    pub(super) fn confirm_holders(&mut self, now: Instant) {
+        let addresses = core::mem::take(&mut self.moves.unconfirmed);
+        if self.quorum.leases.lease_end().is_some() {
+            addresses.into_iter().for_each(|address| self.observe_holder(now, address));
+        }
     }
 
     fn with_history<R>(&mut self, now: Instant, work: impl FnOnce(&mut History, &dyn Evidence) -> R) -> R {

@@ -70,7 +70,7 @@ impl Node {
         if update.returned {
             self.streams.peer_returned(cx.now, at);
         }
-        if update.restarted {
+        if update.restarted && !self.plants.has(Plant::HalfOpenStreamIsKept) {
             // After a reboot the stream is open on this side only. Writing finds that out before a command is lost.
             self.streams.send(cx, at, &Message::Details { details: self.details(cx.now).into() });
         }

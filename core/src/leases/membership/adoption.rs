@@ -1,12 +1,16 @@
 //! Whether a node gives up its list for a committed one that another host has sent.
 
+use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::net::IpAddr;
 
-use super::Membership;
+use super::{Membership, Peer};
 use crate::leases::node_list::{Identity, ListVersion, NodeList};
-use crate::leases::{Leases, Plant};
-use crate::time::Instant;
+use crate::leases::{Effect, Leases, Plant};
+use crate::time::{Duration, Instant};
+
+/// How often a removed node sends its list: well within the time for which that counts.
+const ANNOUNCE_INTERVAL: Duration = Duration::from_millis(400);
 
 /// How an adopted list relates to the one that it replaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,7 +56,7 @@ impl Membership {
                 let is_current = is_configured && is_settled(list)
                     || self.hears_configured_majority(now, leases)
                         && (is_configured || self.can_revive(now, from, list, leases));
-                is_current && !self.knows_later(list)
+                is_current && !self.knows_later(list, leases)
                     || sender_has_lease
                     || list.made == self.promised
                     || !own?.votes
@@ -84,15 +88,51 @@ impl Membership {
             !has_lease
                 && self.configured.iter().all(|node| agrees(node) || answers(node))
                 && self.can_revive(now, from, list, leases)
-                && !self.knows_later(list)
+                && !self.knows_later(list, leases)
+                && !leases.plants.has(Plant::StuckListsWait)
         };
         let joins = own.is_some() && name != self.name && (is_configured || is_stuck());
         (joins && rank(list, sender_has_lease) > rank(&self.list, has_lease)).then_some(Adoption::Foreign)
     }
 
+    /// Whether a node without a committed list goes over to the nodes of its changed configuration.
+    ///
+    /// One that has never been part of a cluster does, as it would at a restart. So does one whose cluster has lost its
+    /// quorum before its first list, because the others have restarted with that configuration.
+    pub(super) fn adoption_of_configured(&self, now: Instant, leases: &Leases) -> Option<Adoption> {
+        let is_idle = leases.lease_end().is_none() && !self.is_pair;
+        if self.promised == ListVersion::default() {
+            return (!self.had_lease || is_idle && self.majority_agrees(now)).then_some(Adoption::First);
+        }
+        // The list that this node has accepted cannot have a majority any more.
+        let has_gone_over = |voter: &IpAddr| {
+            self.peer(now, *voter).is_some_and(|Peer { says, .. }| {
+                says.upgraded && says.founded == 0 && says.configured == self.configured_digest
+            })
+        };
+        let gone_over = self.list.voter_addresses().filter(has_gone_over).count();
+        (is_idle && gone_over > self.list.voters().count() / 2).then_some(Adoption::Foreign)
+    }
+
+    /// A removed node sends no heartbeats. While its configuration names it, it shows the other configured nodes that it
+    /// runs: they may be waiting to learn every node's list before one of them gives up its own.
+    pub(super) fn announce_removal(&mut self, now: Instant, leases: &Leases, out: &mut Vec<Effect>) {
+        if self.is_removed()
+            && self.configured.contains(&self.me)
+            && now.since(self.announced_at) >= ANNOUNCE_INTERVAL
+            && !leases.plants.has(Plant::RemovedNodeIsSilent)
+        {
+            self.announced_at = now;
+            let others: Vec<IpAddr> =
+                self.configured.iter().copied().filter(|node| *node != self.me).collect();
+            others.into_iter().for_each(|node| self.send_list(node, out));
+        }
+    }
+
     /// Whether a configured node has sent a later list of the same cluster.
-    fn knows_later(&self, list: &NodeList) -> bool {
+    fn knows_later(&self, list: &NodeList, leases: &Leases) -> bool {
         self.answers.values().any(|answer| answer.cluster == list.identity && answer.version > list.made)
+            && !leases.plants.has(Plant::OutdatedListIsRevived)
     }
 
     /// Whether so many other configured nodes are heard that one of them would know a later list.
@@ -115,7 +155,7 @@ impl Membership {
             *voter == self.me || self.peer(now, *voter).is_some_and(|peer| peer.list == name)
         };
         self.configured.contains(&from)
-            && !leases.defers_to_foreign_list(now)
+            && (!leases.defers_to_foreign_list(now) || leases.plants.has(Plant::OutdatedListIsRevived))
             && list.voter_addresses().filter(uses_it).count() > list.voters().count() / 2
     }
 }
