@@ -16,7 +16,9 @@ use std::io::{self, Write};
 
 use self::close_up::CloseUp;
 use self::data::Data;
-pub(crate) use self::summary::{Summary, Tone};
+pub(crate) use self::summary::Summary;
+#[cfg(feature = "protocols")]
+pub(crate) use self::summary::Tone;
 use crate::branches::explore;
 use crate::kit::Kit;
 use crate::outcome::Outcome;

@@ -151,7 +151,17 @@ impl Eligibility {
 
     /// Whether all checks of the host have been up since `from`, and no address was withheld.
     pub(super) fn is_flawless(&self, from: Moment) -> bool {
-        !self.may_be_degraded.applies(from) && !self.withholds.applies(from) && self.reach.is_flawless(from)
+        !self.may_be_degraded.applies(from) && !self.may_withhold(from)
+    }
+
+    /// Whether its kernel may have refused an address since `from`.
+    pub(super) fn may_refuse(&self, from: Moment) -> bool {
+        self.refuses.applies(from)
+    }
+
+    /// Whether it may have had an address that it cannot announce, or that clients cannot reach, since `from`.
+    pub(super) fn may_withhold(&self, from: Moment) -> bool {
+        self.withholds.applies(from) || !self.reach.is_flawless(from)
     }
 
     /// Why it has surely been unable to serve since `from`.

@@ -27,8 +27,11 @@ struct Host {
     is_new: bool,
     /// The nodes that it may take for the cluster's meanwhile.
     trusts: Vec<HostSet>,
-    /// It had a list, which was removed or replaced.
+    has_started: bool,
+    /// Its list was removed or replaced, or it was a voter and has restarted before it could store one.
     has_forgotten: bool,
+    /// The list that it has started with is a backup, or another host's.
+    is_restored: bool,
     /// Its list may be that of another cluster.
     is_foreign: bool,
     list_replacements: u32,
@@ -77,10 +80,13 @@ impl Membership {
         let it = &mut self.hosts[host.index()];
         let is_replaced =
             std::mem::replace(&mut it.list_replacements, list_replacements) != list_replacements;
+        let was_voter = std::mem::replace(&mut it.has_started, true)
+            && self.possible.iter().all(|voters| voters.contains(host));
         it.pair = HostSet::default();
         if is_replaced || stored.is_none() {
             (it.is_new, it.is_foreign, it.trusts) = (true, false, stored.into_iter().collect());
-            it.has_forgotten |= is_replaced;
+            it.has_forgotten |= is_replaced || was_voter;
+            it.is_restored |= stored.is_some();
             self.former.iter_mut().for_each(|former| former.followers = former.followers.without(host));
         }
     }
@@ -143,7 +149,18 @@ impl Membership {
                 let strangers = founders.filter(|host| !self.hosts[host.index()].trusts.contains(voters));
                 can_run(present - strangers, *voters)
             };
-            if self.has_rival || revives || self.possible.iter().any(still_runs) {
+            // A daemon that has been part of a cluster need not follow a reloaded file, even before it has stored a list.
+            let may_stay = |host: HostId| {
+                self.hosts[host.index()]
+                    .trusts
+                    .iter()
+                    .any(|voters| *voters != nodes && self.possible.contains(voters))
+            };
+            if self.has_rival
+                || revives
+                || self.possible.iter().any(still_runs)
+                || founders.iter().any(may_stay)
+            {
                 self.add_rival(hosts.now, nodes);
             } else {
                 self.found(hosts.now, nodes, founders);
@@ -259,13 +276,21 @@ impl Membership {
             return;
         };
         let concerned = (voters | nodes) & hosts.running;
+        let count = self.hosts.len();
         let have_agreed = |span: Duration| {
             before(hosts.now, span).is_some_and(|from| {
                 let has_read = |host| {
                     hosts.get(host).nodes.was(nodes, from) && hosts.get(host).disk_fails.was(false, from)
                 };
                 let ready = (hosts.steady(from) & concerned).filter(has_read);
+                // Until it ended, a daemon with another file has held the change up.
+                let has_objected = |host: HostId| {
+                    host.index() < count
+                        && hosts.get(host).daemon.since > from
+                        && !hosts.get(host).nodes.was(nodes, from)
+                };
                 ready == concerned
+                    && !((voters | nodes) - concerned).iter().any(has_objected)
                     && ready.iter().next().is_some_and(|first| hosts.clique(first, ready, from) == ready)
             })
         };
@@ -309,6 +334,7 @@ impl Membership {
         for host in (concerned & nodes).iter() {
             let it = &mut self.hosts[host.index()];
             (it.is_new, it.has_forgotten, it.is_foreign, it.trusts) = (false, false, false, Vec::new());
+            it.is_restored = false;
             if pair_ends {
                 it.pair = HostSet::default();
             }
@@ -329,6 +355,13 @@ impl Membership {
     /// Whether hosts that trust their file may have founded a second cluster.
     pub(super) const fn has_rival(&self) -> bool {
         self.has_rival
+    }
+
+    /// Whether a host that has lost its list may vote for an earlier one than that of these voters: its list comes from
+    /// elsewhere, or its file is outdated.
+    pub(super) fn may_revive_before(&self, voters: HostSet) -> bool {
+        let is_outdated = |nodes: &HostSet| !(voters - *nodes).is_empty();
+        self.hosts.iter().any(|it| it.is_restored || it.has_forgotten && it.trusts.iter().any(is_outdated))
     }
 
     /// Whether a host may ever have been a node of such a cluster.

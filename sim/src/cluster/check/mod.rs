@@ -50,6 +50,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("nodes-follow-files", "recovery", "docs/guides/change-nodes.md, What happens during a change"),
     ("routes-follow-address", "recovery", "docs/guides/addresses.md, Routes, rules and labels"),
     ("request-is-answered", "recovery", "docs/guides/maintenance.md, Change the configuration"),
+    ("start-waits-for-address", "recovery", "docs/reference/configuration.md, Errors"),
     ("lease-is-kept", "stability", "docs/guides/change-nodes.md, What happens during a change"),
     ("served-until-exit", "stability", "docs/reference/leases.md, Guarantees"),
     ("address-stays", "stability", "docs/reference/configuration.md, All options"),

@@ -214,6 +214,10 @@ impl Observer {
         {
             // A stream that a fault has damaged is closed, and commands fail until it is open again.
             self.hosts.disturbed = world.now();
+        } else if matches!(notice, Notice::Listening { .. })
+            && self.hosts.get(host).daemon.value == Daemon::Unreliable
+        {
+            self.refresh(world);
         } else if matches!(notice, Notice::Stopping) && world.host(host).runs() {
             self.hosts.all[host.index()].stopping.get_or_insert(world.now());
         }
@@ -229,8 +233,10 @@ impl Observer {
         let (now, there, it) = (world.now(), world.host(host), &mut self.hosts.all[host.index()]);
         let daemon = match there.runs() {
             false => Daemon::Down,
-            // It cannot start without its stored node list.
-            true if there.disk.is_stalled() && there.machine().and_then(Cluster::node_list).is_none() => {
+            // It cannot start without its stored node list, or its own address.
+            true if (there.disk.is_stalled() || !there.kernel.usable(self.layout.address(host)))
+                && there.machine().and_then(Cluster::node_list).is_none() =>
+            {
                 Daemon::Unreliable
             }
             true if there.brisk() && there.clock.drift_ppm().unsigned_abs() <= DRIFT_MAX => Daemon::Running,
@@ -386,7 +392,11 @@ impl Observer {
     /// Whether a host has surely been able to serve its file's addresses since `from`, at least as a last resort.
     pub(super) fn can_serve(&self, host: HostId, from: Moment) -> bool {
         let it = self.hosts.get(host);
+        // A host that clients cannot reach ranks no higher than one whose kernel refuses the address.
+        let is_tied = it.eligibility.may_withhold(from)
+            && self.hosts.all.iter().any(|other| other.eligibility.may_refuse(from));
         it.loaded <= from
+            && !is_tied
             && !it.file.witnesses.contains(&self.layout.address(host))
             && it.eligibility.can_serve(from)
             && !self.requests.may_be_drained(host, from)

@@ -136,6 +136,25 @@ impl OneHolder {
     }
 }
 
+/// Whether two hosts may follow different clusters, judged by their disks. Lists of one cluster compete only if a host that has
+/// lost its own votes for an outdated one.
+fn may_be_rivals(seen: &Observer, world: &World<Cluster>, hosts: [HostId; 2]) -> bool {
+    let from = seen.horizon(world.now()).unwrap_or(Moment::START);
+    let stored = |host: HostId| {
+        host::stored_list(world, host).filter(|_| seen.hosts.get(host).disk_fails.was(false, from))
+    };
+    let [Some(one), Some(other)] = hosts.map(stored) else { return true };
+    if !one.is_of_same_cluster(&other) {
+        return true;
+    }
+    let later = if one.made > other.made { one } else { other };
+    let voters = later
+        .iter()
+        .filter(|(_, entry)| entry.votes)
+        .filter_map(|(_, entry)| seen.layout.host_at(entry.address));
+    seen.membership.may_revive_before(voters.collect())
+}
+
 /// Whether one of two hosts has been sending heartbeats to the other for a while, during a conflict that began at `since`.
 /// That ends every exception.
 fn have_met(seen: &Observer, world: &World<Cluster>, [one, other]: [HostId; 2], since: Moment) -> bool {
@@ -180,6 +199,7 @@ impl Rule for OneHolder {
             for (at, &one) in holders.iter().enumerate() {
                 let conflicts = |other: &&HostId| {
                     let is_excused = seen.membership.has_rival()
+                        && may_be_rivals(seen, world, [one, **other])
                         || self.serves_alone(seen, one, **other)
                         || self.serves_alone(seen, **other, one);
                     !is_excused || have_met(seen, world, [one, **other], known.since)

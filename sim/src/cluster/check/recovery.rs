@@ -1,8 +1,9 @@
-//! After every fault has been healed, the cluster does what its files say.
+//! After every fault has been healed, the cluster does what its files say. A daemon does not give up its start too early.
 
 use std::collections::BTreeSet;
 
-use standin_core::cluster::{Cluster, Config};
+use standin_core::cluster::{Cluster, Config, Notice};
+use standin_core::time::Duration;
 
 use super::super::host;
 use super::observer::Observer;
@@ -11,6 +12,9 @@ use crate::check::Violation;
 use crate::kit_helpers::hosts_in_sentence;
 use crate::world::World;
 use crate::world::ids::HostId;
+
+/// How long a daemon waits at least for its own IPv6 address, by a clock that may run fast.
+const ADDRESS_WAIT: Duration = Duration::from_secs(4);
 
 #[derive(Default)]
 pub(super) struct Recovery {
@@ -65,6 +69,19 @@ fn check_nodes(world: &World<Cluster>, host: HostId, file: &Config) -> Verdict {
 impl Rule for Recovery {
     const NAME: &'static str = "recovery";
     const PROMISE: &'static str = "Once the faults end, the configured nodes serve every address again.";
+
+    fn notice(&mut self, seen: &Observer, world: &World<Cluster>, host: HostId, notice: &Notice) -> Verdict {
+        let waited = world.now().since(seen.hosts.get(host).started);
+        if let Notice::StartRefused(why) = notice
+            && why.starts_with("cannot listen")
+            && seen.layout.address(host).is_ipv6()
+            && waited < ADDRESS_WAIT
+        {
+            let what = format!("{host} has exited only {waited} after its start: {why}");
+            return Err(Violation::liveness("start-waits-for-address", what));
+        }
+        Ok(())
+    }
 
     fn healed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
         for host in world.members() {

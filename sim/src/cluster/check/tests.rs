@@ -48,6 +48,13 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
         ("clocks-are-not-compared", "network/clock_runs_fast", "clock-drift-is-logged"),
         ("rival-ignores-the-verdict", "membership/second_cluster_yields_to_the_older", split),
         ("removed-nodes-are-not-heard", "membership/lost_disk_rejoins_beside_a_removed_node", out),
+        ("outdated-list-is-revived", "membership/outdated_list_is_not_revived", split),
+        ("stuck-lists-wait", "membership/two_lists_need_each_others_node", out),
+        ("removed-node-is-silent", "membership/removed_node_shows_that_it_runs", out),
+        ("other-fence-is-ignored", "pairs/different_fences_end_a_split_brain", split),
+        ("outdated-report-is-a-move", "failover/outdated_report_records_no_move", "recorded-move-happened"),
+        ("tentative-address-is-fatal", "network/own_address_is_still_tentative", "start-waits-for-address"),
+        ("incarnation-is-reused", "failover/incarnation_is_not_reused", split),
         ("partner-stays-excluded", "pairs/partner_returns_before_its_lease_expires", out),
         ("failed-fence-is-trusted", "fences/defeated_fence_falls_back_on_the_guard", split),
         (

@@ -1,11 +1,12 @@
 //! What a seed draws for a cluster: its hosts and files (`settings`), single faults (`families`), and the sequences of steps
-//! that operators go through (`membership`, `operations`), which are written in a `script`.
+//! that operators go through (`membership`, `lost_lists`, `operations`), which are written in a `script`.
 //!
 //! All of it is drawn as the text of a scenario, so whatever a seed does, a scenario can do.
 
 mod address_checks;
 mod clients;
 mod families;
+mod lost_lists;
 mod membership;
 mod operations;
 mod paths;
@@ -48,7 +49,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 30] = [
+const SEQUENCES: [Sequence; 37] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -68,6 +69,7 @@ const SEQUENCES: [Sequence; 30] = [
     sequence("change-option", |_| 5, operations::change_option),
     sequence("boot-deaf", |it| if it.nodes.len() == 2 { 8 } else { 1 }, operations::boot_deaf),
     sequence("boot-in-the-past", |it| if it.nodes.len() == 2 { 8 } else { 1 }, operations::boot_in_the_past),
+    sequence("restart-in-the-past", |it| when(it.nodes.len() > 2, 2), operations::restart_in_the_past),
     sequence(
         "drop-fragments",
         |it| if it.config().addresses.len() > 40 { 80 } else { 1 },
@@ -82,6 +84,28 @@ const SEQUENCES: [Sequence; 30] = [
     ),
     sequence("second-cluster", |it| when(!it.spares().is_empty(), 5), membership::second_cluster),
     sequence("undo-removal", |it| when(it.nodes.len() > 2, 3), membership::undo_removal),
+    sequence(
+        "replace-all",
+        |it| when(it.nodes.len() == 3 && !it.spares().is_empty(), 3),
+        lost_lists::replace_all,
+    ),
+    sequence(
+        "found-pair-twice",
+        |it| when(matches!(it.nodes.len(), 2 | 3) && it.hosts().len() > 2, 2),
+        lost_lists::found_pair_twice,
+    ),
+    sequence(
+        "swap-partner",
+        |it| when(it.nodes.len() == 2 && !it.spares().is_empty(), 8),
+        lost_lists::swap_partner,
+    ),
+    sequence(
+        "mix-fences",
+        |it| when(it.nodes.len() > 1, if it.nodes.len() == 2 { 4 } else { 1 }),
+        operations::mix_fences,
+    ),
+    sequence("quick-reboot", |it| when(it.nodes.len() > 1, 2), operations::quick_reboot),
+    sequence("late-link", |it| if it.layout.hosts[0].is_ipv6() { 8 } else { 0 }, operations::late_link),
     sequence(
         "hasty-restarts",
         |it| if it.nodes.len() == 2 && it.config().fence == Some(Fence::Kernel) { 50 } else { 2 },

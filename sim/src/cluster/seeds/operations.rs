@@ -4,7 +4,7 @@ use standin_core::cluster::Fence;
 use standin_core::time::Duration;
 
 use super::super::check::COMPARISON;
-use super::script::{Script, sample, without};
+use super::script::{Script, joined, sample, without};
 use super::settings::draw_edit;
 use crate::plan::fault_families::{s, spread};
 
@@ -69,6 +69,30 @@ pub(super) fn boot_in_the_past(it: &mut Script<'_>) {
         if !drains.is_empty() {
             it.during(&drains.join(" and "), Script::rest);
         }
+    });
+}
+
+/// A host loses its lease and restarts with an earlier time of day, while one peer has heard more of it than the others.
+pub(super) fn restart_in_the_past(it: &mut Script<'_>) {
+    let hosts = it.some(&it.nodes.clone(), 2, 2);
+    let (host, peer, behind) = (hosts[0], hosts[1], spread(&mut it.rng, s(30), s(31_536_000)));
+    let others = joined(without(&it.nodes, &hosts), " ");
+    let lapse =
+        Duration::from_millis(if it.is_fast { it.rng.between(220, 300) } else { it.rng.between(380, 520) });
+    // Its old process has then sent more heartbeats than the new one will.
+    it.wait(6_000, 9_000);
+    it.during(&format!("clock-back {host} {behind}"), |it| {
+        it.during(&format!("cut private {host} | {others}"), |it| {
+            it.during(&format!("cut private {peer} -> {host}"), |it| it.now += lapse);
+            it.wait(150, 600);
+            it.say(&format!("crash {host}"));
+        });
+        it.apart(&[peer], |it| {
+            it.say(&format!("start {host}"));
+            it.wait(800, 1_500);
+        });
+        it.wait(1_000, 2_000);
+        it.during(&format!("cut private {host} | {others}"), |it| it.wait(1_000, 3_000));
     });
 }
 
@@ -168,4 +192,44 @@ pub(super) fn drop_announcements(it: &mut Script<'_>) {
         }
         it.rest();
     });
+}
+
+/// All nodes but one restart with another kind of fence, and the network is split before the last one follows.
+pub(super) fn mix_fences(it: &mut Script<'_>) {
+    let (last, nodes) = (it.node(), it.nodes.clone());
+    let edit =
+        [format!("fence {}", if it.config().fence == Some(Fence::Kernel) { "guard" } else { "kernel" })];
+    for host in without(&nodes, &[last]) {
+        it.edit(host, &edit, Some("restart"));
+        it.wait(3_000, 4_500);
+    }
+    it.apart(&[last], |it| it.wait(500, 4_000));
+    it.wait(2_000, 5_000);
+    it.edit(last, &edit, Some("restart"));
+    it.spares().into_iter().for_each(|host| it.edit(host, &edit, None));
+}
+
+/// A host reboots before the others count it as down. Later they move an address to it.
+pub(super) fn quick_reboot(it: &mut Script<'_>) {
+    let (host, address) = (it.pick(&it.servers()), it.pick(&it.layout.vips()));
+    it.during(&format!("power-off {host}"), |it| it.wait(5, 200));
+    for other in it.some(&without(&it.nodes, &[host]), 1, 2) {
+        it.wait(4_000, 6_000);
+        it.say(&format!("move {address} {host} on {other}"));
+    }
+}
+
+/// A daemon starts just before or after its link comes up, when its IPv6 address cannot be used yet.
+pub(super) fn late_link(it: &mut Script<'_>) {
+    let host = it.node();
+    it.say(&format!("crash {host}"));
+    let is_early = it.chance(50);
+    it.during(&format!("interface-down {host} private"), |it| {
+        if is_early {
+            it.boot(host);
+        }
+        it.wait(100, 3_000);
+    });
+    it.wait(1, 1_000);
+    it.boot(host);
 }

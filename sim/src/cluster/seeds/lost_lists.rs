@@ -1,0 +1,81 @@
+//! Sequences that leave hosts with node lists that contradict each other.
+
+use super::script::{Script, without};
+
+/// All nodes are replaced while one is down. It is then added again, together with another old host that has lost its list.
+pub(super) fn replace_all(it: &mut Script<'_>) {
+    let (old, new) = (it.nodes.clone(), it.some(&it.spares(), 1, 3));
+    let returning = it.some(&old, 2, 2);
+    let (absent, running) = (returning[0], without(&old, &returning[..1]));
+    it.say(&format!("power-off {absent}"));
+    it.each("crash", &new);
+    it.each("delete-node-list", &new);
+    let file = it.naming(&new);
+    running.iter().for_each(|host| it.edit(*host, &file, Some("reload")));
+    it.wait(500, 1_500);
+    for &host in &new {
+        it.edit(host, &file, None);
+        it.boot(host);
+    }
+    it.wait(6_000, 9_000);
+    it.each("stop", &running);
+    it.wait(1_000, 2_000);
+    it.say(&format!("delete-node-list {}", returning[1]));
+    let nodes = [&returning[..], &new].concat();
+    let file = it.naming(&nodes);
+    for host in returning {
+        it.edit(host, &file, None);
+        it.boot(host);
+    }
+    it.wait(100, 6_000);
+    it.roll_out(&new, &file);
+    (it.former_nodes, it.nodes) = (new, nodes);
+}
+
+/// A node of a pair loses its list and founds the pair again. Both then restart with a file that names a third host: a
+/// spare, or a removed node that has kept running.
+pub(super) fn found_pair_twice(it: &mut Script<'_>) {
+    let old = it.nodes.clone();
+    let pair = it.some(&old, 2, 2);
+    let third = if old.len() == 2 { it.pick(&it.spares()) } else { without(&old, &pair)[0] };
+    if old.len() > 2 {
+        it.roll_out(&old, &it.naming(&pair));
+        it.wait(2_500, 4_000);
+    }
+    it.each("crash", &pair);
+    it.say(&format!("delete-node-list {}", pair[0]));
+    it.boot(pair[0]);
+    it.wait(1_500, 3_500);
+    it.say(&format!("crash {}", pair[0]));
+    let nodes = [pair[0], pair[1], third];
+    let file = it.naming(&nodes);
+    for host in nodes {
+        it.edit(host, &file, Some("sighup"));
+        it.boot(host);
+    }
+    it.rest();
+    (it.former_nodes, it.nodes) = (pair, nodes.to_vec());
+}
+
+/// One node of a pair founds a new pair with a spare host. The other starts with that file too, and then gets its old one back
+/// before the others do.
+pub(super) fn swap_partner(it: &mut Script<'_>) {
+    let (pair, stays, new) = (it.nodes.clone(), it.node(), it.pick(&it.spares()));
+    let (leaves, file) = (without(&pair, &[stays])[0], it.naming(&[stays, new]));
+    it.each("crash", &[leaves, stays, new]);
+    it.each("delete-node-list", &[stays, new]);
+    it.apart(&[leaves], |it| {
+        for host in [stays, new, leaves] {
+            it.edit(host, &file, None);
+            it.boot(host);
+        }
+        it.wait(2_000, 4_000);
+    });
+    it.wait(3_500, 5_000);
+    let file = it.naming(&pair);
+    it.edit(leaves, &file, Some("reload"));
+    it.wait(10, 2_000);
+    it.roll_out(&[stays, new], &file);
+    it.wait(2_000, 5_000);
+    it.say(&format!("stop {new}"));
+}
