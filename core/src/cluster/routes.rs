@@ -2,7 +2,7 @@
 //! withheld because they fail.
 //!
 //! A route can only be tried where its address is, and each move interrupts clients. So a node offers such an address
-//! again after a time that grows fast, and as late as possible while the present holder fails too.
+//! again after a time that grows fast, and not at all while the present holder fails too.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -27,7 +27,6 @@ const WITHHELD_MAX: Duration = Duration::from_secs(600);
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Failing {
     first: Instant,
-    last: Instant,
     problem: String,
     /// How often the address has been withheld, and until when if it is now.
     times: u8,
@@ -103,7 +102,7 @@ impl Routes {
     }
 
     fn failed(&mut self, cx: &mut Context<'_>, address: IpAddr, problem: &str) -> bool {
-        let new = Failing { first: cx.now, last: cx.now, problem: String::new(), times: 0, until: None };
+        let new = Failing { first: cx.now, problem: String::new(), times: 0, until: None };
         let failing = self.failing.entry(address).or_insert(new);
         // `first` stays while the address is away: when it returns, one failure is enough.
         if cx.now.since(failing.first) < RETRY {
@@ -115,7 +114,7 @@ impl Routes {
             cx.notice(Notice::RoutesMissing { address });
         }
         let span = WITHHELD.get(usize::from(failing.times) - 1).copied().unwrap_or(WITHHELD_MAX);
-        (failing.last, failing.until) = (cx.now, Some(cx.now + span));
+        failing.until = Some(cx.now + span);
         self.withheld_due = self.withheld_due.into_iter().chain(failing.until).min();
         core::mem::replace(&mut failing.problem, problem.into()) != problem || begins
     }
@@ -128,7 +127,7 @@ impl Routes {
         let mut changed = false;
         for (address, failing) in &mut self.failing {
             if failing.until.is_some_and(|until| now >= until) {
-                let waits = now.since(failing.last) < WITHHELD_MAX && holder_fails_too(*address);
+                let waits = holder_fails_too(*address);
                 failing.until = waits.then(|| now + RETRY);
                 changed |= !waits;
             }
