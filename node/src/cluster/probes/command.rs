@@ -63,8 +63,9 @@ impl CommandRunner {
         describe(outcome, &output)
     }
 
-    pub(super) fn retain(&self, configured: impl Fn(&str) -> bool) {
-        self.killed.borrow_mut().retain(|check, _| configured(check));
+    /// Lets every check run again: the operator may have replaced what hung.
+    pub(super) fn forget_stuck_runs(&self) {
+        self.killed.borrow_mut().clear();
     }
 
     async fn prepare(

@@ -61,10 +61,10 @@ impl Probes {
         (verdict.err().unwrap_or(CommandEnd::Exited(0)), String::new())
     }
 
-    /// Forgets checks that are no longer configured.
+    /// After a reload: forgets stuck runs, and the checks that are no longer configured.
     pub(super) fn retain(&self, configured: impl Fn(&str) -> bool) {
-        self.commands.retain(&configured);
-        self.processes.retain(&configured);
+        self.commands.forget_stuck_runs();
+        self.processes.retain(configured);
     }
 }
 

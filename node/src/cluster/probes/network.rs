@@ -5,7 +5,7 @@ use std::fmt;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs as _};
 use std::path::Path;
-use std::sync::{Mutex, mpsc};
+use std::sync::{LazyLock, Mutex, mpsc};
 use std::thread;
 use std::time::Duration;
 
@@ -13,17 +13,31 @@ use standin_core::cluster::CommandEnd;
 use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Handle};
 use tokio::task::JoinSet;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep_until, timeout};
 
 use super::{Verdict, failed, not_started, within};
 use crate::os::blocking::on_file;
 use crate::runtime::mutex::lock;
 
+/// Results of this period are reported together.
+const BATCH: Duration = Duration::from_millis(10);
+
 /// Runs a probe on the checks' thread. It is cancelled if this is dropped.
 pub(super) async fn run(limit: Duration, probe: impl Future<Output = Verdict> + Send + 'static) -> Verdict {
     let mut task = JoinSet::new();
-    task.spawn_on(probe, &runtime().map_err(not_started)?);
-    within(limit, async { task.join_next().await.expect("it has a task").map_err(not_started)? }).await
+    task.spawn_on(batched(probe), &runtime().map_err(not_started)?);
+    within(limit + BATCH, async { task.join_next().await.expect("it has a task").map_err(not_started)? })
+        .await
+}
+
+/// Holds a result back until the end of the current [`BATCH`]. Waking the main thread for each result costs more than the
+/// request did.
+async fn batched(probe: impl Future<Output = Verdict>) -> Verdict {
+    static EPOCH: LazyLock<Instant> = LazyLock::new(Instant::now);
+    let verdict = probe.await;
+    let batches = EPOCH.elapsed().as_micros() / BATCH.as_micros() + 1;
+    sleep_until(*EPOCH + Duration::from_micros((batches * BATCH.as_micros()) as u64)).await;
+    verdict
 }
 
 /// Starts the thread with the first check that needs it.

@@ -305,7 +305,7 @@ async fn a_command_runs_as_its_user() {
     expect("command = 'true'\nuser = 'no-such-user'", "cannot be run: there is no user `no-such-user` here")
         .await;
     if test_has(usable()) && geteuid().is_root() {
-        let command = "command = 'echo $(id -un) $(id -G) $USER $STANDIN_CHECK'";
+        let command = "command = 'echo $(id -un) $(id -G) $USER $STANDIN_CHECK >/dev/stderr'";
         expect(&format!("{command}\nuser = 'nobody:4711'"), "0 nobody 4711 nobody it").await;
         expect("command = ['id', '-un']\nuser = 'nobody'", "0 nobody").await;
     }
