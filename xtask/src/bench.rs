@@ -1,4 +1,4 @@
-//! `bench failover`, `calm`, `resets`, `samba`, `status`, `bus` and `deaths`: one command line for what measures real daemons.
+//! `bench failover`, `calm`, `checks`, `resets`, `samba`, `status`, `bus` and `deaths`: one command line for what measures real daemons.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -8,13 +8,14 @@ use standin_testbed::{Options, Testbed};
 
 use crate::cluster::Shape;
 use crate::failure::Failure;
-use crate::{bench_bus, bench_calm, bench_failover, bench_resets, bench_samba, bench_status};
+use crate::{bench_bus, bench_calm, bench_checks, bench_failover, bench_resets, bench_samba, bench_status};
 
 #[derive(Parser)]
 #[command(name = "cargo xtask bench", bin_name = "cargo xtask bench")]
 enum Args {
     Failover(Box<bench_failover::Args>),
     Calm(bench_calm::Args),
+    Checks(bench_checks::Args),
     Resets(bench_resets::Args),
     Status(bench_status::Args),
     Samba(bench_samba::Args),
@@ -33,6 +34,7 @@ pub fn run(root: &Path, args: &[OsString]) -> i32 {
     let ended = match crate::parse(&[&[OsString::new()], args].concat()) {
         Ok(Args::Failover(args)) => bench_failover::run(root, &args),
         Ok(Args::Calm(args)) => bench_calm::run(root, &args),
+        Ok(Args::Checks(args)) => bench_checks::run(root, &args),
         Ok(Args::Resets(args)) => bench_resets::run(root, &args),
         Ok(Args::Status(args)) => bench_status::run(root, &args),
         Ok(Args::Samba(args)) => bench_samba::run(root, &args),

@@ -12,6 +12,7 @@ pub mod api;
 pub mod bench;
 mod bench_bus;
 mod bench_calm;
+mod bench_checks;
 mod bench_failover;
 mod bench_resets;
 mod bench_samba;
