@@ -12,6 +12,8 @@
 //!
 //! Commands with expected output are repeated until they print it, and their exit status is ignored.
 
+mod kubernetes;
+
 use std::cell::RefCell;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -180,12 +182,16 @@ impl Reader {
         for host in 0..count {
             shell(&bed, host, &format!("set -- 10.0.0.{}; {PREPARE}", host + 1));
         }
-        for (name, script) in SUBSTITUTES {
-            let path = bed.root(0).unwrap().join("run/shared").join(name);
-            fs::write(&path, format!("#!/bin/sh\n{script}")).unwrap();
-            fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
-        }
-        Some(Self { bed, file: String::new() })
+        let reader = Self { bed, file: String::new() };
+        SUBSTITUTES.iter().for_each(|(name, script)| reader.substitute(name, script));
+        Some(reader)
+    }
+
+    /// Puts a script in the place of a program, on all hosts.
+    fn substitute(&self, name: &str, script: &str) {
+        let path = self.bed.root(0).unwrap().join("run/shared").join(name);
+        fs::write(&path, format!("#!/bin/sh\n{script}")).unwrap();
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
     }
 
     /// A reader who has finished "Getting started" on the first three hosts.
@@ -267,15 +273,46 @@ impl Reader {
 
     fn execute(&self, host: usize, commands: &str) -> CommandOutput {
         let programs = Path::new(STANDIN).parent().unwrap().display();
-        let script = format!("cd /run/home; PATH=/run/shared:{programs}:$PATH\n{commands}");
+        let others = std::env::var("PATH").unwrap_or_default();
+        let script = format!("cd /run/home; PATH=/run/shared:{programs}:$PATH:'{others}'\n{commands}");
         let mut command = self.bed.command(host, "timeout").unwrap();
         command.arg(LIMIT.as_secs().to_string()).args(["sh", "-e", "-c", &script]);
         command.output().unwrap().into()
     }
 
+    /// Runs commands that must succeed, and returns their output.
+    fn on(&self, host: usize, commands: &str) -> String {
+        let output = self.execute(host, commands);
+        let logs = || self.execute(host, "tail -n 30 /run/*.log /var/log/ctdb/standind.log").out;
+        assert!(output.ok(), "host {}: {commands}\n{output:?}\n{}", host + 1, logs());
+        output.out
+    }
+
+    /// Starts a program in the background, with `/run/NAME.log` and `/run/NAME.pid`.
+    fn spawn(&self, host: usize, name: &str, command: &str) {
+        self.on(
+            host,
+            &format!("setsid {command} </dev/null >/run/{name}.log 2>&1 & echo $! >/run/{name}.pid"),
+        );
+    }
+
+    /// Starts etcd on the fourth host.
+    fn start_etcd(&self) {
+        let urls = "--listen-client-urls http://10.0.0.4:2379 --advertise-client-urls http://10.0.0.4:2379";
+        self.spawn(3, "etcd", &format!("etcd --data-dir /run/etcd {urls}"));
+        self.on(3, "until curl -fs --noproxy '*' 10.0.0.4:2379/health; do sleep 0.2; done");
+    }
+
     fn wait_until_healthy(&self) {
         self.run("# On every host\nuntil standin status; do sleep 0.1; done", None);
     }
+}
+
+/// Whether these programs are in `PATH`; in CI they have to be.
+fn has_programs(names: &[&str]) -> bool {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let missing = names.iter().find(|name| !std::env::split_paths(&path).any(|dir| dir.join(name).exists()));
+    test_has(missing.map_or(Ok(()), |name| Err(Error::new(format!("{name} is not installed: see .ci/run")))))
 }
 
 fn page(name: &str) -> String {
