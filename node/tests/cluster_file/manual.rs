@@ -13,6 +13,7 @@
 //! Commands with expected output are repeated until they print it, and their exit status is ignored.
 
 mod kubernetes;
+mod patroni;
 
 use std::cell::RefCell;
 use std::fs;
