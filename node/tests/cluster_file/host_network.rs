@@ -1,5 +1,8 @@
 //! Bridges, routes, rules and IPv6 on real kernels.
 
+use std::io::{Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
+
 use standin_testbed::{Network, Testbed};
 
 use super::common::bed::{log, wait};
@@ -144,4 +147,17 @@ fn a_start_waits_for_a_tentative_address_and_installed_rules_are_left_alone() {
     let disturb = "sleep 0.2; ip route flush table 100; until ip route show table 100 | grep -q eth1; do sleep 0.1; done";
     let changes = shell(&bed, 0, &format!("ip monitor rule & {disturb}; sleep 0.2; kill $!"));
     assert_eq!(changes, "");
+
+    // A copy on another interface is removed, and the address keeps its connections.
+    let connect = || {
+        let listener = TcpListener::bind("192.0.2.9:0").unwrap();
+        (TcpStream::connect(listener.local_addr().unwrap()).unwrap(), listener.accept().unwrap().0)
+    };
+    let (mut client, mut server) = bed.inside(0, connect).unwrap();
+    shell(&bed, 0, &format!("ip address add 192.0.2.9/32 dev eth0 && {STANDIN} reload"));
+    shows(&bed, 0, "ip -o address | grep -c 192.0.2.9", "1");
+    shows(&bed, 0, &standin("status"), "healthy");
+    assert!(log(&bed, 0).contains("stray-address removing 192.0.2.9 from eth0"));
+    server.write_all(b"!").unwrap();
+    client.read_exact(&mut [0]).unwrap();
 }

@@ -73,9 +73,11 @@ impl Node {
         }
     }
 
-    /// A node of a pair revokes its partner on silence alone, while the partner may still be serving.
+    /// A node of a pair revokes its partner on silence alone, while the partner may still be serving. While a cluster
+    /// shrinks to a pair, another node may be following that rule already.
     fn has_majorities(&self) -> bool {
-        self.quorum.leases.voters().len() > 2
+        let staying = self.quorum.membership.list().iter().filter(|(_, entry)| entry.stays);
+        self.quorum.leases.voters().len() > 2 && staying.count() != 2
     }
 }
 

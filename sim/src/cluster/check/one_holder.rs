@@ -171,7 +171,7 @@ fn have_met(seen: &Observer, world: &World<Cluster>, [one, other]: [HostId; 2], 
     steady.contains(one)
         && steady.contains(other)
         && seen.hosts.link(one, other).was(Link::Clear, from)
-        && seen.lists_changed <= from
+        && seen.lists_changed.max(seen.hosts.disturbed) <= from
         && (names(one, other) || names(other, one))
 }
 
