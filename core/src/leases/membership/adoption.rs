@@ -59,6 +59,7 @@ impl Membership {
                 is_current && !self.knows_later(list, leases)
                     || sender_has_lease
                     || list.made == self.promised
+                    || same_voters && self.promised != ListVersion::default() && list.made > self.promised
                     || !own?.votes
             };
             return own

@@ -4,6 +4,7 @@
 //! daemons allow for. Promises are made only to a majority of all of them. Once all nodes have run with one file for long
 //! enough, its nodes are the only set.
 
+use standin_core::leases::timing::KERNEL_FENCE;
 use standin_core::time::Duration;
 
 use super::host_set::HostSet;
@@ -297,6 +298,8 @@ impl Membership {
         if self.settled().is_none() {
             let steps =
                 self.possible.iter().map(|voters| ((*voters - nodes) | (nodes - *voters)).len()).max();
+            let is_slow = concerned.iter().any(|host| hosts.get(host).has_kernel_fence);
+            let step = if is_slow { STEP + KERNEL_FENCE } else { STEP };
             let can_commit = |voters: &HostSet| {
                 let is_survivor = |host: HostId| voters.len() == 2 && self.pair(host) == *voters;
                 // A host that has lost its list takes one that its file does not match only if it hears all nodes.
@@ -310,7 +313,7 @@ impl Membership {
             };
             if !self.possible.iter().all(can_commit)
                 || !concerned.is_majority_of(nodes)
-                || !have_agreed(hosts.reaction() + STEP.times(steps.unwrap_or(0).into()))
+                || !have_agreed(hosts.reaction() + step.times(steps.unwrap_or(0).into()))
             {
                 return;
             }
