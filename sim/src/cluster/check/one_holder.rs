@@ -25,6 +25,8 @@ use crate::world::time::Moment;
 const CLOCK_AFTERMATH: Duration = Duration::from_secs(4);
 /// The time in which a daemon that runs finds its packet fence defeated.
 const FENCE_CHECK: Duration = Duration::from_secs(1);
+/// For how long after a daemon has changed its list, its disk may have the former one.
+const LIST_WRITE: Duration = Duration::from_millis(250);
 /// How long two nodes of a pair take to notice that both serve.
 const REUNION: Duration = Duration::from_micros(333_334);
 
@@ -144,7 +146,7 @@ fn may_be_rivals(seen: &Observer, world: &World<Cluster>, hosts: [HostId; 2]) ->
         host::stored_list(world, host).filter(|_| seen.hosts.get(host).disk_fails.was(false, from))
     };
     let [Some(one), Some(other)] = hosts.map(stored) else { return true };
-    if !one.is_of_same_cluster(&other) {
+    if !one.is_of_same_cluster(&other) || world.now().since(seen.lists_changed) < LIST_WRITE {
         return true;
     }
     let later = if one.made > other.made { one } else { other };
