@@ -102,16 +102,21 @@ impl Membership {
     /// quorum before its first list, because the others have restarted with that configuration.
     pub(super) fn adoption_of_configured(&self, now: Instant, leases: &Leases) -> Option<Adoption> {
         let is_idle = leases.lease_end().is_none() && !self.is_pair;
-        if self.promised == ListVersion::default() {
-            return (!self.had_lease || is_idle && self.majority_agrees(now)).then_some(Adoption::First);
-        }
-        // The list that this node has accepted cannot have a majority any more.
+        // A node that has only reloaded still uses this list, and may be serving out of reach by now.
         let has_gone_over = |voter: &IpAddr| {
-            self.peer(now, *voter).is_some_and(|Peer { says, .. }| {
-                says.upgraded && says.founded == 0 && says.configured == self.configured_digest
+            self.peer(now, *voter).is_some_and(|Peer { list, says, .. }| {
+                *list != self.name
+                    && says.upgraded
+                    && says.founded == 0
+                    && says.configured == self.configured_digest
             })
         };
         let gone_over = self.list.voter_addresses().filter(has_gone_over).count();
+        if self.promised == ListVersion::default() {
+            let follows = is_idle && gone_over > 0 && self.majority_agrees(now);
+            return (!self.had_lease || follows).then_some(Adoption::First);
+        }
+        // The list that this node has accepted cannot have a majority any more.
         (is_idle && gone_over > self.list.voters().count() / 2).then_some(Adoption::Foreign)
     }
 
