@@ -41,6 +41,11 @@ fn scripts_keep_their_arguments_and_users() {
     script("script \"curl http://h/?a&b 'c d' *\"", &[r#"["curl", "http://h/?a&b", "c d", "*"]"#], &[]);
     script("script /bin/true\nuser nobody daemon", &["user = \"nobody:daemon\""], &[]);
     script("script /no/such x", &[r#"["/no/such"]"#], &["ignores the arguments", "no program `/no/such`"]);
+    script(
+        "script \"[[ $(pgrep -f x) ]]\"",
+        &["SCRIPT='[[ $(pgrep -f x) ]]' bash -c 'eval "],
+        &["1.conf:1, 2.conf:1: `[[ "],
+    );
     script("script \"[[ -f /x ]]\"", &["bash -c '[[ -f /x ]]'"], &["1.conf:1, 2.conf:1: `[[ -f /x ]]`"]);
     script("script /bin/true\nweight 0 reverse\nfall 3", &["invert = true", "up-after = 3"], &[]);
     let user = "global_defs { script_user nobody }";

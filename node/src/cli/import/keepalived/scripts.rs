@@ -61,12 +61,21 @@ impl Defaults {
         let (name, group) =
             user.split_once(':').map_or((user.as_str(), None), |(name, group)| (name, Some(group)));
         let group = group.map_or(String::new(), |group| format!(" -g {}", word(group)));
-        let run = if let Probe::Shell(text) = &probe {
-            format!("sh -c {}", word(text))
+        let runuser = format!("runuser -u {}{group} --", word(name));
+        Some(if let Probe::Shell(text) = &probe {
+            in_shell(&format!("{runuser} sh"), text)
         } else {
-            probe.shell_line()
-        };
-        Some(format!("runuser -u {}{group} -- {run}", word(name)))
+            format!("{runuser} {}", probe.shell_line())
+        })
+    }
+}
+
+/// A command that has `shell` run `text`. Text that searches for processes stays off the command line, or it would find itself.
+fn in_shell(shell: &str, text: &str) -> String {
+    if text.split(|c: char| !c.is_alphanumeric()).any(|word| ["pgrep", "pkill", "ps"].contains(&word)) {
+        format!("SCRIPT={} {shell} -c 'eval \"$SCRIPT\"'", word(text))
+    } else {
+        format!("{shell} -c {}", word(text))
     }
 }
 
@@ -98,7 +107,7 @@ pub(super) fn program(text: &str, place: Place, notes: &mut Notes) -> Option<Pro
             format!("{}: Standin runs this in a shell; {difference}", quoted(text)),
         );
     }
-    Some(Probe::Shell(if needs_bash { format!("bash -c {}", word(text)) } else { text.to_owned() }))
+    Some(Probe::Shell(if needs_bash { in_shell("bash", text) } else { text.to_owned() }))
 }
 
 /// keepalived drops a check whose program is missing, so such a configuration can seem to work for years.
