@@ -71,7 +71,7 @@ fn programs_read_watch_and_command_a_cluster_through_its_sockets() {
     assert_eq!((&status["config_file"], &status["warnings"]), (&json!(FILE), &json!([])));
     let expected = json!({
         "number": 2, "address": "10.77.0.3", "up": true, "witness": false, "votes": true, "healthy": true,
-        "problems": [], "checks": [], "interfaces": [{ "name": "eth1", "up": true }],
+        "problems": [], "checks": [], "interfaces": [{ "name": "eth1", "up": true, "problem": null }],
         "fence": "packets", "fence_fallback": null, "paths": [],
     });
     assert_eq!(status["nodes"][2], expected);
