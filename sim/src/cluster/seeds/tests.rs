@@ -19,8 +19,10 @@ fn plan(seed: u64, nodes: Option<u32>) -> Plan<Action> {
 #[test]
 fn every_family_and_verb_is_drawn_and_reads_back_as_a_scenario() {
     let (mut families, mut words) = (BTreeSet::new(), BTreeSet::new());
-    for seed in 0..150 {
-        let plan = plan(seed, [None, None, None, Some(1), Some(9)][seed as usize % 5]);
+    let mixed = (0..150).map(|seed| (seed, [None, None, None, Some(1), Some(9)][seed as usize % 5]));
+    // Three hosts are often a pair with a spare.
+    for (seed, hosts) in mixed.chain((270..=280).map(|seed| (seed, Some(3)))) {
+        let plan = plan(seed, hosts);
         let text = plan.to_string();
         let read = parse::<ClusterKit>(&text).unwrap_or_else(|why| panic!("{}", why.render("plan", &text)));
         assert!(
