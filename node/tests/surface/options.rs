@@ -35,16 +35,23 @@ fn split(entry: &str) -> (&str, &str) {
 /// The smallest `standin.toml` with this entry.
 fn cluster_file(entry: &str) -> String {
     let (section, line) = split(entry);
-    let required: &[&str] = match section {
-        "[[address]]" => &["address = '192.0.2.10/24'", "interface = 'eth0'"],
-        "[[check]]" if line.starts_with("process ") => &["name = 'web'"],
-        "[[check]]" => &["name = 'web'", "command = 'true'"],
+    let required: &[&str] = match (section, line.split(' ').next().unwrap_or_default()) {
+        ("[[address]]", _) => &["address = '192.0.2.10/24'", "interface = 'eth0'"],
+        ("[[check]]", "process" | "any-namespace") => &["name = 'web'", "process = 'nginx'"],
+        ("[[check]]", "file" | "at-least" | "at-most") => &["name = 'web'", "file = '/run/ready'"],
+        ("[[check]]", "http" | "body" | "ca-file" | "host" | "status" | "verify") => {
+            &["name = 'web'", "http = 'https://127.0.0.1/'"]
+        }
+        ("[[check]]", "tcp") => &["name = 'web'"],
+        ("[[check]]", _) => &["name = 'web'", "command = 'true'"],
         _ => &[],
     };
+    // The check that the sample values of an address refer to.
+    let check = (section == "[[address]]").then_some("[[check]]\nname = 'web'\ncommand = 'true'");
     let nodes = ["nodes = ['10.0.0.1', '10.0.0.2', '10.0.0.3']", section];
     let others =
         nodes.iter().chain(required).filter(|other| other.split(' ').next() != line.split(' ').next());
-    others.chain([&line]).map(|line| format!("{line}\n")).collect()
+    others.chain([&line]).chain(&check).map(|line| format!("{line}\n")).collect()
 }
 
 #[test]
