@@ -33,6 +33,34 @@ macro_rules! with_texts {
     )*};
 }
 
+/// Declares enums of problems: a row is the name of a kind, and a row of [`with_texts!`].
+macro_rules! problems {
+    ($($(#[$about:meta])* pub enum $name:ident {$(
+        $(#[$doc:meta])* $kind:literal $variant:ident $({ $($(#[$field_doc:meta])* $field:ident: $type:ty),* $(,)? })?
+        => $text:literal $(, $value:expr)*;
+    )*})*) => {$(
+        $crate::kinds::with_texts! {
+            $(#[$about])*
+            pub enum $name {
+                $($(#[$doc])* $variant $({ $($(#[$field_doc])* $field: $type),* })? => $text $(, $value)*;)*
+            }
+        }
+
+        impl $name {
+            /// The kinds of all variants.
+            pub const KINDS: &'static [&'static str] = &[$($kind),*];
+
+            /// Its kind, which is the label `kind` of the metric `standin_problem`.
+            #[must_use]
+            pub const fn kind(&self) -> &'static str {
+                match self {
+                    $(Self::$variant { .. } => $kind,)*
+                }
+            }
+        }
+    )*};
+}
+
 /// Declares a machine's notices, in the order of their numbers: a row is a name, a level and a row of
 /// [`with_texts!`], with the values that are hashed in brackets before the text. Their types are in [`words!`].
 macro_rules! notices {
@@ -93,4 +121,4 @@ macro_rules! words {
     };
 }
 
-pub(crate) use {notices, texts, with_texts, words};
+pub(crate) use {notices, problems, texts, with_texts, words};

@@ -1,9 +1,10 @@
 # Prometheus alert rules for Standin, explained in docs/reference/metrics.md. Each cluster is one job whose name
-# begins with `standin`, as in `job_name: standin-web`.
+# begins with `standin`, as in `job_name: standin-web`. Every kind of problem that `standin status` shows has a
+# rule: the rule selects the kind, or uses a more detailed metric and names the kind in a comment.
 groups:
   - name: standin
     rules:
-      - alert: StandinAddressUnserved
+      - alert: StandinAddressUnserved # covers "unserved"
         expr: max by (job, address) (standin_address_served) == 0
         for: 30s
         labels:
@@ -19,7 +20,7 @@ groups:
         annotations:
           summary: "No daemon of {{ $labels.job }} answers Prometheus"
           description: "The state of its addresses is unknown. Run `systemctl status standin` on one of the hosts."
-      - alert: StandinHostNotHeard
+      - alert: StandinHostNotHeard # covers "lost"
         expr: min by (job, node) (standin_node_heard) == 0
         for: 1m
         labels:
@@ -27,7 +28,7 @@ groups:
         annotations:
           summary: "Other hosts receive no heartbeats from {{ $labels.node }}"
           description: "The host, its daemon or its network is down. Other nodes serve its addresses if they have a majority."
-      - alert: StandinPathDown
+      - alert: StandinPathDown # covers "path_down"
         expr: standin_path_up == 0 and ignoring(remote) standin_node_heard == 1
         for: 1m
         labels:
@@ -35,7 +36,7 @@ groups:
         annotations:
           summary: "The heartbeat path from {{ $labels.instance }} to {{ $labels.remote }} is down"
           description: "Another path to {{ $labels.node }} still works. `standin status` names both ends: check that link and its firewall."
-      - alert: StandinHostCannotServe
+      - alert: StandinHostCannotServe # covers "unhealthy|banned"
         expr: standin_node_state{state=~"unhealthy|banned"} == 1
         for: 1m
         labels:
@@ -43,7 +44,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is {{ $labels.state }}"
           description: "`standin status` shows which health check fails, or which interface has no link."
-      - alert: StandinCheckDown
+      - alert: StandinCheckDown # covers "check_down|check_down_everywhere"
         expr: max by (job, check) (standin_check_alarm) == 1
         for: 1m
         labels:
@@ -51,7 +52,7 @@ groups:
         annotations:
           summary: "The check {{ $labels.check }} of {{ $labels.job }} is down"
           description: "`standin status` shows on which hosts it fails, and why."
-      - alert: StandinAddressesAtRisk
+      - alert: StandinAddressesAtRisk # covers "at_risk"
         expr: count by (job) (sum by (job, address) (standin_address_able) == 1 unless on(job, address) (standin_address_standby == 1 and standin_address_able == 0)) > 0
         for: 5m
         labels:
@@ -74,3 +75,58 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} stalled for more than 150 ms, {{ $value | humanize }} times in ten minutes"
           description: "Stalls can cause unnecessary failovers. Find what is taking its CPU time, for example a snapshot of the virtual machine."
+      - alert: StandinDuplicateAddress
+        expr: max by (job, kind) (standin_problem{kind=~"other_holder"}) > 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "Another device answers for an address of {{ $labels.job }}"
+          description: "Clients may reach the wrong device. `standin status` shows its hardware address: remove the address there."
+      - alert: StandinNoQuorum
+        expr: max by (job, kind) (standin_problem{kind=~"no_majority"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A host of {{ $labels.job }} has no quorum"
+          description: "It serves no address. If no other host has a quorum, StandinAddressUnserved fires too. See `standin status` on each host."
+      - alert: StandinHostRejected
+        expr: max by (job, kind) (standin_problem{kind=~"wrong_key|other_node_list|obsolete_version"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A host of {{ $labels.job }} runs, but cannot join: {{ $labels.kind }}"
+          description: "Its cluster key, its `nodes` or its release differ from the others'. `standin status` names the host and the remedy."
+      - alert: StandinConfigurationDiffers
+        expr: max by (job, kind) (standin_problem{kind=~"config_differs|fewer_addresses|nodes_pending|not_voting|key_missing"}) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A configuration change of {{ $labels.job }} is incomplete: {{ $labels.kind }}"
+          description: "Make the files identical on all hosts, and run `standin reload` on each. `standin status` shows what differs."
+      - alert: StandinHostDegraded
+        expr: max by (job, kind) (standin_problem{kind=~"no_answer|starting|shutting_down|udp_blocked|group_split|node_list_not_stored|announcements_dropped|routes_failed|interface_unreachable|fence_fallback"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A host of {{ $labels.job }} is degraded: {{ $labels.kind }}"
+          description: "`standin status` names the host and the remedy."
+      - alert: StandinMaintenanceForgotten
+        expr: max by (job, kind) (standin_problem{kind=~"drained|stopped"}) > 0
+        for: 4h
+        labels:
+          severity: info
+        annotations:
+          summary: "{{ $labels.job }} has been in maintenance for four hours: {{ $labels.kind }}"
+          description: "If the work is done, end the maintenance. `standin status` shows what is still in effect."
+      - alert: StandinLogLinesDropped # covers "log_lines_dropped"
+        expr: increase(standin_log_lines_dropped_total[10m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has dropped log lines"
+          description: "Its log is not being read, or cannot be written. Check the journal and the disk."

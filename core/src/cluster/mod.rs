@@ -7,6 +7,7 @@
 //! | files | job |
 //! |---|---|
 //! | `config` `host` `control` `status` `notice` | the public types |
+//! | `problems` `problem_counts` | the kinds of problems that status, metrics and alert rules share |
 //! | `plan` | a dry run of the placement, from a status |
 //! | `criteria` | the checks and scores of single addresses |
 //! | `boot` | from the first input until the node takes part |
@@ -43,6 +44,8 @@ mod paths;
 mod peers;
 mod plan;
 mod probe;
+mod problem_counts;
+mod problems;
 mod quorum;
 mod resets;
 mod routes;
@@ -68,6 +71,7 @@ use self::node::Node;
 pub use self::notice::Notice;
 pub use self::plan::plan;
 pub use self::probe::{FileProbe, HttpProbe, ProgramProbe};
+pub use self::problem_counts::problem_kinds;
 pub use self::resets::{CONNECTIONS_MAX, ConnectionCounts};
 pub use self::status::{
     AddressStatus, CheckStatus, InterfaceStatus, KeyStatus, NodeName, NodeStatus, OtherHolder, PathStatus,

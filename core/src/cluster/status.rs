@@ -9,7 +9,7 @@ use core::fmt;
 use core::net::IpAddr;
 
 use super::config::Fence;
-use crate::kinds::with_texts;
+pub use super::problems::{Problem, Warning};
 
 /// A snapshot of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -42,12 +42,6 @@ pub struct Status {
     pub key: Option<KeyStatus>,
     /// How many log lines this node has dropped since it started.
     pub log_lines_dropped: u64,
-}
-
-/// Earlier daemons do not name the port in their warnings.
-#[cfg(feature = "serde")]
-const fn default_port() -> u16 {
-    super::PORT
 }
 
 /// One node. Of a node that is down only `number`, `address`, `witness`, `votes`, `problems` and `paths` are known.
@@ -296,162 +290,6 @@ pub enum PeerKey {
     Other,
     /// None.
     None,
-}
-
-with_texts! {
-    /// What keeps a node from serving addresses, or some of them.
-    #[derive(Clone, Debug, PartialEq, Eq)]
-    #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-    #[cfg_attr(feature = "serde", serde(tag = "kind", rename_all = "kebab-case"))]
-    #[non_exhaustive]
-    pub enum Problem {
-        /// No heartbeat arrives from it.
-        Lost => "lost: it does not answer";
-        /// It is connected, but does not answer requests (CTDB's protocol only).
-        NoAnswer => "connected, but not responding";
-        /// Its heartbeats name another list of nodes.
-        OtherNodeList => "its `nodes` differ from this host's, in content or order";
-        /// It runs release 0.2.0, which this release cannot work with.
-        ObsoleteVersion => "runs release 0.2.0: upgrade it (see the manual on upgrades)";
-        /// Its checks have not all run yet.
-        Starting => "still starting";
-        /// It is handing its addresses over before it exits.
-        ShuttingDown => "shutting down";
-        /// A check is down, or no interface has a link.
-        Unhealthy {
-            /// Which, and what the check printed, if that is known.
-            reason: Option<String>,
-        } => "unhealthy{}", reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
-        /// An operator has drained it.
-        Drained {
-            /// When that ends by itself.
-            seconds_left: Option<u32>,
-        } => "drained{}", seconds_left.map(|left| format!(" for {} more", rounded_up(left))).unwrap_or_default();
-        /// It was stopped with `ctdb stop`.
-        Stopped => "stopped by hand (undo with `ctdb continue`)";
-        /// It was banned.
-        Banned => "temporarily banned, see its log";
-        /// It has no lease.
-        NoMajority => "cannot reach a majority";
-        /// Its configuration has fewer addresses than the cluster.
-        FewerAddresses => "its file lacks addresses that other nodes have";
-    }
-
-    /// A problem that belongs to no single node or address. Its text includes the remedy.
-    #[derive(Clone, Debug, PartialEq, Eq)]
-    #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-    #[cfg_attr(feature = "serde", serde(tag = "kind", rename_all = "kebab-case"))]
-    #[non_exhaustive]
-    pub enum Warning {
-        /// Heartbeats arrive by TCP only.
-        UdpBlocked {
-            /// Their sender.
-            from: NodeName,
-            /// Their receiver.
-            to: NodeName,
-            /// The port of the nodes.
-            #[cfg_attr(feature = "serde", serde(default = "default_port"))]
-            port: u16,
-        } => "heartbeats of node {from} do not arrive at node {to}: open UDP port {port} between them";
-        /// One of several heartbeat paths between two nodes is down, in one direction or both.
-        PathDown {
-            /// The two nodes.
-            nodes: [NodeName; 2],
-            /// Their addresses on that path.
-            addresses: [IpAddr; 2],
-            /// The port of the nodes.
-            #[cfg_attr(feature = "serde", serde(default = "default_port"))]
-            port: u16,
-        } => "the heartbeat path between {} and {} is down; nodes {} and {} still have another: check its link, \
-              and that UDP port {port} is open", addresses[0], addresses[1], nodes[0], nodes[1];
-        /// Another device answers for a floating address.
-        OtherHolder {
-            /// The address.
-            address: IpAddr,
-            /// The device's hardware address.
-            mac: String,
-            /// The node that serves the address.
-            node: NodeName,
-        } => "another device, {mac}, answers for {address}, which node {node} serves: find it, and remove the address there";
-        /// The cluster has not committed the `nodes` of this node's file.
-        NodesPending => "the `nodes` of standin.toml are not active yet: run `standin reload` on every host that \
-            has the file";
-        /// The addresses of a group are on several nodes.
-        GroupSplit {
-            /// The group.
-            group: String,
-            /// The nodes.
-            nodes: Vec<NodeName>,
-        } => "the addresses of group {group} are on several nodes, {}: one of these cannot serve all of them, see its log",
-            nodes.iter().map(NodeName::to_string).collect::<Vec<_>>().join(" and ");
-        /// Another node's configuration differs from this node's.
-        ConfigDiffers {
-            /// That node.
-            node: NodeName,
-            /// The sections that differ.
-            sections: Vec<String>,
-        } => "node {node} uses a different standin.toml from this host ({}): make the files identical, then run \
-            `standin reload` on both",
-            sections.join(", ");
-        /// A node that is being added has no vote yet.
-        NotVoting {
-            /// That node.
-            node: NodeName,
-            /// The two voters are still a pair, of which each serves alone during a partition.
-            pair: bool,
-        } => "node {node} has no vote yet: it gets one once it runs and a majority has stored the node list{}",
-            if *pair { "; until then a partition between the other two causes split brain" } else { "" };
-        /// A node cannot write the node list.
-        NodeListNotStored {
-            /// That node.
-            node: NodeName,
-        } => "node {node} cannot write /var/lib/standin/nodes, which blocks changes of `nodes`: see its log, and \
-            free space there";
-        /// A node's own kernel has dropped its announcements lately, so it serves these addresses only if no other can.
-        AnnouncementsDropped {
-            /// That node.
-            node: NodeName,
-            /// The addresses.
-            addresses: Vec<IpAddr>,
-        } => "node {node} drops its own announcements of {}: look there for a filter on outgoing packets, or a second daemon",
-            summarise(addresses.iter().copied()).unwrap_or_default();
-        /// A node could not install routes or rules lately, so it serves these addresses only if no other can.
-        RoutesFailed {
-            /// That node.
-            node: NodeName,
-            /// The addresses.
-            addresses: Vec<IpAddr>,
-            /// What failed for the first of them, and why.
-            problem: String,
-        } => "node {node} cannot install the routes and rules of {} ({problem}): repair that, then run `standin reload` there",
-            summarise(addresses.iter().copied()).unwrap_or_default();
-        /// Clients cannot reach an interface of a node, so it serves addresses there only if no other node can.
-        InterfaceUnreachable {
-            /// That node.
-            node: NodeName,
-            /// The interface.
-            interface: String,
-            /// Why, in words that follow the interface's name.
-            problem: String,
-        } => "on node {node}, {interface} {problem}: clients may not reach an address there";
-        /// A check that addresses name is up on no node.
-        CheckDownEverywhere {
-            /// The check.
-            check: String,
-            /// The addresses that require or weigh it.
-            addresses: Vec<IpAddr>,
-        } => "check {check}, used by {}, is up on no node: repair the service that it tests",
-            summarise(addresses.iter().copied()).unwrap_or_default();
-        /// A check that addresses name, and that has `alarm = "any-down"`, is down on a node.
-        CheckDown {
-            /// The check.
-            check: String,
-            /// That node.
-            node: NodeName,
-            /// Why its last run has failed, if that is known.
-            failure: Option<String>,
-        } => "check {check} is down on node {node}{}", failure.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
-    }
 }
 
 impl Status {

@@ -49,19 +49,10 @@ pub(crate) fn mismatch(key: &KeyStatus, node: IpAddr) -> Option<String> {
     }
 }
 
-/// The nodes that are accepted although they lack the key that this one uses.
-fn lacking<'a>(status: &'a Status, key: &'a KeyStatus) -> impl Iterator<Item = &'a NodeStatus> {
-    status.nodes.iter().filter(|node| match key.peers.get(&node.address) {
-        Some(PeerKey::Older) => true,
-        Some(PeerKey::None) => key.file.is_some() && key.accept_without_key,
-        _ => false,
-    })
-}
-
 /// The field `key` of `standin status --json`.
 pub(crate) fn to_json(status: &Status) -> Value {
     let Some(key) = &status.key else { return Value::Null };
-    let lacking: Vec<_> = lacking(status, key).map(|node| node.number).collect();
+    let lacking: Vec<_> = status.nodes_lacking_key().map(|node| node.number).collect();
     json!({ "file": key.file, "accept_without_key": key.accept_without_key, "nodes_lacking_it": lacking })
 }
 
@@ -69,7 +60,7 @@ pub(crate) fn to_json(status: &Status) -> Value {
 pub(crate) fn advice(status: &Status) -> Option<String> {
     let key = status.key.as_ref()?;
     let Some(file) = &key.file else { return Some(format!("Key: {NONE}.")) };
-    let names = joined(lacking(status, key).map(NodeStatus::name), ", ");
+    let names = joined(status.nodes_lacking_key().map(NodeStatus::name), ", ");
     if !names.is_empty() {
         return Some(format!(
             "Key: still missing on node {names}. Copy {file} there, and run `standin reload` there."

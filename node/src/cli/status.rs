@@ -22,6 +22,9 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
             "key": key::to_json(status),
             "fence": status.node(status.this_node).map(fence_json),
         });
+        if !status.knows_holders() {
+            object["holders_unknown"] = true.into();
+        }
         if status.log_lines_dropped > 0 {
             object["log_lines_dropped"] = status.log_lines_dropped.into();
         }
@@ -70,7 +73,10 @@ pub(crate) fn nagios(status: Outcome<Status>) -> u8 {
                 degraded.map(|node| format!("node {}: {}", node.name(), nodes::state(&status, node)));
             let warnings = status.warnings.iter().map(Warning::to_string);
             let mut all: Vec<String> = degraded.chain(warnings).chain(status.risks()).collect();
-            if !unserved.is_empty() {
+            if !unserved.is_empty() && !status.knows_holders() {
+                all.insert(0, format!("this node has no quorum, and cannot know who serves {unserved}"));
+                (3, "UNKNOWN", all.join("; "))
+            } else if !unserved.is_empty() {
                 all.insert(0, format!("not served: {unserved}"));
                 (2, "CRITICAL", all.join("; "))
             } else if all.is_empty() && status.is_healthy() {
@@ -167,7 +173,8 @@ fn address_json(address: &AddressStatus) -> Value {
 
 fn print_nodes(status: &Status) {
     let row = |node: &NodeStatus| {
-        let served = status.served_by(node.number).count().to_string();
+        let is_known = status.knows_holders() || node.witness || node.answers();
+        let served = if is_known { status.served_by(node.number).count().to_string() } else { "?".into() };
         let notes = [
             (status.leader == Some(node.number), "leads"),
             (node.witness, "witness"),
@@ -183,8 +190,9 @@ fn print_addresses(status: &Status) {
     if status.addresses.is_empty() {
         return table::say("No addresses are configured.");
     }
+    let none = if status.knows_holders() { "NOT SERVED" } else { "unknown: no quorum" };
     let row = |one: &AddressStatus| {
-        let holder = one.node.map_or_else(|| "NOT SERVED".to_owned(), |node| nodes::name(status, node));
+        let holder = one.node.map_or_else(|| none.to_owned(), |node| nodes::name(status, node));
         let scores = one.scores.iter().map(|one| format!("{} on node {}", one.score, one.node));
         let notes = [
             one.moved_by_hand.then(|| "moved manually".to_owned()),
@@ -233,6 +241,9 @@ fn summary(status: &Status) -> String {
     };
     let addresses = match status.unserved().count() {
         0 => "All addresses are served".to_owned(),
+        _ if !status.knows_holders() => {
+            "Without a quorum this node cannot know who serves the addresses".to_owned()
+        }
         count => format!("Addresses not served: {count} of {}", status.addresses.len()),
     };
     format!("Cluster degraded: {nodes}. {addresses}.")

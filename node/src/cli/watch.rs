@@ -101,6 +101,9 @@ fn changes(before: &Status, now: &Status) -> Vec<Change> {
             was.map_or_else(String::new, |was| format!(", previously by node {}", nodes::name(before, was)));
         let line = match held.node {
             Some(node) => format!("{} is served by node {}{from}", held.address, nodes::name(now, node)),
+            None if !now.knows_holders() => {
+                format!("without a quorum it is unknown who serves {}{from}", held.address)
+            }
             None => format!("{} is not served{from}", held.address),
         };
         changes.push(Change(object, line));

@@ -88,6 +88,11 @@ fn print(address: IpAddr, cluster: Option<&Status>, node: Option<u32>, moves: &[
             table::say("No daemon answers here, or permission was denied; showing the moves on disk.");
         }
         (_, Some(_)) => table::say(format_args!("{address} is served by node {}.", name(node))),
+        (Some(cluster), None) if cluster.address(address).is_some() && !cluster.knows_holders() => {
+            table::say(format_args!(
+                "This node has no quorum: it does not serve {address}, and cannot know who does."
+            ));
+        }
         (Some(cluster), None) if cluster.address(address).is_some() => {
             table::say(format_args!("{address} is NOT SERVED."));
         }

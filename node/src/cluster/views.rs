@@ -76,6 +76,7 @@ fn snapshot(status: &Status, lease_left: Duration) -> Snapshot {
         address_checks: address_checks(status),
         lease_left: Some(lease_left),
         fence: status.fence.map(|fence| (fence.name(), this.and_then(|node| node.fence_fallback.clone()))),
+        problems: status.problem_counts(),
     }
 }
 

@@ -1,6 +1,6 @@
 //! The CTDB machine's state, as the metrics show it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use standin_core::ctdb::Ctdb;
 use standin_core::ctdb::moves::{Reason, Unfit};
@@ -44,6 +44,7 @@ pub(super) fn snapshot(
     machine: &Ctdb,
     scripts: &Scripts,
     fencing: Option<&Fencing>,
+    other_holders: usize,
     now: Instant,
 ) -> Snapshot {
     let of_node = |pnn: Pnn| Some((pnn.0, machine.address(pnn)?, machine.hears(now, pnn)));
@@ -57,7 +58,7 @@ pub(super) fn snapshot(
     });
     let flags = machine.pnn().and_then(|pnn| machine.flags(pnn)).unwrap_or_default();
     let left = || machine.lease_end().map_or(Duration::ZERO, |end| end.since(now));
-    Snapshot {
+    let mut snapshot = Snapshot {
         addresses: addresses.collect(),
         nodes,
         paths: Vec::new(),
@@ -66,5 +67,24 @@ pub(super) fn snapshot(
         address_checks: AddressChecks::default(),
         lease_left: machine.leases_in_force().map(|_| left()),
         fence: fencing.map(Fencing::state),
-    }
+        problems: BTreeMap::new(),
+    };
+    snapshot.problems = problems(&snapshot, other_holders);
+    snapshot
+}
+
+/// The problems that this node knows without asking the others, as `standin status` does. Each node reports its own.
+fn problems(snapshot: &Snapshot, other_holders: usize) -> BTreeMap<&'static str, usize> {
+    let no_majority = snapshot.lease_left == Some(Duration::ZERO);
+    let unserved = snapshot.addresses.iter().filter(|(_, holder, _)| holder.is_none() && !no_majority);
+    let states =
+        ["unhealthy", "drained", "stopped", "banned"].into_iter().zip(snapshot.states.map(usize::from));
+    let others = [
+        ("lost", snapshot.nodes.iter().filter(|(_, _, heard)| !heard).count()),
+        ("no_majority", no_majority.into()),
+        ("unserved", unserved.count()),
+        ("other_holder", other_holders),
+        ("fence_fallback", snapshot.fence.as_ref().is_some_and(|(_, why)| why.is_some()).into()),
+    ];
+    states.chain(others).collect()
 }

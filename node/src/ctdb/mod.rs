@@ -258,7 +258,10 @@ impl HostOps<Ctdb> for CtdbHostOps {
             if let Some(metrics) = &mut self.metrics {
                 moved.iter().for_each(|one| metrics.moved(metrics::cause(&one.reason)));
                 metrics.fence_repairs = self.fencing.as_ref().map_or(0, Fencing::repairs);
-                metrics.publish(|now| metrics::snapshot(machine, &self.scripts, self.fencing.as_ref(), now));
+                metrics.publish(|now| {
+                    let other_holders = self.watch.as_ref().map_or(0, |net| net.other_holders().len());
+                    metrics::snapshot(machine, &self.scripts, self.fencing.as_ref(), other_holders, now)
+                });
             }
             let changes = machine.public_address_changes();
             if std::mem::replace(&mut self.addresses_seen, changes) != changes

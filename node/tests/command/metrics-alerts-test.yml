@@ -111,3 +111,22 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 25m
         exp_samples: [{ labels: '{alertname="StandinCheckDown"}', value: 1 }]
+  # Another device has an address, and a key is wrong. Files differ for only five minutes, and a host is drained.
+  - interval: 15s
+    input_series:
+      - series: standin_problem{job="standin",instance="a",kind="other_holder"}
+        values: 1x120
+      - series: standin_problem{job="standin",instance="b",kind="other_holder"}
+        values: 1x120
+      - series: standin_problem{job="standin",instance="a",kind="wrong_key"}
+        values: 1x120
+      - series: standin_problem{job="standin",instance="a",kind="config_differs"}
+        values: 1x20 0x100
+      - series: standin_problem{job="standin",instance="a",kind="drained"}
+        values: 1x120
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="StandinDuplicateAddress"}', value: 1 }
+          - { labels: '{alertname="StandinHostRejected"}', value: 1 }

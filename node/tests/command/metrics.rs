@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use serde_json::Value;
+use standin_core::cluster::problem_kinds;
 use standin_testbed::test_network::{http_get, wait_until};
 use standin_testbed::{has_prometheus, test_has};
 
@@ -98,4 +99,35 @@ pub(crate) fn promtool(arguments: &[&str], input: &str) {
 fn the_alert_rules_of_the_manual_fire_when_they_should() {
     let test = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/command/metrics-alerts-test.yml");
     promtool(&["test", "rules", test.to_str().unwrap()], "");
+}
+
+/// The kinds of problems that each alert covers: those that it selects, and those that its comment names.
+fn covered_kinds(rules: &str) -> Vec<(&str, &str)> {
+    let mut covered = Vec::new();
+    for rule in rules.split("- alert: ").skip(1) {
+        let alert = rule.split_whitespace().next().unwrap();
+        for mark in ["# covers \"", "standin_problem{kind=~\"", "standin_problem{kind=\""] {
+            let lists = rule.split(mark).skip(1).map(|rest| rest.split('"').next().unwrap());
+            covered.extend(lists.flat_map(|list| list.split('|')).map(|kind| (kind, alert)));
+        }
+    }
+    covered
+}
+
+#[test]
+fn every_kind_of_problem_has_an_alert_rule_and_a_row_in_the_manual() {
+    let [rules, page] =
+        ["metrics-alerts.yml", "metrics.md"].map(|name| fs::read_to_string(manual(name)).unwrap());
+    let covered = covered_kinds(&rules);
+    for kind in problem_kinds() {
+        let Some((_, alert)) = covered.iter().find(|(covered, _)| *covered == kind) else {
+            panic!("metrics-alerts.yml has no rule for the problem `{kind}`");
+        };
+        let is_row =
+            |line: &str| line.contains(&format!("`{kind}`")) && line.ends_with(&format!("`{alert}` |"));
+        assert!(page.lines().any(is_row), "metrics.md has no row with `{kind}` and `{alert}` under Problems");
+    }
+    for (kind, alert) in covered {
+        assert!(problem_kinds().any(|known| known == kind), "{alert} names an unknown problem, `{kind}`");
+    }
 }

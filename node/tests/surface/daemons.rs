@@ -22,7 +22,7 @@ const METRICS: &str = "127.0.0.1:4380";
 const FILE: &str = "/etc/ctdb/standin.toml";
 const HOOKS: [&str; 6] = ["address-up", "address-down", "start", "unfit", "fit", "node-lost"];
 /// Labels whose values are fixed words, which queries name.
-const WORD_LABELS: [&str; 3] = ["cause", "state", "answer"];
+const WORD_LABELS: [&str; 4] = ["cause", "state", "answer", "kind"];
 /// A busy machine is no failure.
 const LIMIT: Duration = Duration::from_secs(60);
 

@@ -91,6 +91,8 @@ pub(crate) struct Snapshot {
     pub(crate) lease_left: Option<Duration>,
     /// The fence that this node relies on, and why that is not the packet fence; none without leases.
     pub(crate) fence: Option<(&'static str, Option<String>)>,
+    /// How many problems of each kind `standin status` shows.
+    pub(crate) problems: BTreeMap<&'static str, usize>,
 }
 
 /// What follows from the checks that addresses name.
@@ -203,6 +205,11 @@ impl State for NodeState {
         let mut family = page.family("standin_address_moves_total", "counter", help);
         for (cause, count) in &self.moves {
             family.sample(&[("cause", cause)], count);
+        }
+        let help = "Problems that `standin status` shows on this node, by kind.";
+        let mut family = page.family("standin_problem", "gauge", help);
+        for (kind, count) in &self.snapshot.problems {
+            family.sample(&[("kind", kind)], count);
         }
         let heard = nodes.iter().map(|(_, address, heard)| (address, *heard));
         page.flags(
@@ -329,6 +336,7 @@ mod tests {
             address_checks: AddressChecks::default(),
             lease_left: None,
             fence: None,
+            problems: BTreeMap::new(),
         };
         let state = NodeState {
             snapshot,

@@ -1,4 +1,4 @@
-//! The port: a request a connection, `GET /metrics` and nothing else. A client that hangs, or comes too often,
+//! The port: a request a connection, `GET` or `HEAD` of `/metrics` and nothing else. A client that hangs, or comes too often,
 //! costs this thread a little memory and time, and the daemon nothing.
 
 use std::io;
@@ -83,16 +83,19 @@ async fn answer(mut stream: TcpStream, metrics: Metrics) -> io::Result<()> {
     let (reader, mut writer) = stream.split();
     let mut reader = BufReader::new(reader.take(REQUEST_MAX));
     let line = timeout(REQUEST_WITHIN, first_line(&mut reader)).await??;
+    let wants_body = !line.as_ref().is_some_and(|line| line.starts_with(b"HEAD "));
     let status = line.map_or(TOO_LARGE, |line| status_for(&line));
     let body = if status == OK { metrics.page() } else { format!("{status}: expected GET /metrics\n") };
-    let allow = if status == NOT_ALLOWED { "Allow: GET\r\n" } else { "" };
+    let allow = if status == NOT_ALLOWED { "Allow: GET, HEAD\r\n" } else { "" };
     let head = format!(
         "HTTP/1.1 {status}\r\nContent-Type: text/plain; version=0.0.4; charset=utf-8\r\n{allow}Content-Length: {}\r\n\
          Connection: close\r\n\r\n",
         body.len()
     );
     writer.write_all(head.as_bytes()).await?;
-    writer.write_all(body.as_bytes()).await?;
+    if wants_body {
+        writer.write_all(body.as_bytes()).await?;
+    }
     writer.shutdown().await?;
     // What is left unread when a connection is closed would take the answer along.
     reader.get_mut().set_limit(REQUEST_MAX);
@@ -129,7 +132,7 @@ fn status_for(line: &[u8]) -> &'static str {
         return BAD;
     }
     match target.split(|byte| *byte == b'?').next() {
-        Some(b"/metrics") if method == b"GET" => OK,
+        Some(b"/metrics") if matches!(method, b"GET" | b"HEAD") => OK,
         Some(b"/metrics") => NOT_ALLOWED,
         _ => NOT_FOUND,
     }
@@ -144,6 +147,7 @@ mod tests {
         for (line, status) in [
             ("GET /metrics HTTP/1.1", OK),
             ("GET /metrics?cluster=a HTTP/1.0", OK),
+            ("HEAD /metrics HTTP/1.1", OK),
             ("POST /metrics HTTP/1.1", NOT_ALLOWED),
             ("get /metrics HTTP/1.1", NOT_ALLOWED),
             ("GET / HTTP/1.1", NOT_FOUND),
