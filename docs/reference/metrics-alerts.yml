@@ -108,7 +108,7 @@ groups:
           summary: "A configuration change of {{ $labels.job }} is incomplete: {{ $labels.kind }}"
           description: "Make the files identical on all hosts, and run `standin reload` on each. `standin status` shows what differs."
       - alert: StandinHostDegraded
-        expr: max by (job, kind) (standin_problem{kind=~"no_answer|starting|shutting_down|udp_blocked|group_split|node_list_not_stored|announcements_dropped|routes_failed|interface_unreachable|fence_fallback"}) > 0
+        expr: max by (job, kind) (standin_problem{kind=~"no_answer|starting|shutting_down|udp_blocked|group_split|node_list_not_stored|announcements_dropped|routes_failed|claim_failing|interface_unreachable|fence_fallback"}) > 0
         for: 5m
         labels:
           severity: warning

@@ -13,6 +13,8 @@ use crate::time::{Duration, Instant};
 
 /// A move is complete after this long without another change.
 const SETTLED: Duration = Duration::from_secs(2);
+/// The same for an address that is on no node, but may be about to be claimed.
+const CLAIMED_WITHIN: Duration = Duration::from_secs(60);
 /// For this long after a node has become eligible, addresses move to it for that reason.
 const FAILBACK_WINDOW: Duration = Duration::from_secs(60);
 /// For this long after a reload, addresses move because of it.
@@ -26,6 +28,10 @@ pub(crate) trait Evidence {
     fn manual_move(&self, address: IpAddr) -> Option<(Member, Instant)>;
     /// How long a node must be eligible before addresses fail back to it.
     fn failback_delay(&self) -> Duration;
+    /// Whether an address has a claim, which some node is making or could make.
+    fn may_be_claimed(&self, _: IpAddr) -> bool {
+        false
+    }
 }
 
 /// One complete move of one address.
@@ -131,7 +137,10 @@ impl History {
             let holder = self.holders.get(&address).copied().flatten();
             // The operator's command may be reported later than the move.
             one.manual = self.account_for_manual_move(address, holder, evidence).or(one.manual);
-            if now.since(one.changed) >= SETTLED || hurry && holder.is_some() {
+            let at_rest = now.since(one.changed);
+            let is_awaited =
+                || holder.is_none() && at_rest < CLAIMED_WITHIN && evidence.may_be_claimed(address);
+            if at_rest >= SETTLED && !is_awaited() || hurry && holder.is_some() {
                 self.finish(now, address, one, holder, evidence);
             } else {
                 self.pending.insert(address, one);
@@ -181,7 +190,7 @@ impl History {
         evidence: &dyn Evidence,
     ) {
         if one.from == to {
-            return;
+            return self.finish_reclaim(address, &one, evidence);
         }
         let reason =
             if one.unobserved { Reason::Unobserved } else { self.reason(now, address, &one, to, evidence) };
@@ -192,6 +201,21 @@ impl History {
         };
         let end = if to.is_some() { one.changed } else { now };
         self.complete.push(Move { began, address, from: one.from, to, downtime: end.since(began), reason });
+    }
+
+    /// Records the downtime of an address that is back where it was, if it has waited for its claim.
+    fn finish_reclaim(&mut self, address: IpAddr, one: &Pending, evidence: &dyn Evidence) {
+        let (began, from, downtime) = (one.began, one.from, one.changed.since(one.began));
+        let was_down = if matches!(one.obstacle, Some(Obstacle::Unclaimed | Obstacle::ClaimRefused { .. })) {
+            // A reload that adds or changes a claim interrupts nothing.
+            self.reloaded.is_none_or(|at| at.since(began).max(began.since(at)) >= SETTLED)
+        } else {
+            // A node that was silent may have served all the time.
+            downtime >= SETTLED && !matches!(one.obstacle, Some(Obstacle::Lost { .. }))
+        };
+        if was_down && from.is_some() && evidence.may_be_claimed(address) {
+            self.complete.push(Move { began, address, from, to: from, downtime, reason: Reason::Reclaimed });
+        }
     }
 
     fn reason(
@@ -210,6 +234,10 @@ impl History {
             (
                 Some(Obstacle::Unhealthy { check: None }),
                 later @ Some(Obstacle::Unhealthy { .. } | Obstacle::NoLink { .. }),
+            ) => later,
+            (
+                Some(Obstacle::Unclaimed | Obstacle::KernelRefused),
+                later @ Some(Obstacle::ClaimRefused { .. }),
             ) => later,
             (earlier, _) => earlier.clone(),
         };

@@ -3,6 +3,7 @@
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::net::IpAddr;
 
 use crate::leases::Member;
 use crate::time::Instant;
@@ -27,6 +28,8 @@ pub(crate) enum Reason {
     NotTaken(Member),
     /// It had vanished from this interface, and was restored.
     Restored { interface: String },
+    /// Its holder had to claim it at the provider again.
+    Reclaimed,
     /// It moved to another interface of the same host.
     OtherInterface { from: String, to: String },
     /// It moved while this node could not observe the cluster.
@@ -76,6 +79,13 @@ pub(crate) enum Obstacle {
         interface: String,
         problem: String,
     },
+    /// The node has it, but the provider has not confirmed that.
+    Unclaimed,
+    /// The node could not claim this address, which is the same or one of its group.
+    ClaimRefused {
+        address: IpAddr,
+        problem: String,
+    },
     /// The node does not offer the address, and has not said why.
     Unknown,
 }
@@ -99,7 +109,9 @@ impl Reason {
                 Obstacle::KernelRefused
                 | Obstacle::ScriptFailed
                 | Obstacle::AnnouncementsDropped
+                | Obstacle::ClaimRefused { .. }
                 | Obstacle::RoutesFailed => "refused",
+                Obstacle::Unclaimed => "claim",
                 Obstacle::Unknown => "unknown",
             },
             Self::Manual => "by_hand",
@@ -107,6 +119,7 @@ impl Reason {
             Self::Failback(_) | Self::First(_) => "node_ready",
             Self::Rebalanced => "spread",
             Self::Restored { .. } => "put_back",
+            Self::Reclaimed => "claim",
             Self::OtherInterface { .. } => "other_interface",
             Self::NotTaken(_) | Self::Unobserved => "unknown",
         }
@@ -129,6 +142,7 @@ impl Reason {
             Self::First(member) => format!("{} can serve it", node(*member)),
             Self::NotTaken(member) => format!("{} released it, and no other node took it", node(*member)),
             Self::Restored { interface } => format!("vanished from {interface}, and was restored"),
+            Self::Reclaimed => "had to be claimed at the provider again".into(),
             Self::OtherInterface { from, to } => format!("moved from {from}, which had no link, to {to}"),
             Self::Unobserved => "moved while the daemon on this node was not running".into(),
         }
@@ -162,6 +176,8 @@ impl Obstacle {
             Self::Unreachable { interface, problem } => {
                 format!("was cut off from clients: {interface} {problem}")
             }
+            Self::Unclaimed => "had lost its claim at the provider".into(),
+            Self::ClaimRefused { address, problem } => format!("could not claim {address}: {problem}"),
             Self::Unknown => "reported that it cannot serve it".into(),
         }
     }

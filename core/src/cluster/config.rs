@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 use core::ops::RangeInclusive;
 
+use super::claim_types::ClaimOptions;
 use super::probe::{FileProbe, HttpProbe, ProgramProbe};
 use crate::addresses::placement::Preference;
 use crate::leases::Plants;
@@ -56,6 +57,9 @@ pub struct Config {
     pub checks: Vec<CheckConfig>,
     /// The commands that run when something happens to this node.
     pub hooks: HookConfig,
+    /// The options of the addresses' claims.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub claims: ClaimOptions,
     /// The path of the file, for messages.
     pub file: String,
     /// A digest of each section of the file, by name. Nodes compare theirs.
@@ -77,6 +81,7 @@ impl Default for Config {
             reset_clients: true,
             checks: Vec::new(),
             hooks: HookConfig::default(),
+            claims: ClaimOptions::default(),
             file: String::new(),
             sections: BTreeMap::new(),
         }
@@ -222,6 +227,9 @@ pub struct AddressConfig {
     pub weights: BTreeMap<String, i16>,
     /// Whether a node with a higher score takes the address from an eligible holder.
     pub preempt: bool,
+    /// The command that makes a provider route the address to this host. It gets a [`ClaimAction`](super::ClaimAction).
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub claim: Option<ProgramProbe>,
 }
 
 impl AddressConfig {
@@ -241,6 +249,7 @@ impl AddressConfig {
             priority: BTreeMap::new(),
             weights: BTreeMap::new(),
             preempt: true,
+            claim: None,
         }
     }
 
@@ -253,6 +262,7 @@ impl AddressConfig {
         self.interfaces.extend_from_slice(&other.interfaces);
         self.routes.extend_from_slice(&other.routes);
         self.rules.extend_from_slice(&other.rules);
+        self.claim = self.claim.take().or_else(|| other.claim.clone());
         self.links.push(link(other));
     }
 }

@@ -26,6 +26,7 @@ pub(super) enum Purpose {
     Check(String),
     /// The hook of an address, or of the whole node.
     Hook(Option<IpAddr>),
+    Claim(IpAddr),
 }
 
 /// The jobs whose results are awaited.

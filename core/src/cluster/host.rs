@@ -7,8 +7,10 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::net::{IpAddr, SocketAddr};
 
+use super::claim_types::ClaimAction;
 use super::config::{Config, Probe};
 use super::control::{Request, RequestId, Response};
+use super::probe::ProgramProbe;
 use super::status::{KeyStatus, OtherHolder};
 use crate::host::{self, AddressError, FileError, Placed};
 use crate::time::Duration;
@@ -78,6 +80,19 @@ pub enum Job {
         name: String,
         /// The command.
         command: String,
+        /// Variables to add to its environment.
+        environment: Vec<(String, String)>,
+        /// When to kill it.
+        timeout: Duration,
+    },
+    /// Call the claim of an address: [`Done::Command`]. Cancelling the job must kill the command and its children.
+    Claim {
+        /// The address.
+        address: IpAddr,
+        /// Its name is the command's last argument.
+        action: ClaimAction,
+        /// The command.
+        command: ProgramProbe,
         /// Variables to add to its environment.
         environment: Vec<(String, String)>,
         /// When to kill it.

@@ -18,6 +18,7 @@
 //! | `paths` `listeners` | parts: the heartbeat paths of nodes that have several addresses, and their ports |
 //! | `local` `routes` `connections` | parts: addresses on this host, and what follows them |
 //! | `resets` `client_lists` | part: the connections of clients, which the next holder of their address resets |
+//! | `claims` `claim_types` | part: the calls that make a provider route an address to this host |
 //! | `checks` `hooks` `drains` | parts: health, hooks and maintenance |
 //!
 //! Each part owns its state, and calls no other.
@@ -25,6 +26,8 @@
 mod assignment;
 mod boot;
 mod checks;
+mod claim_types;
+mod claims;
 mod client_lists;
 mod config;
 mod connections;
@@ -59,6 +62,7 @@ use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 
 use self::boot::Boot;
+pub use self::claim_types::{ClaimAction, ClaimOptions, ClaimResult, ClaimState, ClaimStatus};
 pub use self::config::{
     AddressConfig, Alarm, CheckConfig, Config, Fence, HookConfig, LinkConfig, PATHS_MAX, PORT,
     PRIORITY_DEFAULT, Probe, SCORES, Startup, TimingProfile,

@@ -183,6 +183,21 @@ notices! {
         "check {check} is down on this node: {failure}";
     /// Such a check has been up on no node for a few seconds.
     "check-down-everywhere" Warn CheckDownEverywhere { check: String } [check] => "check {check} is up on no node";
+    /// This node begins to claim an address at its provider.
+    "claiming" Info Claiming { address: IpAddr } [address] => "{address}";
+    /// The provider has confirmed that it routes an address to this host, which now serves it.
+    "claimed" Info Claimed { address: IpAddr, took: Duration } [address] =>
+        "{address}: verified after {} ms", took.0.div_ceil(1_000);
+    /// The provider no longer routes a served address to this host.
+    "claim-lost" Warn ClaimLost { address: IpAddr } [address] =>
+        "the provider no longer routes {address} to this host: taking it again";
+    /// A call of a claim has failed. Logged once until the calls succeed again.
+    "claim-failed" Warn ClaimFailed { address: IpAddr, problem: String } [address] => "{address}: {problem}";
+    /// This node has failed to claim an address so often that another should try.
+    "claim-refused" Warn ClaimRefused { address: IpAddr, problem: String } [address] =>
+        "{address} cannot be claimed for this host ({problem}): leaving the address to other nodes";
+    /// A running `take` has been killed, because this node has lost the address or the claim has changed.
+    "claim-cancelled" Info ClaimCancelled { address: IpAddr } [address] => "{address}: killed a running `take`";
 }
 
 words! {

@@ -61,7 +61,7 @@ fn report(config: &Config, criteria: &Criteria, status: &Status, node: &NodeStat
     let [mut holds, mut wants, mut offers, mut failed] = [const { Vec::new() }; 4];
     for address in config.addresses_of(node.address).iter().map(|one| one.address) {
         let known = status.address(address);
-        if let Some(held) = known.filter(|one| one.node == Some(node.number)) {
+        if let Some(held) = known.filter(|one| one.assigned_to() == Some(node.number)) {
             holds.push(address);
             wants.extend(held.moved_by_hand.then_some(address));
         }

@@ -144,6 +144,16 @@ problems! {
             problem: String,
         } => "node {node} cannot install the routes and rules of {} ({problem}): repair that, then run `standin reload` there",
             summarise(addresses.iter().copied()).unwrap_or_default();
+        /// The calls of claims fail on a node, or it leaves addresses to others because they did.
+        "claim_failing" ClaimFailing {
+            /// That node.
+            node: NodeName,
+            /// The addresses.
+            addresses: Vec<IpAddr>,
+            /// What failed for the first of them, and why.
+            problem: String,
+        } => "the claim of {} fails on node {node} ({problem}): repair that, then run `standin reload` there",
+            summarise(addresses.iter().copied()).unwrap_or_default();
         /// Clients cannot reach an interface of a node, so it serves addresses there only if no other node can.
         "interface_unreachable" InterfaceUnreachable {
             /// That node.

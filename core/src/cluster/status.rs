@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::net::IpAddr;
 
+use super::claim_types::ClaimStatus;
 use super::config::Fence;
 pub use super::problems::{Problem, Warning};
 
@@ -142,7 +143,7 @@ impl fmt::Display for NodeName {
 pub struct AddressStatus {
     /// The address.
     pub address: IpAddr,
-    /// The node whose kernel has it; none if it is not served.
+    /// The node whose kernel has it, and whose claim is verified if it has one; none if it is not served.
     pub node: Option<u32>,
     /// An operator has moved it there: it stays until that node is lost or cannot serve it.
     pub moved_by_hand: bool,
@@ -159,6 +160,9 @@ pub struct AddressStatus {
     /// The nodes' scores, if it has priorities or weights.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
     pub scores: Vec<Score>,
+    /// The state of its claim, if it has one.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub claim: Option<ClaimStatus>,
 }
 
 /// How much a node is preferred for an address.
@@ -185,7 +189,14 @@ impl AddressStatus {
             checks: Vec::new(),
             standby: Vec::new(),
             scores: Vec::new(),
+            claim: None,
         }
+    }
+
+    /// The node that serves it, or is claiming it.
+    #[must_use]
+    pub fn assigned_to(&self) -> Option<u32> {
+        self.node.or_else(|| self.claim.as_ref()?.node)
     }
 }
 
@@ -321,14 +332,14 @@ impl Status {
         self.addresses.iter().filter(|one| one.node.is_none()).map(|one| one.address)
     }
 
-    /// The addresses that a node serves and no other node could.
+    /// The addresses that a node serves or claims, and that no other node could serve.
     pub fn only_on(&self, node: u32) -> impl Iterator<Item = IpAddr> {
         let has_other = move |one: &AddressStatus| {
             one.eligible.iter().chain(&one.last_resort).any(|other| *other != node)
         };
         self.addresses
             .iter()
-            .filter(move |one| one.node == Some(node) && !has_other(one))
+            .filter(move |one| one.assigned_to() == Some(node) && !has_other(one))
             .map(|one| one.address)
     }
 

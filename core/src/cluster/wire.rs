@@ -61,6 +61,17 @@ pub(super) struct Details {
     /// The addresses that it withholds because their routes or rules have failed, and why for the first.
     pub(super) unrouted: Vec<IpAddr>,
     pub(super) route_problem: String,
+    pub(super) claims: Vec<ClaimFailure>,
+}
+
+/// An address whose claim fails on the reporting node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct ClaimFailure {
+    pub(super) address: IpAddr,
+    /// The node leaves it to others.
+    pub(super) withheld: bool,
+    pub(super) problem: String,
 }
 
 /// A path on which nothing of `node` arrives, although another works. `local` is the reporting node's end.
@@ -229,7 +240,8 @@ macro_rules! numbers {
 
 records! {
     Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
-        fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem }
+        fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims }
+    ClaimFailure { address, withheld, problem }
     SilentPath { node, local, remote }
     CheckStatus { name, up, serves_last, failures, successes, failure; for_addresses }
     InterfaceStatus { name, up, problem }
@@ -393,6 +405,7 @@ mod tests {
             silent_paths: [SilentPath { node: address, local: address, remote: address }].into(),
             unrouted: [address].into(),
             route_problem: text(),
+            claims: [ClaimFailure { address, withheld: true, problem: text() }].into(),
         };
         let end = SocketAddr::new(address, 445);
         let (list, client) =

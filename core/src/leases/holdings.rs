@@ -19,6 +19,8 @@ pub(super) struct Holdings {
     /// That assignment's number; 0 if none was accepted in this term and incarnation.
     assignment: u64,
     hosted: Hosted,
+    /// The addresses that heartbeats report as coming although the host has them.
+    unverified: Addresses,
     /// Whether an assigned address may be missing from `hosted`.
     incomplete: bool,
     /// The addresses that were being released when the last lease ended.
@@ -47,6 +49,22 @@ impl Leases {
     /// Addresses that the host has on or is to put on, those that are to go included.
     pub(crate) fn hosted_addresses(&self) -> impl Iterator<Item = IpAddr> {
         self.holdings.hosted.iter().map(|(address, _)| address)
+    }
+
+    /// Changes whenever this node may have lost its addresses with its lease.
+    pub(crate) const fn incarnation(&self) -> u64 {
+        self.incarnation
+    }
+
+    /// Sets whether an address is reported as coming even once the host has added it. Returns whether that is a change.
+    pub(crate) fn set_unverified(&mut self, now: Instant, address: IpAddr, is_unverified: bool) -> bool {
+        let Holdings { unverified, changes, .. } = &mut self.holdings;
+        let differs = if is_unverified { unverified.insert(address) } else { unverified.remove(&address) };
+        if differs {
+            *changes += 1;
+            self.heartbeats.send_at(now);
+        }
+        differs
     }
 
     /// Accepts an assignment unless it is stale or this node has no lease.
@@ -95,6 +113,7 @@ impl Holdings {
             assigned: Addresses::new(),
             assignment: 0,
             hosted: Hosted::default(),
+            unverified: Addresses::new(),
             incomplete: false,
             fenced: Addresses::new(),
             fenced_at: Instant::NEVER,
@@ -139,7 +158,9 @@ impl Holdings {
     /// Brings the lists up to date and returns them.
     pub(super) fn publish(&mut self) -> Digested {
         if core::mem::replace(&mut self.published_changes, self.changes) != self.changes {
-            let pending = |address: &IpAddr| self.state(*address) != Some(State::Held);
+            let pending = |address: &IpAddr| {
+                self.state(*address) != Some(State::Held) || self.unverified.contains(address)
+            };
             let coming = self.assigned.iter().copied().filter(pending).collect();
             let hosted = self.hosted.iter().map(|(address, _)| address);
             let leaving = hosted.filter(|address| !self.assigned.contains(address)).collect();

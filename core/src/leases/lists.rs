@@ -40,7 +40,7 @@ pub fn exceeded_limit(addresses: &Addresses) -> Option<&'static str> {
 pub struct Lists {
     /// Its assignment: the addresses that it holds or may still acquire.
     pub holds: Addresses,
-    /// The assigned addresses that the host has not added yet.
+    /// The assigned addresses that the host has not added yet, or whose claim is not verified.
     pub coming: Addresses,
     /// Unassigned addresses that the host has not removed yet.
     pub leaving: Addresses,

@@ -102,4 +102,16 @@ plants! {
     TentativeAddressIsFatal "tentative-address-is-fatal",
     /// After a start with an earlier time of day, a node continues right after the incarnation that a peer knows.
     IncarnationIsReused "incarnation-is-reused",
+    /// An address counts as served once `take` has succeeded.
+    TakeCountsAsVerified "take-counts-as-verified",
+    /// A running `take` is not killed when its address is lost.
+    TakeOutlivesLease "take-outlives-lease",
+    /// A call that is throttled or times out counts as a "no".
+    UnknownCountsAsRefusal "unknown-counts-as-refusal",
+    /// A claim is not verified again, so a late call is never repaired.
+    ClaimIsVerifiedOnce "claim-is-verified-once",
+    /// A node keeps an address that the provider refuses to route to it.
+    RefusedClaimIsKept "refused-claim-is-kept",
+    /// Every call of a claim starts as soon as it is due.
+    ClaimsAreUnbounded "claims-are-unbounded",
 }

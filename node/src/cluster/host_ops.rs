@@ -207,6 +207,11 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 let (end, line) = commands::run(&command, &environment, timeout).await;
                 Done::Command(end, line)
             }),
+            Job::Claim { action, command, environment, timeout, .. } => self.spawn(job, async move {
+                let command = format!("{} {}", command.words.join(" "), action.name());
+                let (end, line) = commands::run(&command, &environment, timeout).await;
+                Done::Command(end, line)
+            }),
             Job::RecordMoves(moves) => self.record_moves(moves),
             Job::Respond(request, response) => self.respond(request, response),
             other => unreachable!("the daemon does not know this job of its own machine: {other:?}"),

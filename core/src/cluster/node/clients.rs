@@ -202,6 +202,8 @@ impl Node {
                 || is_pair && self.peers.iter().any(|(_, peer)| peer.serves(address))
         };
         let clearance = |address| match self.local.reachable_place(address) {
+            // Until then the provider may drop the tickles, or route the clients' answers elsewhere.
+            Some(_) if self.claims.is_unverified(address) => Clearance::Wait,
             Some(place) if self.quorum.leases.serves(address) && !may_be_shared(address) => {
                 Clearance::Granted(place.interface.clone())
             }

@@ -39,8 +39,8 @@ enum Requester {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Commands {
     last_id: u64,
-    /// By the id sent along: the client, the node that was asked, and the deadline.
-    forwarded: BTreeMap<u64, (RequestId, IpAddr, Instant)>,
+    /// By the id sent along: the client, the node that was asked, the timeout and the deadline.
+    forwarded: BTreeMap<u64, (RequestId, IpAddr, Duration, Instant)>,
     /// Moves to this node, with their deadlines.
     moves: Vec<(IpAddr, Requester, Instant)>,
 }
@@ -89,6 +89,12 @@ impl Node {
         let (to, peer) =
             self.peers.by_member(Member(node)).ok_or_else(|| format!("there is no node {node}"))?;
         let id = self.commands.last_id + 1;
+        let timeout = FORWARD_TIMEOUT
+            + if let Command::MoveHere { address } = command {
+                self.claim_time(address)
+            } else {
+                Duration::ZERO
+            };
         let problem = match self.streams.release(to) {
             _ if !peer.up => "is lost",
             Release::Previous => "runs the previous release: run the command there",
@@ -98,7 +104,7 @@ impl Node {
             }
             Release::Current | Release::Unknown => {
                 self.commands.last_id = id;
-                self.commands.forwarded.insert(id, (client, to, cx.now + FORWARD_TIMEOUT));
+                self.commands.forwarded.insert(id, (client, to, timeout, cx.now + timeout));
                 return Ok(());
             }
         };
@@ -116,7 +122,8 @@ impl Node {
         id: u64,
         error: Option<String>,
     ) {
-        if let Some(&(client, ..)) = self.commands.forwarded.get(&id).filter(|(_, asked, _)| *asked == from) {
+        if let Some(&(client, ..)) = self.commands.forwarded.get(&id).filter(|(_, asked, ..)| *asked == from)
+        {
             self.commands.forwarded.remove(&id);
             self.reply(cx, Requester::Client(client), error.map_or(Ok(()), Err));
         }
@@ -168,7 +175,9 @@ impl Node {
             }
             Some(problem) => format!("cannot serve it: {problem}"),
             None if failing.is_some() => format!("cannot serve it: {}", failing.unwrap_or_default()),
-            None if lists.refused.contains(&address) => "recently failed to add it: see its log".into(),
+            None if lists.refused.contains(&address) => {
+                self.claim_refusal(address).unwrap_or_else(|| "recently failed to add it: see its log".into())
+            }
             None if !lists.offers.contains(&address) => "has no interface with a link for it".into(),
             None if self.commands.moves.len() >= WAITING_MAX => "has too many requests waiting".to_string(),
             None => return Ok(()),
@@ -176,31 +185,46 @@ impl Node {
         Err(format!("node {node} {problem}"))
     }
 
-    /// Answers the requests that wait for an address, which is here now.
+    /// Answers the requests that wait for an address, which is here now, unless a claim of its group is not verified.
     pub(super) fn move_arrived(&mut self, cx: &mut Context<'_>, address: IpAddr) {
-        let waiting: Vec<_> = self.commands.moves.extract_if(.., |(wanted, ..)| *wanted == address).collect();
+        if self.commands.moves.is_empty() {
+            return;
+        }
+        let group = self.config.group_of(address);
+        if group.iter().any(|one| self.claims.is_unverified(*one)) {
+            return;
+        }
+        let is_here = |wanted: &IpAddr| group.contains(wanted) && self.local.serves(*wanted);
+        let waiting: Vec<_> = self.commands.moves.extract_if(.., |(wanted, ..)| is_here(wanted)).collect();
         waiting.into_iter().for_each(|(_, requester, _)| self.reply(cx, requester, Ok(())));
     }
 
     /// Refuses the requests whose time is over.
     pub(super) fn poll_commands(&mut self, cx: &mut Context<'_>) {
         let (now, own) = (cx.now, self.endpoint.ip());
-        let late: Vec<_> = self.commands.moves.extract_if(.., |(.., deadline)| now >= *deadline).collect();
-        for (address, requester, _) in late {
-            self.config.group_of(address).into_iter().for_each(|address| self.own.unpin(address));
-            self.reply(
-                cx,
-                requester,
-                Err(format!("node {own} did not get it within {MOVE_TIMEOUT}: see its log")),
-            );
+        for (address, requester, deadline) in core::mem::take(&mut self.commands.moves) {
+            let problem = match self.claim_refusal(address) {
+                refusal @ Some(_) => refusal,
+                None if self.is_claiming_group(address) => (now >= deadline + self.claim_time(address))
+                    .then(|| "has it, but its claim is not verified yet: see `standin status`".into()),
+                None => {
+                    (now >= deadline).then(|| format!("did not get it within {MOVE_TIMEOUT}: see its log"))
+                }
+            };
+            if let Some(problem) = problem {
+                self.config.group_of(address).into_iter().for_each(|address| self.own.unpin(address));
+                self.reply(cx, requester, Err(format!("node {own} {problem}")));
+            } else {
+                self.commands.moves.push((address, requester, deadline));
+            }
         }
         let late: Vec<_> =
             self.commands.forwarded.extract_if(.., |_, (.., deadline)| now >= *deadline).collect();
-        for (_, (client, asked, _)) in late {
+        for (_, (client, asked, timeout, _)) in late {
             self.reply(
                 cx,
                 Requester::Client(client),
-                Err(format!("node {asked} has not answered within {FORWARD_TIMEOUT}")),
+                Err(format!("node {asked} has not answered within {timeout}")),
             );
         }
     }

@@ -2,6 +2,7 @@
 //! the consequences from part to part, in a fixed order.
 
 mod address_checks;
+mod claims;
 mod clients;
 mod commands;
 mod fence;
@@ -34,6 +35,7 @@ use self::stalls::WriteWatch;
 use super::Cluster;
 use super::assignment::Assignment;
 use super::checks::Checks;
+use super::claims::Claims;
 use super::config::{Config, Fence, Startup};
 use super::connections::Connections;
 use super::context::{Context, Purpose};
@@ -116,6 +118,7 @@ pub(super) struct Node {
     streams: Streams,
     local: LocalAddresses,
     routes: Routes,
+    claims: Claims,
     connections: Connections,
     resets: Resets,
     checks: Checks,
@@ -179,6 +182,7 @@ impl Node {
             streams: Streams::new(startup.port, incarnation),
             local,
             routes: Routes::default(),
+            claims: Claims::new(startup.plants),
             connections: Connections::default(),
             resets: Resets::new(own, incarnation),
             checks: Checks::default(),
@@ -299,6 +303,9 @@ impl Node {
             (Purpose::Hook(address), Done::Command(end, output)) => {
                 self.hooks.finished(cx, address, end.failure(&output));
             }
+            (Purpose::Claim(address), Done::Command(end, line)) => {
+                self.claim_finished(cx, address, &end, &line);
+            }
             (Purpose::Check(name), Done::Command(end, output)) => {
                 if self.checks.finished(cx, &name, &end, &output) {
                     self.own.mark();
@@ -345,6 +352,7 @@ impl Node {
             self.apply_lease_effects(cx);
             self.lease_changes(cx);
             self.reconcile(cx);
+            self.poll_claims(cx);
             self.poll_shutdown(cx);
             let is_due = self.own.is_dirty() || cx.now >= self.quorum.leases.next_deadline();
             if !is_due && self.progress() == before && !self.shutdown.has_begun() {
@@ -421,6 +429,7 @@ impl Node {
             if self.local.has_several_links(address) {
                 self.routes.mark();
             }
+            self.follow_claim(cx, address, &outcome);
             self.after_reconcile(cx, address, &outcome);
             if !self.blocked.is_empty() && !self.is_unwanted(address) {
                 self.blocked.remove(&address);
@@ -456,6 +465,7 @@ impl Node {
             (Some(self.resets.next_deadline()), "resets"),
             (self.checks.next_deadline(), "checks"),
             (self.routes.next_deadline(), "routes"),
+            (self.claims.next_deadline(), "claims"),
             (self.drains.next_deadline(), "drain"),
             (self.shutdown.next_deadline(), "shutdown"),
         ];
@@ -470,6 +480,7 @@ impl Node {
     pub(super) fn check(&self) {
         self.local.check();
         self.resets.check();
+        self.claims.check();
         self.quorum.leases.check();
         self.quorum.membership.check();
         assert!(self.quorum.effects.is_empty(), "the leases' effects are carried out within their input");

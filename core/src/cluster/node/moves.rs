@@ -113,6 +113,10 @@ impl Evidence for Observer<'_> {
     fn failback_delay(&self) -> Duration {
         self.0.config.return_home_after
     }
+
+    fn may_be_claimed(&self, address: IpAddr) -> bool {
+        self.0.may_be_claimed(address)
+    }
 }
 
 impl Node {
@@ -177,6 +181,9 @@ impl Node {
             self.moves.manual_move(cx.now, *address, peer);
         }
         self.moves.checks_changed(cx.now, peer, &before.checks, &after.checks);
+        for address in before.holds.iter().filter(|address| !after.holds.contains(*address)) {
+            self.claims.watch(cx.now, *address);
+        }
         let differs = |address: &&IpAddr| is_served(before, **address) != is_served(after, **address);
         let changed: BTreeSet<IpAddr> =
             before.holds.iter().chain(&after.holds).filter(differs).copied().collect();
@@ -201,8 +208,9 @@ impl Node {
         addresses.into_iter().for_each(|address| self.observe_holder(now, address));
     }
 
-    fn observe_holder(&mut self, now: Instant, address: IpAddr) {
-        let is_local = self.local.holds(address);
+    pub(super) fn observe_holder(&mut self, now: Instant, address: IpAddr) {
+        let is_claiming = self.local.holds(address) && self.claims.is_unverified(address);
+        let is_local = self.local.holds(address) && !is_claiming;
         let is_credulous = self.plants.has(Plant::OutdatedReportIsAMove);
         let last = self.moves.arrivals.get(&address).copied().filter(|_| !is_credulous);
         // What a peer has reported is outdated once its lease has ended, or another node has acquired the address.
@@ -215,7 +223,7 @@ impl Node {
         // The last holder keeps it for as long as it says so: another's claim may be an old one that has arrived late.
         let rank = |peer: &&Peer| (last.is_some_and(|(holder, _)| holder == peer.member), peer.heard);
         let peer = || claims.max_by_key(rank).map(|peer| peer.member);
-        let holder = is_local.then_some(self.quorum.me).or_else(peer);
+        let holder = is_local.then_some(self.quorum.me).or_else(peer).filter(|_| !is_claiming);
         if !is_credulous && holder.is_some_and(|holder| self.may_be_gone(now, holder)) {
             self.moves.unconfirmed.insert(address);
             return;

@@ -221,6 +221,7 @@ impl Node {
             fence_fallback: self.fence_fallback().map(Into::into),
             unannounced: self.local.unannounced().collect(),
             silent_paths: self.silent_paths(),
+            claims: self.claims.failures(),
             unrouted: self.routes.withheld().map(|(address, _)| address).collect(),
             route_problem: self.routes.withheld().next().map(|(_, why)| why.into()).unwrap_or_default(),
         }
@@ -252,6 +253,7 @@ impl Node {
             lists.checks.values_mut().for_each(|up| *up = true);
         }
         self.withhold_unreachable(&mut lists);
+        self.withhold_refused_claims(&mut lists);
         if self.own.state.stopping && self.plants.has(Plant::StopReleasesAtOnce) {
             lists = Lists::default();
         } else if self.own.state.stopping {

@@ -82,6 +82,7 @@ impl Node {
         for address in own.filter(|address| !has(&peer.lists, *address)).collect::<Vec<_>>() {
             let was_provisional = settles && self.provisional.remove(&address);
             if was_provisional || returned || before.is_some_and(|before| has(before, address)) {
+                self.claims.watch(cx.now, address);
                 self.local.announce(cx, address);
             }
         }

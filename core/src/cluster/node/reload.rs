@@ -122,6 +122,7 @@ impl Node {
         }
         self.assignment.configure(&self.config, &self.criteria);
         self.routes.reloaded();
+        self.claims.configure(cx.now, &self.config.addresses, self.config.claims);
         self.own.mark_offers();
         self.local.configure(cx, self.config.addresses_of(own))
     }

@@ -11,7 +11,7 @@ use crate::machine::Effect;
 use crate::time::{Duration, Instant};
 
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long removing addresses and routes may take.
+/// How long removing addresses and routes, and releasing claims, may take.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the whole shutdown may take, with its hooks. The service manager kills the daemon after 30 s.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(28);
@@ -107,7 +107,9 @@ impl Node {
                 }
                 let is_late = cx.now >= *deadline;
                 self.routes.poll(cx, || self.local.routes());
-                if is_late || self.local.is_empty() && self.hooks.is_idle() && self.routes.is_idle() {
+                let is_idle = self.hooks.is_idle() && self.routes.is_idle() && self.claims.is_idle();
+                if is_late || self.local.is_empty() && is_idle {
+                    self.claims.abandon(cx);
                     self.hooks.abandon(cx);
                     self.record_moves(cx, true);
                     self.resign(cx);

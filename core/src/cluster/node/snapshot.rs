@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use super::Node;
+use super::claims::claim_warning;
 use super::reachability::unreachable;
 use super::view::View;
 use crate::addresses::reason::Obstacle;
@@ -72,7 +73,7 @@ impl Node {
                 (one.node, one.moved_by_hand) = (Some(*number), lists.wants.contains(&one.address));
             };
             if *number == self.quorum.me.0 {
-                let served = self.local.held().filter(|place| self.local.serves(place.address));
+                let served = self.local.held().filter(|place| self.serves(place.address));
                 served.for_each(|place| update(&place.address, &serve));
             } else {
                 let served = lists.holds.iter().filter(|address| !lists.coming.contains(*address));
@@ -84,6 +85,7 @@ impl Node {
             }
         }
         all.values_mut().for_each(|one| self.add_criteria(one, views));
+        all.values_mut().for_each(|one| self.add_claim(one, views));
         all.into_values().collect()
     }
 
@@ -107,6 +109,7 @@ impl Node {
                 warnings.push(Warning::AnnouncementsDropped { node, addresses: details.unannounced.clone() });
             }
             warnings.extend(self.reachability_warnings(node, details));
+            warnings.extend(claim_warning(node, details));
             let names: BTreeSet<&String> = own.keys().chain(details.sections.keys()).collect();
             let sections: Vec<String> = names
                 .into_iter()
@@ -161,6 +164,7 @@ impl Node {
         let unreachable = interfaces.zip(view.details()).and_then(|(one, details)| unreachable(one, details));
         let no_link = view.without_link(interfaces.map(|one| &one.interfaces[..]));
         let failing = self.failing_check(&view, address);
+        let claim = self.claim_obstacle(&view, address);
         Some(match no_link {
             _ if stopping => Obstacle::ShuttingDown,
             _ if self.quorum.membership.list().get(member).is_some_and(|entry| !entry.stays) => {
@@ -181,9 +185,12 @@ impl Node {
             None if view.details().is_some_and(|details| details.unannounced.contains(&address)) => {
                 Obstacle::AnnouncementsDropped
             }
-            None if view.lists.refused.contains(&address) => unreachable.unwrap_or(Obstacle::KernelRefused),
-            None if view.lists.refused.contains(&address) => Obstacle::KernelRefused,
-            None if view.lists.offers.contains(&address) => return self.lower_score(&view, address),
+            None if view.lists.refused.contains(&address) => {
+                unreachable.or(claim).unwrap_or(Obstacle::KernelRefused)
+            }
+            None if view.lists.offers.contains(&address) => {
+                return self.lower_score(&view, address).or(claim);
+            }
             // An address that a reload has removed is no longer offered either.
             None if interfaces.is_none() => return None,
             None => Obstacle::Unknown,

@@ -268,7 +268,8 @@ impl Embedded {
             (
                 cluster::Job::WatchConnections(_)
                 | cluster::Job::UnwatchConnections(_)
-                | cluster::Job::CloseConnections(_),
+                | cluster::Job::CloseConnections(_)
+                | cluster::Job::Claim { .. },
                 _,
             ) => return,
             (cluster::Job::Check { name, .. }, _) => return self.start_check(turn, id, name),

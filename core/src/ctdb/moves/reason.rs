@@ -116,7 +116,7 @@ impl Reason {
             shared::Reason::OtherInterface { from, to } => {
                 Self::OtherInterface { from: from.into(), to: to.into() }
             }
-            shared::Reason::Unobserved => Self::Unseen,
+            shared::Reason::Unobserved | shared::Reason::Reclaimed => Self::Unseen,
         }
     }
 
@@ -161,6 +161,8 @@ impl Unfit {
             Obstacle::Unreachable { .. }
             | Obstacle::CheckDown { .. }
             | Obstacle::LowerScore { .. }
+            | Obstacle::Unclaimed
+            | Obstacle::ClaimRefused { .. }
             | Obstacle::Unknown => Self::Unable,
         }
     }

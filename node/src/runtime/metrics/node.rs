@@ -22,7 +22,7 @@ const BOUNDS: [u64; 6] = [1_000, 10_000, 50_000, 150_000, 500_000, 2_000_000];
 const STATES: [&str; 4] = ["unhealthy", "drained", "stopped", "banned"];
 
 /// Causes of moves, as their label has them.
-const CAUSES: [&str; 19] = [
+const CAUSES: [&str; 20] = [
     "lost",
     "unhealthy",
     "check",
@@ -41,6 +41,7 @@ const CAUSES: [&str; 19] = [
     "spread",
     "put_back",
     "other_interface",
+    "claim",
     "unknown",
 ];
 
