@@ -76,7 +76,7 @@ pub struct Membership {
     removed_nodes: BTreeSet<IpAddr>,
     /// A later committed list that omits this node.
     removed_by: Option<NodeList>,
-    /// When this node last sent that list unasked.
+    /// When this node last considered sending its list unasked.
     announced_at: Instant,
     had_lease: bool,
     /// When the configured nodes last changed.
@@ -523,7 +523,7 @@ impl Membership {
         self.had_lease |= leases.lease_end().is_some();
         self.constrain(leases);
         self.store(now, leases, out);
-        self.announce_removal(now, leases, out);
+        self.announce_list(now, leases, out);
         if leases.leads() && leases.lease_end().is_some() {
             return self.lead(now, leases, out);
         }

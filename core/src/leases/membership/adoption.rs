@@ -9,7 +9,7 @@ use crate::leases::node_list::{Identity, ListVersion, NodeList};
 use crate::leases::{Effect, Leases, Plant};
 use crate::time::{Duration, Instant};
 
-/// How often a removed node sends its list: well within the time for which that counts.
+/// How often a node sends its list unasked: well within the time for which that counts.
 const ANNOUNCE_INTERVAL: Duration = Duration::from_millis(400);
 
 /// How an adopted list relates to the one that it replaces.
@@ -107,7 +107,8 @@ impl Membership {
             self.peer(now, *voter).is_some_and(|Peer { list, says, .. }| {
                 *list != self.name
                     && says.upgraded
-                    && says.founded == 0
+                    // It has an identity once it has accepted a first list, committed or not.
+                    && (says.founded == 0 || *list == NodeList::from_config(&self.configured).name())
                     && says.configured == self.configured_digest
             })
         };
@@ -116,21 +117,31 @@ impl Membership {
             let follows = is_idle && gone_over > 0 && self.majority_agrees(now);
             return (!self.had_lease || follows).then_some(Adoption::First);
         }
-        // The list that this node has accepted cannot have a majority any more.
-        (is_idle && gone_over > self.list.voters().count() / 2).then_some(Adoption::Foreign)
+        // The list that this node has accepted cannot have a majority any more, or none beside one of the configured nodes.
+        let voters = self.list.voters().count();
+        let kept = self.list.voter_addresses().filter(|voter| self.configured.contains(voter)).count();
+        let differs_by_one = voters + self.configured.len() == 2 * kept + 1 && kept > 2;
+        let follows = gone_over > voters / 2 || differs_by_one && gone_over > 0 && self.majority_agrees(now);
+        (is_idle && follows).then_some(Adoption::Foreign)
     }
 
-    /// A removed node sends no heartbeats. While its configuration names it, it shows the other configured nodes that it
-    /// runs: they may be waiting to learn every node's list before one of them gives up its own.
-    pub(super) fn announce_removal(&mut self, now: Instant, leases: &Leases, out: &mut Vec<Effect>) {
-        if self.is_removed()
-            && self.configured.contains(&self.me)
-            && now.since(self.announced_at) >= ANNOUNCE_INTERVAL
-            && !leases.plants.has(Plant::RemovedNodeIsSilent)
-        {
-            self.announced_at = now;
-            let others: Vec<IpAddr> =
-                self.configured.iter().copied().filter(|node| *node != self.me).collect();
+    /// Sends the list to the configured nodes that get no heartbeats from this one, because it was removed or its list
+    /// omits them. Without a majority, they may be waiting to learn every node's list before one gives up its own.
+    pub(super) fn announce_list(&mut self, now: Instant, leases: &Leases, out: &mut Vec<Effect>) {
+        if now.since(self.announced_at) < ANNOUNCE_INTERVAL || leases.plants.has(Plant::RemovedNodeIsSilent) {
+            return;
+        }
+        self.announced_at = now;
+        let is_stuck = || {
+            !self.is_unconfirmed()
+                && leases.lease_end().is_none()
+                && !leases.is_quarantined(now)
+                && !self.hears_own_majority(now)
+        };
+        if self.configured.contains(&self.me) && (self.is_removed() || is_stuck()) {
+            let is_unaware =
+                |node: &IpAddr| *node != self.me && (self.is_removed() || self.list.find(*node).is_none());
+            let others: Vec<IpAddr> = self.configured.iter().copied().filter(is_unaware).collect();
             others.into_iter().for_each(|node| self.send_list(node, out));
         }
     }

@@ -51,7 +51,7 @@ impl Membership {
         }
     }
 
-    fn hears_own_majority(&self, now: Instant) -> bool {
+    pub(super) fn hears_own_majority(&self, now: Instant) -> bool {
         let uses_list = |voter: &IpAddr| {
             *voter == self.me || self.peer(now, *voter).is_some_and(|peer| peer.list == self.name)
         };
