@@ -97,6 +97,8 @@ pub(super) struct Update {
     pub(super) was_up: bool,
     /// Its daemon has restarted too quickly to count as down.
     pub(super) restarted: bool,
+    /// It was down, and this daemon has not been heard before.
+    pub(super) is_first: bool,
     pub(super) state_before: NodeState,
     /// Its previous lists, if they are others now.
     pub(super) lists_before: Option<Arc<Lists>>,
@@ -146,6 +148,7 @@ impl Peer {
         Some(Update {
             returned,
             restarted,
+            is_first: !self.up && !is_same_process,
             was_up: core::mem::replace(&mut self.up, true),
             state_before: core::mem::replace(&mut self.state, NodeState::decode(report.word, trailer)),
             lists_before,

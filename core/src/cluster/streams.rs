@@ -24,6 +24,8 @@ const REDIAL_MAX: Duration = Duration::from_secs(1);
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// A peer that has shown nothing of its release for this long after a link opened is taken for a current one.
 const RELEASE_TIMEOUT: Duration = Duration::from_millis(250);
+/// A link that opened longer than this before a daemon's first heartbeat may lead to an earlier boot of its host.
+const STALE_AFTER: Duration = Duration::from_secs(1);
 /// A node that cannot be dialled for this long is logged.
 const UNREACHABLE_AFTER: Duration = Duration::from_secs(10);
 /// A stranger is logged at most this often.
@@ -75,6 +77,8 @@ struct Stream {
     local: IpAddr,
     remote: IpAddr,
     outgoing: Outgoing,
+    /// When the outgoing link last opened.
+    opened: Instant,
     incoming: Option<Incoming>,
     release: Release,
     pause: Duration,
@@ -84,8 +88,17 @@ struct Stream {
 
 impl Stream {
     const fn new(now: Instant, (local, remote): (IpAddr, IpAddr)) -> Self {
-        let (outgoing, release) = (Outgoing::Idle { until: now }, Release::Unknown);
-        Self { local, remote, outgoing, incoming: None, release, pause: REDIAL_MIN, failing_since: None }
+        let (outgoing, opened, release) = (Outgoing::Idle { until: now }, now, Release::Unknown);
+        Self {
+            local,
+            remote,
+            outgoing,
+            opened,
+            incoming: None,
+            release,
+            pause: REDIAL_MIN,
+            failing_since: None,
+        }
     }
 
     fn links(&self) -> impl Iterator<Item = LinkId> {
@@ -280,6 +293,18 @@ impl Streams {
         }
     }
 
+    /// A peer's daemon has been heard for the first time. An older link may be open on this side only, and TCP may have
+    /// backed off so far that writing would not find that out for minutes.
+    pub(super) fn peer_appeared(&mut self, cx: &mut Context<'_>, peer: IpAddr) {
+        for stream in self.peers.get_mut(&peer).into_iter().flat_map(|peer| &mut peer.streams) {
+            if stream.ready_link().is_some() && cx.now.since(stream.opened) > STALE_AFTER {
+                stream.pause = Duration::ZERO;
+                self.due = self.due.min(stream.redial(cx, true));
+                stream.pause = REDIAL_MIN;
+            }
+        }
+    }
+
     /// A peer has been heard after a silence or a restart: there is no point in waiting to dial it.
     pub(super) fn peer_returned(&mut self, now: Instant, peer: IpAddr) {
         for stream in self.peers.get_mut(&peer).into_iter().flat_map(|peer| &mut peer.streams) {
@@ -406,7 +431,7 @@ impl Streams {
         match (input, stream.outgoing_link() == Some(link)) {
             (LinkInput::Opened { .. }, true) => {
                 stream.outgoing = Outgoing::Open { link, until: cx.now + RELEASE_TIMEOUT };
-                (stream.failing_since, self.due) = (None, cx.now);
+                (stream.failing_since, stream.opened, self.due) = (None, cx.now, cx.now);
             }
             (LinkInput::Closed(why), true) => {
                 if matches!(stream.outgoing, Outgoing::Dialling { .. }) {

@@ -70,6 +70,9 @@ impl Node {
         if update.returned {
             self.streams.peer_returned(cx.now, at);
         }
+        if update.is_first && !self.plants.has(Plant::HalfOpenStreamIsKept) {
+            self.streams.peer_appeared(cx, at);
+        }
         if update.restarted && !self.plants.has(Plant::HalfOpenStreamIsKept) {
             // After a reboot the stream is open on this side only. Writing finds that out before a command is lost.
             self.streams.send(cx, at, &Message::Details { details: self.details(cx.now).into() });
