@@ -26,6 +26,8 @@ struct Held {
     place: Placed,
     /// Since when it is being restored, or moved to another interface.
     repair: Option<Instant>,
+    /// It is in no interface, and the kernel has refused to restore it.
+    is_lost: bool,
     /// The next announcement: its round and time.
     announcement: Option<(usize, Instant)>,
 }
@@ -258,6 +260,7 @@ impl LocalAddresses {
             }
             Some(held) => {
                 let since = held.repair.take().unwrap_or(cx.now);
+                held.is_lost = false;
                 let from = core::mem::replace(&mut held.place, to.clone()).interface;
                 cx.notice(match from == interface {
                     true => Notice::Acquired { address, interface },
@@ -266,7 +269,7 @@ impl LocalAddresses {
                 Outcome::Repaired { since, from, to }
             }
             None => {
-                let held = Held { place: to.clone(), repair: None, announcement: None };
+                let held = Held { place: to.clone(), repair: None, is_lost: false, announcement: None };
                 self.held.insert(address, held);
                 cx.notice(Notice::Acquired { address, interface });
                 Outcome::Acquired(to)
@@ -309,7 +312,16 @@ impl LocalAddresses {
     ) {
         if !self.reconciler.finished(cx.now, address, adding, result) && adding {
             cx.notice(Notice::AcquireFailed { address });
+            let is_lost = !self.is_here(address);
+            if let Some(held) = self.held.get_mut(&address).filter(|held| held.repair.is_some()) {
+                held.is_lost = is_lost;
+            }
         }
+    }
+
+    /// Whether a held address has vanished, and cannot be restored.
+    pub(super) fn is_lost(&self, address: IpAddr) -> bool {
+        self.held.get(&address).is_some_and(|held| held.is_lost)
     }
 
     /// Schedules the announcements of a held address from the first round on.

@@ -29,6 +29,9 @@ impl Node {
     /// Begins or ends the claim of an address that has just been reconciled, before the leases report it as held.
     pub(super) fn follow_claim(&mut self, cx: &mut Context<'_>, address: IpAddr, outcome: &Outcome) {
         if !self.claims.is_configured(address) && !self.claims.holds(address) {
+            // The other nodes must not show a lost address as served either.
+            self.revision +=
+                u64::from(self.quorum.leases.set_unverified(cx.now, address, self.local.is_lost(address)));
             return;
         }
         let is_wanted = self.is_assigned(address) && self.local.configured(address).is_some();
@@ -58,7 +61,8 @@ impl Node {
 
     /// Tells the other nodes whether an address that is here waits for its verification.
     fn publish_claim(&mut self, cx: &mut Context<'_>, address: IpAddr) {
-        let is_unverified = self.claims.holds(address) && self.claims.is_unverified(address);
+        let is_unverified =
+            self.claims.holds(address) && self.claims.is_unverified(address) || self.local.is_lost(address);
         if self.quorum.leases.set_unverified(cx.now, address, is_unverified) {
             self.revision += 1;
             // The lease may have ended since the claim began.
