@@ -105,6 +105,24 @@ impl Eligibility {
                 .any(|hook| leases_only::hook_fault(&there.scripts, hook).is_some());
     }
 
+    /// A daemon that has been stalled `since` runs again. Its checks have made no progress meanwhile.
+    pub(super) fn stall_ended(
+        &mut self,
+        world: &World<Cluster>,
+        host: HostId,
+        checks: &[CheckConfig],
+        since: Moment,
+    ) {
+        let now = world.now();
+        self.failing.since = now;
+        self.checks.values_mut().for_each(|check| check.fails.since = now);
+        let of_checks = self.checks.values_mut().map(|check| &mut check.may_be_down);
+        for doubt in of_checks.chain([&mut self.may_be_unhealthy, &mut self.may_be_degraded]) {
+            doubt.update(now, doubt.applies(since), Duration::ZERO);
+        }
+        self.follow_faults(world, host, checks);
+    }
+
     /// A daemon has started, or has loaded another file: its checks begin anew.
     pub(super) fn loaded(&mut self, world: &World<Cluster>, host: HostId, file: &Config, node: IpAddr) {
         let (now, checks) = (world.now(), file.checks_of(node));

@@ -148,7 +148,9 @@ impl Membership {
             }
             let still_runs = |voters: &HostSet| {
                 let strangers = founders.filter(|host| !self.hosts[host.index()].trusts.contains(voters));
+                // Founders that it lists may also give it a majority again, before they have one of their own.
                 can_run(present - strangers, *voters)
+                    || present.is_majority_of(*voters) && !((present - founders) & *voters).is_empty()
             };
             // A daemon that has been part of a cluster need not follow a reloaded file, even before it has stored a list.
             let may_stay = |host: HostId| {

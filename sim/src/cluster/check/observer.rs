@@ -255,6 +255,10 @@ impl Observer {
             if it.daemon.value != Daemon::Down {
                 self.hosts.disturbed = now;
             }
+            if it.daemon.value == Daemon::Unreliable && !has_started {
+                let checks = it.file.checks_of(self.layout.address(host));
+                it.eligibility.stall_ended(world, host, checks, it.daemon.since);
+            }
             it.daemon = Since { value: daemon, since: now };
         }
         let ports = paths::ports(&self.layout, world, host, host::active_config(world, host), port);

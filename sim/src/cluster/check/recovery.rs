@@ -1,8 +1,10 @@
 //! After every fault has been healed, the cluster does what its files say. A daemon does not give up its start too early.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 use standin_core::cluster::{Cluster, Config, Notice};
+use standin_core::leases::node_list::NodeList;
 use standin_core::time::Duration;
 
 use super::super::host;
@@ -52,6 +54,19 @@ fn rival_serves(seen: &Observer, world: &World<Cluster>, file: &Config) -> bool 
     holders.any(|host| seen.membership.was_rival(host) && !file.nodes.contains(&seen.layout.address(host)))
 }
 
+/// Whether every list that the file's nodes have stored lacks a majority, because its voters are hosts that the file no
+/// longer names and that do not run. The manual leaves that to the operator.
+fn voters_are_gone(seen: &Observer, world: &World<Cluster>, file: &Config) -> bool {
+    let runs = |node: &IpAddr| seen.layout.host_at(*node).is_some_and(|host| world.host(host).runs());
+    let lacks_majority = |list: NodeList| {
+        let voters = || list.iter().filter(|(_, entry)| entry.votes).map(|(_, entry)| entry.address);
+        voters().filter(|voter| runs(voter) || file.nodes.contains(voter)).count() <= voters().count() / 2
+    };
+    let hosts = file.nodes.iter().filter_map(|node| seen.layout.host_at(*node));
+    let mut lists = hosts.filter_map(|host| host::stored_list(world, host)).peekable();
+    lists.peek().is_some() && lists.all(lacks_majority)
+}
+
 fn check_nodes(world: &World<Cluster>, host: HostId, file: &Config) -> Verdict {
     let nodes = host::status(world, host).map(|status| status.nodes).unwrap_or_default();
     let shown: BTreeSet<_> = nodes.iter().filter(|node| node.votes).map(|node| node.address).collect();
@@ -86,7 +101,7 @@ impl Rule for Recovery {
     fn healed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
         for host in world.members() {
             let file = &host::files(world, host).config;
-            if file.nodes.contains(&seen.layout.address(host)) {
+            if file.nodes.contains(&seen.layout.address(host)) && !voters_are_gone(seen, world, file) {
                 self.check_addresses(seen, world, host, file)?;
                 if !rival_serves(seen, world, file) {
                     check_nodes(world, host, file)?;

@@ -38,7 +38,12 @@ fn compare(
             Ok(())
         };
     };
-    match seen.hosts.get(of).daemon.value {
+    let daemon = seen.hosts.get(of).daemon;
+    match daemon.value {
+        // Its kernel still retransmits the heartbeats that it sent by TCP while the link was broken.
+        Daemon::Down if seen.hosts.link(at, of).since > daemon.since && world.host(of).powered => {
+            return Ok(());
+        }
         Daemon::Down => return Err(format!("{of} as up, where no daemon runs")),
         Daemon::Running if seen.hosts.are_linked(at, of, from) => {}
         Daemon::Running | Daemon::Unreliable => return Ok(()),
