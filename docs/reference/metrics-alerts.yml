@@ -107,8 +107,16 @@ groups:
         annotations:
           summary: "A configuration change of {{ $labels.job }} is incomplete: {{ $labels.kind }}"
           description: "Make the files identical on all hosts, and run `standin reload` on each. `standin status` shows what differs."
+      - alert: StandinClaimFailing
+        expr: max by (job) (standin_problem{kind="claim_failing"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A claim of {{ $labels.job }} fails"
+          description: "The provider refuses calls or does not answer, so a failover may not work. `standin status` has the host and the error."
       - alert: StandinHostDegraded
-        expr: max by (job, kind) (standin_problem{kind=~"no_answer|starting|shutting_down|udp_blocked|group_split|node_list_not_stored|announcements_dropped|routes_failed|claim_failing|interface_unreachable|fence_fallback"}) > 0
+        expr: max by (job, kind) (standin_problem{kind=~"no_answer|starting|shutting_down|udp_blocked|group_split|node_list_not_stored|announcements_dropped|routes_failed|interface_unreachable|fence_fallback"}) > 0
         for: 5m
         labels:
           severity: warning

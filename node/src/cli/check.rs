@@ -130,6 +130,8 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Status>) -> Fi
         // Another user may not be permitted to read what the daemon can.
         let list = if geteuid().is_root() { &mut findings.wrong } else { &mut findings.warnings };
         list.extend(unmet.lines().map(str::to_owned));
+        findings.wrong.extend(file.claim_errors().iter().map(located));
+        findings.warnings.extend(file.claim_warnings(&host).iter().map(located));
         let served = look_for_programs(file, &host, &mut findings);
         findings.warnings.extend(file.gateway_and_prefix_warnings(&host).iter().map(located));
         look_for_links(file, &host, &role, &mut findings);

@@ -44,7 +44,10 @@ pub(crate) fn drain(
     let now = client.wait_until(timeout, |now| {
         let drained = now.node(number).is_some_and(|node| node.drained().is_some());
         let acquired = moved.iter().all(|address| now.holder(*address).is_some());
-        drained && now.served_by(number).next().is_none() && (acquired || start.elapsed() > ACQUIRE_TIMEOUT)
+        let is_claiming = moved.iter().any(|address| super::claims::pending_on(now, *address).is_some());
+        drained
+            && now.served_by(number).next().is_none()
+            && (acquired || start.elapsed() > ACQUIRE_TIMEOUT && !is_claiming)
     })?;
     let (kept, unserved): (Vec<_>, Vec<_>) = (now.served_by(number).collect(), now.unserved().collect());
     let exit_status = well_if(kept.is_empty() && unserved.is_empty());
@@ -63,7 +66,11 @@ pub(crate) fn drain(
     for address in &moved {
         match now.holder(*address) {
             Some(to) => table::say(format_args!("{address} is served by node {}", nodes::name(&now, to))),
-            None => table::say(format_args!("{address} is NOT SERVED: no other node can serve it")),
+            None => {
+                let claim = now.address(*address).and_then(|one| super::claims::note(&now, one));
+                let why = claim.as_deref().unwrap_or("no other node can serve it");
+                table::say(format_args!("{address} is NOT SERVED: {why}"));
+            }
         }
     }
     nodes::print_risks(&now);

@@ -4,6 +4,7 @@
 //! `other_programs` detects other address managers on this host.
 
 mod check;
+mod claims;
 mod client;
 mod drain;
 mod failure;

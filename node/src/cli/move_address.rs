@@ -1,7 +1,7 @@
 //! `standin move`: one address goes to another node.
 
 use std::net::IpAddr;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::json;
 use standin_core::cluster::Request;
@@ -33,7 +33,9 @@ pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as
         if !nodes::is_eligible(node) {
             return Err(Failure::refused(format!("{context}: {}", nodes::state(&before, node))));
         }
-        client.request(&Request::Move { address, node: to }, context)?;
+        let start = Instant::now();
+        let answer = client.request(&Request::Move { address, node: to }, context);
+        super::claims::outwait(client, answer, start, address, to)?;
         let now = client.wait_until(TIMEOUT, |now| now.holder(address) == Some(to))?;
         if now.holder(address) != Some(to) {
             return Err(Failure::refused(format!(

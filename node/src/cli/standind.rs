@@ -14,7 +14,7 @@ use crate::net::fence::{self, Fence, LeaseOptions};
 use crate::net::guard;
 use crate::os::log::{self, Form};
 use crate::os::startup_error::{StartupError, system};
-use crate::os::{daemon, process_one};
+use crate::os::{daemon, process_one, supervisor};
 use crate::runtime::metrics::parse_address;
 use crate::runtime::streams::fd_limit;
 use crate::{cluster, gossip};
@@ -135,6 +135,9 @@ struct Arguments {
 pub fn main() -> ExitCode {
     if guard::is_asked_for() {
         guard::run();
+    }
+    if supervisor::is_asked_for() {
+        supervisor::run();
     }
     match begin() {
         Ok(status) => ExitCode::from(status),

@@ -165,6 +165,9 @@ fn address_json(address: &AddressStatus) -> Value {
     if !address.checks.is_empty() {
         object["checks"] = json!(address.checks);
     }
+    if let Some(claim) = &address.claim {
+        object["claim"] = json!(claim);
+    }
     if !address.scores.is_empty() {
         object["scores"] = json!(address.scores);
     }
@@ -198,6 +201,7 @@ fn print_addresses(status: &Status) {
             one.moved_by_hand.then(|| "moved manually".to_owned()),
             (!one.checks.is_empty()).then(|| format!("requires {}", one.checks.join(", "))),
             (!one.scores.is_empty()).then(|| format!("scores: {}", joined(scores, ", "))),
+            super::claims::note(status, one),
         ];
         [one.address.to_string(), holder, joined(notes.into_iter().flatten(), "; ")]
     };

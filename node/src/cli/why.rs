@@ -41,7 +41,11 @@ pub(crate) fn why(address: IpAddr, socket: Option<&Path>, as_json: bool) -> Outc
     }
     let node = now.and_then(|now| now.node);
     if as_json {
-        table::print_json(json!({ "address": address, "node": node, "moves": moves }));
+        let mut object = json!({ "address": address, "node": node, "moves": moves });
+        if let Some(claim) = now.and_then(|now| now.claim.as_ref()) {
+            object["claim"] = json!(claim);
+        }
+        table::print_json(object);
     } else {
         if cluster.is_some() && now.is_none() {
             table::say(format_args!("{address} is no longer an address of this cluster."));
@@ -97,6 +101,9 @@ fn print(address: IpAddr, cluster: Option<&Status>, node: Option<u32>, moves: &[
             table::say(format_args!("{address} is NOT SERVED."));
         }
         (Some(_), None) => {}
+    }
+    if let Some(note) = cluster.and_then(|cluster| super::claims::note(cluster, cluster.address(address)?)) {
+        table::say(format_args!("At the provider: {note}."));
     }
     if moves.is_empty() {
         return;

@@ -98,6 +98,11 @@ impl DuplicateWatch {
         }
     }
 
+    /// Addresses may have gained or lost a claim.
+    pub(super) const fn reloaded(&mut self) {
+        self.revision = None;
+    }
+
     /// A fact if another host has answered for a provisional address since the last call.
     pub(super) fn new_claim(&mut self) -> Option<Fact> {
         let claim = self.net.as_ref()?.last_provisional_claim().filter(|at| Some(*at) > self.last_claim)?;
@@ -113,7 +118,7 @@ impl DuplicateWatch {
             net.set_provisional(&self.provisional);
         }
         if self.revision.replace(revision) != Some(revision)
-            && let Err(error) = net.hold(&cluster.held_places().collect::<Vec<_>>())
+            && let Err(error) = net.hold(&watched_places(cluster))
         {
             tracing::warn!(%error, "cannot receive ARP or neighbour advertisements: duplicate addresses are not detected");
             self.net = None;
@@ -123,6 +128,13 @@ impl DuplicateWatch {
         let others = self.reported.iter().map(|other| OtherHolder::new(other.address, other.mac.clone()));
         Some(Fact::OtherHolders(others.collect()))
     }
+}
+
+/// A cloud's router may answer ARP for any address, so an answer for a claimed one proves nothing.
+fn watched_places(cluster: &Cluster) -> Vec<host::Placed> {
+    let claimed = cluster.config().addresses.iter().filter(|one| one.claim.is_some());
+    let claimed: BTreeSet<IpAddr> = claimed.map(|one| one.address).collect();
+    cluster.held_places().filter(|place| !claimed.contains(&place.address)).collect()
 }
 
 /// What is known of the nodes' keys.

@@ -17,6 +17,7 @@ use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::{AbortHandle, spawn_local};
 
 use super::active::{Active, Loaded};
+use super::claims::ClaimRunner;
 use super::connections::Connections;
 use super::control::Control;
 use super::facts::{self, DuplicateWatch, Kernel};
@@ -71,6 +72,7 @@ pub(super) struct Work {
     status_revision: u64,
     /// The number of dropped log lines that the machine knows of.
     log_lines_dropped: u64,
+    claims: ClaimRunner,
     /// Limits the time spent on views.
     pace: Pace,
 }
@@ -101,6 +103,7 @@ impl<E: Extension> ClusterHostOps<E> {
         let Some(loaded) = self.work.loaded.take() else { return };
         self.extension.activated(&loaded.file, loaded.is_witness);
         self.probes.retain(|name| loaded.file.checks.iter().any(|check| check.name == name));
+        self.duplicates.reloaded();
         self.active.reloaded(loaded);
     }
 
@@ -207,11 +210,11 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 let (end, line) = commands::run(&command, &environment, timeout).await;
                 Done::Command(end, line)
             }),
-            Job::Claim { action, command, environment, timeout, .. } => self.spawn(job, async move {
-                let command = format!("{} {}", command.words.join(" "), action.name());
-                let (end, line) = commands::run(&command, &environment, timeout).await;
-                Done::Command(end, line)
-            }),
+            Job::Claim { action, command, environment, timeout, .. } => {
+                let calls = &self.views.metrics.claim_calls;
+                let call = self.work.claims.run((command, action), environment, timeout, calls);
+                self.spawn(job, call);
+            }
             Job::RecordMoves(moves) => self.record_moves(moves),
             Job::Respond(request, response) => self.respond(request, response),
             other => unreachable!("the daemon does not know this job of its own machine: {other:?}"),
@@ -272,6 +275,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
         if let Some(before) = self.fencing.follow(cluster) {
             self.views.metrics.renewed(before);
         }
+        self.work.claims.follow_lease(cluster.lease_end().map(|end| self.clock.boot_time(end)));
         if let Some(peers) = self.key.take_change() {
             let _ = self.facts.send(facts::of_keys(peers));
         }

@@ -8,7 +8,7 @@
 //! | [`start`] | from the command line to a running driver |
 //! | `host_ops`, `facts` | the machine's jobs and facts |
 //! | `active`, `sections`, `status_access`, [`last_reload`] | loading and activating a configuration |
-//! | `probes`, `commands` | running checks and hooks |
+//! | `probes`, `commands`, `claims` | running checks, hooks and claims |
 //! | `fencing` | the guard, the packet fence and address lifetimes follow the lease |
 //! | `control` | the control protocol's server |
 //! | `log`, `views`, [`checks`] | the log, metrics, systemd's status line and `checks.json` |
@@ -16,6 +16,7 @@
 mod active;
 mod address_checks;
 pub mod checks;
+mod claims;
 mod commands;
 mod connections;
 pub(crate) mod control;
@@ -121,6 +122,10 @@ pub struct ClusterFile {
     pub address_checks: BTreeMap<IpAddr, AddressChecks>,
     /// How the results of checks count, by name, where the file specifies it.
     pub check_options: BTreeMap<String, CheckOptions>,
+    /// The option `claim` of the addresses that have it.
+    pub claims: BTreeMap<IpAddr, machine::ProgramProbe>,
+    /// The options of `[claims]`.
+    pub claim_options: machine::ClaimOptions,
 }
 
 /// How soon a silent node counts as lost.
@@ -307,6 +312,8 @@ impl ClusterFile {
         config.reset_clients = self.reset_clients;
         config.checks = self.checks.iter().map(Check::to_config).collect();
         self.add_address_checks(&mut config);
+        config.addresses.iter_mut().for_each(|one| one.claim = self.claims.get(&one.address).cloned());
+        config.claims = self.claim_options;
         let (hooks, Commands { address_up, address_down, start, unfit, fit, node_lost, timeout }) =
             (&mut config.hooks, self.commands.clone());
         (hooks.address_up, hooks.address_down) = (address_up, address_down);

@@ -4,6 +4,7 @@
 mod address;
 mod address_checks;
 mod check;
+mod claims;
 mod cluster;
 mod commands;
 mod man_page;
@@ -34,11 +35,12 @@ pub(super) enum Section {
     /// `[[check]]`, any number of them.
     Check,
     Commands,
+    Claims,
 }
 
 impl Section {
-    pub(super) const ALL: [Self; 5] =
-        [Self::Top, Self::Address, Self::Placement, Self::Check, Self::Commands];
+    pub(super) const ALL: [Self; 6] =
+        [Self::Top, Self::Address, Self::Placement, Self::Check, Self::Commands, Self::Claims];
 
     pub(super) fn name(self) -> &'static str {
         self.header().trim_matches(['[', ']'])
@@ -52,6 +54,7 @@ impl Section {
             Self::Placement => "[placement]",
             Self::Check => "[[check]]",
             Self::Commands => "[commands]",
+            Self::Claims => "[claims]",
         }
     }
 
@@ -68,6 +71,7 @@ impl Section {
                 &["A floating address (virtual IP). Repeat the section for each address, up to 5000."]
             }
             Self::Placement => &["Whether and when addresses fail back."],
+            Self::Claims => &["Limits for the `claim` commands of all addresses."],
             Self::Check => &[
                 "A health check decides whether this node may serve addresses. It has exactly one of `command`, \
                  `process`, `http`,",
@@ -129,7 +133,7 @@ impl Parsed {
                 down_after: 2,
                 up_after: 2,
             }),
-            Section::Top | Section::Placement | Section::Commands => {}
+            Section::Top | Section::Placement | Section::Commands | Section::Claims => {}
         }
     }
 
@@ -168,6 +172,7 @@ pub(super) fn of(section: Section) -> impl Iterator<Item = &'static Spec> + Clon
         Section::Placement => placement::PLACEMENT,
         Section::Check => check::CHECK,
         Section::Commands => commands::COMMANDS,
+        Section::Claims => claims::CLAIMS,
     };
     let first = if section == Section::Check { probe::PROBE } else { &[] };
     first.iter().chain(options)

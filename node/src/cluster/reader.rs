@@ -185,7 +185,7 @@ impl<'a> Reading<'a> {
             let meant = nearest(&lower, names).and_then(|name| {
                 Section::ALL.iter().find(|section| section.name() == name).map(|section| section.header())
             });
-            let expected = "[[address]], [placement], [[check]] or [commands]".into();
+            let expected = "[[address]], [placement], [[check]], [commands] or [claims]".into();
             (format!("{quoted} is not a section"), expected, meant)
         } else {
             let has_it = |other| options::of(other).any(|option| option.name == lower);

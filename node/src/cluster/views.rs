@@ -74,6 +74,11 @@ fn snapshot(status: &Status, lease_left: Duration) -> Snapshot {
         states: states.unwrap_or_default(),
         checks: checks.filter_map(|check| Some((check.name.clone(), check.up?))).collect(),
         address_checks: address_checks(status),
+        claims: status
+            .addresses
+            .iter()
+            .filter_map(|one| Some((one.address, one.claim.as_ref()?.state)))
+            .collect(),
         lease_left: Some(lease_left),
         fence: status.fence.map(|fence| (fence.name(), this.and_then(|node| node.fence_fallback.clone()))),
         problems: status.problem_counts(),

@@ -65,6 +65,7 @@ pub(super) fn snapshot(
         states: STATES.map(|flag| flags.contains(flag)),
         checks: scripts.checks(),
         address_checks: AddressChecks::default(),
+        claims: Vec::new(),
         lease_left: machine.leases_in_force().map(|_| left()),
         fence: fencing.map(Fencing::state),
         problems: BTreeMap::new(),

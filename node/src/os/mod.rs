@@ -10,6 +10,7 @@ pub mod process_one;
 pub mod realtime;
 pub(crate) mod services;
 pub mod startup_error;
+pub(crate) mod supervisor;
 pub mod syslog;
 pub mod systemd;
 pub(crate) mod worker;

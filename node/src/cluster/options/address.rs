@@ -92,6 +92,15 @@ pub(super) const ADDRESS: &[Spec] = &[
             "the next node, and the first while the cluster starts.",
         ])
         .read(address_checks::preempt),
+    Spec::new("claim")
+        .takes("a command for `/bin/sh`, or a list of a program and its arguments")
+        .unset("none: ARP and neighbour advertisements move the address", "\"/usr/lib/standin/claim-aws route rtb-0example\"")
+        .says(&[
+            "Makes a provider, such as a cloud, send the address's packets to this host. Its last argument is `take`,",
+            "`verify` or `release`. It exits with 0 for yes, 1 for no or refused, and 75 for unknown. The address counts as",
+            "served only once it is verified. See docs/guides/clouds.md.",
+        ])
+        .read(super::claims::claim),
     Spec::new("label")
         .takes("at most 15 characters, starting with the interface name")
         .unset("none", "\"eth0:web\"")

@@ -223,7 +223,7 @@ fn file(parsed: &mut Parsed) -> Result<&mut FileProbe, InvalidValue> {
     Ok(probe)
 }
 
-fn program(value: &Value<'_>) -> Result<ProgramProbe, InvalidValue> {
+pub(super) fn program(value: &Value<'_>) -> Result<ProgramProbe, InvalidValue> {
     let mut program = ProgramProbe::default();
     for item in value.items() {
         let word = item.text().map_err(|why| why.at(&item))?;

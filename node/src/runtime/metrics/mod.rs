@@ -3,6 +3,7 @@
 //! A daemon leaves a copy of its state here once a second, and waits for nothing. A thread that is scheduled as any
 //! program's makes the page of it when Prometheus asks.
 
+pub(crate) mod claims;
 mod listen_address;
 pub(crate) mod node;
 pub(crate) mod page;

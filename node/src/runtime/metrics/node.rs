@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use standin_core::cluster::ConnectionCounts;
 use standin_core::time::{Duration, Instant};
 
+use super::claims::{self, CallCounts, ClaimCalls};
 use super::page::Page;
 use super::{Metrics, State};
 use crate::net::fence::Fence;
@@ -56,6 +57,7 @@ pub(crate) struct NodeMetrics {
     moves: BTreeMap<&'static str, u64>,
     /// How often the packet fence was repaired.
     pub(crate) fence_repairs: u64,
+    pub(crate) claim_calls: ClaimCalls,
     /// None by CTDB's rules.
     pub(crate) connections: Option<ConnectionCounts>,
 }
@@ -88,6 +90,8 @@ pub(crate) struct Snapshot {
     pub(crate) states: [bool; 4],
     pub(crate) checks: Vec<(String, bool)>,
     pub(crate) address_checks: AddressChecks,
+    /// The addresses that have a claim.
+    pub(crate) claims: Vec<(IpAddr, standin_core::cluster::ClaimState)>,
     /// The time left of this node's lease, zero without one; none by CTDB's rules.
     pub(crate) lease_left: Option<Duration>,
     /// The fence that this node relies on, and why that is not the packet fence; none without leases.
@@ -114,6 +118,7 @@ struct NodeState {
     delays: Delays,
     moves: BTreeMap<&'static str, u64>,
     fence_repairs: u64,
+    claim_calls: CallCounts,
     connections: Option<ConnectionCounts>,
 }
 
@@ -143,7 +148,16 @@ impl NodeMetrics {
     pub(crate) fn new(metrics: Metrics, clock: Clock) -> Self {
         let (margin, delays) = (LeaseMargin::new(Instant::START), Delays::default());
         let moves = CAUSES.map(|cause| (cause, 0)).into();
-        Self { metrics, clock, margin, delays, moves, fence_repairs: 0, connections: None }
+        Self {
+            metrics,
+            clock,
+            margin,
+            delays,
+            moves,
+            fence_repairs: 0,
+            claim_calls: ClaimCalls::default(),
+            connections: None,
+        }
     }
 
     /// Counts a move.
@@ -175,6 +189,7 @@ impl NodeMetrics {
                 delays: self.delays,
                 moves: self.moves.clone(),
                 fence_repairs: self.fence_repairs,
+                claim_calls: self.claim_calls.counts(),
                 connections: self.connections,
             }
         });
@@ -232,6 +247,7 @@ impl State for NodeState {
         let checks = checks.iter().cloned();
         page.flags("standin_check_up", "Whether a check of this node succeeds.", "check", checks);
         self.snapshot.address_checks.write(page);
+        claims::write(page, &self.snapshot.claims, &self.claim_calls);
         if let Some(margin) = self.margin {
             let help = "Minimum remaining time of this node's lease during the last minute; 0 without one.";
             page.gauge("standin_lease_margin_seconds", help, seconds(margin));
@@ -335,6 +351,7 @@ mod tests {
             states: [false; 4],
             checks: Vec::new(),
             address_checks: AddressChecks::default(),
+            claims: Vec::new(),
             lease_left: None,
             fence: None,
             problems: BTreeMap::new(),
@@ -344,6 +361,7 @@ mod tests {
             margin: None,
             delays: Delays::default(),
             moves: BTreeMap::new(),
+            claim_calls: CallCounts::default(),
             fence_repairs: 0,
             connections: None,
         };

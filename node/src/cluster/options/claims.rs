@@ -1,0 +1,52 @@
+//! The option `claim` of `[[address]]`, and the options of `[claims]`.
+
+use standin_core::cluster::ProgramProbe;
+use standin_core::time::Duration;
+
+use super::super::option_values::{command, duration};
+use super::{Parsed, Spec, probe};
+use crate::config::toml_value::{InvalidValue, Value};
+
+pub(super) const CLAIMS: &[Spec] = &[
+    Spec::new("timeout")
+        .takes("a duration from \"1s\" to \"5m\"")
+        .default("\"30s\"")
+        .says(&[
+            "A call that takes longer is killed, and its result is unknown. The provider has as long to apply a `take`",
+            "that it has accepted.",
+        ])
+        .read(|value, parsed| {
+            let range = Duration::from_secs(1)..=Duration::from_secs(300);
+            duration(value, range).map(|time| parsed.file.claim_options.timeout = time)
+        }),
+    Spec::new("verify-every")
+        .takes("a duration from \"2s\" to \"1h\"")
+        .default("\"30s\"")
+        .says(&["How often a served address is verified. In the first minute after a move, it is every 1.5 s."])
+        .read(|value, parsed| {
+            let range = Duration::from_secs(2)..=Duration::from_secs(3_600);
+            duration(value, range).map(|time| parsed.file.claim_options.verify_every = time)
+        }),
+    Spec::new("at-once")
+        .takes("a number from 1 to 64")
+        .default("8")
+        .says(&["The most calls that a node runs at a time. Others wait, and `take` goes first."])
+        .read(|value, parsed| value.number(1..=64).map(|count| parsed.file.claim_options.at_once = count as u32)),
+];
+
+pub(super) fn claim(value: &Value<'_>, parsed: &mut Parsed) -> Result<(), InvalidValue> {
+    let mut claim = ProgramProbe::default();
+    match value.value.as_array() {
+        Some(list) if list.is_empty() => return Err(InvalidValue::says("the list `claim` is empty")),
+        Some(_) => claim = probe::program(value)?,
+        None => (claim.words, claim.shell) = (vec![command(value)?], true),
+    }
+    let address = parsed.address().public.address;
+    // A link-local address may have several sections. A wrong address is reported where it stands.
+    match parsed.file.claims.insert(address, claim.clone()) {
+        Some(other) if other != claim && !address.is_unspecified() => {
+            Err(InvalidValue::says(format!("{address} has another claim in an earlier section")))
+        }
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,152 @@
+//! Claims with real daemons. A shell script plays the provider: each address is a file that names its owner.
+
+use std::cell::Cell;
+use std::fs;
+
+use standin_testbed::test_network::wait_until_safe;
+use standin_testbed::{Network, Testbed};
+
+use crate::common::bed::{log, wait};
+use crate::{ALL, LIMIT, NODES, STANDIN, hosts, nodes_line, prefer, shell, write};
+
+/// `/run/fault` has shell code that runs first on that host.
+const PROVIDER: &str = r#"[ ! -e /run/fault ] || . /run/fault
+case $1 in
+    take) echo "$STANDIN_NODE" >"/run/shared/$STANDIN_ADDRESS" ;;
+    verify) read -r owner <"/run/shared/$STANDIN_ADDRESS"; [ "$owner" = "$STANDIN_NODE" ] ;;
+esac
+"#;
+
+const ADDRESS: &str = "198.51.100.1";
+
+/// Hosts with so many routed addresses, which prefer the first node.
+fn cloud(name: &str, count: usize, more: &str) -> Option<Testbed> {
+    let bed = hosts(name, NODES)?;
+    fs::write(bed.root(0).unwrap().join("run/shared/provider"), PROVIDER).unwrap();
+    let mut file = nodes_line(&ALL) + "metrics = '127.0.0.1:4380'\n";
+    for number in 1..=count {
+        file +=
+            &format!("[[address]]\naddress = '198.51.100.{number}/32'\ninterface = 'eth1'\n{}", prefer(0));
+        file += "claim = 'sh /run/shared/provider'\n";
+    }
+    write(&bed, &(file + more));
+    Some(bed)
+}
+
+fn fault(bed: &Testbed, nodes: &[usize], code: &str) {
+    for run in nodes.iter().map(|&node| bed.root(node).unwrap().join("run")) {
+        fs::write(run.join("next-fault"), code).unwrap();
+        fs::rename(run.join("next-fault"), run.join("fault")).unwrap();
+    }
+}
+
+#[track_caller]
+fn prints(bed: &Testbed, node: usize, command: &str, expected: &str) {
+    let output = || bed.shell(node, &command.replacen("standin", STANDIN, 1)).unwrap().out;
+    wait(
+        LIMIT,
+        || output().contains(expected),
+        || format!("expected {expected} in\n{}{}", output(), log(bed, node)),
+    );
+}
+
+#[test]
+fn a_running_take_does_not_outlive_its_lease() {
+    let Some(bed) = cloud("claim-kill", 1, "") else { return };
+    // `timeout` leaves the process group.
+    fault(&bed, &ALL, "trap '' TERM; [ $1 != take ] || { sleep 601 & timeout 700 sleep 602 & wait; }");
+    bed.start_all().unwrap();
+    let runs =
+        |node: usize, seconds: u32| bed.shell(node, &format!("pgrep -fx 'sleep {seconds}'")).unwrap().ok();
+    let taker = || {
+        let found = Cell::new(None);
+        let find = || {
+            found.set(ALL.into_iter().find(|&node| runs(node, 601) && runs(node, 602)));
+            found.get().is_some()
+        };
+        wait(LIMIT, find, || log(&bed, 0));
+        found.get().unwrap()
+    };
+    let ends = |node: usize, what: &str| wait_until_safe(what, || !runs(node, 601) && !runs(node, 602));
+
+    let node = taker();
+    prints(&bed, (node + 1) % NODES, "standin status", "claiming on node");
+    bed.cable(node, Network::Private, false).unwrap();
+    ends(node, "the end of a take on a host that is cut off");
+    bed.cable(node, Network::Private, true).unwrap();
+
+    let node = taker();
+    bed.pause(node, true).unwrap();
+    ends(node, "the end of a frozen daemon's take");
+    bed.pause(node, false).unwrap();
+
+    let node = taker();
+    bed.kill(node).unwrap();
+    ends(node, "the end of a killed daemon's take");
+    bed.start(node).unwrap();
+
+    let node = taker();
+    bed.kill_all(node).unwrap();
+    wait_until_safe("the end of a take whose supervisor was killed too", || !runs(node, 601));
+}
+
+#[test]
+fn status_why_and_metrics_show_how_a_claim_fails() {
+    let Some(bed) = cloud("claim-status", 1, "[claims]\ntimeout = '3s'\n") else { return };
+    fault(
+        &bed,
+        &ALL,
+        "echo first line; echo \"no $1 of $STANDIN_ADDRESS/$STANDIN_PREFIX on $STANDIN_INTERFACE\" >&2; exit 1",
+    );
+    let refusal = format!("no take of {ADDRESS}/32 on eth1");
+    bed.start_all().unwrap();
+    let metric =
+        |node: usize, line: &str| prints(&bed, node, "curl -s --noproxy '*' 127.0.0.1:4380/metrics", line);
+    prints(&bed, 2, "standin status", &refusal);
+    prints(&bed, 2, &format!("standin why {ADDRESS}"), &refusal);
+    prints(&bed, 2, "standin status --json", "\"state\":\"failing\"");
+    prints(&bed, 2, "standin status --nagios", "CRITICAL");
+    metric(2, &format!("standin_claim_state{{address=\"{ADDRESS}\",state=\"failing\"}} 1"));
+    assert_eq!(bed.shell(2, &format!("{STANDIN} status")).unwrap().status, 1);
+
+    fault(&bed, &ALL, "[ $1 != take ] || sleep 0.5");
+    prints(&bed, 2, "standin addresses; echo exit $?", "claim verified\nexit 0");
+    assert!(ALL.iter().any(|&node| log(&bed, node).contains(&refusal)));
+
+    // A drain waits until the next holder is verified.
+    let owner = || shell(&bed, 0, &format!("cat /run/shared/{ADDRESS}"));
+    let holder = || ALL.into_iter().find(|node| owner().ends_with(&format!(".{}\n", node + 1))).unwrap();
+    let old = holder();
+    let drained = bed.shell(2, &format!("{STANDIN} drain {old} --force")).unwrap().out;
+    standin_testbed::assert_in_time!(drained.contains(&format!("{ADDRESS} is served by node")), "{drained}");
+    let new = holder();
+    assert_ne!(old, new);
+
+    // A verification that hangs is killed, and moves nothing.
+    fault(&bed, &[new], "echo waiting for the API; sleep 600");
+    prints(&bed, old, "standin addresses", "waiting for the API");
+    metric(new, "standin_claim_calls_total{action=\"verify\",result=\"unknown\"} 1");
+    prints(&bed, old, "standin addresses; echo exit $?", "exit 0");
+    assert_eq!(holder(), new);
+}
+
+#[test]
+fn a_failover_of_a_hundred_claimed_addresses_runs_few_calls_at_once() {
+    let Some(mut bed) = cloud("claim-many", 100, "[claims]\nat-once = 4\n") else { return };
+    // Each take notes how many calls are running.
+    fault(
+        &bed,
+        &[1, 2],
+        "[ $1 != take ] || { pgrep -cx -P $(cat /run/standin/standind.pid) -r R,S,D standin-claim >>/run/calls; sleep 0.1; }",
+    );
+    bed.start_all().unwrap();
+    prints(&bed, 0, "standin status; echo exit $?", "exit 0");
+    let left = |bed: &Testbed| shell(bed, 1, "cat /run/shared/198.* | grep -cx 10.77.0.1 || true");
+    bed.power_off(0).unwrap();
+    wait(LIMIT, || left(&bed) == "0\n", || left(&bed));
+    prints(&bed, 1, "standin addresses; echo exit $?", "exit 0");
+    let counts = [1, 2].map(|node| shell(&bed, node, "touch /run/calls; cat /run/calls")).concat();
+    let most = counts.lines().map(|count| count.parse::<u32>().unwrap()).max().unwrap();
+    // A call that has just been killed may still be counted.
+    standin_testbed::assert_in_time!((2..=4).contains(&most), "{most} calls at once");
+}
