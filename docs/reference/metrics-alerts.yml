@@ -124,7 +124,7 @@ groups:
           summary: "A host of {{ $labels.job }} is degraded: {{ $labels.kind }}"
           description: "`standin status` names the host and the remedy."
       - alert: StandinMaintenanceForgotten
-        expr: max by (job, kind) (standin_problem{kind=~"drained|stopped"}) > 0
+        expr: max by (job, kind) (standin_problem{kind=~"drained|stopped|paused"}) > 0
         for: 4h
         labels:
           severity: info

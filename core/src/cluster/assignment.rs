@@ -7,6 +7,7 @@ use core::net::IpAddr;
 use super::config::Config;
 use super::criteria::{Criteria, Ranking};
 use super::heartbeat::NodeState;
+use super::paused_placement::PausedPlacement;
 use super::quorum::Quorum;
 use crate::addresses::failback::Failback;
 use crate::addresses::placement::{Policy, Preference, manual_moves};
@@ -23,6 +24,7 @@ pub(super) struct Assignment {
     failback: Failback,
     /// The revision of all offers, and the number of stable nodes; none if placement is due.
     placed: Option<(u64, usize)>,
+    paused: Option<PausedPlacement>,
 }
 
 impl Assignment {
@@ -35,6 +37,11 @@ impl Assignment {
     /// Has the addresses placed again, if this node leads.
     pub(super) const fn invalidate(&mut self) {
         self.placed = None;
+    }
+
+    pub(super) fn set_paused(&mut self, is_paused: bool) {
+        self.paused = is_paused.then(|| self.paused.take().unwrap_or_default());
+        self.invalidate();
     }
 
     pub(super) const fn cluster_started(&self) -> bool {
@@ -54,6 +61,7 @@ impl Assignment {
         }
         if !leases.leads() {
             self.failback.forget_nodes();
+            self.paused.iter_mut().for_each(PausedPlacement::forget);
             return self.invalidate();
         }
         let inputs = (leases.offers_changed(), self.failback.stable_nodes(now, config.return_home_after));
@@ -79,6 +87,10 @@ impl Assignment {
             starting: !self.failback.has_started(),
         };
         criteria.rank(&mut reports, &ranking);
+        if let Some(paused) = &mut self.paused {
+            let stays = |member| list.get(member).is_some_and(|entry| entry.stays);
+            paused.pin_to_holders(config, &mut reports, &ranking, stays);
+        }
         let policy = Policy {
             preferences: &self.preferences,
             manual: &manual,
@@ -88,7 +100,9 @@ impl Assignment {
             takeover: true,
             failback: config.return_home || !self.failback.has_started(),
         };
-        leases.assign(now, policy.place(&reports), effects);
+        let goal = policy.place(&reports);
+        self.paused.iter_mut().for_each(|paused| paused.placed(&goal, &offered));
+        leases.assign(now, goal, effects);
     }
 }
 

@@ -8,6 +8,7 @@ use core::net::SocketAddr;
 
 use super::config::{Fence, Startup};
 use super::context::{Context, Purpose};
+use super::control::{Request, Response};
 use super::host::{Done, Fact, Job, Order};
 use super::listeners::Listeners;
 use super::node::Node;
@@ -24,6 +25,8 @@ const EXIT_CONFIG: u8 = 78;
 /// An IPv6 address cannot be bound during duplicate address detection: how often that is retried, and how soon.
 const LISTEN_RETRIES: u32 = 20;
 const LISTEN_RETRY: Duration = Duration::from_millis(250);
+/// A request for the status waits this long for the start to end: less than `standin` takes a daemon for hung.
+const STATUS_WAIT: Duration = Duration::from_secs(1);
 
 /// A node that is starting.
 #[derive(Clone, Debug)]
@@ -40,6 +43,8 @@ pub(super) struct Boot {
     /// What has arrived meanwhile, for the running node.
     facts: Vec<Fact>,
     orders: Vec<Order>,
+    /// When the requests for the status among those are refused.
+    status_due: Option<Instant>,
 }
 
 impl Boot {
@@ -55,6 +60,7 @@ impl Boot {
             listen_at: None,
             facts: Vec::new(),
             orders: Vec::new(),
+            status_due: None,
         }
     }
 
@@ -63,11 +69,19 @@ impl Boot {
     }
 
     pub(super) fn next_deadline(&self) -> Option<Deadline> {
-        self.listen_at.filter(|_| !self.exited).map(|at| Deadline { at, why: "listen" })
+        self.listen_at
+            .into_iter()
+            .chain(self.status_due)
+            .min()
+            .filter(|_| !self.exited)
+            .map(|at| Deadline { at, why: "listen" })
     }
 
     /// Takes one input, and returns the node once it takes part.
     pub(super) fn handle(&mut self, cx: &mut Context<'_>, input: Input<'_, Cluster>) -> Option<Node> {
+        if !self.exited && self.status_due.take_if(|due| cx.now >= *due).is_some() {
+            self.refuse_status(cx);
+        }
         match input {
             _ if self.exited => {}
             Input::Wake if !self.begun => self.begin(cx),
@@ -78,7 +92,12 @@ impl Boot {
                 cx.notice(Notice::Stopping);
                 self.exit(cx, 0);
             }
-            Input::Order(order) => self.orders.push(order),
+            Input::Order(order) => {
+                if matches!(order, Order::Request(_, Request::Status)) {
+                    self.status_due.get_or_insert(cx.now + STATUS_WAIT);
+                }
+                self.orders.push(order);
+            }
             Input::Job(job, done) => {
                 match (cx.jobs.finish(job)?, done) {
                     (Purpose::ReadNodeList, Done::Read(read)) => self.list_read(cx, read),
@@ -131,6 +150,21 @@ impl Boot {
                 );
             }
         }
+    }
+
+    /// Tells those who wait for the status what the start is waiting for.
+    fn refuse_status(&mut self, cx: &mut Context<'_>) {
+        let waits_for = match () {
+            () if !self.list_read => "the disk with /var/lib/standin/nodes".into(),
+            () if self.fence.is_none() => "the packet fence".into(),
+            () => format!("its address {} to be usable", self.startup.address),
+        };
+        self.orders.retain(|order| {
+            let Order::Request(id, Request::Status) = order else { return true };
+            let reason = format!("the daemon is still starting: it is waiting for {waits_for}");
+            cx.run(Job::Respond(*id, Response::Refused { reason }));
+            false
+        });
     }
 
     fn listen(&mut self, cx: &mut Context<'_>) {

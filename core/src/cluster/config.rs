@@ -415,6 +415,10 @@ pub struct Startup {
     pub drained: bool,
     /// That drain ends by itself after this time.
     pub drained_for: Option<Duration>,
+    /// What [`Job::StoreDrain`](super::Job::StoreDrain) has stored.
+    pub drain_persists: bool,
+    /// What [`Job::StorePauseVersion`](super::Job::StorePauseVersion) has stored, or 0.
+    pub pause_version: u64,
     /// The last holder of each address, by node number, according to the stored history of moves.
     pub last_holders: BTreeMap<IpAddr, Option<u32>>,
     /// A bug planted in the leases, to test the simulator's checkers.
@@ -427,6 +431,16 @@ impl Startup {
     pub fn new(address: IpAddr, config: Config) -> Self {
         let (last_holders, plants) = Default::default();
         let port = config.port.unwrap_or(PORT);
-        Self { address, config, port, drained: false, drained_for: None, last_holders, plants }
+        Self {
+            address,
+            config,
+            port,
+            drained: false,
+            drained_for: None,
+            drain_persists: false,
+            pause_version: 0,
+            last_holders,
+            plants,
+        }
     }
 }

@@ -23,6 +23,8 @@ pub(super) enum Purpose {
     RemoveAddress(IpAddr),
     RemoveCopy(IpAddr),
     Routes,
+    StoreDrain,
+    StorePauseVersion,
     Check(String),
     /// The hook of an address, or of the whole node.
     Hook(Option<IpAddr>),

@@ -38,6 +38,14 @@ pub enum Request {
         #[cfg_attr(feature = "serde", serde(default))]
         force: bool,
     },
+    /// Drain a node until a [`Request::Undrain`], across restarts. Answered when the node has stored that.
+    DrainPersistently {
+        /// The node.
+        node: u32,
+        /// Drain it even if no other node can serve one of its addresses.
+        #[cfg_attr(feature = "serde", serde(default))]
+        force: bool,
+    },
     /// End a [`Request::Drain`].
     Undrain {
         /// The node.
@@ -53,6 +61,14 @@ pub enum Request {
         /// The node to move it to.
         node: u32,
     },
+    /// Suspend the moves that checks, failback and rebalancing cause. Answered when all nodes that are up know that.
+    Pause {
+        /// End the pause after so many seconds.
+        #[cfg_attr(feature = "serde", serde(default))]
+        seconds: Option<u32>,
+    },
+    /// End a [`Request::Pause`].
+    Resume,
     /// Register a client's connection: the next holder of its address resets it.
     AddConnection(Connection),
     /// Forget a registered connection.

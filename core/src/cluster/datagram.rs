@@ -35,6 +35,24 @@ pub(super) fn open(datagram: &[u8]) -> Option<(Envelope, &[u8])> {
     Some((envelope, &[]))
 }
 
+/// Appends a tagged field, of at most 255 bytes.
+pub(super) fn put_field(fields: &mut Vec<u8>, tag: u8, value: &[u8]) {
+    fields.extend([tag, value.len() as u8]);
+    fields.extend(value);
+}
+
+/// The first of some tagged fields that has this tag.
+pub(super) fn field(mut fields: &[u8], tag: u8) -> Option<&[u8]> {
+    loop {
+        let ([found, length], rest) = fields.split_first_chunk()?;
+        let value;
+        (value, fields) = rest.split_at_checked(usize::from(*length))?;
+        if *found == tag {
+            return Some(value);
+        }
+    }
+}
+
 /// Eight bytes at a time: every datagram passes through this twice.
 fn checksum(bytes: &[u8]) -> [u8; 4] {
     let add = |sum: u64, word: &[u8; 8]| {

@@ -92,6 +92,8 @@ pub(super) struct NodeState {
     pub(super) stopping: bool,
     /// It cannot write the node list. Travels in the trailer.
     pub(super) storage_failed: bool,
+    /// Its next daemon starts drained. Travels in the trailer.
+    pub(super) drain_persists: bool,
 }
 
 impl NodeState {
@@ -113,15 +115,18 @@ impl NodeState {
             starting: bit(0),
             stopping: bit(1),
             storage_failed: bit(2),
+            drain_persists: bit(3),
         }
     }
 
-    /// The trailer: u64 clock, u8 bits, u64 `founded`. Later releases may append fields.
+    /// The trailer: u64 clock, u8 bits, u64 `founded`. [Tagged fields](Trailer::tagged) may follow.
     pub(super) fn trailer(&self, now: Instant, founded: u64) -> [u8; 17] {
         let mut fields = [0; 17];
         fields[..8].copy_from_slice(&now.0.to_le_bytes());
-        fields[8] =
-            u8::from(self.starting) | u8::from(self.stopping) << 1 | u8::from(self.storage_failed) << 2;
+        fields[8] = u8::from(self.starting)
+            | u8::from(self.stopping) << 1
+            | u8::from(self.storage_failed) << 2
+            | u8::from(self.drain_persists) << 3;
         fields[9..].copy_from_slice(&founded.to_le_bytes());
         fields
     }
@@ -145,6 +150,11 @@ pub(super) struct Trailer {
 }
 
 impl Trailer {
+    /// The tagged fields after the fixed ones.
+    pub(super) fn tagged(fields: &[u8]) -> &[u8] {
+        fields.get(17..).unwrap_or_default()
+    }
+
     /// Decodes the fields after a heartbeat; none if an earlier release sent it.
     pub(super) fn of(fields: &[u8]) -> Option<Self> {
         let (clock, fields) = fields.split_first_chunk()?;
@@ -165,10 +175,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_state_survives_the_heartbeat(flags: u32, bits: [bool; 5], file in 0_u32..1 << 30, clock: u64) {
-            let [cluster_started, witness, starting, stopping, storage_failed] = bits;
+        fn a_state_survives_the_heartbeat(flags: u32, bits: [bool; 6], file in 0_u32..1 << 30, clock: u64) {
+            let [cluster_started, witness, starting, stopping, storage_failed, drain_persists] = bits;
             let flags = NodeFlags::from_bits_truncate(flags);
-            let state = NodeState { flags, cluster_started, witness, file, starting, stopping, storage_failed };
+            let state = NodeState { flags, cluster_started, witness, file, starting, stopping, storage_failed, drain_persists };
             let trailer = Trailer::of(&state.trailer(Instant(clock), !clock));
             prop_assert_eq!(trailer.map(|trailer| (trailer.clock, trailer.founded)), Some((clock, !clock)));
             prop_assert_eq!(NodeState::decode(state.word(), trailer), state);

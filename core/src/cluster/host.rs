@@ -100,6 +100,10 @@ pub enum Job {
     },
     /// Append to the stored history of moves.
     RecordMoves(Vec<MoveRecord>),
+    /// Store durably whether the next daemon starts drained: [`Done::Written`].
+    StoreDrain(bool),
+    /// Store the version of the last `pause` or `resume` atomically and durably: [`Done::Written`].
+    StorePauseVersion(u64),
     /// Answer an [`Order::Request`].
     Respond(RequestId, Response),
 }

@@ -20,6 +20,7 @@
 //! | `resets` `client_lists` | part: the connections of clients, which the next holder of their address resets |
 //! | `claims` `claim_types` | part: the calls that make a provider route an address to this host |
 //! | `checks` `hooks` `drains` | parts: health, hooks and maintenance |
+//! | `pause` `paused_placement` `stored` | the pause of automatic moves, the leader's part in it, and small values on disk |
 //!
 //! Each part owns its state, and calls no other.
 
@@ -44,6 +45,8 @@ mod local;
 mod node;
 mod notice;
 mod paths;
+mod pause;
+mod paused_placement;
 mod peers;
 mod plan;
 mod probe;
@@ -53,6 +56,7 @@ mod quorum;
 mod resets;
 mod routes;
 mod status;
+mod stored;
 mod streams;
 mod wire;
 
@@ -165,6 +169,12 @@ impl Cluster {
     #[must_use]
     pub fn is_leader(&self) -> bool {
         self.node().map(Node::quorum).is_some_and(|quorum| quorum.leader() == Some(quorum.me))
+    }
+
+    /// Whether this node knows of a pause of automatic moves.
+    #[must_use]
+    pub fn is_paused(&self) -> bool {
+        self.node().is_some_and(Node::is_paused)
     }
 
     /// The fence that this node relies on now; none until it takes part.

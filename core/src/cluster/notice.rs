@@ -10,6 +10,7 @@ use core::net::{IpAddr, SocketAddr};
 
 use super::config::Fence;
 use super::heartbeat::{FlagsCause, NodeFlags};
+use super::status::rounded_up;
 use crate::bytes::DecodeError;
 use crate::host::FileError;
 use crate::kinds::{notices, words};
@@ -198,6 +199,20 @@ notices! {
         "{address} cannot be claimed for this host ({problem}): leaving the address to other nodes";
     /// A running `take` has been killed, because this node has lost the address or the claim has changed.
     "claim-cancelled" Info ClaimCancelled { address: IpAddr } [address] => "{address}: killed a running `take`";
+    /// This node has learnt of a pause, which was given on the node `at`.
+    "paused" Info Paused { at: Option<IpAddr>, seconds: Option<u32> } [seconds] =>
+        "checks and failback move no addresses {}{}",
+        seconds.map_or_else(|| "until `standin resume`".into(), |seconds| format!("for {}", rounded_up(seconds))),
+        at.map(|at| format!("; requested on node {at}")).unwrap_or_default();
+    /// The pause has ended: by a command on the node `at`, or by itself.
+    "resumed" Info Resumed { at: Option<IpAddr> } [] =>
+        "the pause is over: checks and failback move addresses again{}",
+        at.map(|at| format!("; requested on node {at}")).unwrap_or_default();
+    /// This node has started drained, because of `drain --persist`.
+    "drain-persists" Info DrainPersists [] => "this node stays drained until `standin undrain`";
+    /// A persistent drain, its end, or the version of a pause could not be stored.
+    "state-not-stored" Warn StateNotStored { file: &'static str, error: FileError } [file, error] =>
+        "cannot update /var/lib/standin/{file}: {error}";
 }
 
 words! {

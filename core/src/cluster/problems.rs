@@ -163,6 +163,17 @@ problems! {
             /// Why, in words that follow the interface's name.
             problem: String,
         } => "on node {node}, {interface} {problem}: clients may not reach an address there";
+        /// An operator has paused the moves that checks, failback and rebalancing cause.
+        "paused" Paused {
+            /// The node on which that was requested, unless it has left the cluster.
+            by: Option<NodeName>,
+            /// How long ago.
+            seconds_since: u32,
+            /// When it ends by itself.
+            seconds_left: Option<u32>,
+        } => "the cluster was paused{} {} ago: checks and failback move no addresses {}until `standin resume`",
+            by.as_ref().map(|node| format!(" from node {node}")).unwrap_or_default(), rounded_up(*seconds_since),
+            seconds_left.map(|left| format!("for {} more, or ", rounded_up(left))).unwrap_or_default();
         /// A check that addresses name is up on no node.
         "check_down_everywhere" CheckDownEverywhere {
             /// The check.

@@ -75,6 +75,9 @@ pub struct NodeStatus {
     /// The heartbeat paths to it from the node that took the snapshot; empty unless there are several.
     #[cfg_attr(feature = "serde", serde(default))]
     pub paths: Vec<PathStatus>,
+    /// Whether its next daemon starts drained.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "core::ops::Not::not"))]
+    pub drain_persists: bool,
 }
 
 impl NodeStatus {
@@ -94,6 +97,7 @@ impl NodeStatus {
             fence: None,
             fence_fallback: None,
             paths: Vec::new(),
+            drain_persists: false,
         }
     }
 

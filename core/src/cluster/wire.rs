@@ -89,6 +89,7 @@ pub(super) enum Command {
     Drain { state: Maintenance, seconds: Option<u32> },
     Undrain { state: Maintenance },
     MoveHere { address: IpAddr },
+    DrainPersistently,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -270,6 +271,7 @@ choices! {
         1 => Drain { state, seconds }
         2 => Undrain { state }
         3 => MoveHere { address }
+        10 => DrainPersistently {}
     }
     Fence {
         1 => Packets {}
@@ -422,6 +424,7 @@ mod tests {
                 command: Command::Drain { state: Maintenance::Banned, seconds: Some(9) },
             },
             Message::Command { id: 2, command: Command::MoveHere { address } },
+            Message::Command { id: 3, command: Command::DrainPersistently },
             Message::CommandResult { id: 2, error: Some(text()) },
             Message::Connections { open: true, connections: [Connection::new(end, end)].into() },
             Message::Repaired { address, from: text(), to: text(), downtime: 5 },

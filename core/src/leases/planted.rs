@@ -86,6 +86,12 @@ plants! {
     HolderIgnoresItsChecks "holder-ignores-its-checks",
     /// A node reports the checks of addresses as up, so that only priorities rank it.
     WeightsAreIgnored "weights-are-ignored",
+    /// A node whose check fails gives its addresses up during a pause.
+    PausedHolderObeysChecks "paused-holder-obeys-checks",
+    /// A node that has missed a `resume` pauses the cluster again when it returns.
+    ReturningNodeRevivesPause "returning-node-revives-pause",
+    /// A persistent drain is stored, but the next daemon does not start drained.
+    StoredDrainIsIgnored "stored-drain-is-ignored",
     /// A node without a list gives its vote to a list that a running node has superseded.
     OutdatedListIsRevived "outdated-list-is-revived",
     /// A node joins another cluster only if that has the configured nodes, although no cluster has a majority.

@@ -1,7 +1,7 @@
 //! `standin check`: is the file right, does it mean what was meant, and is this host as it needs it?
 
 use std::collections::BTreeSet;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind, Write as _};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -89,7 +89,9 @@ pub(crate) fn check(file: Option<&Path>, no_host: bool, socket: Option<&Path>, a
 
 /// What the daemon here sees, if one runs. ctdbd answers too, but it is another program.
 fn running(socket: Option<&Path>) -> Option<Status> {
-    let status = Client::open(socket).ok()?.status().ok()?;
+    let status = Client::open(socket).ok()?.status();
+    let status =
+        status.inspect_err(|failure| _ = writeln!(io::stderr(), "standin: {}", failure.what)).ok()?;
     let has_ctdbd = || other_programs::running().iter().any(|program| program.name == "ctdbd");
     (status.config_file.is_some() || !has_ctdbd()).then_some(status)
 }

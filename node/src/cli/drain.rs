@@ -9,7 +9,7 @@ use standin_core::cluster::{Maintenance, NodeStatus, Request, Status, rounded_up
 
 use super::client::Client;
 use super::failure::{Failure, Outcome, WELL, well_if};
-use super::{nodes, table};
+use super::{nodes, pause, table};
 use crate::cluster::RUN;
 use crate::ctdb::settings::DRAINED;
 
@@ -19,12 +19,12 @@ const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to wait for an undrained node to get addresses. It may never get any.
 const FAILBACK_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Drains a node for so many seconds, or until it is undrained. Without `force` it refuses if that would leave an
+/// Drains a node for so many seconds, or until it is undrained, with `persist` even across restarts. Without `force` it refuses if that would leave an
 /// address unserved.
 pub(crate) fn drain(
     client: &mut Client,
     named: &str,
-    (seconds, force): (Option<u32>, bool),
+    (seconds, force, persist): (Option<u32>, bool, bool),
     as_json: bool,
 ) -> Outcome {
     let before = client.status()?;
@@ -35,7 +35,10 @@ pub(crate) fn drain(
             "node {name} is not drained: no other node can serve {last} now (`--force` drains it anyway)"
         )));
     }
-    let request = Request::Drain { node: number, state: Maintenance::Drained, seconds, force };
+    let request = match persist {
+        true => Request::DrainPersistently { node: number, force },
+        false => Request::Drain { node: number, state: Maintenance::Drained, seconds, force },
+    };
     client.request(&request, format_args!("draining node {name}"))?;
     let moved: Vec<_> = before.served_by(number).collect();
     let start = Instant::now();
@@ -50,16 +53,18 @@ pub(crate) fn drain(
             && (acquired || start.elapsed() > ACQUIRE_TIMEOUT && !is_claiming)
     })?;
     let (kept, unserved): (Vec<_>, Vec<_>) = (now.served_by(number).collect(), now.unserved().collect());
+    let persists = persist || seconds.is_none() && node.drain_persists;
     let exit_status = well_if(kept.is_empty() && unserved.is_empty());
     if as_json {
         table::print_json(json!({
             "node": number, "drained": true, "seconds": seconds, "moved": moved, "kept": kept,
-            "unserved": unserved, "risks": now.risks(),
+            "unserved": unserved, "risks": now.risks(), "persists": persists,
         }));
         return Ok(exit_status);
     }
     let until = match seconds {
         Some(seconds) => format!("for {}", rounded_up(seconds)),
+        None if persists => format!("until `standin undrain {number}`, also across restarts"),
         None => format!("until `standin undrain {number}`"),
     };
     table::say(format_args!("Node {name} is drained {until}."));
@@ -94,7 +99,9 @@ pub(crate) fn undrain(client: &mut Client, named: &str, as_json: bool) -> Outcom
     let request = Request::Undrain { node: number, state: Maintenance::Drained };
     client.request(&request, format_args!("undraining node {name}"))?;
     let now = client.wait_until(FAILBACK_TIMEOUT, |now| {
-        let serves = now.served_by(number).next().is_some();
+        // Nothing fails back during a pause.
+        let serves = now.served_by(number).next().is_some()
+            || pause::is_paused(now) && now.unserved().next().is_none();
         now.node(number).is_some_and(|node| node.drained().is_none() && (serves || !nodes::is_eligible(node)))
     })?;
     let serves: Vec<_> = now.served_by(number).collect();

@@ -15,6 +15,7 @@ pub mod manual;
 mod move_address;
 mod nodes;
 pub mod other_programs;
+mod pause;
 mod plan;
 mod read_timeout;
 pub mod rehearsal;

@@ -30,7 +30,8 @@ pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as
     // With leases a move also pins the address, even to the node that has it.
     if from != Some(to) || before.majority.is_some() {
         let context = format!("{address} cannot move to node {name}");
-        if !nodes::is_eligible(node) {
+        // Without a quorum a node that seems lost may well be running: the daemon says so.
+        if !nodes::is_eligible(node) && (node.up || before.majority != Some(false)) {
             return Err(Failure::refused(format!("{context}: {}", nodes::state(&before, node))));
         }
         let start = Instant::now();

@@ -14,7 +14,9 @@ use standin_core::text::parse_duration;
 
 use super::client::Client;
 use super::failure::{Failure, Outcome, USAGE, WELL};
-use super::{check, drain, import_command, key, move_address, plan, rehearse, reload, status, watch, why};
+use super::{
+    check, drain, import_command, key, move_address, pause, plan, rehearse, reload, status, watch, why,
+};
 
 /// Inspect and operate a Standin cluster: show which node serves which virtual IP and why, drain nodes, move addresses.
 ///
@@ -123,6 +125,9 @@ enum Command {
         /// Drain it even if no other node can serve one of its addresses, which is then down
         #[arg(long)]
         force: bool,
+        /// Stay drained across restarts and reboots, until `standin undrain`
+        #[arg(long, conflicts_with = "seconds")]
+        persist: bool,
     },
     /// If this host is drained, keep it drained after its next start; used by upgrades
     #[command(hide = true)]
@@ -132,6 +137,14 @@ enum Command {
         /// The node's IP address, or its number (from 0)
         node: String,
     },
+    /// Stop health checks and failback from moving addresses, on all nodes; a lost host still fails over
+    Pause {
+        /// Resume automatically after this time, such as `10m` or `1h30m`
+        #[arg(long = "for", value_name = "TIME", value_parser = seconds)]
+        seconds: Option<u32>,
+    },
+    /// End a pause
+    Resume,
     /// Move one address to a node, and wait until it is there
     Move {
         /// The address
@@ -201,9 +214,11 @@ fn run(arguments: &Arguments) -> Outcome {
         Command::Plan { file } => plan::plan(&snapshot()?, file, json),
         Command::Rehearse(args) => rehearse::rehearse(args, arguments.socket.as_deref(), json),
         Command::Reload => reload::reload(&mut client()?, json),
-        Command::Drain { node, seconds, force } => {
-            drain::drain(&mut client()?, node, (*seconds, *force), json)
+        Command::Drain { node, seconds, force, persist } => {
+            drain::drain(&mut client()?, node, (*seconds, *force, *persist), json)
         }
+        Command::Pause { seconds } => pause::pause(&mut client()?, *seconds, json),
+        Command::Resume => pause::resume(&mut client()?, json),
         Command::KeepDrain => drain::keep(&snapshot()?),
         Command::Undrain { node } => drain::undrain(&mut client()?, node, json),
         Command::Move { address, node } => move_address::move_address(&mut client()?, *address, node, json),

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use standin_core::cluster::{AddressStatus, CheckStatus, NodeStatus, Status, Warning};
 
 use super::failure::{Outcome, well_if};
-use super::{key, nodes, table};
+use super::{key, nodes, pause, table};
 use crate::config::words::joined;
 
 /// Prints all nodes and addresses, and what is wrong.
@@ -19,6 +19,8 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
             "unserved": Vec::from_iter(status.unserved()),
             "troubles": Value::from_iter(status.warnings.iter().map(Warning::to_string)),
             "risks": status.risks(),
+            "paused": pause::is_paused(status),
+            "pause": pause::to_json(status),
             "key": key::to_json(status),
             "fence": status.node(status.this_node).map(fence_json),
         });
@@ -98,6 +100,7 @@ fn node_json(status: &Status, node: &NodeStatus) -> Value {
         "healthy": node.healthy,
         "drained": node.drained().is_some(),
         "drained_seconds_left": node.drained().flatten(),
+        "drain_persists": node.drain_persists,
         "leads": status.leader == Some(node.number),
         "problems": nodes::problems(status, node),
         "fence": fence_json(node),
@@ -181,6 +184,7 @@ fn print_nodes(status: &Status) {
         let notes = [
             (status.leader == Some(node.number), "leads"),
             (node.witness, "witness"),
+            (node.drain_persists, "stays drained after a restart"),
             (node.number == status.this_node, "this host"),
         ];
         let notes = joined(notes.into_iter().filter_map(|(applies, note)| applies.then_some(note)), ", ");
@@ -239,6 +243,7 @@ fn summary(status: &Status) -> String {
         .into();
     }
     let nodes = match status.nodes.iter().filter(|node| !node.problems.is_empty()).count() {
+        0 if pause::is_paused(status) && status.warnings.len() == 1 => "it is paused".to_owned(),
         0 => "see above".to_owned(),
         1 => format!("1 of {} nodes has a problem", status.nodes.len()),
         count => format!("{count} of {} nodes have problems", status.nodes.len()),

@@ -10,7 +10,7 @@ use standin_core::cluster::{NodeStatus, Problem, Status};
 
 use super::client::Client;
 use super::failure::Outcome;
-use super::{nodes, table};
+use super::{nodes, pause, table};
 use crate::os::log::timestamp;
 
 /// How often a daemon that has gone away is tried again.
@@ -74,6 +74,11 @@ fn changes(before: &Status, now: &Status) -> Vec<Change> {
             None => "a majority is no longer required",
         };
         changes.push(Change(json!({ "kind": "majority", "majority": now.majority }), line.into()));
+    }
+    let paused = pause::is_paused(now);
+    if pause::is_paused(before) != paused {
+        let line = if paused { "the cluster is paused" } else { "the pause is over" };
+        changes.push(Change(json!({ "kind": "pause", "paused": paused }), line.into()));
     }
     for node in &now.nodes {
         let was = before.node(node.number);

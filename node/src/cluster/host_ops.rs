@@ -25,7 +25,7 @@ use super::fencing::Fencing;
 use super::probes::Probes;
 use super::start::Extension;
 use super::views::Views;
-use super::{STATE, commands, log};
+use super::{STATE, commands, log, maintenance_files};
 use crate::net::routes::worker::RouteWorker;
 use crate::os::blocking::on_file;
 use crate::os::worker::RUN_FILES;
@@ -163,6 +163,12 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 let attached = self.fencing.attach(interfaces, self.facts.clone());
                 self.spawn(job, async { Done::PacketFence(attached) });
             }
+            Job::StoreDrain(is_set) => {
+                self.spawn(job, async move { Done::Written(maintenance_files::store_drain(is_set).await) });
+            }
+            Job::StorePauseVersion(version) => self.spawn(job, async move {
+                Done::Written(maintenance_files::store_pause_version(version).await)
+            }),
             Job::LoadConfig => self.spawn(job, self.load_config()),
             Job::ActivateConfig => self.activate_config(),
             Job::AddAddress(placed) => self.spawn(job, async move {

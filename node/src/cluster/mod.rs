@@ -29,6 +29,7 @@ pub mod last_reload;
 pub(crate) mod late_network;
 mod link_sections;
 mod log;
+mod maintenance_files;
 mod network_warnings;
 mod option_values;
 mod options;

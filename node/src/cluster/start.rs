@@ -20,7 +20,7 @@ use super::host_ops::{ClusterHostOps, Work};
 use super::probes::Probes;
 use super::reader::read_with_bytes;
 use super::views::Views;
-use super::{ClusterFile, DRAINED, RUN, STATE, effective_port, late_network};
+use super::{ClusterFile, DRAINED, RUN, STATE, effective_port, late_network, maintenance_files};
 use crate::net::guard::Guard;
 use crate::net::packet_fence::Owner;
 use crate::net::routes::remove_left_over;
@@ -56,6 +56,8 @@ pub(crate) trait Extension: 'static {
 /// Runs the daemon that the file at `path` describes, in the foreground, and returns its exit status.
 pub(crate) fn run(path: &Path, form: Form, extension: impl Extension) -> Result<u8, StartupError> {
     let (file, bytes) = read_with_bytes(path).map_err(StartupError::config)?;
+    // From here on `standin` can tell that a daemon is starting.
+    let _pid_file = PidFile::take_at_start(&Path::new(RUN).join("standind.pid"))?;
     late_network::wait(&file);
     start(path, (file.clone(), bytes), form, extension).map_err(|error| late_network::may_pass(&file, error))
 }
@@ -66,7 +68,6 @@ fn start(
     form: Form,
     extension: impl Extension,
 ) -> Result<u8, StartupError> {
-    let _pid_file = PidFile::take_at_start(&Path::new(RUN).join("standind.pid"))?;
     let (loaded, config) = Loaded::check(path, file, bytes).map_err(StartupError::config)?;
     let port = effective_port(loaded.file.port);
     let address = own_address(path, &loaded, port).map_err(StartupError::config)?;
@@ -87,6 +88,7 @@ fn start(
     let _ = fs::create_dir_all(STATE);
     let mut startup = Startup::new(address, config);
     startup.port = port;
+    maintenance_files::read(&mut startup);
     if let Some(left) = take_drained(&Path::new(RUN).join(DRAINED)) {
         (startup.drained, startup.drained_for) = (true, left);
     }

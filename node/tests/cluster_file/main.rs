@@ -11,6 +11,7 @@ mod fence;
 mod heartbeats;
 mod host_network;
 mod interfaces;
+mod maintenance;
 mod manual;
 mod operator;
 mod options;

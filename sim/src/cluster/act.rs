@@ -25,6 +25,7 @@ pub(super) fn act(layout: &Layout, world: &mut World<Cluster>, action: &Action) 
 fn targets(world: &World<Cluster>, verb: &Verb) -> Vec<HostId> {
     match verb {
         Verb::Drain { whom, .. }
+        | Verb::DrainPersistently { whom, .. }
         | Verb::Undrain { whom, .. }
         | Verb::Stop(whom)
         | Verb::RestartGracefully(whom) => match whom {
@@ -32,6 +33,8 @@ fn targets(world: &World<Cluster>, verb: &Verb) -> Vec<HostId> {
             Whom::Hosts(who) => hosts(world, *who),
         },
         Verb::Move { to: host, .. }
+        | Verb::PauseMoves(host, _)
+        | Verb::ResumeMoves(host)
         | Verb::Connection(host, ..)
         | Verb::ListConnections(host, _)
         | Verb::CopyNodeList(_, host) => {
@@ -75,6 +78,11 @@ fn act_on(layout: &Layout, world: &mut World<Cluster>, host: HostId, verb: &Verb
         &Verb::Drain { state, seconds, force, on, .. } => {
             about(world, on.unwrap_or(host), &|node| Request::Drain { node, state, seconds, force });
         }
+        &Verb::DrainPersistently { force, on, .. } => {
+            about(world, on.unwrap_or(host), &|node| Request::DrainPersistently { node, force });
+        }
+        &Verb::PauseMoves(_, seconds) => ask(world, host, Request::Pause { seconds }),
+        Verb::ResumeMoves(_) => ask(world, host, Request::Resume),
         &Verb::Undrain { state, on, .. } => {
             about(world, on.unwrap_or(host), &|node| Request::Undrain { node, state });
         }
@@ -206,11 +214,12 @@ fn service(world: &mut World<Cluster>, host: HostId, check: &str, runs: bool) {
     }
 }
 
-/// Restores every file and undoes every fault; then all daemons reload, and are undrained.
+/// Restores every file and undoes every fault; then all daemons reload, and are undrained and resumed.
 pub(super) fn heal(layout: &Layout, world: &mut World<Cluster>) {
     for host in world.members() {
         edit(layout, world, host, &Edit::Original);
         host::files_mut(world, host).drained = false;
+        host::files_mut(world, host).drain_removed |= world.disk(host).remove(host::DRAINED);
         act_on(layout, world, host, &Verb::Uplink(Target::One(host), true));
         *host::faults_mut(world, host) = Faults::default();
         world.set_service_down(host, false);
@@ -222,6 +231,10 @@ pub(super) fn heal(layout: &Layout, world: &mut World<Cluster>) {
     }
     world.drop_datagrams(Target::All, false);
     world.inject(&Fault::Heal);
+    let is_paused = |host: &HostId| world.host(*host).machine().is_some_and(Cluster::is_paused);
+    if let Some(host) = world.members().find(is_paused) {
+        ask(world, host, Request::Resume);
+    }
     for host in world.members() {
         let original = &layout.files[host.index()];
         let options = host::status(world, host).map(|it| (it.configured_fence, it.configured_port));

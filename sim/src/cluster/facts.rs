@@ -70,7 +70,8 @@ const PROBLEMS: [Named<NodeProblem>; 10] = [
     (|it| matches!(it, NodeProblem::FewerAddresses), "fewer-addresses"),
 ];
 
-const WARNINGS: [Named<Warning>; 10] = [
+const WARNINGS: [Named<Warning>; 11] = [
+    (|it| matches!(it, Warning::Paused { .. }), "paused"),
     (|it| matches!(it, Warning::RoutesFailed { .. }), "routes-failed"),
     (|it| matches!(it, Warning::InterfaceUnreachable { .. }), "interface-unreachable"),
     (|it| matches!(it, Warning::CheckDownEverywhere { .. }), "check-down-everywhere"),

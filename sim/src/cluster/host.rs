@@ -29,6 +29,9 @@ use crate::world::{News, Translator, World};
 
 /// The stored node list, on the world's disk.
 pub(super) const NODE_LIST: &str = "nodes";
+/// The mark of a persistent drain, which is empty if there is none, and the version of the last pause.
+pub(super) const DRAINED: &str = "drained";
+const PAUSE_VERSION: &str = "pause-version";
 /// The exit status of a daemon whose file has an error.
 const BAD_CONFIG: u8 = 78;
 /// Why a packet fence that was defeated is not effective.
@@ -49,6 +52,8 @@ pub(super) struct Files {
     pub(super) broken: bool,
     /// The marker that makes a daemon start drained.
     pub(super) drained: bool,
+    /// The mark of a persistent drain was removed by hand.
+    pub(super) drain_removed: bool,
     /// The node list in the host's backup.
     pub(super) saved_list: Option<Vec<u8>>,
     /// How often the stored node list was deleted or replaced by hand.
@@ -162,6 +167,11 @@ pub(super) fn stored_list(world: &World<Cluster>, host: HostId) -> Option<NodeLi
     node_list_file::parse(std::str::from_utf8(bytes).ok()?).ok()
 }
 
+/// Whether a disk has the mark of a persistent drain.
+pub(super) fn has_stored_drain(disk: &Disk) -> bool {
+    disk.read(DRAINED).is_ok_and(|mark| !mark.is_empty())
+}
+
 /// The number that the daemon on `at` has for a node.
 pub(super) fn number_at(world: &World<Cluster>, at: HostId, node: IpAddr) -> Option<u32> {
     Some(world.host(at).machine()?.node_list()?.find(node)?.0)
@@ -216,6 +226,9 @@ impl Translator<Cluster> for Layout {
         let files: &Files = disk.typed.get();
         let mut startup = Startup::new(self.address(host), Config::clone(&files.config));
         (startup.drained, startup.plants) = (files.drained, self.plants);
+        startup.drain_persists = has_stored_drain(disk);
+        let version = disk.read(PAUSE_VERSION).ok().and_then(|bytes| bytes.try_into().ok());
+        startup.pause_version = version.map_or(0, u64::from_le_bytes);
         startup.last_holders.clone_from(&files.last_holders);
         Cluster::new(startup)
     }
@@ -223,6 +236,12 @@ impl Translator<Cluster> for Layout {
     fn disk_job(&self, job: &Job) -> Option<DiskJob> {
         match job {
             Job::ReadNodeList => Some(DiskJob::Read(NODE_LIST.to_owned())),
+            Job::StoreDrain(is_set) => {
+                Some(DiskJob::Replace(DRAINED.to_owned(), vec![1; usize::from(*is_set)]))
+            }
+            Job::StorePauseVersion(version) => {
+                Some(DiskJob::Replace(PAUSE_VERSION.to_owned(), version.to_le_bytes().to_vec()))
+            }
             Job::WriteNodeList(text) => {
                 Some(DiskJob::Replace(NODE_LIST.to_owned(), text.clone().into_bytes()))
             }

@@ -113,6 +113,9 @@ impl Kit for ClusterKit {
         (Plant::PairLeaderKeepsAll.name(), 2_000),
         (Plant::UnreachableAddressIsKept.name(), 2_000),
         (Plant::LatePeerGetsNoConnections.name(), 2_000),
+        (Plant::PausedHolderObeysChecks.name(), 2_000),
+        (Plant::ReturningNodeRevivesPause.name(), 2_000),
+        (Plant::StoredDrainIsIgnored.name(), 2_000),
         (Plant::HolderIgnoresItsChecks.name(), 500),
         (Plant::WeightsAreIgnored.name(), 500),
     ];

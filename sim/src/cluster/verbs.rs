@@ -29,7 +29,10 @@ pub(super) const VERBS: &[&str] = &[
     "restore-node-list",
     "status",
     "drain",
+    "drain-persistently",
     "undrain",
+    "pause-moves",
+    "resume-moves",
     "move",
     "add-connection",
     "remove-connection",
@@ -98,6 +101,14 @@ pub(crate) enum Verb {
         force: bool,
         on: Option<HostId>,
     },
+    DrainPersistently {
+        whom: Whom,
+        force: bool,
+        on: Option<HostId>,
+    },
+    /// `standin pause` on a host, perhaps for so many seconds.
+    PauseMoves(HostId, Option<u32>),
+    ResumeMoves(HostId),
     Undrain {
         whom: Whom,
         state: Maintenance,
@@ -202,6 +213,13 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
             let seconds = words.take_if("for").then(|| whole_seconds(words)).transpose()?;
             Verb::Drain { whom, state, seconds, force: words.take_if("force"), on: on(words)? }
         }
+        "drain-persistently" => {
+            Verb::DrainPersistently { whom: whom(words)?, force: words.take_if("force"), on: on(words)? }
+        }
+        "pause-moves" => {
+            Verb::PauseMoves(words.host()?, words.take_if("for").then(|| whole_seconds(words)).transpose()?)
+        }
+        "resume-moves" => Verb::ResumeMoves(words.host()?),
         "undrain" => Verb::Undrain { whom: whom(words)?, state: state(words)?, on: on(words)? },
         "move" => Verb::Move { address: ip_address(words)?, to: words.host()?, on: on(words)? },
         "add-connection" | "remove-connection" => {
@@ -333,6 +351,11 @@ impl Verb {
                 Self::Undrain { whom: Whom::Hosts(Target::All), state, on: None }
             }
             Self::Drain { whom, state, on, .. } => Self::Undrain { whom, state, on },
+            Self::DrainPersistently { whom, on, .. } => {
+                let whom = if whom == Whom::Leader { Whom::Hosts(Target::All) } else { whom };
+                Self::Undrain { whom, state: Maintenance::Drained, on }
+            }
+            Self::PauseMoves(host, _) => Self::ResumeMoves(host),
             Self::Connection(host, connection, true) => Self::Connection(host, connection, false),
             Self::Check(who, name, Some(_)) => Self::Check(who, name, None),
             Self::Hook(who, name, Some(_)) => Self::Hook(who, name, None),
@@ -387,6 +410,12 @@ impl fmt::Display for Verb {
                     on(at)
                 )
             }
+            Self::DrainPersistently { whom, force, on: at } => {
+                write!(f, "drain-persistently {whom}{}{}", if *force { " force" } else { "" }, on(at))
+            }
+            Self::PauseMoves(host, None) => write!(f, "pause-moves {host}"),
+            Self::PauseMoves(host, Some(seconds)) => write!(f, "pause-moves {host} for {seconds}s"),
+            Self::ResumeMoves(host) => write!(f, "resume-moves {host}"),
             Self::Undrain { whom, state, on: at } => write!(f, "undrain {whom}{}{}", named(state), on(at)),
             Self::Move { address, to, on: at } => write!(f, "move {address} {to}{}", on(at)),
             Self::Connection(host, Connection { server, client, .. }, add) => {

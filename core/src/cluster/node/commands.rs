@@ -3,16 +3,17 @@
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;
-use alloc::string::{String, ToString as _};
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use super::Node;
 use crate::cluster::connections::PER_ADDRESS_MAX;
 use crate::cluster::context::Context;
-use crate::cluster::control::{Request, RequestId, Response};
+use crate::cluster::control::{Maintenance, Request, RequestId, Response};
 use crate::cluster::heartbeat::RequestOrigin;
 use crate::cluster::host::{Connection, Job};
+use crate::cluster::pause::Phase;
 use crate::cluster::status::summarise;
 use crate::cluster::streams::Release;
 use crate::cluster::wire::{Command, Message};
@@ -24,12 +25,12 @@ const MOVE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long another node may take to answer.
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(5);
 /// The most requests that may wait at a time.
-const WAITING_MAX: usize = 4096;
+pub(super) const WAITING_MAX: usize = 4096;
 
 /// Who waits for the result of a command.
 #[derive(Clone, Copy, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-enum Requester {
+pub(super) enum Requester {
     Client(RequestId),
     Peer(IpAddr, u64),
 }
@@ -47,6 +48,9 @@ pub(super) struct Commands {
 
 impl Node {
     pub(super) fn request(&mut self, cx: &mut Context<'_>, id: RequestId, request: Request) {
+        if let Err(reason) = self.check_request(cx.now, &request) {
+            return self.reply(cx, Requester::Client(id), Err(reason));
+        }
         let (node, command) = match request {
             Request::Status => {
                 return respond(cx, id, Response::Status { status: Box::new(self.status(cx.now)) });
@@ -59,16 +63,10 @@ impl Node {
             Request::RemoveConnection(connection) => {
                 return self.register_connection(cx, id, connection, false);
             }
-            Request::Drain { node, state, seconds, force } => {
-                if !force && let Some(last) = summarise(self.status(cx.now).only_on(node)) {
-                    return self.reply(
-                        cx,
-                        Requester::Client(id),
-                        Err(format!("no other node can serve {last} now")),
-                    );
-                }
-                (node, Command::Drain { state, seconds })
-            }
+            Request::Pause { seconds } => return self.request_pause(cx, id, Phase::Paused, seconds),
+            Request::Resume => return self.request_pause(cx, id, Phase::Ended, None),
+            Request::Drain { node, state, seconds, .. } => (node, Command::Drain { state, seconds }),
+            Request::DrainPersistently { node, .. } => (node, Command::DrainPersistently),
             Request::Undrain { node, state } => (node, Command::Undrain { state }),
             Request::Move { address, node } => (node, Command::MoveHere { address: address.to_canonical() }),
         };
@@ -76,6 +74,24 @@ impl Node {
             self.execute(cx, Requester::Client(id), command);
         } else if let Err(reason) = self.forward(cx, id, node, command) {
             self.reply(cx, Requester::Client(id), Err(reason));
+        }
+    }
+
+    /// Refuses what this node can already tell is wrong.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the others are judged where they are carried out")]
+    fn check_request(&self, now: Instant, request: &Request) -> Result<(), String> {
+        match *request {
+            Request::Drain { node, force: false, .. } | Request::DrainPersistently { node, force: false } => {
+                let last = summarise(self.status(now).only_on(node));
+                last.map_or(Ok(()), |last| Err(format!("no other node can serve {last} now")))
+            }
+            // Without a quorum a node that seems lost may well be running.
+            Request::Move { node, .. }
+                if self.peers.by_member(Member(node)).is_none_or(|(_, peer)| !peer.up) =>
+            {
+                self.check_has_quorum()
+            }
+            _ => Ok(()),
         }
     }
 
@@ -143,16 +159,31 @@ impl Node {
                     (origin, from),
                 );
             }
+            Command::DrainPersistently => {
+                self.drains.begin(cx.now, Maintenance::Drained, None, (origin, from));
+            }
             Command::Undrain { state } => self.drains.end(state, origin),
             Command::MoveHere { address } => return self.move_here(cx, requester, address),
         }
         self.own.mark();
-        self.reply(cx, requester, Ok(()));
+        match command {
+            Command::DrainPersistently => self.store_drain(cx, requester, true),
+            Command::Undrain { state: Maintenance::Drained }
+            | Command::Drain { state: Maintenance::Drained, seconds: Some(_) } => {
+                self.store_drain(cx, requester, false);
+            }
+            Command::Drain { .. } | Command::Undrain { .. } | Command::MoveHere { .. } => {
+                self.reply(cx, requester, Ok(()));
+            }
+        }
     }
 
     fn move_here(&mut self, cx: &mut Context<'_>, requester: Requester, address: IpAddr) {
         if let Err(reason) = self.check_can_serve(cx.now, address) {
             return self.reply(cx, requester, Err(reason));
+        }
+        if self.commands.moves.len() >= WAITING_MAX {
+            return self.reply(cx, requester, Err("too many moves are waiting".into()));
         }
         let mut group = self.config.group_of(address);
         group.retain(|one| *one == address || !self.plants.has(Plant::FirstMoveOfAGroupWins));
@@ -164,25 +195,6 @@ impl Node {
         if self.local.serves(address) {
             self.move_arrived(cx, address);
         }
-    }
-
-    fn check_can_serve(&self, now: Instant, address: IpAddr) -> Result<(), String> {
-        let (node, lists) = (self.endpoint.ip(), self.quorum.leases.lists());
-        let failing = self.failing_check(&self.own_view(), address);
-        let problem = match self.own_problems(now).first() {
-            _ if self.local.configured(address).is_none() => {
-                "does not have this address in its configuration".into()
-            }
-            Some(problem) => format!("cannot serve it: {problem}"),
-            None if failing.is_some() => format!("cannot serve it: {}", failing.unwrap_or_default()),
-            None if lists.refused.contains(&address) => {
-                self.claim_refusal(address).unwrap_or_else(|| "recently failed to add it: see its log".into())
-            }
-            None if !lists.offers.contains(&address) => "has no interface with a link for it".into(),
-            None if self.commands.moves.len() >= WAITING_MAX => "has too many requests waiting".to_string(),
-            None => return Ok(()),
-        };
-        Err(format!("node {node} {problem}"))
     }
 
     /// Answers the requests that wait for an address, which is here now, unless a claim of its group is not verified.
@@ -213,20 +225,26 @@ impl Node {
             };
             if let Some(problem) = problem {
                 self.config.group_of(address).into_iter().for_each(|address| self.own.unpin(address));
-                self.reply(cx, requester, Err(format!("node {own} {problem}")));
+                let result = self.check_can_serve(now, address).and(Err(format!("node {own} {problem}")));
+                self.reply(cx, requester, result);
             } else {
                 self.commands.moves.push((address, requester, deadline));
             }
         }
-        let late: Vec<_> =
-            self.commands.forwarded.extract_if(.., |_, (.., deadline)| now >= *deadline).collect();
-        for (_, (client, asked, timeout, _)) in late {
-            self.reply(
-                cx,
-                Requester::Client(client),
-                Err(format!("node {asked} has not answered within {timeout}")),
-            );
+        let is_lost = |node: IpAddr| self.peers.get(node).is_none_or(|peer| !peer.up);
+        let late = self
+            .commands
+            .forwarded
+            .extract_if(.., |_, (_, asked, _, until)| now >= *until || is_lost(*asked));
+        let late: Vec<_> = late.collect();
+        for (_, (client, asked, timeout, deadline)) in late {
+            let reason = match now >= deadline {
+                true => format!("node {asked} has not answered within {timeout}"),
+                false => format!("node {asked} was lost before it answered"),
+            };
+            self.reply(cx, Requester::Client(client), Err(reason));
         }
+        self.poll_stored_drain(cx);
     }
 
     fn register_connection(
@@ -255,7 +273,7 @@ impl Node {
         self.local.configured(connection.server.ip()).is_some() && (!open || self.connections.add(connection))
     }
 
-    fn reply(&mut self, cx: &mut Context<'_>, requester: Requester, result: Result<(), String>) {
+    pub(super) fn reply(&mut self, cx: &mut Context<'_>, requester: Requester, result: Result<(), String>) {
         match requester {
             Requester::Client(id) => respond(
                 cx,

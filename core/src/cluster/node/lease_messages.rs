@@ -89,7 +89,9 @@ impl Node {
         message.encode(self.quorum.me, self.quorum.list_name, &mut bytes);
         if matches!(message, Message::Heartbeat { .. }) {
             let founded = self.quorum.membership.advertisement().founded;
-            datagram::finish(&mut bytes, &self.own.state().trailer(now, founded));
+            let mut trailer = self.own.state().trailer(now, founded).to_vec();
+            self.pausing.advertise(now, &mut trailer);
+            datagram::finish(&mut bytes, &trailer);
         } else if let Some(field) = self.stop_field(message) {
             datagram::finish(&mut bytes, &field);
         } else {
@@ -215,6 +217,7 @@ impl Node {
             self.revocation_seen(cx, of, incarnation);
         }
         if let Some((number, mut report)) = heartbeat {
+            self.pause_heard(cx, from, Trailer::tagged(fields));
             // The leases may have the sender's lists from another message.
             let known = self.quorum.leases.report_of(said.from).filter(|known| known.digest == report.digest);
             report.lists = report.lists.or_else(|| known?.lists.clone());

@@ -8,16 +8,19 @@ mod commands;
 mod fence;
 mod lease_messages;
 mod losses;
+mod move_refusals;
 mod moves;
 mod offers;
 mod pair;
 mod path_events;
+mod pausing;
 mod peer_events;
 mod reachability;
 mod reload;
 mod shutdown;
 mod snapshot;
 mod stalls;
+mod stored_drain;
 mod view;
 
 use alloc::collections::BTreeSet;
@@ -29,9 +32,11 @@ use self::address_checks::DownEverywhere;
 use self::commands::Commands;
 use self::moves::Moves;
 use self::offers::OwnReport;
+use self::pausing::Pausing;
 use self::reload::Reloads;
 use self::shutdown::Shutdown;
 use self::stalls::WriteWatch;
+use self::stored_drain::StoredDrain;
 use super::Cluster;
 use super::assignment::Assignment;
 use super::checks::Checks;
@@ -39,10 +44,8 @@ use super::claims::Claims;
 use super::config::{Config, Fence, Startup};
 use super::connections::Connections;
 use super::context::{Context, Purpose};
-use super::control::Maintenance;
 use super::criteria::Criteria;
 use super::drains::Drains;
-use super::heartbeat::RequestOrigin;
 use super::hooks::{Hooks, NodeEvent};
 use super::host::{Done, Fact, Order};
 use super::listeners::Listeners;
@@ -126,6 +129,8 @@ pub(super) struct Node {
     down_everywhere: DownEverywhere,
     hooks: Hooks,
     drains: Drains,
+    stored_drain: StoredDrain,
+    pausing: Pausing,
     own: OwnReport,
     commands: Commands,
     reloads: Reloads,
@@ -190,6 +195,8 @@ impl Node {
             down_everywhere: DownEverywhere::default(),
             hooks: Hooks::default(),
             drains: Drains::default(),
+            stored_drain: StoredDrain::new(startup.drain_persists),
+            pausing: Pausing::new(startup.pause_version),
             own: OwnReport::new(now),
             commands: Commands::default(),
             reloads: Reloads::default(),
@@ -203,9 +210,7 @@ impl Node {
             revision: 0,
         };
         cx.notice(Notice::Listening { node: node.quorum.me.0, address: own });
-        if startup.drained {
-            node.drains.begin(now, Maintenance::Drained, startup.drained_for, (RequestOrigin::Client, None));
-        }
+        node.start_drained(cx, startup);
         node.follow_packet_fence(cx);
         node.apply_config(cx);
         // What an earlier run has left must go before this node reports that it has nothing.
@@ -299,6 +304,8 @@ impl Node {
             (Purpose::RemoveCopy(address), Done::Address(result)) => {
                 self.local.job_finished(cx, address, false, result);
             }
+            (Purpose::StoreDrain, Done::Written(result)) => self.drain_stored(cx, result),
+            (Purpose::StorePauseVersion, Done::Written(result)) => self.pause_version_stored(cx, result),
             (Purpose::Routes, Done::Routes(failures)) => self.routes_finished(cx, &failures),
             (Purpose::Hook(address), Done::Command(end, output)) => {
                 self.hooks.finished(cx, address, end.failure(&output));
@@ -323,6 +330,7 @@ impl Node {
         if self.drains.poll(cx.now) {
             self.own.mark();
         }
+        self.poll_pause(cx);
         self.listeners.poll(cx);
         let mut events = Vec::new();
         self.streams.poll(cx, &mut events);
@@ -467,6 +475,7 @@ impl Node {
             (self.routes.next_deadline(), "routes"),
             (self.claims.next_deadline(), "claims"),
             (self.drains.next_deadline(), "drain"),
+            (self.pausing.next_deadline(), "pause"),
             (self.shutdown.next_deadline(), "shutdown"),
         ];
         let (at, why) =

@@ -49,6 +49,8 @@ pub(super) struct OwnReport {
     offers_dirty: bool,
     /// The revisions of the local addresses and, during a shutdown, of the peers, when the offers were computed.
     offered: (u64, u64),
+    /// It holds addresses that only a pause keeps here, as of this change of its holdings.
+    kept: Option<u64>,
     /// Whether the last of the hooks `fit` and `unfit` was `fit`.
     fit: bool,
     started: Instant,
@@ -70,6 +72,7 @@ impl OwnReport {
             pinned: BTreeSet::new(),
             offers_dirty: true,
             offered: (0, 0),
+            kept: None,
             fit: false,
             started: now,
             leased_since: None,
@@ -128,6 +131,7 @@ impl Node {
         }
         // Before a shutdown this node offers what no other does.
         let inputs = (local, if self.own.state.stopping { self.revision } else { 0 });
+        self.own.offers_dirty |= self.own.kept.is_some_and(|at| at != self.quorum.leases.changes());
         if core::mem::take(&mut self.own.offers_dirty)
             | (core::mem::replace(&mut self.own.offered, inputs) != inputs)
         {
@@ -155,6 +159,7 @@ impl Node {
             starting: health == Health::Starting,
             stopping: self.shutdown.has_begun(),
             storage_failed: self.quorum.membership.advertisement().storage_failed,
+            drain_persists: self.stored_drain.is_set(),
         };
         let before = core::mem::replace(&mut self.own.state, state);
         if before.starting && !state.starting {
@@ -252,6 +257,7 @@ impl Node {
         if self.plants.has(Plant::WeightsAreIgnored) {
             lists.checks.values_mut().for_each(|up| *up = true);
         }
+        self.own.kept = self.keep_despite_checks(&mut lists).then(|| self.quorum.leases.changes());
         self.withhold_unreachable(&mut lists);
         self.withhold_refused_claims(&mut lists);
         if self.own.state.stopping && self.plants.has(Plant::StopReleasesAtOnce) {
@@ -273,7 +279,9 @@ impl Node {
         let OwnReport { state, eligibility, .. } = self.own;
         let leased = self.quorum.leases.lease_end().is_some();
         self.own.leased_since = self.own.leased_since.or(Some(cx.now)).filter(|_| leased);
-        let fit = leased && eligibility != Eligibility::No && !state.witness && !state.stopping;
+        // The hook `unfit` may stop what the addresses need that a pause keeps here.
+        let serves = eligibility != Eligibility::No || self.own.kept.is_some();
+        let fit = leased && serves && !state.witness && !state.stopping;
         if core::mem::replace(&mut self.own.fit, fit) != fit {
             let (event, reason) =
                 (if fit { NodeEvent::Fit } else { NodeEvent::Unfit }, self.fitness_reason(cx.now, fit));

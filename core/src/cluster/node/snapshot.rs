@@ -55,6 +55,7 @@ impl Node {
             log_lines_dropped: self.host.log_lines_dropped,
         };
         status.warnings = self.warnings(&status, &views);
+        status.warnings.extend(self.pause_warning(now, &status));
         self.add_paths(
             &mut status,
             views.iter().filter_map(|view| Some((view.name.address, view.details()?))),

@@ -103,6 +103,7 @@ impl<'a> View<'a> {
             interfaces: self.details().map(|details| details.interfaces.clone()).unwrap_or_default(),
             fence: self.details().and_then(|details| details.fence),
             fence_fallback: self.details().and_then(|details| details.fence_fallback.clone()),
+            drain_persists: self.state.drain_persists,
             ..NodeStatus::new(self.name.number, self.name.address)
         }
     }

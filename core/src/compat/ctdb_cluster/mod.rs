@@ -241,6 +241,9 @@ impl Embedded {
                 return turn.answer(id, cluster::Done::Read(Err(FileError::Missing)));
             }
             (cluster::Job::WriteNodeList(_), None) => return turn.answer(id, cluster::Done::Written(Ok(()))),
+            (cluster::Job::StoreDrain(_) | cluster::Job::StorePauseVersion(_), _) => {
+                return turn.answer(id, cluster::Done::Written(Err(FileError::Denied)));
+            }
             // The driver has chosen the timing for the fence that it has set up.
             (cluster::Job::AttachPacketFence { .. }, _) => {
                 return turn.answer(id, cluster::Done::PacketFence(Ok(())));

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use standin_core::cluster::{Request, Response};
 
+use super::liveness::{Answers, await_answer};
 use super::{Backend, TIMEOUT, is_timeout, unreachable};
 use crate::cli::failure::Outcome;
 use crate::cluster::control::lines::Command;
@@ -32,7 +33,14 @@ impl Json {
         let _ = self.stream.get_mut().write_all(&command.encode());
     }
 
-    fn receive(&mut self, timeout: Duration) -> Outcome<Response> {
+    fn receive(&mut self, answers: Answers, timeout: Duration) -> Outcome<Response> {
+        let silent = || format!("the daemon has not answered for {} s", timeout.as_secs());
+        if self.stream.buffer().is_empty() {
+            let has_answered = await_answer(self.stream.get_ref(), answers, timeout);
+            if !has_answered.map_err(|hung| unreachable(&self.socket, hung))? {
+                return Err(unreachable(&self.socket, silent()));
+            }
+        }
         let mut line = Vec::new();
         let read = self.stream.get_ref().set_read_timeout(Some(timeout));
         let response =
@@ -40,9 +48,7 @@ impl Json {
                 Ok(0) => Err("the daemon has closed the connection".to_owned()),
                 Ok(_) => serde_json::from_slice(&line)
                     .map_err(|error| format!("cannot read the daemon's response: {error}")),
-                Err(error) if is_timeout(&error) => {
-                    Err(format!("the daemon has not answered for {} s", timeout.as_secs()))
-                }
+                Err(error) if is_timeout(&error) => Err(silent()),
                 Err(error) => Err(format!("the daemon has closed the connection ({error})")),
             };
         response.map_err(|why| unreachable(&self.socket, why))
@@ -52,13 +58,17 @@ impl Json {
 impl Backend for Json {
     fn request(&mut self, request: &Request) -> Outcome<Response> {
         self.send(&Command::Request(request.clone()));
-        self.receive(if request.is_read_only() { TIMEOUT } else { COMMAND_TIMEOUT })
+        match request.is_read_only() {
+            true => self.receive(Answers::AtOnce, TIMEOUT),
+            false => self.receive(Answers::Later, COMMAND_TIMEOUT),
+        }
     }
 
     fn next_status(&mut self) -> Outcome<Response> {
-        if !std::mem::replace(&mut self.subscribed, true) {
-            self.send(&Command::Watch);
+        if std::mem::replace(&mut self.subscribed, true) {
+            return self.receive(Answers::Later, TIMEOUT);
         }
-        self.receive(TIMEOUT)
+        self.send(&Command::Watch);
+        self.receive(Answers::AtOnce, TIMEOUT)
     }
 }

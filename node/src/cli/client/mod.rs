@@ -3,15 +3,18 @@
 
 mod ctdb;
 mod json;
+mod liveness;
 
 use std::io::{self, ErrorKind};
 use std::net::IpAddr;
+use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 use std::{env, fmt};
 
+use socket2::{Domain, SockAddr, Socket, Type};
 use standin_core::cluster::{Request, Response, Status};
 
 use super::failure::{Failure, Outcome};
@@ -23,7 +26,7 @@ use crate::ctdb::paths::installed_socket;
 /// The names of the sockets for CTDB's protocol: for root, and read-only.
 const CTDB_SOCKET: &str = "ctdbd.socket";
 const CTDB_READ_ONLY_SOCKET: &str = "status.socket";
-/// How long the daemon may take to answer.
+/// How long a daemon that is busy may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// How often the status is polled while a command waits for its effect.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -58,6 +61,12 @@ impl Client {
                 Ok(client) => return Ok(client),
                 Err(error) => error,
             };
+            if is_timeout(&error) {
+                return Err(unreachable(
+                    &socket,
+                    "the daemon is hung: it is running, but accepts no connections",
+                ));
+            }
             if error.kind() == ErrorKind::PermissionDenied {
                 match Self::connect(&read_only_twin(&socket)) {
                     Ok(client) => return Ok(client),
@@ -72,11 +81,17 @@ impl Client {
             }
             tried += &format!("\n  {}: {error}", socket.display());
         }
-        Err(Failure::no_daemon(format!("no daemon answers on this host; is standind running?{tried}")))
+        let why = sockets(given).iter().find_map(|socket| liveness::without_socket(socket));
+        let why = why.unwrap_or_else(|| "standind is not running".to_owned());
+        Err(Failure::no_daemon(format!("no daemon answers on this host: {why}{tried}")))
     }
 
     fn connect(socket: &Path) -> io::Result<Self> {
-        let (stream, socket) = (UnixStream::connect(socket)?, socket.to_owned());
+        // Connecting blocks once a hung daemon's backlog is full.
+        let stream = Socket::new(Domain::UNIX, Type::STREAM, None)?;
+        stream.set_write_timeout(Some(liveness::HUNG_AFTER))?;
+        stream.connect(&SockAddr::unix(socket)?)?;
+        let (stream, socket) = (UnixStream::from(OwnedFd::from(stream)), socket.to_owned());
         stream.set_write_timeout(Some(TIMEOUT))?;
         let backend: Box<dyn Backend> = match speaks_json(&socket) {
             true => Box::new(json::Json::new(stream, socket.clone())),

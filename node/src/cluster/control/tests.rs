@@ -49,6 +49,7 @@ fn commands() -> impl Strategy<Value = Command> {
     let request = prop_oneof![
         Just(Request::Status),
         Just(Request::Reload),
+        any::<Option<u32>>().prop_map(|seconds| Request::Pause { seconds }),
         (any::<(u32, Option<u32>, bool)>(), state())
             .prop_map(|((node, seconds, force), state)| Request::Drain { node, state, seconds, force }),
         (any::<u32>(), state()).prop_map(|(node, state)| Request::Undrain { node, state }),

@@ -267,7 +267,7 @@ pub async fn replace<T>(
 
 /// Logs and classifies an error. Blocks.
 #[expect(clippy::wildcard_enum_match_arm, reason = "errors of the system are many")]
-fn told(path: &Path, error: &io::Error) -> FileError {
+pub(crate) fn told(path: &Path, error: &io::Error) -> FileError {
     let told = match error.kind() {
         // Else what a link leads to is not mounted.
         io::ErrorKind::NotFound if !path.is_symlink() => FileError::Missing,

@@ -167,6 +167,19 @@ impl Eligibility {
             && !self.refuses.applies(from)
     }
 
+    /// Whether nothing but its checks can have kept it from serving since `from`.
+    pub(super) fn is_connected(&self, from: Moment) -> bool {
+        self.links.value != 0
+            && self.links.since <= from
+            && !self.may_refuse(from)
+            && !self.may_withhold(from)
+    }
+
+    /// Whether it has surely had no link since `from`.
+    pub(super) fn has_no_link(&self, from: Moment) -> bool {
+        self.links.was(0, from)
+    }
+
     /// Whether all checks of the host have been up since `from`, and no address was withheld.
     pub(super) fn is_flawless(&self, from: Moment) -> bool {
         !self.may_be_degraded.applies(from) && !self.may_withhold(from)
@@ -185,7 +198,7 @@ impl Eligibility {
     /// Why it has surely been unable to serve since `from`.
     pub(super) fn obstacle(&self, from: Moment) -> Option<&'static str> {
         match self.failing.value {
-            _ if self.links.was(0, from) => Some("has no link"),
+            _ if self.has_no_link(from) => Some("has no link"),
             Some((_, delay)) if self.failing.since + delay <= from => Some("has a check that is down"),
             _ => None,
         }

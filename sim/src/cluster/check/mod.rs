@@ -1,7 +1,7 @@
 //! The invariants of a cluster. They follow the manual, and judge by files, faults, requests, kernels and disks; none
 //! relies on a machine's own idea of its leases or voters.
 //!
-//! One [`Observer`] follows the run for all of them, with `eligibility`, `requests` and `membership`. Each of the other
+//! One [`Observer`] follows the run for all of them, with `eligibility`, `requests`, `pauses` and `membership`. Each of the other
 //! files has one family of promises, as a [`Rule`].
 
 mod address_checks;
@@ -12,10 +12,12 @@ mod eligibility;
 mod history;
 mod host_set;
 mod losses;
+mod maintenance;
 mod membership;
 mod observer;
 mod one_holder;
 mod paths;
+mod pauses;
 mod placement;
 mod reachable;
 mod recovery;
@@ -61,6 +63,9 @@ pub(super) const PROMISES: &[Promise] = &[
     ("highest-score-serves", "placement", "docs/guides/health-checks.md, Priorities and weights"),
     ("alarm-follows-checks", "placement", "docs/guides/health-checks.md, Checks for one address"),
     ("move-arrives", "placement", "docs/reference/configuration.md, All options"),
+    ("paused-address-stays", "maintenance", "docs/guides/maintenance.md, Pause automatic moves"),
+    ("pause-lasts-as-ordered", "maintenance", "docs/guides/maintenance.md, Pause automatic moves"),
+    ("drain-survives-restart", "maintenance", "docs/guides/maintenance.md, Work on a host"),
     ("status-matches-kernels", "status", "docs/reference/standin-command.md, `status`"),
     ("recorded-move-happened", "history", "docs/reference/configuration.md, Files"),
     ("lost-node-is-silent", "losses", "docs/guides/addresses.md, When another node is lost"),
@@ -120,6 +125,7 @@ pub(super) fn all(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<Cluster>>> {
         RuleChecker::<recovery::Recovery>::boxed(&observer, false),
         RuleChecker::<stability::Stability>::boxed(&observer, false),
         RuleChecker::<placement::Placement>::boxed(&observer, false),
+        RuleChecker::<maintenance::Maintenance>::boxed(&observer, false),
         RuleChecker::<status::TrueStatus>::boxed(&observer, false),
         RuleChecker::<history::History>::boxed(&observer, false),
         RuleChecker::<losses::Losses>::boxed(&observer, false),

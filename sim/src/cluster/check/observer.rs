@@ -13,6 +13,7 @@ use super::eligibility::Eligibility;
 use super::host_set::HostSet;
 use super::membership::Membership;
 use super::paths::{self, Paths};
+use super::pauses::Pauses;
 use super::requests::Requests;
 use super::timeline::{Since, before};
 use crate::world::World;
@@ -138,6 +139,7 @@ pub(super) struct Observer {
     pub(super) hosts: Hosts,
     pub(super) membership: Membership,
     pub(super) requests: Requests,
+    pub(super) pauses: Pauses,
     /// In the order of [`World::watched`].
     pub(super) holders: Vec<Since<Holders>>,
     /// When anything last happened to a host, a kernel, a network or a node list.
@@ -161,6 +163,7 @@ impl Observer {
             hosts: Hosts { all: vec![Host::default(); count], links, ..Hosts::default() },
             membership: Membership::new(count),
             requests: Requests::new(count),
+            pauses: Pauses::default(),
             layout,
             holders: Vec::new(),
             changed: Moment::START,
@@ -184,7 +187,23 @@ impl Observer {
             self.refresh_links(world);
         }
         self.requests.refresh(&self.layout, world);
+        let are_reliable = self.hosts.all.iter().all(|it| it.daemon.value != Daemon::Unreliable);
+        if let Some(from) = self.pauses.refresh(world, are_reliable).and_then(|asked| self.horizon(asked)) {
+            self.spread_pause(from);
+        }
         self.refresh_holders(world);
+    }
+
+    /// The nodes that have been in contact since `from` know what any of them knows of a pause.
+    fn spread_pause(&mut self, from: Moment) {
+        if let Some((nodes, _)) = self.agreed(from) {
+            self.pauses.spread(nodes & self.hosts.steady(from));
+        }
+    }
+
+    /// Whether a pause may have been in effect since `from` among nodes that have been calm.
+    pub(super) fn may_be_paused(&self, nodes: HostSet, from: Moment) -> bool {
+        self.pauses.may_apply(nodes, from, self.hosts.now)
     }
 
     /// Follows a fault or an operator's action, which may leave no other trace.
@@ -226,6 +245,10 @@ impl Observer {
     pub(super) fn tick(&mut self, world: &World<Cluster>) {
         self.hosts.now = world.now();
         self.membership.update(&self.hosts);
+        let is_settled = |from: &Moment| self.pauses.answered().is_some_and(|answered| answered <= *from);
+        if let Some(from) = self.horizon(world.now()).filter(is_settled) {
+            self.spread_pause(from);
+        }
     }
 
     /// Returns whether its daemon's state or its port has changed.
@@ -268,7 +291,7 @@ impl Observer {
         if has_started {
             (it.started, it.stopping) = (now, None);
             it.has_kernel_fence = host::active_config(world, host).fence == Some(Fence::Kernel);
-            self.requests.started(now, host, host::files(world, host).drained);
+            self.requests.started(world, host);
             let stored = host::stored_list(world, host).map(|list| {
                 let voters: Vec<_> = list.voters().filter_map(|it| Some(list.get(it)?.address)).collect();
                 self.set_of(&voters)

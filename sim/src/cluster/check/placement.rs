@@ -50,14 +50,22 @@ impl Placement {
     fn check_addresses(&mut self, seen: &Observer, world: &World<Cluster>, from: Moment) -> Verdict {
         let Some((nodes, file)) = seen.calm(from) else { return Ok(()) };
         self.looked += 1;
-        let mut groups = BTreeMap::new();
+        let (mut groups, may_be_paused) = (BTreeMap::new(), seen.may_be_paused(nodes, from));
+        // During a pause only checks do not count.
+        let must_be_idle = |host| {
+            !may_be_paused
+                || seen.requests.is_drained(host, from, world.now())
+                || seen.hosts.get(host).eligibility.has_no_link(from)
+        };
         for one in &file.addresses {
             let (address, Some(host)) = (one.address, server(world, nodes, one.address)) else { continue };
-            if let Some(obstacle) = seen.obstacle(host, from) {
+            if let Some(obstacle) = seen.obstacle(host, from).filter(|_| must_be_idle(host)) {
                 let what = format!("{host} serves {address}, although it {obstacle}");
                 return Err(Violation::liveness("ineligible-node-is-idle", what));
             }
-            if !one.checks.is_empty() || !one.priority.is_empty() || !one.weights.is_empty() {
+            if !may_be_paused
+                && (!one.checks.is_empty() || !one.priority.is_empty() || !one.weights.is_empty())
+            {
                 check_holder(seen, (nodes, file), (address, host), from)?;
             }
             let first = one.group.as_ref().map(|group| *groups.entry(group).or_insert((address, host)));
@@ -76,6 +84,9 @@ impl Placement {
         let Some((_, file)) = seen.calm(from).filter(|(_, file)| file.return_home) else { return Ok(()) };
         let Some(from) = before(from, file.return_home_after) else { return Ok(()) };
         let Some((nodes, _)) = seen.calm(from) else { return Ok(()) };
+        if seen.may_be_paused(nodes, from) {
+            return Ok(());
+        }
         for one in file.addresses.iter().filter(|one| !one.prefer.is_empty()) {
             let mut preferred = one.prefer.iter().filter_map(|node| seen.layout.host_at(*node));
             let demands = Demands::of(seen, file, one.address);

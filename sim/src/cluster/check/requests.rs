@@ -34,6 +34,8 @@ struct State {
     /// For drains and undrains: how many may still take effect, and when the last one has.
     open: [u32; 2],
     closed: [Moment; 2],
+    /// It surely outlasts a restart.
+    persists: bool,
 }
 
 const DRAINS: usize = 0;
@@ -42,7 +44,7 @@ const UNDRAINS: usize = 1;
 #[derive(Clone, Copy, Debug)]
 enum Subject {
     /// A drain or an undrain, with the index of its state.
-    State { kind: usize, of: HostId, state: usize, seconds: Option<u32> },
+    State { kind: usize, of: HostId, state: usize, seconds: Option<u32>, persists: bool },
     /// An index into the moves.
     Move(usize),
 }
@@ -78,8 +80,10 @@ impl Requests {
     }
 
     /// A new daemon is in no maintenance state, unless it starts drained.
-    pub(super) fn started(&mut self, now: Moment, host: HostId, drained: bool) {
-        let it = &mut self.hosts[host.index()];
+    pub(super) fn started(&mut self, world: &World<Cluster>, host: HostId) {
+        let (now, files, it) = (world.now(), host::files(world, host), &mut self.hosts[host.index()]);
+        let is_promised = it.states[Maintenance::Drained as usize].persists && !files.drain_removed;
+        let drained = files.drained || is_promised || host::has_stored_drain(&world.host(host).disk);
         (it.started, it.seen) = (now, 0);
         for state in &mut it.states {
             (state.certain, state.possible_until) = (None, state.possible_until.min(now));
@@ -132,6 +136,7 @@ impl Requests {
                 return Some(Subject::Move(self.moves.len() - 1));
             }
             Request::Drain { node, state, seconds, .. } => (DRAINS, node, state as usize, seconds),
+            Request::DrainPersistently { node, .. } => (DRAINS, node, Maintenance::Drained as usize, None),
             Request::Undrain { node, state } => (UNDRAINS, node, state as usize, None),
             _ => return None,
         };
@@ -139,21 +144,32 @@ impl Requests {
         let known = &mut self.hosts[of.index()].states[state];
         known.open[kind] += 1;
         if kind == UNDRAINS || seconds.is_some() {
-            known.certain = None;
+            (known.certain, known.persists) = (None, false);
         }
-        Some(Subject::State { kind, of, state, seconds })
+        Some(Subject::State {
+            kind,
+            of,
+            state,
+            seconds,
+            persists: matches!(request, Request::DrainPersistently { .. }),
+        })
     }
 
     fn answered(&mut self, now: Moment, open: Open, done: bool) {
-        let (kind, of, state, seconds) = match open.subject {
+        let (kind, of, state, seconds, persists) = match open.subject {
             Subject::Move(index) => return self.moves[index].answer = Some((now, done)),
-            Subject::State { kind, of, state, seconds } => (kind, of, state, seconds),
+            Subject::State { kind, of, state, seconds, persists } => (kind, of, state, seconds, persists),
         };
         let it = &mut self.hosts[of.index()];
         let known = &mut it.states[state];
         if !done {
             // A request that was forwarded and has timed out may arrive at any time.
             known.open[kind] -= u32::from(now == open.asked || of == open.on);
+            if now != open.asked {
+                // It has taken effect if only the disk has failed.
+                known.closed[kind] = now;
+                known.possible_until = if kind == DRAINS { Moment::NEVER } else { known.possible_until };
+            }
             return;
         }
         known.open[kind] -= 1;
@@ -168,6 +184,7 @@ impl Requests {
             };
             known.possible_until = end(now, 1_100).max(if is_last { now } else { known.possible_until });
             known.certain = (is_last && it.started <= open.asked).then(|| (now, end(open.asked, 900)));
+            known.persists |= persists && known.certain.is_some();
         } else if known.closed[DRAINS] <= open.asked && it.started <= open.asked {
             known.possible_until = known.possible_until.min(now);
         }

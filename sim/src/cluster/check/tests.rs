@@ -71,6 +71,9 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
         ("first-path-only", "paths/pair_survives_the_loss_of_its_private_link", split),
         ("pair-leader-keeps-all", "pairs/split_heals_and_addresses_stay", "address-stays"),
         ("holder-ignores-its-checks", "checks/addresses_follow_primary_and_replica", "required-check-is-up"),
+        ("paused-holder-obeys-checks", "pause/checks_move_nothing", "paused-address-stays"),
+        ("returning-node-revives-pause", "pause/resume_outlasts_an_absent_node", "pause-lasts-as-ordered"),
+        ("stored-drain-is-ignored", "drain/persistent_drain", "drain-survives-restart"),
         ("weights-are-ignored", "checks/weights_are_added_up", "highest-score-serves"),
     ] {
         let path = format!("{}/../scenarios/cluster/{scenario}.scn", env!("CARGO_MANIFEST_DIR"));

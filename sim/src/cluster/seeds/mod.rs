@@ -7,6 +7,7 @@ mod address_checks;
 mod clients;
 mod families;
 mod lost_lists;
+mod maintenance;
 mod membership;
 mod operations;
 mod paths;
@@ -49,7 +50,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 37] = [
+const SEQUENCES: [Sequence; 39] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -124,6 +125,8 @@ const SEQUENCES: [Sequence; 37] = [
     sequence("lose-paths", |it| when(it.has_second_path(), 30), paths::lose_in_turn),
     sequence("change-paths", |it| when(it.has_second_path(), 6), paths::change),
     sequence("split-pair", |it| when(it.nodes.len() == 2, 8), paths::split_pair),
+    sequence("pause-moves", |_| 10, maintenance::pause),
+    sequence("persistent-drain", |_| 3, maintenance::persistent_drain),
     sequence("idle-clients", |it| when(!it.config().addresses.is_empty(), 8), clients::idle_clients),
     sequence(
         "switch-roles",

@@ -11,6 +11,7 @@ use standin_core::ctdb::wire::{
     encode_request,
 };
 
+use crate::cli::client::liveness::{Answers, await_answer};
 use crate::cli::client::{TIMEOUT, is_timeout, unreachable};
 use crate::cli::failure::{Failure, Outcome};
 
@@ -35,7 +36,9 @@ impl Reply {
     pub(super) fn refusal(self) -> Option<String> {
         match (self.status, self.error.is_empty()) {
             (0, _) => None,
-            (status, true) => Some(format!("refused with status {status}")),
+            (_, true) => {
+                Some("the daemon there has refused, without giving a reason: see its log".to_owned())
+            }
             (_, false) => Some(self.error),
         }
     }
@@ -97,7 +100,7 @@ impl Connection {
         encode_request(&header, Asked { flags, ..Asked::default() }, data, &mut bytes);
         self.write(&bytes)?;
         self.stream.set_read_timeout(Some(timeout)).map_err(Failure::no_daemon)?;
-        while let Some(frame) = self.frame()? {
+        while let Some(frame) = self.frame(timeout)? {
             let unreadable = |error| Failure::no_daemon(format!("cannot read the daemon's reply: {error}"));
             let pdu = Pdu::decode(&frame).map_err(unreadable)?;
             let Body::ControlReply(reply) = &pdu.body else { continue };
@@ -127,7 +130,13 @@ impl Connection {
     }
 
     /// The next packet; none if none comes in time.
-    fn frame(&mut self) -> Outcome<Option<Vec<u8>>> {
+    fn frame(&mut self, timeout: Duration) -> Outcome<Option<Vec<u8>>> {
+        // ctdbd does not answer while it starts, and passes controls on to other nodes.
+        if !await_answer(&self.stream, Answers::Later, timeout)
+            .map_err(|hung| unreachable(&self.socket, hung))?
+        {
+            return Ok(None);
+        }
         let mut frame = vec![0; 4];
         let mut read = || {
             self.stream.read_exact(&mut frame)?;

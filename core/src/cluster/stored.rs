@@ -1,0 +1,44 @@
+//! A small value that is kept on disk. Writes never overlap, so the last one wins.
+
+/// A value, and how far the disk has followed it.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Stored<T> {
+    wanted: T,
+    /// What was last written successfully.
+    on_disk: T,
+    /// A write has failed since, and may have replaced that all the same.
+    in_doubt: bool,
+    writing: Option<T>,
+}
+
+impl<T: Copy + Eq> Stored<T> {
+    pub(super) const fn new(on_disk: T) -> Self {
+        Self { wanted: on_disk, on_disk, in_doubt: false, writing: None }
+    }
+
+    /// Returns the value if a write has to start now.
+    pub(super) fn set(&mut self, value: T) -> Option<T> {
+        self.wanted = value;
+        let starts = self.writing.is_none() && (self.in_doubt || self.on_disk != value);
+        starts.then(|| *self.writing.insert(value))
+    }
+
+    /// A write has ended. Returns the next value to write, if it has changed meanwhile.
+    pub(super) fn finished(&mut self, succeeded: bool) -> Option<T> {
+        let written = self.writing.take()?;
+        self.in_doubt = !succeeded;
+        if succeeded {
+            self.on_disk = written;
+        }
+        if written == self.wanted { None } else { self.set(self.wanted) }
+    }
+
+    pub(super) const fn is_writing(&self) -> bool {
+        self.writing.is_some()
+    }
+
+    pub(super) const fn on_disk(&self) -> T {
+        self.on_disk
+    }
+}

@@ -1,0 +1,88 @@
+//! `pause`, `resume` and `drain --persist`, and what commands say when they cannot do their work.
+
+use std::fs;
+
+use serde_json::Value;
+use standin_testbed::{Network, Testbed, assert_in_time};
+
+use super::common::bed::{log, wait};
+use super::{ALL, LIMIT, NODES, STANDIN, hosts, nodes_line, prefer, section, shell, write};
+
+/// One address that prefers node 0 and returns there at once. Node 2 is a witness.
+fn cluster(name: &str) -> Option<Testbed> {
+    let bed = hosts(name, NODES)?;
+    let witness = format!("witnesses = {:?}\n", Network::Private.address(2));
+    let rest = "[placement]\nreturn-home = true\nreturn-home-after = \"0s\"\n\
+                [[check]]\nname = \"web\"\ncommand = \"test ! -e /run/sick\"\nevery = \"200ms\"\n";
+    write(&bed, &(nodes_line(&ALL) + &witness + &section(&bed.addresses()[0]) + &prefer(0) + rest));
+    bed.start_all().unwrap();
+    ALL.iter().for_each(|node| shows(&bed, *node, |it| it["well"] == true && holder(it) == 0));
+    Some(bed)
+}
+
+/// Waits until the status on a node meets a condition.
+fn shows(bed: &Testbed, node: usize, condition: impl Fn(&Value) -> bool) {
+    let status = || bed.shell(node, &format!("{STANDIN} status --json")).unwrap().out;
+    wait(LIMIT, || serde_json::from_str(&status()).is_ok_and(|status| condition(&status)), status);
+}
+
+fn holder(status: &Value) -> &Value {
+    &status["addresses"][0]["node"]
+}
+
+fn standin(bed: &Testbed, node: usize, arguments: &str) -> String {
+    shell(bed, node, &format!("{STANDIN} {arguments}"))
+}
+
+fn fails(bed: &Testbed, node: usize, arguments: &str, (status, words): (i32, &str)) {
+    let said = bed.shell(node, &format!("{STANDIN} {arguments}")).unwrap();
+    assert_in_time!(said.status == status && said.err.contains(words), "{arguments}: {said:?}");
+}
+
+#[test]
+fn a_pause_keeps_an_address_on_a_failing_host_and_commands_give_reasons() {
+    let Some(bed) = cluster("toml-pause") else { return };
+    let address = bed.addresses()[0];
+    assert!(standin(&bed, 2, "pause --for 1h").contains("paused for 60 min"));
+    shell(&bed, 0, "touch /run/sick");
+    shows(&bed, 1, |it| it["nodes"][0]["healthy"] == false);
+    let status = bed.shell(1, &format!("{STANDIN} status --json")).unwrap().out;
+    let status: Value = serde_json::from_str(&status).unwrap();
+    assert_in_time!(holder(&status) == 0 && bed.addresses_on(0).unwrap() == [address], "{status}");
+    assert!(status["pause"]["by"] == 2 && status["pause"]["seconds_left"].as_u64() > Some(3_000), "{status}");
+    fails(&bed, 1, &format!("move {address} 0"), (1, "check web is down"));
+    fails(&bed, 1, &format!("move {address} 2"), (1, "is a witness"));
+    assert!(standin(&bed, 1, "resume").contains("is unhealthy"));
+    shows(&bed, 2, |it| it["paused"] == false && holder(it) == 1);
+    assert!(log(&bed, 0).contains("the pause is over"));
+
+    // A stopped daemon is not one that is gone, and without it there is no quorum for a pause.
+    bed.stop(2).unwrap();
+    fails(&bed, 2, "status", (69, "standind is not running"));
+    bed.pause(0, true).unwrap();
+    fails(&bed, 0, "pause", (69, "the daemon is hung: its process"));
+    shows(&bed, 1, |it| it["majority"] == false);
+    fails(&bed, 1, "pause", (1, "this node has no quorum"));
+    fails(&bed, 1, &format!("move {address} 0"), (1, "this node has no quorum"));
+    bed.pause(0, false).unwrap();
+}
+
+#[test]
+fn a_persistent_drain_outlasts_a_restart_and_a_failed_write_is_reported() {
+    let Some(bed) = cluster("toml-persist") else { return };
+    let (mark, aside) =
+        (bed.folder(0).join("moves/drained"), bed.folder(0).join("moves/drained.standind-new"));
+    fs::create_dir(&aside).unwrap();
+    fails(&bed, 1, "drain 0 --persist", (1, "cannot write /var/lib/standin/drained"));
+    fs::remove_dir(&aside).unwrap();
+    assert!(standin(&bed, 1, "drain 0 --persist").contains("also across restarts") && mark.exists());
+    bed.stop(0).unwrap();
+    bed.start(0).unwrap();
+    shows(&bed, 0, |it| it["majority"] == true && it["nodes"][0]["drained"] == true && holder(it) == 1);
+    let log = log(&bed, 0);
+    let (_, since_start) = log.rsplit_once("stays drained until").expect("it is logged");
+    assert!(!since_start.contains(" taking "), "{since_start}");
+    standin(&bed, 2, "undrain 0");
+    assert!(!mark.exists());
+    shows(&bed, 1, |it| it["nodes"][0]["drain_persists"] == false && holder(it) == 0);
+}
