@@ -7,10 +7,11 @@ use standin_core::cluster::{Cluster, Fact, Maintenance, Order, Request, RequestI
 use super::host::{self, Faults, NODE_LIST};
 use super::settings::Layout;
 use super::verbs::{Action, Edit, Verb, Whom};
-use super::{clients, options};
+use super::{clients, options, provider};
 use crate::kit_helpers::{able, hosts};
 use crate::world::fault::{Fault, Target};
 use crate::world::ids::HostId;
+use crate::world::time::Moment;
 use crate::world::{News, World};
 
 pub(super) fn act(layout: &Layout, world: &mut World<Cluster>, action: &Action) {
@@ -36,6 +37,7 @@ fn targets(world: &World<Cluster>, verb: &Verb) -> Vec<HostId> {
         | Verb::PauseMoves(host, _)
         | Verb::ResumeMoves(host)
         | Verb::Connection(host, ..)
+        | Verb::PointProvider(_, host)
         | Verb::ListConnections(host, _)
         | Verb::CopyNodeList(_, host) => {
             vec![*host]
@@ -58,6 +60,7 @@ fn targets(world: &World<Cluster>, verb: &Verb) -> Vec<HostId> {
         | Verb::Service(who, ..)
         | Verb::Routes(who, _)
         | Verb::FlushRoutes(who)
+        | Verb::Provider(who, _)
         | Verb::KillGuard(who)
         | Verb::Log(who, _)
         | Verb::Fence(who, _)
@@ -131,6 +134,8 @@ fn act_on(layout: &Layout, world: &mut World<Cluster>, host: HostId, verb: &Verb
             world.report(host, Fact::RoutesChanged);
         }
         Verb::Log(_, is_read) => host::faults_mut(world, host).log_stalled = !is_read,
+        Verb::Provider(_, fault) => host::faults_mut(world, host).provider = *fault,
+        Verb::PointProvider(address, _) => provider::meddle(world, *address, host),
         Verb::KillGuard(_) => world.set_guard_killed(host, true),
         Verb::Fence(_, works) => {
             if world.set_fence_defeated(host, !works) {
@@ -194,6 +199,7 @@ fn edit(layout: &Layout, world: &mut World<Cluster>, host: HostId, edit: &Edit) 
             addresses.into_iter().for_each(|address| world.watch(address));
         }
     }
+    provider::follow_files(world);
 }
 
 fn service(world: &mut World<Cluster>, host: HostId, check: &str, runs: bool) {
@@ -229,6 +235,7 @@ pub(super) fn heal(layout: &Layout, world: &mut World<Cluster>) {
         // It may be on its way out.
         world.restart_after_exit(host, true);
     }
+    provider::apply_calls(world, Moment::NEVER);
     world.drop_datagrams(Target::All, false);
     world.inject(&Fault::Heal);
     let is_paused = |host: &HostId| world.host(*host).machine().is_some_and(Cluster::is_paused);

@@ -5,12 +5,13 @@ use std::net::IpAddr;
 
 use standin_core::cluster::{AddressStatus, Cluster};
 
-use super::host;
+use super::{host, provider};
 use crate::world::World;
 use crate::world::ids::HostId;
 
 const NO_QUORUM: &str = "no quorum: without a working majority no node may serve, to rule out split brain";
 const NO_ELIGIBLE_NODE: &str = "no eligible node: all were down, drained, unhealthy or without a link";
+const UNCLAIMED: &str = "claim: a node had the address, but the provider did not route it there";
 const FAILOVER: &str = "failover: from a fault until another node had taken over";
 
 /// The cause that applies to each address now, should a client get no answer from it.
@@ -30,8 +31,15 @@ pub(super) fn causes(world: &World<Cluster>) -> Vec<(IpAddr, &'static str)> {
             .flat_map(|status| &status.addresses)
             .any(|one| one.address == address && is_servable(one))
     };
+    let is_unclaimed = |address: IpAddr| {
+        let claims =
+            |host: HostId| has_lease(&host) && provider::has_claim(host::active_config(world, host), address);
+        let mut holders = world.public_holders(address);
+        holders.any(|host| claims(host) && host::provider(world).routes_to(address) != Some(host))
+    };
     let cause = |address: IpAddr| match observer {
         None => NO_QUORUM,
+        Some(_) if is_unclaimed(address) => UNCLAIMED,
         Some(_) if world.public_holders(address).next().is_some() || has_candidate(address) => FAILOVER,
         Some(_) => NO_ELIGIBLE_NODE,
     };

@@ -4,7 +4,9 @@ use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use standin_core::cluster::{Cluster, Fence, NodeStatus, Notice, Problem as NodeProblem, Response, Warning};
+use standin_core::cluster::{
+    ClaimAction, ClaimState, Cluster, Fence, NodeStatus, Notice, Problem as NodeProblem, Response, Warning,
+};
 use standin_core::machine::Noticed as _;
 use standin_core::text::{Piece, Problem};
 
@@ -27,6 +29,9 @@ pub(super) const FACTS: &[&str] = &[
     "source",
     "routes",
     "resets",
+    "provider",
+    "calls",
+    "claim",
     "clients-waiting",
     "clients-known",
     "hooks",
@@ -70,8 +75,9 @@ const PROBLEMS: [Named<NodeProblem>; 10] = [
     (|it| matches!(it, NodeProblem::FewerAddresses), "fewer-addresses"),
 ];
 
-const WARNINGS: [Named<Warning>; 11] = [
+const WARNINGS: [Named<Warning>; 12] = [
     (|it| matches!(it, Warning::Paused { .. }), "paused"),
+    (|it| matches!(it, Warning::ClaimFailing { .. }), "claim-failing"),
     (|it| matches!(it, Warning::RoutesFailed { .. }), "routes-failed"),
     (|it| matches!(it, Warning::InterfaceUnreachable { .. }), "interface-unreachable"),
     (|it| matches!(it, Warning::CheckDownEverywhere { .. }), "check-down-everywhere"),
@@ -115,6 +121,11 @@ pub(crate) enum Claim {
     Source(HostId, IpAddr, IpAddr),
     Routes(HostId, IpAddr),
     Resets(HostId),
+    /// Where the provider routes an address.
+    Provider(IpAddr, Option<HostId>),
+    /// A host has made at least so many calls of a kind.
+    Calls(HostId, ClaimAction, u32),
+    State(HostId, IpAddr, ClaimState),
     ClientsWaiting(u32),
     ClientsKnown(HostId, u32),
     /// The hooks that were started last.
@@ -191,6 +202,21 @@ fn claim(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Claim, Problem> 
         "source" => Claim::Source(words.host()?, ip_address(words)?, ip_address(words)?),
         "routes" => Claim::Routes(words.host()?, ip_address(words)?),
         "resets" => Claim::Resets(words.host()?),
+        "provider" => Claim::Provider(
+            ip_address(words)?,
+            if words.take_if("nobody") { None } else { Some(words.host()?) },
+        ),
+        "calls" => {
+            let all =
+                [ClaimAction::Take, ClaimAction::Verify, ClaimAction::Release].map(|it| (it, it.name()));
+            Claim::Calls(words.host()?, words.one_of("an action of a claim", &all)?, count(words)?)
+        }
+        "claim" => {
+            let all =
+                [ClaimState::Unassigned, ClaimState::Claiming, ClaimState::Failing, ClaimState::Verified];
+            let all = all.map(|it| (it, it.name()));
+            Claim::State(words.host()?, ip_address(words)?, words.one_of("the state of a claim", &all)?)
+        }
         "clients-waiting" => Claim::ClientsWaiting(count(words)?),
         "clients-known" => Claim::ClientsKnown(words.host()?, count(words)?),
         "hooks" => {
@@ -294,6 +320,14 @@ impl View<'_> {
             Claim::Source(host, to, from) => world.host(*host).kernel.source(*to) == Some(*from),
             Claim::Routes(host, address) => host::has_routes(world, *host, *address),
             Claim::Resets(host) => activity(host).is_some_and(|it| it.resets > 0),
+            Claim::Provider(address, to) => host::provider(world).routes_to(*address) == *to,
+            Claim::Calls(host, action, count) => {
+                let calls = host::provider(world).calls.iter();
+                calls.filter(|call| (call.host, call.action) == (*host, *action)).count() >= *count as usize
+            }
+            Claim::State(at, address, state) => status(at).is_some_and(|it| {
+                it.address(*address).and_then(|one| Some(one.claim.as_ref()?.state)) == Some(*state)
+            }),
             Claim::ClientsWaiting(count) => host::clients(world).waiting(world).count() == *count as usize,
             Claim::ClientsKnown(host, count) => machine(host)
                 .map(Cluster::connection_counts)

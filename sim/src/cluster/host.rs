@@ -16,6 +16,7 @@ use standin_core::machine::JobId;
 use standin_core::time::Duration;
 
 use super::clients::{self, Clients};
+use super::provider::{self, Provider, ProviderFault};
 use super::settings::Layout;
 use crate::compat::leases_only;
 use crate::kit_helpers::{STRANGER, daemon, second_address, usual_address};
@@ -76,6 +77,7 @@ pub(super) struct Faults {
     pub(super) drops_announcements: bool,
     /// Its interfaces on the clients' network are bridges whose uplink is down.
     pub(super) lacks_uplink: bool,
+    pub(super) provider: Option<ProviderFault>,
 }
 
 /// What a host's daemon has done.
@@ -109,6 +111,7 @@ struct State {
     life: u32,
     /// Only the first host has these, for all.
     clients: Clients,
+    provider: Provider,
 }
 
 pub(super) fn files(world: &World<Cluster>, host: HostId) -> &Files {
@@ -133,6 +136,14 @@ pub(super) fn clients(world: &World<Cluster>) -> &Clients {
 
 pub(super) fn clients_mut(world: &mut World<Cluster>) -> &mut Clients {
     &mut world.attachment(HostId(0)).get_mut::<State>().clients
+}
+
+pub(super) fn provider(world: &World<Cluster>) -> &Provider {
+    &world.host(HostId(0)).attachment.get::<State>().provider
+}
+
+pub(super) fn provider_mut(world: &mut World<Cluster>) -> &mut Provider {
+    &mut world.attachment(HostId(0)).get_mut::<State>().provider
 }
 
 /// What the daemon that was started last has done; none if it has done nothing.
@@ -207,6 +218,7 @@ pub(super) fn world(seed: u64, layout: &Rc<Layout>) -> World<Cluster> {
     let stranger = usual_address(Net::Private, layout.hosts[0].is_ipv6(), STRANGER);
     world.add_stranger(kernel(layout, stranger, STRANGER));
     layout.vips().into_iter().for_each(|address| world.watch(address));
+    provider::follow_files(&mut world);
     world
 }
 
@@ -287,6 +299,9 @@ impl HostModel<Cluster> for Layout {
                 activity_mut(world, host).lost_nodes.extend(lost);
                 Some(run_hook(world, host, name, timeout))
             }
+            Job::Claim { address, action, timeout, .. } => {
+                Some(provider::call(world, (host, job), (address, action), timeout))
+            }
             Job::AttachPacketFence { .. } => {
                 Some((world.draw_effort(QUICK), Done::PacketFence(packet_fence_state(self, world, host))))
             }
@@ -347,6 +362,10 @@ impl HostModel<Cluster> for Layout {
             let fact = Fact::LogLinesDropped(*dropped);
             world.report_soon(host, fact);
         }
+    }
+
+    fn wake(&self, world: &mut World<Cluster>) {
+        provider::apply_calls(world, world.now());
     }
 
     fn fence<'m>(&self, machine: &'m Cluster) -> Fencing<'m> {

@@ -4,7 +4,7 @@
 //! does for its daemon. `verbs` is what operators and hosts can do, and `act` does it; `facts` is what a scenario can
 //! expect. `check` holds the invariants, and `rehearsal` what `standin rehearse` needs to know. `seeds` draws
 //! random clusters and what is done to them. `downtime` tells reports why an address is down. `clients` has idle TCP
-//! connections.
+//! connections, and `provider` answers the calls of claims.
 
 mod act;
 mod check;
@@ -14,6 +14,7 @@ pub(crate) mod facts;
 mod first_leader;
 mod host;
 pub(crate) mod options;
+mod provider;
 mod rehearsal;
 mod seeds;
 pub(crate) mod settings;
@@ -118,6 +119,12 @@ impl Kit for ClusterKit {
         (Plant::StoredDrainIsIgnored.name(), 2_000),
         (Plant::HolderIgnoresItsChecks.name(), 500),
         (Plant::WeightsAreIgnored.name(), 500),
+        (Plant::TakeCountsAsVerified.name(), 500),
+        (Plant::TakeOutlivesLease.name(), 500),
+        (Plant::UnknownCountsAsRefusal.name(), 500),
+        (Plant::ClaimIsVerifiedOnce.name(), 500),
+        (Plant::RefusedClaimIsKept.name(), 500),
+        (Plant::ClaimsAreUnbounded.name(), 500),
     ];
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {
@@ -189,6 +196,7 @@ impl Kit for ClusterKit {
         base + Duration::from_secs(2).times(self.layout.hosts.len() as u64)
             + recoveries.max().unwrap_or_default()
             + failback
+            + provider::recovery_time(config)
     }
 
     fn column(&self, world: &World<Cluster>, host: HostId) -> char {

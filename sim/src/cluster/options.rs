@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
 use standin_core::cluster::{
-    AddressConfig, Alarm, CheckConfig, Config, Fence, HookConfig, Probe, TimingProfile,
+    AddressConfig, Alarm, CheckConfig, Config, Fence, HookConfig, Probe, ProgramProbe, TimingProfile,
 };
 use standin_core::leases::lists::digest;
 use standin_core::text::parse_duration;
@@ -58,6 +58,13 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
         "hooks",
         "`all`, `none`, or with commas between them: `address-up`, `address-down`, `start`, `fit`, `unfit`, `node-lost`",
     ),
+    (
+        "claims",
+        "`all`, `none`, or addresses with commas between them; then perhaps `with` and the name of a command",
+    ),
+    ("claim-timeout", "a time from `1s` to `300s`"),
+    ("claim-verify-every", "a time from `2s` to `1h`"),
+    ("claims-at-once", "a number from 1 to 64"),
     ("reset-clients", "`true` or `false`"),
     ("hook-timeout", "a time from `100ms` to `20s`"),
 ];
@@ -189,6 +196,12 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
             let all: Vec<IpAddr> = items(value).map(|word| word.parse().ok()).collect::<Option<_>>()?;
             config.addresses.iter_mut().for_each(|one| one.preempt = !all.contains(&one.address));
         }
+        "claims" => set_claims(config, value)?,
+        "claim-timeout" => {
+            config.claims.timeout = time(value, Duration::from_secs(1)..=Duration::from_secs(300))?;
+        }
+        "claim-verify-every" => config.claims.verify_every = time(value, Duration::from_secs(2)..=HOUR)?,
+        "claims-at-once" => config.claims.at_once = number(value, 1..=64)?,
         "hooks" => set_hooks(&mut config.hooks, value)?,
         "hook-timeout" => config.hooks.timeout = time(value, SHORTEST..=Duration::from_secs(20))?,
         _ => return None,
@@ -214,6 +227,8 @@ pub(super) fn digest_sections(config: &mut Config) {
         ("placement".to_owned(), format!("{return_home} {return_home_after}")),
         ("commands".to_owned(), format!("{hooks:?}")),
     ];
+    let has_claims = addresses.iter().any(|one| one.claim.is_some());
+    sections.extend(has_claims.then(|| ("claims".to_owned(), format!("{:?}", config.claims))));
     sections.extend(config.port.map(|port| ("port".to_owned(), port.to_string())));
     sections.extend((!config.reset_clients).then(|| ("reset-clients".to_owned(), "false".to_owned())));
     sections
@@ -375,6 +390,18 @@ fn check(text: &str) -> Option<CheckConfig> {
         }
     }
     Some(check)
+}
+
+fn set_claims(config: &mut Config, value: &str) -> Option<()> {
+    let (which, name) = value.split_once(" with ").unwrap_or((value, "claim"));
+    let listed = items(which).filter(|_| which != "all").map(|word| word.parse().ok());
+    let listed: Vec<IpAddr> = listed.collect::<Option<_>>()?;
+    let mut command = ProgramProbe::default();
+    command.words = vec![name.to_owned()];
+    for one in &mut config.addresses {
+        one.claim = (which == "all" || listed.contains(&one.address)).then(|| command.clone());
+    }
+    Some(())
 }
 
 fn set_hooks(hooks: &mut HookConfig, value: &str) -> Option<()> {

@@ -8,6 +8,7 @@ use standin_core::text::{Piece, Problem};
 use standin_core::time::Duration;
 
 use super::options::{self, HOOKS, OPTIONS, Scope};
+use super::provider::ProviderFault;
 use crate::kit_helpers::{ip_address, optional, take_rest, usual_address};
 use crate::scenario::words::{Words, unknown, word_of};
 use crate::world::fault::Target;
@@ -52,6 +53,13 @@ pub(super) const VERBS: &[&str] = &[
     "routes-refuse",
     "routes-accept",
     "routes-flush",
+    "provider-refuse",
+    "provider-throttle",
+    "provider-hang",
+    "provider-slow",
+    "provider-late",
+    "provider-fine",
+    "provider-point",
     "kill-guard",
     "fence-defeat",
     "fence-restore",
@@ -133,6 +141,10 @@ pub(crate) enum Verb {
     /// Whether the kernel accepts routes.
     Routes(Target, bool),
     FlushRoutes(Target),
+    /// What happens to the calls of the host's claims.
+    Provider(Target, Option<ProviderFault>),
+    /// Someone else has the provider route an address to a host.
+    PointProvider(IpAddr, HostId),
     KillGuard(Target),
     /// Whether the packet fence can work.
     Fence(Target, bool),
@@ -242,6 +254,13 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         }
         "routes-refuse" | "routes-accept" => Verb::Routes(words.who()?, first.text == "routes-accept"),
         "routes-flush" => Verb::FlushRoutes(words.who()?),
+        "provider-refuse" => Verb::Provider(words.who()?, Some(ProviderFault::Refuses)),
+        "provider-throttle" => Verb::Provider(words.who()?, Some(ProviderFault::Throttles)),
+        "provider-hang" => Verb::Provider(words.who()?, Some(ProviderFault::Hangs)),
+        "provider-slow" => Verb::Provider(words.who()?, Some(ProviderFault::Slow(words.span()?))),
+        "provider-late" => Verb::Provider(words.who()?, Some(ProviderFault::Late(words.span()?))),
+        "provider-fine" => Verb::Provider(words.who()?, None),
+        "provider-point" => Verb::PointProvider(ip_address(words)?, words.host()?),
         "kill-guard" => Verb::KillGuard(words.who()?),
         "log-stall" | "log-resume" => Verb::Log(words.who()?, first.text == "log-resume"),
         "fence-defeat" | "fence-restore" => Verb::Fence(words.who()?, first.text == "fence-restore"),
@@ -361,6 +380,7 @@ impl Verb {
             Self::Hook(who, name, Some(_)) => Self::Hook(who, name, None),
             Self::Service(who, name, false) => Self::Service(who, name, true),
             Self::Routes(who, false) => Self::Routes(who, true),
+            Self::Provider(who, Some(_)) => Self::Provider(who, None),
             Self::Log(who, false) => Self::Log(who, true),
             Self::Fence(who, false) => Self::Fence(who, true),
             Self::Announcements(who, false) => Self::Announcements(who, true),
@@ -444,6 +464,15 @@ impl fmt::Display for Verb {
                 write!(f, "routes-{} {who}", if *accepts { "accept" } else { "refuse" })
             }
             Self::FlushRoutes(who) => write!(f, "routes-flush {who}"),
+            Self::Provider(who, fault) => match fault {
+                None => write!(f, "provider-fine {who}"),
+                Some(ProviderFault::Refuses) => write!(f, "provider-refuse {who}"),
+                Some(ProviderFault::Throttles) => write!(f, "provider-throttle {who}"),
+                Some(ProviderFault::Hangs) => write!(f, "provider-hang {who}"),
+                Some(ProviderFault::Slow(longer)) => write!(f, "provider-slow {who} {longer}"),
+                Some(ProviderFault::Late(delay)) => write!(f, "provider-late {who} {delay}"),
+            },
+            Self::PointProvider(address, host) => write!(f, "provider-point {address} {host}"),
             Self::KillGuard(who) => write!(f, "kill-guard {who}"),
             Self::Log(who, is_read) => write!(f, "log-{} {who}", if *is_read { "resume" } else { "stall" }),
             Self::Fence(who, works) => write!(f, "fence-{} {who}", if *works { "restore" } else { "defeat" }),

@@ -11,11 +11,12 @@ use std::sync::Arc;
 use standin_core::machine::{JobId, Machine};
 use standin_core::time::Duration;
 
-use super::World;
 use super::disk::Disk;
 use super::host::QueuedInput;
 use super::ids::HostId;
 use super::jobs::Work;
+use super::time::Moment;
+use super::{Event, World};
 
 /// What a kit's hosts do beyond what its [`Translator`](super::Translator) maps to the world's own jobs. Its state
 /// belongs in an [`Attachment`], so that a copy of the world has it.
@@ -28,6 +29,9 @@ pub(crate) trait HostModel<M: Machine>: Debug {
 
     /// A daemon has logged a line. It must not deliver an input itself.
     fn logged(&self, world: &mut World<M>, host: HostId);
+
+    /// A time that was given to [`World::wake_model_at`] has come. It must not deliver an input itself.
+    fn wake(&self, world: &mut World<M>);
 
     /// The fence that a machine has chosen.
     fn fence<'m>(&self, machine: &'m M) -> Fencing<'m>;
@@ -96,6 +100,16 @@ impl<M: Machine> World<M> {
     /// Whether the daemon that runs now is started again as soon as it has exited.
     pub(crate) fn restart_after_exit(&mut self, host: HostId, restarts: bool) {
         self.hosts[host.index()].returns = restarts;
+    }
+
+    /// Has [`HostModel::wake`] called at that time, whatever happens to the hosts.
+    pub(crate) fn wake_model_at(&mut self, at: Moment) {
+        self.schedule.push(at, Event::Model);
+    }
+
+    /// Whether a job of the host's present daemon has neither ended nor been cancelled.
+    pub(crate) fn job_runs(&self, host: HostId, job: JobId) -> bool {
+        self.hosts[host.index()].process.as_ref().is_some_and(|process| process.jobs.contains_key(&job))
     }
 
     /// Draws how long a job takes.

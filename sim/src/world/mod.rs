@@ -180,6 +180,7 @@ enum Event {
     Guard { host: HostId, serial: u32 },
     Kernel { host: HostId },
     Renewal { host: HostId },
+    Model,
 }
 
 /// How far off a host's time of day may be.
@@ -447,6 +448,7 @@ impl<M: Machine> World<M> {
             Event::Guard { host, serial } => self.guard_due(host, serial),
             Event::Kernel { host } => self.kernel_due(host),
             Event::Renewal { host } => self.renewal_due(host),
+            Event::Model => self.model.clone().into_iter().for_each(|model| model.wake(self)),
         }
     }
 

@@ -1,6 +1,6 @@
 //! A client whose connection has died is reset by the address's holder, if any node that still runs has known of it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use standin_core::cluster::{Cluster, Connection, Notice};
@@ -28,6 +28,8 @@ pub(super) struct ClientsAreReset {
     connections: BTreeMap<Connection, Tracked>,
     /// When each host last acquired or restored an address, or loaded a file.
     acquired: BTreeMap<HostId, Moment>,
+    /// The addresses whose clients a host does not reset yet, because its claim is not verified.
+    claiming: BTreeSet<(HostId, IpAddr)>,
     looked: u64,
 }
 
@@ -97,7 +99,13 @@ impl Rule for ClientsAreReset {
     const PROMISE: &'static str = "The holder of an address resets the clients of its earlier holders.";
 
     fn notice(&mut self, _: &Observer, world: &World<Cluster>, host: HostId, notice: &Notice) -> Verdict {
-        if matches!(notice, Notice::Acquired { .. } | Notice::Relocated { .. } | Notice::LinkUp { .. }) {
+        if let Notice::Claiming { address } | Notice::ClaimLost { address } = notice {
+            self.claiming.insert((host, *address));
+        } else if let Notice::Claimed { address, .. } = notice {
+            self.claiming.remove(&(host, *address));
+            self.acquired.insert(host, world.now());
+        } else if matches!(notice, Notice::Acquired { .. } | Notice::Relocated { .. } | Notice::LinkUp { .. })
+        {
             self.acquired.insert(host, world.now());
         } else if matches!(notice, Notice::Reloaded { .. } | Notice::Listening { .. }) {
             for connection in host::clients(world).all.keys() {
@@ -136,6 +144,7 @@ impl Rule for ClientsAreReset {
             if since.max(acquired).max(dead_since) > from
                 || now.since(dead_since) > KEPT_FOR
                 || !holds(world, holder, address)
+                || self.claiming.contains(&(holder, address))
             {
                 continue;
             }

@@ -50,6 +50,8 @@ pub(super) struct Eligibility {
     checked: Moment,
     refuses: Lingering,
     withholds: Lingering,
+    /// It has logged that it leaves an address to others because of its claim, and has not been reloaded since.
+    pub(super) claim_refused: Lingering,
     /// Its kernel drops its announcements.
     pub(super) is_mute: Since<bool>,
     pub(super) reach: Reach,
@@ -192,7 +194,7 @@ impl Eligibility {
 
     /// Whether it may have had an address that it cannot announce, or that clients cannot reach, since `from`.
     pub(super) fn may_withhold(&self, from: Moment) -> bool {
-        self.withholds.applies(from) || !self.reach.is_flawless(from)
+        self.withholds.applies(from) || self.claim_refused.applies(from) || !self.reach.is_flawless(from)
     }
 
     /// Why it has surely been unable to serve since `from`.

@@ -8,6 +8,7 @@ use standin_core::cluster::{Cluster, Notice};
 use standin_core::leases::Member;
 use standin_core::time::Duration;
 
+use super::super::host;
 use super::observer::{Holders, Observer};
 use super::timeline::before;
 use super::{Rule, Verdict};
@@ -110,13 +111,19 @@ impl Rule for History {
             calm.is_some_and(|(nodes, _)| nodes.contains(host)) && self.leased.get(&host) < Some(recent)
         });
         // Records have node numbers, which a change of `nodes` may give to other hosts.
-        if recent.is_none() && !(seen.membership.has_never_changed() && seen.membership.counts(host)) {
+        let are_numbers_stable = seen.membership.has_never_changed() && seen.membership.counts(host);
+        if recent.is_none() && !are_numbers_stable {
             return Ok(());
         }
         let named = |node: u32| {
             seen.layout.host_at(world.host(host).machine()?.node_list()?.get(Member(node))?.address)
         };
         for &address in addresses {
+            // With a claim, a move ends only when that is verified.
+            let recent = recent.filter(|_| !host::provider(world).knows(address));
+            if recent.is_none() && !are_numbers_stable {
+                continue;
+            }
             self.looked += 1;
             let doubt = match to {
                 Some(to) => named(*to).and_then(|to| self.doubt(address, (from.and_then(named), to), recent)),

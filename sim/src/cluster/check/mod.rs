@@ -6,6 +6,7 @@
 
 mod address_checks;
 mod announced;
+mod claims;
 mod clients;
 mod clocks;
 mod eligibility;
@@ -73,6 +74,12 @@ pub(super) const PROMISES: &[Promise] = &[
     ("clock-drift-is-logged", "clocks", "docs/reference/leases.md, Limits"),
     ("holder-can-announce", "announcements", "docs/reference/fencing.md, Dropped announcements"),
     ("holder-is-reachable", "reachability", "docs/guides/addresses.md, When clients cannot reach a host"),
+    ("served-is-verified", "claims", "docs/internals/claims.md, Guarantees"),
+    ("claim-converges", "claims", "docs/internals/claims.md, Guarantees"),
+    ("refused-claim-moves", "claims", "docs/internals/claims.md, Guarantees"),
+    ("unknown-moves-nothing", "claims", "docs/internals/claims.md, Guarantees"),
+    ("take-needs-lease", "claims", "docs/internals/claims.md, Guarantees"),
+    ("calls-are-bounded", "claims", "docs/internals/claims.md, Guarantees"),
     ("client-is-reset", "clients", "docs/guides/client-connections.md, What to expect"),
     ("resets-can-be-disabled", "clients", "docs/reference/configuration.md, All options"),
 ];
@@ -133,6 +140,7 @@ pub(super) fn all(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<Cluster>>> {
         RuleChecker::<announced::Announced>::boxed(&observer, false),
         RuleChecker::<reachable::Reachable>::boxed(&observer, false),
         RuleChecker::<clients::ClientsAreReset>::boxed(&observer, false),
+        RuleChecker::<claims::Claims>::boxed(&observer, false),
     ]
 }
 

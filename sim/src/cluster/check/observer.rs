@@ -227,6 +227,8 @@ impl Observer {
                 self.refresh_host(world, host);
                 self.refresh_links(world);
             }
+        } else if matches!(notice, Notice::ClaimRefused { .. }) {
+            self.hosts.all[host.index()].eligibility.claim_refused.update(world.now(), true, Duration::ZERO);
         } else if matches!(notice, Notice::NodesChanged { .. } | Notice::LeftCluster) {
             (self.changed, self.lists_changed) = (world.now(), world.now());
         } else if matches!(notice, Notice::FrameRefused { .. }) && world.now().since(self.stepped) < REACTION
@@ -315,6 +317,7 @@ impl Observer {
             it.eligibility.reach.follow(world, host, &it.file);
             it.eligibility.loaded(world, host, &it.file, self.layout.address(host));
         }
+        it.eligibility.claim_refused.update(now, false, Duration::ZERO);
         let has_list = world.host(host).disk.read(host::NODE_LIST).is_ok();
         self.membership.loaded(now, host, (it.nodes.value, nodes), has_list);
         it.nodes.set(now, nodes);

@@ -8,6 +8,7 @@ use standin_core::cluster::{Cluster, Config};
 use standin_core::time::Duration;
 
 use super::super::options::{is_for_addresses, members_of_group};
+use super::super::{host, provider};
 use super::address_checks::{Demands, check_alarms, check_holder};
 use super::host_set::HostSet;
 use super::observer::Observer;
@@ -44,6 +45,15 @@ fn server(world: &World<Cluster>, nodes: HostSet, address: IpAddr) -> Option<Hos
     world
         .public_holders(address)
         .find(|host| nodes.contains(*host) && !world.is_added_by_hand(*host, address))
+}
+
+/// Whether a claim of a group may have taken longer than a move waits.
+fn may_wait_for_claim(world: &World<Cluster>, file: &Config, group: &[IpAddr]) -> bool {
+    let calls = host::provider(world);
+    group.iter().any(|address| provider::has_claim(file, *address))
+        && (calls.was_meddled_with
+            || calls.calls.iter().any(|call| call.fault.is_some())
+            || provider::queue_time(file, provider::CALL.1) > Duration::ZERO)
 }
 
 impl Placement {
@@ -128,6 +138,7 @@ impl Placement {
             || !seen.is_eligible(to, from)
             || !Demands::of(seen, file, address).are_met(to, from)
             || seen.requests.moves.iter().enumerate().any(competes)
+            || !done && may_wait_for_claim(world, file, &group)
         {
             return Ok(());
         }

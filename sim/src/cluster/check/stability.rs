@@ -5,9 +5,10 @@
 use std::net::IpAddr;
 use std::rc::Rc;
 
-use standin_core::cluster::{Cluster, Notice};
+use standin_core::cluster::{ClaimAction, Cluster, Notice};
 use standin_core::time::Duration;
 
+use super::super::host;
 use super::address_checks::Demands;
 use super::observer::{Daemon, Holders, Link, Observer};
 use super::placement::group_of;
@@ -46,6 +47,12 @@ pub(super) struct Stability {
 fn partner(seen: &Observer, host: HostId) -> Option<HostId> {
     let pair = seen.membership.settled().filter(|pair| pair.len() == 2 && pair.contains(host))?;
     pair.without(host).iter().find(|other| other.index() < seen.layout.hosts.len())
+}
+
+/// Whether a host has called `release` since `from`. Its daemon waits for that before it exits.
+fn has_released_claim(world: &World<Cluster>, host: HostId, from: Moment) -> bool {
+    let mut calls = host::provider(world).calls.iter();
+    calls.any(|call| call.host == host && call.action == ClaimAction::Release && call.ends >= from)
 }
 
 impl Stability {
@@ -134,6 +141,7 @@ impl Stability {
             || seen.membership.settled().is_none()
             || !seen.can_serve(host, from)
             || it.eligibility.had_slow_hooks
+            || has_released_claim(world, host, from)
             || !seen.hosts.running.iter().all(is_plain)
         {
             return Ok(());

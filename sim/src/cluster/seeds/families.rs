@@ -8,6 +8,7 @@ use standin_core::time::Duration;
 use super::super::Action;
 use super::super::options::HOOKS;
 use super::super::settings::Layout;
+use super::claims;
 use super::script::{first_nodes, step};
 use super::settings::draw_edit;
 use crate::plan::fault_families::{host, pick, s, spread};
@@ -124,5 +125,14 @@ pub(in crate::cluster) const FAMILIES: &[Family<Action>] = &[
     Family::new("clients", AT_ONCE, |rng, setup| {
         let verb = pick(rng, &["clients-connect", "clients-connect", "clients-close"]);
         said(setup, &format!("{verb} {} {}", address(rng, setup)?, rng.between(1, 3)))
+    }),
+    Family::new("provider", A_WHILE, |rng, setup| {
+        claims::address(rng, &Layout::new(setup).ok()?.files[0])?;
+        let who = host_or(rng, setup, "all");
+        said(setup, &claims::fault(rng, &who))
+    }),
+    Family::new("provider-point", AT_ONCE, |rng, setup| {
+        let address = claims::address(rng, &Layout::new(setup).ok()?.files[0])?;
+        said(setup, &format!("provider-point {address} {}", host(rng, setup)))
     }),
 ];

@@ -4,6 +4,7 @@
 //! All of it is drawn as the text of a scenario, so whatever a seed does, a scenario can do.
 
 mod address_checks;
+mod claims;
 mod clients;
 mod families;
 mod lost_lists;
@@ -50,7 +51,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 39] = [
+const SEQUENCES: [Sequence; 42] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -133,6 +134,9 @@ const SEQUENCES: [Sequence; 39] = [
         |it| when(!it.address_checks().is_empty() && it.servers().len() > 1, 40),
         address_checks::switch_roles,
     ),
+    sequence("late-call", |it| when(it.has_claims() && it.nodes.len() > 1, 25), claims::late_call),
+    sequence("provider-fails", |it| when(it.has_claims(), 40), claims::provider_fails),
+    sequence("change-claims", |it| when(it.has_claims(), 10), claims::change_claims),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];

@@ -6,8 +6,8 @@ use standin_core::rng::Rng;
 
 use super::super::options::{HOOKS, OPTIONS};
 use super::super::settings::{HOST_SETTINGS, Layout};
-use super::address_checks;
 use super::script::{first_nodes, joined, sample, without};
+use super::{address_checks, claims};
 use crate::plan::Setup;
 use crate::plan::fault_families::pick;
 use crate::world::ids::HostId;
@@ -25,7 +25,7 @@ struct Cluster<'l> {
 type Row = (&'static str, u32, fn(&mut Rng, &Cluster<'_>) -> Option<String>);
 
 /// Later stages refer to what earlier ones have drawn.
-const STAGES: [&[Row]; 3] = [
+const STAGES: [&[Row]; 5] = [
     &[
         ("ipv6", 15, |_, _| word("1")),
         ("interfaces", 15, |_, _| word("2")),
@@ -82,6 +82,17 @@ const STAGES: [&[Row]; 3] = [
                 .checks
                 .first()
                 .and_then(|_| address_checks::no_preempt(rng, &it.layout.files[0]))
+        }),
+    ],
+    &[("claims", 25, |rng, it| Some(claims::addresses(rng, &it.layout.files[0])))],
+    // Mostly shorter than the defaults, since a run lasts until all of them have passed.
+    &[
+        ("claim-timeout", 92, |rng, it| claims::option(rng, &it.layout.files[0], &["2s", "3s", "5s", "10s"])),
+        ("claim-verify-every", 92, |rng, it| claims::option(rng, &it.layout.files[0], &["2s", "5s", "10s"])),
+        ("claims-at-once", 40, |rng, it| {
+            let values: &[&str] =
+                if it.layout.vips().len() > 40 { &["4", "16", "64"] } else { &["1", "2", "4"] };
+            claims::option(rng, &it.layout.files[0], values)
         }),
     ],
 ];

@@ -37,6 +37,8 @@ pub struct Client {
     paths: BTreeMap<HostId, Path>,
     /// The addresses at which a host does not answer although it may have them.
     without_service: BTreeMap<HostId, Vec<IpAddr>>,
+    /// The addresses whose packets reach one host at most, whichever hosts have them.
+    routed: BTreeMap<IpAddr, Option<HostId>>,
     distances: BTreeMap<HostId, Duration>,
     watched: BTreeMap<IpAddr, Watched>,
     /// Whether addresses that are watched from now on get a history.
@@ -127,6 +129,7 @@ impl Client {
             reachable: ReachableTime::new(seed),
             paths: BTreeMap::new(),
             without_service: BTreeMap::new(),
+            routed: BTreeMap::new(),
             distances: BTreeMap::new(),
             watched: BTreeMap::new(),
             keeps_history: false,
@@ -239,6 +242,7 @@ impl Client {
         let mut hosts: Vec<HostId> =
             lan.holders(address).filter(|&host| self.path(host) == Path::OPEN).collect();
         hosts.retain(|host| self.without_service.get(host).is_none_or(|all| !all.contains(&address)));
+        hosts.retain(|host| self.routed.get(&address).is_none_or(|to| *to == Some(*host)));
         hosts.sort_by_key(|host| (self.distances.get(host).copied().unwrap_or_default(), *host));
         hosts
     }

@@ -2,6 +2,7 @@
 //!
 //! The client is on the host that is no member.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use standin_core::machine::Machine;
@@ -84,6 +85,28 @@ impl<M: Machine> World<M> {
             for address in before.into_iter().chain(addresses) {
                 client.holders_changed(self.now, address, lan);
             }
+            self.prober_schedule();
+        }
+    }
+
+    /// The network delivers the packets of these addresses to the given host only, or to none.
+    pub(crate) fn set_routed_addresses(&mut self, routed: BTreeMap<IpAddr, Option<HostId>>) {
+        let Prober { lan, client, .. } = &mut self.prober;
+        let before = std::mem::replace(&mut client.routed, routed.clone());
+        if before != routed {
+            for address in before.into_keys().chain(routed.into_keys()) {
+                client.holders_changed(self.now, address, lan);
+            }
+            self.prober_schedule();
+        }
+    }
+
+    /// Changes the host of an address, if it is one of those.
+    pub(crate) fn reroute_address(&mut self, address: IpAddr, to: Option<HostId>) {
+        let Prober { lan, client, .. } = &mut self.prober;
+        if let Some(known) = client.routed.get_mut(&address).filter(|known| **known != to) {
+            *known = to;
+            client.holders_changed(self.now, address, lan);
             self.prober_schedule();
         }
     }
