@@ -1,7 +1,8 @@
 //! Which address moved from which node to which, and why, as one node sees it.
 //!
 //! The machine reports each change of an address's holder. A move is complete once the address has been at rest for a
-//! while: it is on no node in between, and why it left may be known only later.
+//! while: it is on no node in between, and why it left may be known only later. An address that returns to the node that
+//! released it has had an outage, which is recorded like a move.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -32,6 +33,30 @@ pub(crate) trait Evidence {
     fn may_be_claimed(&self, _: IpAddr) -> bool {
         false
     }
+    /// Whether an address is certainly down if no node that this one hears serves it.
+    fn sees_all(&self) -> bool {
+        true
+    }
+    /// How long after releasing an address a node may report why. A later obstacle is not the cause.
+    fn report_delay(&self) -> Duration {
+        SETTLED
+    }
+}
+
+/// How an entry of the history relates to the one before it for the same address.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
+#[non_exhaustive]
+pub enum MoveStage {
+    /// It stands alone.
+    #[default]
+    Final,
+    /// This node has lost sight of the address, and cannot know whether another node serves it.
+    Provisional,
+    /// It replaces the provisional entry.
+    Resolved,
+    /// The provisional entry is void: the holder has kept its lease and the address.
+    Withdrawn,
 }
 
 /// One complete move of one address.
@@ -42,11 +67,12 @@ pub(crate) struct Move {
     pub(crate) began: Instant,
     pub(crate) address: IpAddr,
     pub(crate) from: Option<Member>,
-    /// The same as `from` for a repair.
+    /// The same as `from` for a repair, or an outage without a move.
     pub(crate) to: Option<Member>,
     /// For how long no node held it, as far as this node knows.
     pub(crate) downtime: Duration,
     pub(crate) reason: Reason,
+    pub(crate) stage: MoveStage,
 }
 
 /// A move that is not complete yet.
@@ -61,6 +87,29 @@ struct Pending {
     obstacle: Option<Obstacle>,
     /// Where an operator wanted it, if it went there.
     manual: Option<Member>,
+    /// `from` has certainly released it, and has not only fallen silent.
+    released: bool,
+    /// No obstacle was reported within [`Evidence::report_delay`].
+    unhindered: bool,
+    /// [`MoveStage::Resolved`] once a provisional entry has been made.
+    stage: MoveStage,
+}
+
+impl Pending {
+    const fn new(now: Instant, from: Option<Member>, obstacle: Option<Obstacle>) -> Self {
+        let (unobserved, released, unhindered, stage) = (false, false, false, MoveStage::Final);
+        Self {
+            began: now,
+            changed: now,
+            from,
+            unobserved,
+            obstacle,
+            manual: None,
+            released,
+            unhindered,
+            stage,
+        }
+    }
 }
 
 /// The holders of all addresses, and the moves in progress.
@@ -71,6 +120,8 @@ pub(crate) struct History {
     /// Addresses whose holder is known only from an earlier run.
     stale: BTreeSet<IpAddr>,
     pending: BTreeMap<IpAddr, Pending>,
+    /// Moves that have a provisional entry, and wait until this node sees a holder, or all nodes.
+    parked: BTreeMap<IpAddr, Pending>,
     complete: Vec<Move>,
     /// When each node last became eligible.
     eligible: BTreeMap<Member, Instant>,
@@ -122,25 +173,90 @@ impl History {
             self.finish(now, address, earlier, from, evidence);
         }
         let obstacle = from.and_then(|from| evidence.obstacle(from, address));
-        let new = Pending { began: now, changed: now, from, unobserved, obstacle, manual: None };
+        let new = Pending { unobserved, ..Pending::new(now, from, obstacle) };
+        let new = self.parked.remove(&address).unwrap_or(new);
         self.pending.entry(address).or_insert(new).changed = now;
+    }
+
+    /// The holder that was last observed.
+    pub(crate) fn holder(&self, address: IpAddr) -> Option<Member> {
+        self.holders.get(&address).copied().flatten()
+    }
+
+    /// A node certainly does not have an address now. If the address returns to it, that was an outage.
+    pub(crate) fn confirm_release(&mut self, address: IpAddr, node: Member) {
+        if let Some(one) = self.pending.get_mut(&address).or_else(|| self.parked.get_mut(&address)) {
+            one.released |= one.from == Some(node);
+        }
+    }
+
+    /// A node's lease has `ended` for this `cause`, so it has released everything. Returns what it was believed to hold.
+    pub(crate) fn lease_ended(
+        &mut self,
+        now: Instant,
+        node: Member,
+        (ended, cause): (Instant, &Obstacle),
+        evidence: &dyn Evidence,
+    ) -> Vec<IpAddr> {
+        let held = self.holders.iter().filter(|(_, holder)| **holder == Some(node));
+        let held: Vec<IpAddr> = held.map(|(address, _)| *address).collect();
+        for address in &held {
+            self.observe(now, (*address, None), false, evidence);
+            if let Some(one) = self.pending.get_mut(address) {
+                (one.began, one.obstacle) = (ended, Some(cause.clone()));
+            }
+        }
+        for one in self.pending.values_mut().chain(self.parked.values_mut()) {
+            one.released |= one.from == Some(node);
+        }
+        held
+    }
+
+    /// The nodes have other numbers from now on.
+    pub(crate) fn renumber(&mut self, new: impl Fn(Member) -> Member) {
+        let pending = self.pending.values_mut().chain(self.parked.values_mut());
+        let pending = pending.flat_map(|one| [one.from.as_mut(), one.manual.as_mut()]);
+        let complete = self
+            .complete
+            .iter_mut()
+            .flat_map(|one| [one.from.as_mut(), one.to.as_mut(), one.reason.node_mut()]);
+        for node in self.holders.values_mut().map(Option::as_mut).chain(pending).chain(complete).flatten() {
+            *node = new(*node);
+        }
+        self.eligible = self.eligible.iter().map(|(node, at)| (new(*node), *at)).collect();
     }
 
     /// Whether [`take_complete`](Self::take_complete) may return something, now or later.
     pub(crate) fn has_moves(&self) -> bool {
-        !self.pending.is_empty() || !self.complete.is_empty()
+        !self.pending.is_empty() || !self.parked.is_empty() || !self.complete.is_empty()
     }
 
     /// The moves that have completed. With `hurry`, as before an exit, an address that has a holder counts as settled.
     pub(crate) fn take_complete(&mut self, now: Instant, hurry: bool, evidence: &dyn Evidence) -> Vec<Move> {
+        let sees_all = evidence.sees_all();
+        if sees_all {
+            let parked = core::mem::take(&mut self.parked).into_iter();
+            self.pending.extend(parked.map(|(address, one)| (address, Pending { changed: now, ..one })));
+        }
         for (address, mut one) in core::mem::take(&mut self.pending) {
-            let holder = self.holders.get(&address).copied().flatten();
+            let holder = self.holder(address);
+            if one.obstacle.is_none() && !one.unhindered && now.since(one.began) >= evidence.report_delay() {
+                one.obstacle = one.from.and_then(|from| evidence.obstacle(from, address));
+                one.unhindered = one.obstacle.is_none();
+            }
             // The operator's command may be reported later than the move.
             one.manual = self.account_for_manual_move(address, holder, evidence).or(one.manual);
             let at_rest = now.since(one.changed);
             let is_awaited =
                 || holder.is_none() && at_rest < CLAIMED_WITHIN && evidence.may_be_claimed(address);
-            if at_rest >= SETTLED && !is_awaited() || hurry && holder.is_some() {
+            let is_settled = at_rest >= SETTLED && !is_awaited();
+            if is_settled && holder.is_none() && !sees_all {
+                if one.stage == MoveStage::Final {
+                    let provisional = Pending { stage: MoveStage::Provisional, ..one.clone() };
+                    self.finish(now, address, provisional, None, evidence);
+                }
+                self.parked.insert(address, Pending { stage: MoveStage::Resolved, ..one });
+            } else if is_settled || hurry && holder.is_some() {
                 self.finish(now, address, one, holder, evidence);
             } else {
                 self.pending.insert(address, one);
@@ -157,12 +273,12 @@ impl History {
         acquiring: bool,
         evidence: &dyn Evidence,
     ) -> Reason {
-        let last = self.holders.get(&address).copied().flatten();
+        let last = self.holder(address);
         let manual = evidence.manual_move(address).map(|(to, _)| to);
         let from = if acquiring { last.filter(|last| *last != here) } else { Some(here) };
         let obstacle = from.and_then(|from| evidence.obstacle(from, address));
-        let new = Pending { began: now, changed: now, from, unobserved: false, obstacle, manual };
-        let known = self.pending.get(&address).filter(|_| acquiring);
+        let new = Pending { manual, ..Pending::new(now, from, obstacle) };
+        let known = self.pending.get(&address).or_else(|| self.parked.get(&address)).filter(|_| acquiring);
         let one = known.map_or(new, |known| Pending { manual, ..known.clone() });
         // Where a released address goes is known only for a manual move.
         let to = if acquiring { Some(here) } else { manual.filter(|to| *to != here) };
@@ -180,7 +296,7 @@ impl History {
         (self.accounted.insert(address, at) != Some(at)).then_some(to)
     }
 
-    /// Completes a move, unless the address is back where it was.
+    /// Completes a move, unless the address may never have left the node that has it.
     fn finish(
         &mut self,
         now: Instant,
@@ -189,9 +305,16 @@ impl History {
         to: Option<Member>,
         evidence: &dyn Evidence,
     ) {
-        if one.from == to {
-            return self.finish_reclaim(address, &one, evidence);
-        }
+        // A reload that adds or changes a claim interrupts nothing.
+        let is_new_claim = || {
+            self.reloaded.is_some_and(|at| at.since(one.began).max(one.began.since(at)) < SETTLED)
+                && evidence.may_be_claimed(address)
+        };
+        let stage = match one.stage {
+            stage if one.from != to || one.released && !is_new_claim() => stage,
+            MoveStage::Resolved => MoveStage::Withdrawn,
+            MoveStage::Final | MoveStage::Provisional | MoveStage::Withdrawn => return,
+        };
         let reason =
             if one.unobserved { Reason::Unobserved } else { self.reason(now, address, &one, to, evidence) };
         let began = if let Reason::Ineligible(_, Obstacle::Lost { heard: Some(heard) }) = &reason {
@@ -200,22 +323,15 @@ impl History {
             one.began
         };
         let end = if to.is_some() { one.changed } else { now };
-        self.complete.push(Move { began, address, from: one.from, to, downtime: end.since(began), reason });
-    }
-
-    /// Records the downtime of an address that is back where it was, if it has waited for its claim.
-    fn finish_reclaim(&mut self, address: IpAddr, one: &Pending, evidence: &dyn Evidence) {
-        let (began, from, downtime) = (one.began, one.from, one.changed.since(one.began));
-        let was_down = if matches!(one.obstacle, Some(Obstacle::Unclaimed | Obstacle::ClaimRefused { .. })) {
-            // A reload that adds or changes a claim interrupts nothing.
-            self.reloaded.is_none_or(|at| at.since(began).max(began.since(at)) >= SETTLED)
-        } else {
-            // A node that was silent may have served all the time.
-            downtime >= SETTLED && !matches!(one.obstacle, Some(Obstacle::Lost { .. }))
-        };
-        if was_down && from.is_some() && evidence.may_be_claimed(address) {
-            self.complete.push(Move { began, address, from, to: from, downtime, reason: Reason::Reclaimed });
-        }
+        self.complete.push(Move {
+            began,
+            address,
+            from: one.from,
+            to,
+            downtime: end.since(began),
+            reason,
+            stage,
+        });
     }
 
     fn reason(
@@ -226,7 +342,7 @@ impl History {
         to: Option<Member>,
         evidence: &dyn Evidence,
     ) -> Reason {
-        let current = || evidence.obstacle(one.from?, address);
+        let current = || evidence.obstacle(one.from.filter(|_| !one.unhindered)?, address);
         // The holder may have said why only afterwards, or have handed its addresses over and then exited.
         let obstacle = match (&one.obstacle, current()) {
             (Some(Obstacle::Unknown), Some(Obstacle::Lost { .. })) => Some(Obstacle::ShuttingDown),
@@ -244,7 +360,12 @@ impl History {
         let window = FAILBACK_WINDOW + evidence.failback_delay();
         let has_returned = |node: Member| self.eligible.get(&node).is_some_and(|at| now.since(*at) < window);
         match (one.from, obstacle, to) {
+            (_, Some(Obstacle::Unclaimed | Obstacle::ClaimRefused { .. }), _) if one.from == to => {
+                Reason::Reclaimed
+            }
             (Some(from), Some(obstacle), _) => Reason::Ineligible(from, obstacle),
+            (_, None, Some(_)) if one.from == to && evidence.may_be_claimed(address) => Reason::Reclaimed,
+            (Some(from), None, Some(to)) if from == to => Reason::NotTaken(from),
             (_, _, Some(_)) if one.manual == to => Reason::Manual,
             _ if self.reloaded.is_some_and(|at| now.since(at) < RELOAD_WINDOW) => Reason::Reloaded,
             (Some(_), None, Some(to)) if has_returned(to) => Reason::Failback(to),

@@ -125,6 +125,17 @@ impl Reason {
         }
     }
 
+    /// The node that it is about.
+    pub(crate) const fn node_mut(&mut self) -> Option<&mut Member> {
+        if let Self::Ineligible(node, _) | Self::Failback(node) | Self::First(node) | Self::NotTaken(node) =
+            self
+        {
+            Some(node)
+        } else {
+            None
+        }
+    }
+
     /// The reason in words, given how a `node` and a `time` are written.
     pub(crate) fn describe(
         &self,

@@ -9,6 +9,7 @@ use super::context::{Context, Purpose};
 use super::host::{CommandEnd, Job};
 use super::notice::Notice;
 use super::status::CheckStatus;
+use super::wire::FailedCheck;
 use crate::machine::JobId;
 use crate::time::Instant;
 
@@ -30,6 +31,18 @@ struct Check {
     status: CheckStatus,
     running: Option<JobId>,
     next_start: Instant,
+    times: Times,
+}
+
+/// What tells how long a failure went undetected.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Times {
+    /// When the last run began.
+    started: Instant,
+    /// When the service was last known to work.
+    passed: Instant,
+    failure: Option<FailedCheck>,
 }
 
 /// The checks of this node, in the order of the file.
@@ -59,7 +72,8 @@ impl Checks {
                     let status = known.map(|at| before[at].status.clone()).unwrap_or_default();
                     let status =
                         CheckStatus { name: config.name.clone(), serves_last: config.serve_last, ..status };
-                    Check { config: config.clone(), status, running: None, next_start: cx.now }
+                    let times = known.map(|at| before[at].times.clone()).unwrap_or_default();
+                    Check { config: config.clone(), status, running: None, next_start: cx.now, times }
                 }
             };
             check.status.for_addresses = for_addresses(&config.name);
@@ -90,11 +104,11 @@ impl Checks {
     }
 
     fn schedule(&mut self, cx: &mut Context<'_>) {
-        for Check { config, running, next_start, .. } in &mut self.all {
+        for Check { config, running, next_start, times, .. } in &mut self.all {
             if running.is_none() && cx.now >= *next_start {
                 let CheckConfig { name, probe, timeout, .. } = config.clone();
                 *running = Some(cx.start(Purpose::Check(name.clone()), Job::Check { name, probe, timeout }));
-                *next_start = cx.now + config.every;
+                (times.started, *next_start) = (cx.now, cx.now + config.every);
             }
         }
         let idle =
@@ -108,6 +122,9 @@ impl Checks {
         let is_meant = |check: &&mut Check| check.config.name == name && check.next_start != Instant::NEVER;
         if let Some(check) = self.all.iter_mut().find(is_meant) {
             check.next_start = cx.now;
+            if check.status.failures == 0 {
+                check.times.passed = cx.now;
+            }
             self.schedule(cx);
         }
     }
@@ -130,6 +147,12 @@ impl Checks {
             failure => failure.filter(|_| !inverts),
         };
         count(&mut check.status, &check.config, failure);
+        let times = &mut check.times;
+        if check.status.failures == 0 {
+            times.passed = times.passed.max(times.started);
+        } else if (before.up, check.status.up) == (Some(true), Some(false)) {
+            times.failure = Some(FailedCheck { name: name.into(), passed: times.passed.0, down: cx.now.0 });
+        }
         let changed = check.status != before;
         if check.status.up != before.up {
             let may_be_down = check.status.for_addresses && check.config.alarm != Alarm::AnyDown;
@@ -148,6 +171,11 @@ impl Checks {
 
     pub(super) fn statuses(&self) -> impl Iterator<Item = &CheckStatus> {
         self.all.iter().map(|check| &check.status)
+    }
+
+    /// The last failure of each check that has gone down since the daemon started.
+    pub(super) fn last_failures(&self) -> impl Iterator<Item = &FailedCheck> {
+        self.all.iter().filter_map(|check| check.times.failure.as_ref())
     }
 
     /// The state of a check; none before its first result.

@@ -419,8 +419,8 @@ pub struct Startup {
     pub drain_persists: bool,
     /// What [`Job::StorePauseVersion`](super::Job::StorePauseVersion) has stored, or 0.
     pub pause_version: u64,
-    /// The last holder of each address, by node number, according to the stored history of moves.
-    pub last_holders: BTreeMap<IpAddr, Option<u32>>,
+    /// The last holder of each address, with its number at that time, according to the stored history of moves.
+    pub last_holders: BTreeMap<IpAddr, Option<(u32, IpAddr)>>,
     /// A bug planted in the leases, to test the simulator's checkers.
     pub plants: Plants,
 }

@@ -12,6 +12,7 @@ use super::config::{Config, Probe};
 use super::control::{Request, RequestId, Response};
 use super::probe::ProgramProbe;
 use super::status::{KeyStatus, OtherHolder};
+pub use crate::addresses::history::MoveStage;
 use crate::host::{self, AddressError, FileError, Placed};
 use crate::time::Duration;
 
@@ -296,10 +297,24 @@ pub struct MoveRecord {
     pub address: IpAddr,
     /// The number of the node that held it.
     pub from: Option<u32>,
-    /// The number of the node that holds it now; the same as `from` after a repair.
+    /// The number of the node that holds it now; the same as `from` after a repair, or an outage without a move.
     pub to: Option<u32>,
+    /// The address of the node `from`. Unlike its number, that never means another host.
+    pub from_address: Option<IpAddr>,
+    /// The same for the node `to`.
+    pub to_address: Option<IpAddr>,
     /// The reason in words.
     pub why: String,
     /// The reason as the label `cause` of the metric that counts moves.
     pub cause: String,
+    /// The downtime that has ended with this entry, if this node knows it.
+    pub downtime: Option<Duration>,
+    /// The downtime is an upper bound.
+    pub at_most: bool,
+    /// Whether the entry is provisional, or settles one that was.
+    pub stage: MoveStage,
+    /// It counts as a move.
+    pub is_move: bool,
+    /// It counts as an outage: no other node took the address over.
+    pub is_outage: bool,
 }

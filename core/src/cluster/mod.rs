@@ -12,7 +12,7 @@
 //! | `criteria` | the checks and scores of single addresses |
 //! | `boot` | from the first input until the node takes part |
 //! | `node` | the running node: routes each input to a part, then settles what follows from it |
-//! | `node/*` | what concerns several parts: lease messages, offers, the fence, commands, reloads, moves, losses, snapshots, shutdown |
+//! | `node/*` | what concerns several parts: lease messages, offers, the fence, commands, reloads, moves, outages, warnings, losses, snapshots, shutdown |
 //! | `quorum` `assignment` | parts: this node's leases and node list; the leader's placement |
 //! | `peers` `heartbeat` `datagram` `streams` `wire` | parts: what other nodes report, and how it travels |
 //! | `paths` `listeners` | parts: the heartbeat paths of nodes that have several addresses, and their ports |
@@ -74,7 +74,9 @@ pub use self::config::{
 use self::context::{Context, Jobs};
 pub use self::control::{Maintenance, Request, RequestId, Response};
 pub use self::heartbeat::{FlagsCause, NodeFlags, RequestOrigin};
-pub use self::host::{CommandEnd, Connection, Done, Fact, Job, MoveRecord, Order, RouteFailure, RouteSet};
+pub use self::host::{
+    CommandEnd, Connection, Done, Fact, Job, MoveRecord, MoveStage, Order, RouteFailure, RouteSet,
+};
 use self::node::Node;
 pub use self::notice::Notice;
 pub use self::plan::plan;
@@ -89,7 +91,9 @@ pub use crate::compat::ctdb_tools::WithCtdbTools;
 use crate::host::Placed;
 use crate::leases::Leases;
 use crate::leases::node_list::NodeList;
-use crate::machine::{AddressLease, Datagram, DatagramPath, Deadline, Depth, Input, Machine, Outbox, PortId};
+use crate::machine::{
+    AddressLease, Datagram, DatagramPath, Deadline, Depth, Input, Level, Machine, Outbox, PortId,
+};
 use crate::time::Instant;
 
 /// The port on which the machine accepts other nodes' streams at its first address.
@@ -260,6 +264,13 @@ impl Cluster {
     #[must_use]
     pub fn is_ready(&self) -> bool {
         self.node().is_some_and(Node::is_ready)
+    }
+
+    /// The level at which to log a notice of the last input. What is a step of an ordinary procedure is no warning, such as
+    /// a missing node that has not been started yet. If it lasts too long, the notice is repeated as a warning.
+    #[must_use]
+    pub fn log_level(&self, notice: &Notice) -> Level {
+        if self.node().is_some_and(|node| node.is_expected(notice)) { Level::Info } else { notice.severity() }
     }
 
     fn node(&self) -> Option<&Node> {

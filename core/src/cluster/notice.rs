@@ -116,7 +116,8 @@ notices! {
     /// This node no longer holds an address.
     "released" Info Released { address: IpAddr } [address] => "{address}";
     /// Addresses have moved from one node to another for one reason. `unserved` is their longest downtime.
-    "moved" Info Moved { addresses: Vec<IpAddr>, from: Option<u32>, to: Option<u32>, unserved: Duration, why: String, text: String }
+    "moved" Info Moved { addresses: Vec<IpAddr>, from: Option<u32>, to: Option<u32>,
+        from_address: Option<IpAddr>, to_address: Option<IpAddr>, unserved: Duration, why: String, text: String }
         [addresses, from, to] => "{text}";
     /// A route or rule cannot be installed.
     "route-failed" Warn RouteFailed { problem: String } [problem] => "{problem}; retrying every second";
@@ -184,6 +185,20 @@ notices! {
         "check {check} is down on this node: {failure}";
     /// Such a check has been up on no node for a few seconds.
     "check-down-everywhere" Warn CheckDownEverywhere { check: String } [check] => "check {check} is up on no node";
+    /// A node has exited after a graceful shutdown.
+    "node-stopped" Info NodeStopped { node: u32, at: IpAddr, up: u32, all: u32 } [node] =>
+        "node {at} has shut down; {up} of {all} nodes connected";
+    /// Another node's file differs from this node's.
+    "config-differs" Warn ConfigDiffers { at: IpAddr, sections: Vec<String> } [at] =>
+        "node {at} uses a different standin.toml from this host ({}): make the files identical, then run `standin reload` \
+         on both", sections.join(", ");
+    /// Addresses were down, and are served by the same node as before. `unserved` is their longest downtime.
+    "outage" Info Outage { addresses: Vec<IpAddr>, at: IpAddr, unserved: Duration, why: String, text: String }
+        [addresses, at] => "{text}";
+    /// This node has lost sight of the holder of addresses, usually because it has no quorum.
+    "holder-unknown" Warn HolderUnknown { addresses: Vec<IpAddr>, why: String, text: String } [addresses] => "{text}";
+    /// This node has learnt who serves addresses, and knows of no move.
+    "holder-known" Info HolderKnown { addresses: Vec<IpAddr>, at: IpAddr, text: String } [addresses, at] => "{text}";
     /// This node begins to claim an address at its provider.
     "claiming" Info Claiming { address: IpAddr } [address] => "{address}";
     /// The provider has confirmed that it routes an address to this host, which now serves it.

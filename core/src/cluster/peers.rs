@@ -54,6 +54,8 @@ pub(super) struct Peer {
     digest: u64,
     /// `lists` was emptied when the peer went down.
     stale_lists: bool,
+    /// `lists` may be outdated: its last heartbeat names others, which have not arrived.
+    pub(super) lists_outdated: bool,
     /// Its last details, and when they arrived.
     pub(super) details: Option<(Details, Instant)>,
     /// When a heartbeat that names another list last arrived.
@@ -140,6 +142,7 @@ impl Peer {
         }
         let is_news = new.is_some() || self.stale_lists && report.digest == self.digest;
         self.stale_lists &= !is_news;
+        self.lists_outdated = report.digest != self.digest;
         let lists_before = is_news.then(|| core::mem::replace(&mut self.lists, Arc::clone(&self.sent_lists)));
         if trailer.is_none() && returned {
             self.details = None;
@@ -167,6 +170,16 @@ impl Peer {
     /// The incarnation that its lists are from.
     pub(super) const fn incarnation(&self) -> u64 {
         self.newest.0
+    }
+
+    /// A recent reading of the peer's clock as one of this node's.
+    pub(super) fn local_time(&self, micros: u64) -> Option<Instant> {
+        Some(Instant(self.heard?.0.saturating_add(micros).saturating_sub(self.sent)))
+    }
+
+    /// Whether its last known incarnation has announced a graceful shutdown, to this node or to another.
+    pub(super) const fn has_stopped(&self) -> bool {
+        self.state.stopping || self.loss.stopped > 0 && self.loss.stopped >= self.incarnation()
     }
 
     /// Marks the peer as down, and returns what it held.
@@ -227,6 +240,7 @@ pub(super) struct Path {
     missed: Option<Instant>,
     /// Since when lease messages arrive by TCP only.
     stream_only_since: Option<Instant>,
+    last_stream: Instant,
     /// That has lasted, and has been logged.
     pub(super) udp_blocked: bool,
 }
@@ -241,6 +255,10 @@ impl Path {
     /// A lease message has arrived by TCP. Returns whether UDP counts as blocked from now on.
     pub(super) fn by_stream(&mut self, now: Instant, misses_udp: bool) -> bool {
         self.missed = misses_udp.then_some(now);
+        // After a stall of either node nothing has arrived at all, which says nothing about UDP.
+        if !is_recent(now, Some(core::mem::replace(&mut self.last_stream, now))) {
+            self.stream_only_since = None;
+        }
         let blocked = now.since(*self.stream_only_since.get_or_insert(now)) >= UDP_BLOCKED_AFTER;
         blocked && !core::mem::replace(&mut self.udp_blocked, true)
     }
@@ -304,5 +322,20 @@ impl Peers {
     pub(super) fn can_take(&self, address: IpAddr) -> bool {
         let offers = |lists: &Lists| lists.offers.contains(&address) || lists.failed.contains(&address);
         self.0.values().any(|peer| peer.leased && !peer.state.stopping && offers(&peer.lists))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn udp_counts_as_blocked_after_seconds_of_heartbeats_by_tcp_but_not_after_a_stall() {
+        let blocked_at = |tenths: &[u64]| {
+            let mut path = Path::default();
+            tenths.iter().copied().find(|at| path.by_stream(Instant(at * 100_000), false))
+        };
+        assert_eq!(blocked_at(&(10..60).collect::<Vec<_>>()), Some(40));
+        assert_eq!(blocked_at(&[10, 60, 61]), None);
     }
 }

@@ -55,6 +55,8 @@ struct Logged {
 /// How the leases have changed since they were last logged.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Changes {
+    /// When a lease has ended, if one has.
+    pub(super) ended: Option<Instant>,
     /// A new lease has begun.
     pub(super) acquired: bool,
     /// The lease has begun or ended, or the leader is another.
@@ -82,15 +84,17 @@ impl Quorum {
         }
     }
 
-    /// Works towards the `nodes` of the file.
-    pub(super) fn poll_membership(&mut self, cx: &mut Context<'_>, file: &[IpAddr]) {
+    /// Works towards the `nodes` of the file. Returns whether another node's file has turned out to hold that up.
+    pub(super) fn poll_membership(&mut self, cx: &mut Context<'_>, file: &[IpAddr]) -> bool {
         if self.membership.is_due(cx.now) {
             self.membership.set_configured(cx.now, file);
             self.membership.poll(cx.now, &mut self.leases, &mut self.effects);
             if let Some(at) = self.membership.take_mismatch(cx.now) {
                 cx.notice(Notice::NodesWait { at });
+                return true;
             }
         }
+        false
     }
 
     /// Passes the membership what concerns it of a message. Returns whether that was all of it.
@@ -170,7 +174,8 @@ impl Quorum {
                 cx.notice(Notice::LeaseEnded { node: member.0, at });
             }
         }
-        Changes { acquired, any: lost || acquired || from != logged.leader }
+        let ended = before.filter(|_| lost).map(|end| end.min(cx.now));
+        Changes { ended, acquired, any: lost || acquired || from != logged.leader }
     }
 
     /// The leader, as far as this node can know: without a lease it cannot.

@@ -61,6 +61,7 @@ pub(super) struct Details {
     /// The addresses that it withholds because their routes or rules have failed, and why for the first.
     pub(super) unrouted: Vec<IpAddr>,
     pub(super) route_problem: String,
+    pub(super) failed_checks: Vec<FailedCheck>,
     pub(super) claims: Vec<ClaimFailure>,
 }
 
@@ -72,6 +73,17 @@ pub(super) struct ClaimFailure {
     /// The node leaves it to others.
     pub(super) withheld: bool,
     pub(super) problem: String,
+}
+
+/// The last time that a check went down, in microseconds by the clock in the reporting node's heartbeats.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct FailedCheck {
+    pub(super) name: String,
+    /// When its service was last known to work.
+    pub(super) passed: u64,
+    /// When it counted as down.
+    pub(super) down: u64,
 }
 
 /// A path on which nothing of `node` arrives, although another works. `local` is the reporting node's end.
@@ -241,9 +253,10 @@ macro_rules! numbers {
 
 records! {
     Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
-        fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims }
+        fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks }
     ClaimFailure { address, withheld, problem }
     SilentPath { node, local, remote }
+    FailedCheck { name, passed, down }
     CheckStatus { name, up, serves_last, failures, successes, failure; for_addresses }
     InterfaceStatus { name, up, problem }
     OtherHolder { address, mac }
@@ -407,6 +420,7 @@ mod tests {
             silent_paths: [SilentPath { node: address, local: address, remote: address }].into(),
             unrouted: [address].into(),
             route_problem: text(),
+            failed_checks: [FailedCheck { name: text(), passed: 1, down: 2 }].into(),
             claims: [ClaimFailure { address, withheld: true, problem: text() }].into(),
         };
         let end = SocketAddr::new(address, 445);

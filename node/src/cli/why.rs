@@ -1,4 +1,4 @@
-//! `standin why`: which node had an address when, and why it moved.
+//! `standin why`: which node had an address when, why it moved, and how long it was down.
 
 use std::net::IpAddr;
 use std::path::Path;
@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use crate::ctdb::moves::{self, Move};
 use serde_json::json;
-use standin_core::cluster::Status;
+use standin_core::cluster::{MoveStage, Status};
 
 use super::client::{Client, sockets};
 use super::failure::{Failure, Outcome, well_if};
 use super::read_timeout::read_within;
 use super::{nodes, table};
+use crate::runtime::moves_file::{Record, read_records};
 
 /// Moves that are shown.
 const SHOWN: usize = 100;
@@ -20,16 +21,25 @@ const SHOWN: usize = 100;
 pub(crate) fn why(address: IpAddr, socket: Option<&Path>, as_json: bool) -> Outcome {
     let address = address.to_canonical();
     let mut client = Client::open(socket);
-    let cluster = client.as_mut().ok().and_then(|client| client.status().ok());
+    let status = match &mut client {
+        Ok(client) => client.status().map_err(|failure| failure.what),
+        Err(failure) => Err(failure.what.clone()),
+    };
+    // The other lines list the sockets that were tried.
+    let failure = status.as_ref().err().and_then(|what| what.lines().next()).unwrap_or_default().to_owned();
+    let cluster = status.ok();
     let theirs = match (&mut client, &cluster) {
         (Ok(client), Some(cluster)) => client.moves_known_elsewhere(cluster, address),
         _ => Vec::new(),
     };
     let sockets = client.map_or_else(|_| sockets(socket), |client| vec![client.socket]);
     let file = sockets.first().map(|socket| moves::file_of(socket)).unwrap_or_default();
-    let all = read_within(&file, moves::read)?
+    let all = read_within(&file, read_records)?
         .map_err(|error| Failure::refused(format!("{}: {error}", file.display())))?;
-    let mut all: Vec<_> = all.into_iter().filter(|one| one.address == address).collect();
+    let mut all = settled(all.into_iter().filter(|one| one.moved.address == address));
+    if let Some(cluster) = &cluster {
+        all.iter_mut().for_each(|one| renumber(one, cluster));
+    }
     theirs.into_iter().for_each(|one| complete(&mut all, one));
     let moves = all.split_off(all.len().saturating_sub(SHOWN));
     let now = cluster.as_ref().and_then(|now| now.address(address));
@@ -47,7 +57,9 @@ pub(crate) fn why(address: IpAddr, socket: Option<&Path>, as_json: bool) -> Outc
         }
         table::print_json(object);
     } else {
-        if cluster.is_some() && now.is_none() {
+        if cluster.is_none() {
+            table::say(format_args!("No daemon answers here ({failure}); showing the moves on disk."));
+        } else if now.is_none() {
             table::say(format_args!("{address} is no longer an address of this cluster."));
         }
         print(address, cluster.as_ref(), node, &moves);
@@ -58,12 +70,34 @@ pub(crate) fn why(address: IpAddr, socket: Option<&Path>, as_json: bool) -> Outc
     Ok(well_if(now.is_none() || node.is_some()))
 }
 
+/// The records without the provisional ones that a later record has settled.
+fn settled(records: impl Iterator<Item = Record>) -> Vec<Record> {
+    let mut all: Vec<Record> = Vec::new();
+    for one in records {
+        if matches!(one.stage, MoveStage::Resolved | MoveStage::Withdrawn) {
+            all.pop_if(|last| last.stage == MoveStage::Provisional);
+        }
+        if one.stage != MoveStage::Withdrawn {
+            let stage = if one.stage == MoveStage::Provisional { one.stage } else { MoveStage::Final };
+            all.push(Record { stage, ..one });
+        }
+    }
+    all
+}
+
+/// Gives the hosts of a record the numbers that they have now.
+fn renumber(one: &mut Record, cluster: &Status) {
+    let number = |host| cluster.nodes.iter().find(|node| Some(node.address) == host).map(|node| node.number);
+    one.moved.from = number(one.from_address).or(one.moved.from);
+    one.moved.to = number(one.to_address).or(one.moved.to);
+}
+
 /// Clocks of hosts differ, and a node hears of a move later than the one that the address leaves.
 const SAME_MOVE: Duration = Duration::from_secs(3);
 
 /// Merges a move that another node has recorded: it knows best why it released an address, and it alone knows of a
 /// repair.
-fn complete(all: &mut Vec<Move>, one: Move) {
+fn complete(all: &mut Vec<Record>, one: Move) {
     let time = |one: &Move| humantime::parse_rfc3339(&one.time).ok();
     let Some(at) = time(&one) else { return };
     let apart = |other: &Move| match time(other)?.duration_since(at) {
@@ -74,24 +108,38 @@ fn complete(all: &mut Vec<Move>, one: Move) {
         (other.from, other.to) == (one.from, one.to) && apart(other).is_some_and(|apart| apart < SAME_MOVE)
     };
     if one.from == one.to {
-        let place = all.iter().take_while(|other| time(other) <= Some(at)).count();
-        all.insert(place, one);
-    } else if let Some(known) = all.iter_mut().find(is_same) {
+        let place = all.iter().take_while(|other| time(&other.moved) <= Some(at)).count();
+        all.insert(place, one.into());
+    } else if let Some(known) = all.iter_mut().map(|known| &mut known.moved).find(is_same) {
         known.why = one.why;
     }
 }
 
-fn print(address: IpAddr, cluster: Option<&Status>, node: Option<u32>, moves: &[Move]) {
-    let name = |node: Option<u32>| match (node, cluster) {
-        (Some(node), Some(cluster)) => nodes::name(cluster, node),
-        (Some(node), None) => node.to_string(),
-        (None, _) => "none".to_owned(),
-    };
+/// A node of a record. One that has left the cluster is named by its address alone: another may have its number.
+fn name(cluster: Option<&Status>, node: Option<u32>, host: Option<IpAddr>) -> String {
+    let is_member =
+        |cluster: &&Status| host.is_none_or(|host| cluster.nodes.iter().any(|node| node.address == host));
+    match (node, cluster.filter(is_member), host) {
+        (None, ..) => "none".to_owned(),
+        (Some(node), Some(cluster), _) => nodes::name(cluster, node),
+        (Some(_), None, Some(host)) => host.to_string(),
+        (Some(node), None, None) => node.to_string(),
+    }
+}
+
+fn downtime(one: &Record) -> String {
+    match one.down_seconds {
+        None => "-".to_owned(),
+        Some(seconds) if seconds < 0.1 => "< 0.1 s".to_owned(),
+        Some(seconds) => format!("{}{seconds:.1} s", if one.at_most { "<= " } else { "" }),
+    }
+}
+
+fn print(address: IpAddr, cluster: Option<&Status>, node: Option<u32>, moves: &[Record]) {
     match (cluster, node) {
-        (None, _) => {
-            table::say("No daemon answers here, or permission was denied; showing the moves on disk.");
+        (_, Some(_)) => {
+            table::say(format_args!("{address} is served by node {}.", name(cluster, node, None)));
         }
-        (_, Some(_)) => table::say(format_args!("{address} is served by node {}.", name(node))),
         (Some(cluster), None) if cluster.address(address).is_some() && !cluster.knows_holders() => {
             table::say(format_args!(
                 "This node has no quorum: it does not serve {address}, and cannot know who does."
@@ -100,7 +148,7 @@ fn print(address: IpAddr, cluster: Option<&Status>, node: Option<u32>, moves: &[
         (Some(cluster), None) if cluster.address(address).is_some() => {
             table::say(format_args!("{address} is NOT SERVED."));
         }
-        (Some(_), None) => {}
+        (_, None) => {}
     }
     if let Some(note) = cluster.and_then(|cluster| super::claims::note(cluster, cluster.address(address)?)) {
         table::say(format_args!("At the provider: {note}."));
@@ -109,6 +157,42 @@ fn print(address: IpAddr, cluster: Option<&Status>, node: Option<u32>, moves: &[
         return;
     }
     table::say("");
-    let row = |one: &Move| [table::moment(&one.time), name(one.from), name(one.to), one.why.clone()];
-    table::print(["TIME (UTC)", "FROM NODE", "TO NODE", "WHY"], moves.iter().map(row));
+    let row = |one: &Record| {
+        let Move { time, from, to, why, .. } = &one.moved;
+        let is_known = one.stage != MoveStage::Provisional;
+        let to = if is_known { name(cluster, *to, one.to_address) } else { "unknown".to_owned() };
+        [table::moment(time), name(cluster, *from, one.from_address), to, downtime(one), why.clone()]
+    };
+    table::print(["TIME (UTC)", "FROM NODE", "TO NODE", "DOWNTIME", "WHY"], moves.iter().map(row));
+}
+
+#[cfg(test)]
+mod tests {
+    use standin_core::cluster::NodeStatus;
+
+    use super::*;
+
+    fn record(why: &str, stage: MoveStage) -> Record {
+        let (time, address) = (String::new(), [192, 0, 2, 1].into());
+        Record { stage, ..Move { time, address, from: Some(0), to: Some(1), why: why.into() }.into() }
+    }
+
+    #[test]
+    fn a_provisional_record_is_shown_until_it_is_settled() {
+        use MoveStage::{Final, Provisional, Resolved, Withdrawn};
+        let stages = [Final, Provisional, Withdrawn, Provisional, Resolved, Provisional, Final, Provisional];
+        let records = stages.into_iter().enumerate().map(|(at, stage)| record(&at.to_string(), stage));
+        assert_eq!(settled(records).into_iter().map(|one| one.moved.why).collect::<String>(), "04567");
+    }
+
+    #[test]
+    fn a_record_names_the_same_hosts_after_nodes_are_renumbered() {
+        let [left, stayed] = [1, 2].map(|host| Some(IpAddr::from([10, 0, 0, host])));
+        let mut cluster = Status::default();
+        cluster.nodes.push(NodeStatus::new(0, stayed.unwrap()));
+        let mut one = Record { from_address: left, to_address: stayed, ..record("", MoveStage::Final) };
+        renumber(&mut one, &cluster);
+        assert_eq!(name(Some(&cluster), one.moved.from, left), "10.0.0.1");
+        assert_eq!(name(Some(&cluster), one.moved.to, stayed), "0 (10.0.0.2)");
+    }
 }

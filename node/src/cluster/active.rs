@@ -110,8 +110,17 @@ impl Active {
     fn apply(&mut self, Loaded { file, bytes, sections, keys, is_witness, .. }: Loaded) {
         let all = keys.into_iter().map(Rc::new).collect();
         self.key.replace(Keys { all, file: file.key_file.clone(), or_none: file.accept_without_key });
+        // A reload repeats no warning, and `accept-without-key` is a step in adding a key.
+        let mut expected = Vec::new();
+        if self.last_reload.count > 0 {
+            let (key_file, accept_without_key) = (file.key_file.clone(), file.accept_without_key);
+            expected = ClusterFile { key_file, accept_without_key, ..(*self.file).clone() }.warnings();
+        }
         for warning in file.warnings() {
-            tracing::warn!("{}: {warning}", self.path().display());
+            match expected.contains(&warning) {
+                true => tracing::info!("{}: {warning}", self.path().display()),
+                false => tracing::warn!("{}: {warning}", self.path().display()),
+            }
         }
         if file.metrics != self.file.metrics {
             self.metrics.listen(file.metrics);

@@ -4,7 +4,6 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
-use std::time::UNIX_EPOCH;
 
 use standin_core::address_options::is_link_local;
 use standin_core::cluster::{
@@ -34,7 +33,7 @@ use crate::runtime::clock::Clock;
 use crate::runtime::cluster_key::guard::KeyGuard;
 use crate::runtime::driver::{ClockFacts, HostEvent, HostOps};
 use crate::runtime::jobs::{addresses, files};
-use crate::runtime::moves_file::{Move, MovesFile};
+use crate::runtime::moves_file::MovesFile;
 use crate::runtime::pace::Pace;
 use crate::runtime::streams::Handshake;
 use crate::runtime::streams::fd_limit::Caller;
@@ -135,12 +134,8 @@ impl<E: Extension> ClusterHostOps<E> {
     }
 
     fn record_moves(&mut self, moves: Vec<MoveRecord>) {
-        moves.iter().for_each(|one| self.views.metrics.moved(&one.cause));
-        let stored = |MoveRecord { unix_micros, address, from, to, why, .. }| {
-            let time = UNIX_EPOCH + std::time::Duration::from_micros(u64::try_from(unix_micros).unwrap_or(0));
-            Move { time: humantime::format_rfc3339_micros(time).to_string(), address, from, to, why }
-        };
-        self.moves.record(moves.into_iter().map(stored).collect());
+        moves.iter().for_each(|one| self.views.metrics.recorded(one));
+        self.moves.record(moves);
     }
 }
 
@@ -237,8 +232,8 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
         self.work.running.remove(&job).is_some() || matches!(done, Done::AnnouncementDropped(_))
     }
 
-    fn noticed(&mut self, _: &E::Machine, notice: &Notice) {
-        log::notice(notice);
+    fn noticed(&mut self, machine: &E::Machine, notice: &Notice) {
+        log::notice(notice, machine.as_ref().log_level(notice));
         if let Notice::ReloadFailed { errors } = notice {
             self.active.reload_failed(errors);
         } else if let Notice::Listening { .. } = notice {

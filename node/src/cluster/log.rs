@@ -2,13 +2,13 @@
 
 use serde_json::{Value, json};
 use standin_core::cluster::Notice;
-use standin_core::machine::Noticed as _;
+use standin_core::machine::{Level, Noticed as _};
 
 use crate::os::log::{About, event, facts_of};
 
 /// Logs a notice. Each line of a failed reload's errors comes first.
 #[expect(clippy::wildcard_enum_match_arm, reason = "most notices are logged alike")]
-pub(super) fn notice(notice: &Notice) {
+pub(super) fn notice(notice: &Notice, level: Level) {
     let kind = Notice::KINDS[notice.kind()];
     let (mut check, mut address, mut separator) = (None, None, " ");
     match notice {
@@ -21,7 +21,7 @@ pub(super) fn notice(notice: &Notice) {
         _ => {}
     }
     let about = About { check, address: address.as_deref() };
-    event(notice.severity(), kind, &facts(notice), about, &format!("{kind}{separator}{notice}"));
+    event(level, kind, &facts(notice), about, &format!("{kind}{separator}{notice}"));
 }
 
 /// The `facts` of the JSON log, including the names that earlier releases used.
@@ -33,7 +33,10 @@ fn facts(notice: &Notice) -> Value {
         fields.insert("pnn".into(), node);
     }
     match notice {
-        Notice::Moved { .. } => drop(fields.remove("text")),
+        Notice::Moved { .. }
+        | Notice::Outage { .. }
+        | Notice::HolderUnknown { .. }
+        | Notice::HolderKnown { .. } => drop(fields.remove("text")),
         Notice::NodeDown { .. } => drop(fields.insert("cause".into(), json!("Silence"))),
         // With leases a node never knows the next holder when it releases an address.
         Notice::Released { .. } => drop(fields.insert("holder".into(), Value::Null)),
@@ -61,9 +64,20 @@ mod tests {
         assert_eq!((&dead["pnn"], &dead["node"], &dead["cause"]), (&json!(2), &json!(2), &json!("Silence")));
         assert_eq!(facts(&Notice::Stopping), json!({ "what": "Ordered" }));
         let (why, text, unserved) = ("moved by hand".into(), "text".into(), Duration::from_millis(3));
-        let moved = Notice::Moved { addresses: vec![at], from: Some(0), to: None, unserved, why, text };
-        let released =
-            json!({ "addresses": [at], "from": 0, "to": null, "unserved": 3000, "why": "moved by hand" });
+        let moved = Notice::Moved {
+            addresses: vec![at],
+            from: Some(0),
+            to: None,
+            from_address: Some(at),
+            to_address: None,
+            unserved,
+            why,
+            text,
+        };
+        let released = json!({
+            "addresses": [at], "from": 0, "to": null, "unserved": 3000, "why": "moved by hand",
+            "from_address": at, "to_address": null,
+        });
         assert_eq!(facts(&moved), released);
     }
 }

@@ -34,7 +34,7 @@ use crate::runtime::clock::Clock;
 use crate::runtime::cluster_key::guard::KeyGuard;
 use crate::runtime::driver::{Driver, HostEvent};
 use crate::runtime::metrics::node::NodeMetrics;
-use crate::runtime::moves_file::MovesFile;
+use crate::runtime::moves_file::{MovesFile, last_holders};
 
 pub use crate::compat::cluster_file::start::*;
 
@@ -150,9 +150,10 @@ async fn drive<E: Extension>(
     let kernel = Kernel::open(facts.clone()).await.map_err(system("cannot open a netlink socket"))?;
     let control = Control::open(Path::new(RUN), move |id, request| order(Order::Request(id, request)))
         .map_err(system("cannot open the control socket"))?;
-    let moves;
-    (moves, startup.last_holders) =
+    let (moves, records) =
         MovesFile::open(Path::new(STATE).join("moves.json")).map_err(system("cannot start a thread"))?;
+    startup.last_holders = last_holders(&records);
+    drop(records);
     extension.activated(&loaded.file, loaded.is_witness);
     let read_only_sockets = vec![control.read_only_socket(), extension.read_only_socket()];
     let active = Active::new(path, loaded, &kernel, read_only_sockets);

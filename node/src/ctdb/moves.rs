@@ -88,9 +88,10 @@ impl MoveRecord {
     /// # Errors
     /// If the system gives no thread.
     pub fn open(file: PathBuf, clock: Clock) -> io::Result<Self> {
-        let (to_disk, holders) = MovesFile::open(file)?;
-        let log =
-            moves::MoveLog::after(holders.into_iter().map(|(address, to)| (address, to.map(Pnn))).collect());
+        let (to_disk, records) = MovesFile::open(file)?;
+        let log = moves::MoveLog::after(
+            records.iter().map(|one| (one.moved.address, one.moved.to.map(Pnn))).collect(),
+        );
         Ok(Self { log, clock, to_disk })
     }
 
@@ -131,7 +132,7 @@ impl MoveRecord {
             to: one.to.map(|to| to.0),
             why: one.reason.told(&told),
         };
-        self.to_disk.record(moves.iter().map(record).collect());
+        self.to_disk.record(moves.iter().map(record));
         moves
     }
 }

@@ -34,6 +34,9 @@ pub(super) const LEFTOVER: Duration = Duration::from_secs(2);
 /// A host that has an address answers a probe within this time.
 pub(super) const PROBE_TIMEOUT: Duration = Duration::from_millis(300);
 
+/// A device that answers none of so many probes in a row has the address no more.
+pub(super) const PROBES: usize = 3;
+
 /// Shortest time between two answers to other hosts about an address.
 const ANSWER_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -104,6 +107,17 @@ impl Held {
     /// The interfaces that an address of ours is on: one, unless it is link-local.
     pub(super) fn interfaces(&self, address: IpAddr) -> Option<Vec<String>> {
         self.interfaces.lock().unwrap_or_else(PoisonError::into_inner).get(&address).cloned()
+    }
+
+    /// Whether a device is reported for an address, and has been silent since it was `asked`.
+    pub(super) fn is_silent(&self, address: IpAddr, asked: Instant) -> bool {
+        let others = self.others.lock().unwrap_or_else(PoisonError::into_inner);
+        others.get(&address).is_some_and(|(heard, _)| *heard < asked)
+    }
+
+    /// The device that had an address has gone.
+    pub(super) fn forget_other(&self, address: IpAddr) {
+        self.others.lock().unwrap_or_else(PoisonError::into_inner).remove(&address);
     }
 
     /// The devices that answer for addresses of ours now.

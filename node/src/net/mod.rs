@@ -315,6 +315,17 @@ impl Net {
         {
             let _ = net.announce(&interface, address).await;
         }
+        for _ in 1..duplicate_address::PROBES {
+            if held.is_silent(address, asked)
+                && let Some(net) = if_held()
+            {
+                net.probe(&interface, address).await;
+            }
+            tokio::time::sleep(duplicate_address::PROBE_TIMEOUT).await;
+        }
+        if held.is_silent(address, asked) {
+            held.forget_other(address);
+        }
     }
 
     /// Sends one bare ACK as if from `from`, which need not be an address of this host.

@@ -1,4 +1,5 @@
-//! `moves.json`, the stored history of moves: one line of JSON for each.
+//! `moves.json`, the stored history of moves: one line of JSON for each. Later releases add fields, which earlier
+//! ones ignore.
 //!
 //! Nothing waits for the disk, and only the history suffers if it is full: what cannot be written is lost.
 
@@ -10,9 +11,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use standin_core::cluster::{MoveRecord, MoveStage};
 
 use super::mutex::lock;
 use crate::os::blocking;
@@ -41,27 +44,94 @@ pub struct Move {
     pub why: String,
 }
 
+/// A line of the file: a move, and what only a `standin.toml` cluster records about it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Record {
+    #[serde(flatten)]
+    pub(crate) moved: Move,
+    /// The addresses of the two nodes. Their numbers may mean other hosts by now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) from_address: Option<IpAddr>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) to_address: Option<IpAddr>,
+    /// The downtime that ended with it, if known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) down_seconds: Option<f64>,
+    /// That is an upper bound.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) at_most: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) stage: MoveStage,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+impl From<Move> for Record {
+    fn from(moved: Move) -> Self {
+        let (from_address, to_address, down_seconds, at_most, stage) = Default::default();
+        Self { moved, from_address, to_address, down_seconds, at_most, stage }
+    }
+}
+
+impl From<MoveRecord> for Record {
+    fn from(one: MoveRecord) -> Self {
+        let MoveRecord { address, from, to, from_address, to_address, why, at_most, stage, .. } = one;
+        let time = UNIX_EPOCH + Duration::from_micros(u64::try_from(one.unix_micros).unwrap_or(0));
+        let moved = Move { time: humantime::format_rfc3339_micros(time).to_string(), address, from, to, why };
+        let down_seconds = one.downtime.map(|time| time.as_micros().div_ceil(1_000) as f64 / 1e3);
+        Self { moved, from_address, to_address, down_seconds, at_most, stage }
+    }
+}
+
+/// The last holder of each address by number and address, or that there was none. Where that is unknown, there is no entry.
+pub(crate) fn last_holders(records: &[Record]) -> BTreeMap<IpAddr, Option<(u32, IpAddr)>> {
+    let mut holders = BTreeMap::new();
+    for Record { moved, to_address, stage, .. } in records {
+        if *stage == MoveStage::Provisional || moved.to.is_some() != to_address.is_some() {
+            holders.remove(&moved.address);
+        } else {
+            holders.insert(moved.address, moved.to.zip(*to_address));
+        }
+    }
+    holders
+}
+
 /// The moves of a file, the oldest first. A line that was torn is passed over.
 ///
 /// # Errors
 /// If there is a file, and it cannot be read.
 pub fn read(file: &Path) -> io::Result<Vec<Move>> {
+    read_lines(file)
+}
+
+/// The same with all fields.
+pub(crate) fn read_records(file: &Path) -> io::Result<Vec<Record>> {
+    read_lines(file)
+}
+
+fn read_lines<T: DeserializeOwned>(file: &Path) -> io::Result<Vec<T>> {
     match fs::read(file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-        text => Ok(parse(&text?)),
+        text => Ok(parse_lines(&text?)),
     }
 }
 
 /// The moves in a text of that format. A torn line is skipped.
 #[must_use]
 pub fn parse(text: &[u8]) -> Vec<Move> {
+    parse_lines(text)
+}
+
+fn parse_lines<T: DeserializeOwned>(text: &[u8]) -> Vec<T> {
     text.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok()).collect()
 }
 
 /// Appends to the file from a thread of its own.
 #[derive(Debug)]
 pub(crate) struct MovesFile {
-    to_disk: Option<SyncSender<Vec<Move>>>,
+    to_disk: Option<SyncSender<Vec<Record>>>,
     /// Disconnects when the thread has ended. The mutex only makes the type `Sync`.
     ended: Mutex<Receiver<()>>,
 }
@@ -75,24 +145,22 @@ impl Drop for MovesFile {
 }
 
 impl MovesFile {
-    /// Opens the file, and returns with it the last holder of each address that it names.
-    pub(crate) fn open(file: PathBuf) -> io::Result<(Self, BTreeMap<IpAddr, Option<u32>>)> {
+    /// Opens the file, and returns with it what it has recorded.
+    pub(crate) fn open(file: PathBuf) -> io::Result<(Self, Vec<Record>)> {
         let path = file.clone();
-        let known = blocking::within(READ_TIMEOUT, move || read(&path)).flatten().unwrap_or_default();
+        let known = blocking::within(READ_TIMEOUT, move || read_records(&path)).flatten().unwrap_or_default();
         let (lines, (to_disk, moves)) = (known.len(), sync_channel(WAITING));
         let (running, ended) = sync_channel(0);
         thread::Builder::new().name("moves".into()).spawn(move || {
             write_all(&file, lines, &moves);
             drop(running);
         })?;
-        Ok((
-            Self { to_disk: Some(to_disk), ended: Mutex::new(ended) },
-            known.iter().map(|one| (one.address, one.to)).collect(),
-        ))
+        Ok((Self { to_disk: Some(to_disk), ended: Mutex::new(ended) }, known))
     }
 
     /// Queues moves for the disk, or drops them if too many are waiting.
-    pub(crate) fn record(&self, moves: Vec<Move>) {
+    pub(crate) fn record(&self, moves: impl IntoIterator<Item = impl Into<Record>>) {
+        let moves = moves.into_iter().map(Into::into).collect();
         if self.to_disk.as_ref().is_some_and(|to_disk| to_disk.try_send(moves).is_err()) {
             tracing::debug!("some moves were not recorded: the disk is too slow");
         }
@@ -100,7 +168,7 @@ impl MovesFile {
 }
 
 /// Writes what comes until the daemon ends. `lines`: how many the file has.
-fn write_all(file: &Path, mut lines: usize, moves: &Receiver<Vec<Move>>) {
+fn write_all(file: &Path, mut lines: usize, moves: &Receiver<Vec<Record>>) {
     let mut failed = false;
     for batch in moves {
         let count = batch.len();
@@ -121,7 +189,7 @@ fn write_all(file: &Path, mut lines: usize, moves: &Receiver<Vec<Move>>) {
 }
 
 /// Adds lines in one piece.
-fn append(file: &Path, moves: &[Move]) -> io::Result<()> {
+fn append(file: &Path, moves: &[Record]) -> io::Result<()> {
     if let Some(folder) = file.parent() {
         fs::create_dir_all(folder)?;
     }
@@ -144,7 +212,7 @@ fn append(file: &Path, moves: &[Move]) -> io::Result<()> {
 
 /// Leaves the last moves only: the old file, or the new one, and never half of one.
 fn shorten(file: &Path) -> io::Result<usize> {
-    let moves = read(file)?;
+    let moves = read_records(file)?;
     let kept = &moves[moves.len().saturating_sub(KEPT)..];
     let new = file.with_extension("new");
     let _ = fs::remove_file(&new);
@@ -157,9 +225,22 @@ fn shorten(file: &Path) -> io::Result<usize> {
 mod tests {
     use super::*;
 
-    fn moved(number: u32) -> Move {
+    fn moved(number: u32) -> Record {
         let (time, address) = (crate::os::log::timestamp(), IpAddr::from([192, 0, 2, 1]));
-        Move { time, address, from: Some(number), to: None, why: "node 1 was lost".into() }
+        Move { time, address, from: Some(number), to: None, why: "node 1 was lost".into() }.into()
+    }
+
+    #[test]
+    fn a_restart_resumes_only_with_holders_whose_address_is_recorded() {
+        let text = r#"{"time":"","address":"192.0.2.1","from":0,"to":1,"why":"format 1"}
+            {"time":"","address":"192.0.2.2","from":0,"to":null,"why":"format 1"}
+            {"time":"","address":"192.0.2.3","from":0,"to":1,"why":"","to_address":"10.0.0.2","down_seconds":0.4}
+            {"time":"","address":"192.0.2.4","from":0,"to":1,"why":"","to_address":"10.0.0.2"}
+            {"time":"","address":"192.0.2.4","from":1,"to":null,"why":"","stage":"provisional"}"#;
+        assert_eq!(parse(text.as_bytes()).len(), 5);
+        let expected =
+            [([192, 0, 2, 2].into(), None), ([192, 0, 2, 3].into(), Some((1, [10, 0, 0, 2].into())))];
+        assert_eq!(last_holders(&parse_lines(text.as_bytes())), expected.into());
     }
 
     #[test]

@@ -9,6 +9,7 @@ mod compatibility;
 mod control_protocol;
 mod fence;
 mod heartbeats;
+mod history;
 mod host_network;
 mod interfaces;
 mod maintenance;

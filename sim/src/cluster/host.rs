@@ -6,8 +6,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use standin_core::cluster::{
-    Cluster, CommandEnd, Config, Done, Fact, Fence, Job, Probe, Request, RequestId, Response, RouteFailure,
-    RouteSet, Startup, Status,
+    Cluster, CommandEnd, Config, Done, Fact, Fence, Job, MoveStage, Probe, Request, RequestId, Response,
+    RouteFailure, RouteSet, Startup, Status,
 };
 use standin_core::host;
 use standin_core::leases::node_list::NodeList;
@@ -60,7 +60,7 @@ pub(super) struct Files {
     /// How often the stored node list was deleted or replaced by hand.
     pub(super) list_replacements: u32,
     /// Where each address went last, according to the history of moves.
-    last_holders: BTreeMap<IpAddr, Option<u32>>,
+    last_holders: BTreeMap<IpAddr, Option<(u32, IpAddr)>>,
 }
 
 /// What is wrong with a host; it survives a reboot.
@@ -321,7 +321,13 @@ impl HostModel<Cluster> for Layout {
                 Some((after + world.draw_effort(QUICK), Done::Address(Err(host::AddressError::Other))))
             }
             Job::RecordMoves(moves) => {
-                files_mut(world, host).last_holders.extend(moves.iter().map(|one| (one.address, one.to)));
+                let holders = &mut files_mut(world, host).last_holders;
+                for one in moves {
+                    match one.stage == MoveStage::Provisional {
+                        true => holders.remove(&one.address),
+                        false => holders.insert(one.address, one.to.zip(one.to_address)),
+                    };
+                }
                 None
             }
             Job::Tickle { .. }

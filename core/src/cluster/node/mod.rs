@@ -11,17 +11,20 @@ mod losses;
 mod move_refusals;
 mod moves;
 mod offers;
+mod outages;
 mod pair;
 mod path_events;
 mod pausing;
 mod peer_events;
 mod reachability;
+mod records;
 mod reload;
 mod shutdown;
 mod snapshot;
 mod stalls;
 mod stored_drain;
 mod view;
+mod warnings;
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -37,6 +40,7 @@ use self::reload::Reloads;
 use self::shutdown::Shutdown;
 use self::stalls::WriteWatch;
 use self::stored_drain::StoredDrain;
+use self::warnings::Deferred;
 use super::Cluster;
 use super::assignment::Assignment;
 use super::checks::Checks;
@@ -136,6 +140,7 @@ pub(super) struct Node {
     reloads: Reloads,
     list_write: WriteWatch,
     moves: Moves,
+    deferred: Deferred,
     shutdown: Shutdown,
     blocked: BTreeSet<IpAddr>,
     /// The held addresses that the partner of a pair may serve too.
@@ -202,6 +207,7 @@ impl Node {
             reloads: Reloads::default(),
             list_write: WriteWatch::default(),
             moves: Moves::resume(&startup.last_holders),
+            deferred: Deferred::default(),
             shutdown: Shutdown::Running,
             blocked: BTreeSet::new(),
             provisional: BTreeSet::new(),
@@ -343,6 +349,7 @@ impl Node {
             self.poll_commands(cx);
             self.poll_reload(cx);
             self.poll_check_alarms(cx);
+            self.poll_deferred_warnings(cx);
             self.list_write.poll(cx);
             self.poll_ready(cx.now);
             self.confirm_holders(cx.now);
@@ -354,7 +361,9 @@ impl Node {
             let before = self.progress();
             // The lease is checked against the clock before any address is added or announced.
             self.quorum.poll(cx.now);
-            self.quorum.poll_membership(cx, &self.config.nodes);
+            if self.quorum.poll_membership(cx, &self.config.nodes) {
+                self.deferred.nodes_wait(cx.now);
+            }
             self.apply_lease_effects(cx);
             self.assignment.poll(cx.now, &self.config, &self.criteria, &mut self.quorum);
             self.apply_lease_effects(cx);
@@ -414,6 +423,7 @@ impl Node {
     fn lease_changes(&mut self, cx: &mut Context<'_>) {
         let changes = self.quorum.log_changes(cx);
         self.revision += u64::from(changes.any);
+        self.follow_quorum_gap(cx.now, changes);
         if changes.acquired {
             self.blocked = self.local.guarded().filter(|address| self.is_unwanted(*address)).collect();
             self.observe_all_holders(cx.now);

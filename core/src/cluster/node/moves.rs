@@ -1,47 +1,78 @@
 //! What follows when an address changes its holder: announcements, hooks and routes here, and the history of moves.
+//! What the history reports is interpreted in `outages`, and logged in `records`.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
-use alloc::string::{String, ToString as _};
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use super::Node;
-use crate::addresses::history::{Evidence, History, Move};
+use super::outages::Outages;
+use crate::addresses::history::{Evidence, History, Move, MoveStage};
 use crate::addresses::reason::{Obstacle, Reason};
+use crate::cluster::config::Config;
 use crate::cluster::context::Context;
-use crate::cluster::host::{Job, MoveRecord};
 use crate::cluster::local::Outcome;
-use crate::cluster::notice::Notice;
 use crate::cluster::peers::{Peer, is_served};
 use crate::cluster::wire::Message;
 use crate::host::Placed;
 use crate::leases::lists::{CheckResults, Lists};
+use crate::leases::node_list::NodeList;
 use crate::leases::{Member, Plant};
 use crate::time::{Duration, Instant};
 
-/// The most addresses that one log line names.
-const NAMED_MAX: usize = 10;
-/// Nodes learn of each other's addresses within this time, so shorter downtimes cannot be told apart.
-const RESOLUTION: Duration = Duration::from_millis(100);
+/// The history numbers the hosts that have left the cluster from here, since others may get their numbers.
+const DEPARTED: u32 = 1 << 31;
+/// A node reports why it has released an address with the same heartbeat, or in details that follow at once.
+const REPORT_DELAY: Duration = Duration::from_millis(500);
 
 /// The history of moves, and the operators' part in it.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Moves {
     history: History,
+    /// The hosts that the history names: the number that each last had, and its address.
+    hosts: BTreeMap<Member, (u32, IpAddr)>,
+    pub(super) outages: Outages,
     /// Where an operator last moved each address, and when this node learnt of it.
     manual: BTreeMap<IpAddr, (Member, Instant)>,
     /// The last holder of each address, and when this node learnt of it.
     arrivals: BTreeMap<IpAddr, (Member, Instant)>,
-    /// The addresses that a peer claims which may no longer run.
+    /// The addresses that a peer claims which may no longer run, or whose report may be outdated.
     unconfirmed: BTreeSet<IpAddr>,
 }
 
 impl Moves {
-    pub(super) fn resume(holders: &BTreeMap<IpAddr, Option<u32>>) -> Self {
-        let holders = holders.iter().map(|(address, holder)| (*address, holder.map(Member)));
-        Self { history: History::resume(holders.collect()), ..Self::default() }
+    pub(super) fn resume(holders: &BTreeMap<IpAddr, Option<(u32, IpAddr)>>) -> Self {
+        let hosts: BTreeSet<(u32, IpAddr)> = holders.values().flatten().copied().collect();
+        let hosts: BTreeMap<_, _> = (DEPARTED..).map(Member).zip(hosts).collect();
+        let member = |host| hosts.iter().find(|(_, known)| **known == host).map(|(member, _)| *member);
+        let holders = holders.iter().map(|(address, holder)| (*address, holder.and_then(member))).collect();
+        Self { history: History::resume(holders), hosts, ..Self::default() }
+    }
+
+    /// Follows the hosts to their numbers in a new list.
+    pub(super) fn renumber(&mut self, list: &NodeList) {
+        let listed = list.iter().map(|(member, entry)| (member, (member.0, entry.address)));
+        let mut numbers = BTreeMap::new();
+        for (unused, (before, host)) in
+            (DEPARTED..).zip(core::mem::replace(&mut self.hosts, listed.collect()))
+        {
+            let member = list.find(host.1).unwrap_or(Member(unused));
+            self.hosts.entry(member).or_insert(host);
+            numbers.insert(before, member);
+        }
+        let new = |member: Member| numbers.get(&member).copied().unwrap_or(member);
+        self.history.renumber(new);
+        for (member, _) in self.manual.values_mut().chain(self.arrivals.values_mut()) {
+            *member = new(*member);
+        }
+    }
+
+    /// The number and the address of a host that the history names.
+    pub(super) fn host(&self, member: Member) -> Option<(u32, IpAddr)> {
+        self.hosts.get(&member).copied()
     }
 
     pub(super) fn node_eligible(&mut self, now: Instant, node: Member) {
@@ -61,8 +92,9 @@ impl Moves {
         }
     }
 
-    pub(super) const fn reloaded(&mut self, now: Instant) {
+    pub(super) fn reloaded(&mut self, now: Instant, config: &Config) {
         self.history.reloaded(now);
+        self.outages.keep_only(&config.addresses.iter().map(|one| one.address).collect());
     }
 
     pub(super) fn manual_move(&mut self, now: Instant, address: IpAddr, to: Member) {
@@ -85,6 +117,7 @@ impl Moves {
             to: Some(node),
             downtime,
             reason: repair(from, to),
+            stage: MoveStage::Final,
         });
     }
 }
@@ -112,6 +145,14 @@ impl Evidence for Observer<'_> {
 
     fn failback_delay(&self) -> Duration {
         self.0.config.return_home_after
+    }
+
+    fn sees_all(&self) -> bool {
+        self.0.sees_all_nodes()
+    }
+
+    fn report_delay(&self) -> Duration {
+        REPORT_DELAY
     }
 
     fn may_be_claimed(&self, address: IpAddr) -> bool {
@@ -187,7 +228,10 @@ impl Node {
         let differs = |address: &&IpAddr| is_served(before, **address) != is_served(after, **address);
         let changed: BTreeSet<IpAddr> =
             before.holds.iter().chain(&after.holds).filter(differs).copied().collect();
+        let is_first_report = before.holds.is_empty() && before.offers.is_empty() && before.failed.is_empty();
+        let is_up = self.peers.by_member(peer).is_some_and(|(_, peer)| peer.up);
         for address in changed {
+            self.moves.outages.set_found(address, is_first_report && is_served(after, address));
             if is_served(after, address) {
                 self.offer_clients(cx, peer, address);
             }
@@ -197,10 +241,28 @@ impl Node {
                     self.local.announce(cx, address);
                 }
             } else if self.quorum.leases.lease_end().is_some() {
-                // Without a lease this node cannot know who serves.
                 self.observe_holder(cx.now, address);
+            } else if !is_served(after, address) && self.moves.history.holder(address) == Some(peer) {
+                // Without a lease this node cannot know who serves, only that it has lost sight of the holder.
+                self.with_history(cx.now, |history, evidence| {
+                    history.observe(cx.now, (address, None), false, evidence);
+                });
+            }
+            if is_up && !is_served(after, address) {
+                self.moves.history.confirm_release(address, peer);
             }
         }
+    }
+
+    /// A peer that was last `heard` then is in a new incarnation: its lease has lapsed, or its daemon has `restarted`.
+    pub(super) fn peer_lease_ended(&mut self, now: Instant, peer: Member, heard: Instant, restarted: bool) {
+        let (ended, cause) = match restarted {
+            true => (heard, Obstacle::Lost { heard: Some(heard) }),
+            false => (now.min(heard + self.timing.lease), Obstacle::NoQuorum),
+        };
+        let held = self
+            .with_history(now, |history, evidence| history.lease_ended(now, peer, (ended, &cause), evidence));
+        self.moves.unconfirmed.extend(held);
     }
 
     pub(super) fn observe_all_holders(&mut self, now: Instant) {
@@ -235,13 +297,17 @@ impl Node {
         self.with_history(now, |history, evidence| {
             history.observe(now, (address, holder), is_local, evidence);
         });
+        if !is_local {
+            self.moves.history.confirm_release(address, self.quorum.me);
+        }
     }
 
     /// Whether a peer is known only from a few heartbeats, which may have arrived after its exit. It runs if it accepts a
-    /// stream, or outlasts the timeout.
+    /// stream, or outlasts the timeout. Nor are lists believed that it has replaced.
     fn may_be_gone(&self, now: Instant, member: Member) -> bool {
         self.peers.by_member(member).is_some_and(|(at, peer)| {
-            now.since(peer.up_since) < self.quorum.leases.peer_timeout().times(2) && !self.streams.is_open(at)
+            let is_new = now.since(peer.up_since) < self.quorum.leases.peer_timeout().times(2);
+            is_new && !self.streams.is_open(at) || peer.lists_outdated
         })
     }
 
@@ -269,68 +335,13 @@ impl Node {
         let mut moves =
             self.with_history(now, |history, evidence| history.take_complete(now, hurry, evidence));
         if moves.iter().any(|one| one.to.is_none()) {
-            // An address that a reload has removed is not down.
+            // An address that a reload has removed is not down, and a removed node does not follow any.
             let configured: BTreeSet<IpAddr> = self.config.addresses.iter().map(|one| one.address).collect();
-            moves.retain(|one| one.to.is_some() || configured.contains(&one.address));
+            let is_member = !self.quorum.membership.is_removed();
+            moves.retain(|one| one.to.is_some() || is_member && configured.contains(&one.address));
         }
-        let mut lines: BTreeMap<_, (Vec<IpAddr>, Duration)> = BTreeMap::new();
-        let mut records = Vec::new();
-        for Move { began, address, from, to, downtime, reason } in moves {
-            let why = self.describe(&reason);
-            let (addresses, longest) = lines.entry((from, to, why.clone())).or_default();
-            addresses.push(address);
-            *longest = downtime.max(*longest);
-            let (from, to) = (from.map(|from| from.0), to.map(|to| to.0));
-            records.push(MoveRecord {
-                unix_micros: self.unix_micros(began),
-                address,
-                from,
-                to,
-                why,
-                cause: reason.label().into(),
-            });
-        }
-        for ((from, to, why), (addresses, unserved)) in lines {
-            let text = self.describe_moves(&addresses, (from, to), unserved, &why);
-            cx.notice(Notice::Moved {
-                addresses,
-                from: from.map(|from| from.0),
-                to: to.map(|to| to.0),
-                unserved,
-                why,
-                text,
-            });
-        }
-        if !records.is_empty() {
-            cx.run(Job::RecordMoves(records));
-        }
-    }
-
-    fn describe_moves(
-        &self,
-        addresses: &[IpAddr],
-        (from, to): (Option<Member>, Option<Member>),
-        downtime: Duration,
-        why: &str,
-    ) -> String {
-        let mut all = addresses.iter().take(NAMED_MAX).map(IpAddr::to_string).collect::<Vec<_>>().join(", ");
-        if addresses.len() > NAMED_MAX {
-            all += &format!(" and {} more", addresses.len() - NAMED_MAX);
-        }
-        let tenths = downtime.0.saturating_add(50_000) / 100_000;
-        let time = if downtime < RESOLUTION {
-            "less than 0.1 s".into()
-        } else {
-            format!("{}.{} s", tenths / 10, tenths % 10)
-        };
-        match (from.map(|from| self.name_of(from)), to.map(|to| self.name_of(to))) {
-            (Some(_), Some(_)) if from == to => {
-                format!("{all}: {why}; down for {} ms", downtime.0.div_ceil(1_000))
-            }
-            (Some(from), Some(to)) => format!("{all} from {from} to {to}: {why}; down for {time}"),
-            (None, Some(to)) => format!("{all} to {to}: {why}"),
-            (_, None) => format!("{all}: NOT SERVED any more: {why}"),
-        }
+        let entries: Vec<_> = moves.into_iter().map(|one| self.interpret(now, one)).collect();
+        self.log_and_store(cx, entries);
     }
 
     /// Why this node has become eligible for addresses, or ineligible.
@@ -344,7 +355,7 @@ impl Node {
         })
     }
 
-    fn describe(&self, reason: &Reason) -> String {
+    pub(super) fn describe(&self, reason: &Reason) -> String {
         reason.describe(&|member| self.name_of(member), &|at| {
             let millis = self.unix_micros(at).div_euclid(1_000).rem_euclid(86_400_000);
             format!(
@@ -357,12 +368,13 @@ impl Node {
         })
     }
 
-    fn name_of(&self, member: Member) -> String {
-        let entry = self.quorum.membership.list().get(member);
-        entry.map_or_else(|| format!("node {}", member.0), |entry| format!("node {}", entry.address))
+    pub(super) fn name_of(&self, member: Member) -> String {
+        self.moves
+            .host(member)
+            .map_or_else(|| format!("node {}", member.0), |(_, address)| format!("node {address}"))
     }
 
-    const fn unix_micros(&self, at: Instant) -> i64 {
+    pub(super) const fn unix_micros(&self, at: Instant) -> i64 {
         self.host.time_of_day.saturating_add_unsigned(at.0)
     }
 }

@@ -210,6 +210,7 @@ impl Node {
     pub(super) fn details(&self, now: Instant) -> Details {
         Details {
             checks: self.checks.statuses().cloned().collect(),
+            failed_checks: self.checks.last_failures().cloned().collect(),
             interfaces: self.local.interfaces(),
             addresses: self.local.configured_count() as u32,
             sections: self.config.sections.clone(),

@@ -36,6 +36,7 @@ impl Node {
         }
         self.quorum.me = membership.list().find(own).expect("a node only uses lists that name it");
         self.quorum.list_name = membership.list().name();
+        self.moves.renumber(membership.list());
         self.update_paths(cx);
         self.assignment.invalidate();
         self.revision += 1;
@@ -63,6 +64,7 @@ impl Node {
         trailer: Option<Trailer>,
     ) {
         let Some(peer) = self.peers.get_mut(at) else { return };
+        let (incarnation, heard) = (peer.incarnation(), peer.heard);
         let Some(update) = peer.heartbeat(cx.now, number, report, trailer) else { return };
         let (member, node, state) = (peer.member, peer.member.0, peer.state);
         let lists = update.lists_before.map(|before| (before, peer.lists.clone()));
@@ -98,6 +100,9 @@ impl Node {
         if update.returned || update.lease_changed || update.state_before != state || lists.is_some() {
             self.revision += 1;
         }
+        if let Some(heard) = heard.filter(|_| incarnation != report.life) {
+            self.peer_lease_ended(cx.now, member, heard, update.restarted);
+        }
         self.partner_heard(cx, at, update.returned, lists.as_ref().map(|(before, _)| &**before));
         if let Some((before, after)) = lists {
             self.peer_lists_changed(cx, member, &before, &after);
@@ -111,7 +116,9 @@ impl Node {
         self.clock.peer_timeout = Instant::NEVER;
         for (at, peer) in self.peers.iter_mut() {
             match peer.heard.filter(|_| peer.up).map(|heard| (heard + timeout).max(self.clock.grace_ends)) {
-                Some(deadline) if now >= deadline => lost.push((at, peer.member, peer.lose())),
+                Some(deadline) if now >= deadline => {
+                    lost.push((at, peer.member, peer.has_stopped(), peer.lose()));
+                }
                 Some(deadline) => self.clock.peer_timeout = self.clock.peer_timeout.min(deadline),
                 None => {}
             }
@@ -126,9 +133,13 @@ impl Node {
             self.update_streams(cx);
             self.revision += 1;
         }
-        for (at, member, lists) in lost {
+        for (at, member, has_stopped, lists) in lost {
             let (up, all) = self.peers.counts();
-            cx.notice(Notice::NodeDown { node: member.0, at, up, all });
+            let node = member.0;
+            cx.notice(match has_stopped {
+                true => Notice::NodeStopped { node, at, up, all },
+                false => Notice::NodeDown { node, at, up, all },
+            });
             self.streams.peer_lost(cx, at);
             self.forget_losses_if_cut_off(cx, at);
             self.revision += 1;
@@ -151,6 +162,7 @@ impl Node {
             Event::Undecodable(at, error) => cx.notice(Notice::FrameRefused { node: number(at), at, error }),
             Event::Unreachable(at, since, why) => {
                 let (node, at) = (number(at), SocketAddr::new(at, self.endpoint.port()));
+                self.defer_unreachable(cx.now, at, since, why);
                 cx.notice(Notice::NodeUnreachable { node, at, since, why });
             }
         }
@@ -165,6 +177,7 @@ impl Node {
                     peer.details = Some((details, cx.now));
                     self.revision += 1;
                 }
+                self.compare_file_of(cx, from);
             }
             Message::Lease { misses_udp, datagram } => {
                 self.lease_by_stream(cx, remote, misses_udp, &datagram);

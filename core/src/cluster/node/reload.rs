@@ -100,8 +100,9 @@ impl Node {
             cx.notice(Notice::AddressesReloaded { added, removed });
         }
         if (&before.addresses, before.return_home) != (&self.config.addresses, self.config.return_home) {
-            self.moves.reloaded(cx.now);
+            self.moves.reloaded(cx.now, &self.config);
         }
+        self.compare_files(cx);
         self.follow_timing(cx);
         self.reconfigure_resets(cx);
         if before.hooks.address_up != self.config.hooks.address_up {

@@ -24,7 +24,11 @@ impl Node {
     pub(in crate::cluster) fn status(&self, now: Instant) -> Status {
         let views = self.views();
         let addresses = self.address_statuses(&views);
-        let mut nodes: Vec<NodeStatus> = views.iter().map(|view| view.status(now, addresses.len())).collect();
+        // Files with as many addresses, but other ones, only differ.
+        let count =
+            |view: &View<'_>| view.details().map_or(addresses.len(), |details| details.addresses as usize);
+        let most = views.iter().map(count).max().unwrap_or_default().min(addresses.len());
+        let mut nodes: Vec<NodeStatus> = views.iter().map(|view| view.status(now, most)).collect();
         for (address, peer) in self.peers.iter().filter(|(_, peer)| !peer.up) {
             let problem = match peer.has_other_list(now) {
                 _ if peer.excluded => Problem::ObsoleteVersion,
@@ -92,7 +96,6 @@ impl Node {
 
     fn warnings(&self, status: &Status, views: &[View<'_>]) -> Vec<Warning> {
         let mut warnings = self.check_warnings(views);
-        let own = &self.config.sections;
         for (node, details) in views.iter().filter_map(|view| Some((view.name, view.details()?))) {
             let blocked = views.iter().filter(|from| details.udp_blocked.contains(&from.name.address));
             warnings.extend(blocked.map(|from| Warning::UdpBlocked {
@@ -111,13 +114,8 @@ impl Node {
             }
             warnings.extend(self.reachability_warnings(node, details));
             warnings.extend(claim_warning(node, details));
-            let names: BTreeSet<&String> = own.keys().chain(details.sections.keys()).collect();
-            let sections: Vec<String> = names
-                .into_iter()
-                .filter(|name| own.get(*name) != details.sections.get(*name))
-                .cloned()
-                .collect();
-            if !sections.is_empty() && !details.sections.is_empty() {
+            let sections = self.differing_sections(details);
+            if !sections.is_empty() {
                 warnings.push(Warning::ConfigDiffers { node, sections });
             }
         }

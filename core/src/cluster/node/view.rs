@@ -88,7 +88,7 @@ impl<'a> View<'a> {
         problems.into_iter().flatten().collect()
     }
 
-    /// `addresses`: how many the cluster has.
+    /// `addresses`: how many the longest file has.
     pub(super) fn status(&self, now: Instant, addresses: usize) -> NodeStatus {
         let mut problems = self.problems(now);
         if self.details().is_some_and(|details| (1..addresses).contains(&(details.addresses as usize))) {

@@ -13,7 +13,9 @@ pub(super) fn translate(notice: From) -> Option<Notice> {
         From::RunState { to: "Running" } => Notice::RunStateReached { to: RunState::Running },
         From::RunState { .. } => Notice::RunStateReached { to: RunState::Shutdown },
         From::NodeUp { node, .. } => Notice::NodeConnected { pnn: Pnn(node) },
-        From::NodeDown { node, .. } => Notice::NodeDead { pnn: Pnn(node), cause: Cause::Silence },
+        From::NodeDown { node, .. } | From::NodeStopped { node, .. } => {
+            Notice::NodeDead { pnn: Pnn(node), cause: Cause::Silence }
+        }
         From::NodeUnreachable { node, at, since, why } => {
             Notice::NodeUnreachable { pnn: Pnn(node), at, since, why: Obstacle::Dial(why) }
         }

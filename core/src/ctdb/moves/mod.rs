@@ -76,7 +76,16 @@ impl MoveLog {
                     None => shared::Reason::Restored { interface: (**to).into() },
                 };
                 let (address, here, downtime) = (*address, machine.pnn().map(member), now.since(began));
-                self.history.push(history::Move { began, address, from: here, to: here, downtime, reason });
+                let stage = history::MoveStage::Final;
+                self.history.push(history::Move {
+                    began,
+                    address,
+                    from: here,
+                    to: here,
+                    downtime,
+                    reason,
+                    stage,
+                });
             }
             Notice::Released { address, .. } => drop(self.repairs.remove(address)),
             _ => {}
@@ -125,7 +134,7 @@ impl MoveLog {
         if !self.history.has_moves() {
             return Vec::new();
         }
-        let translate = |history::Move { began, address, from, to, downtime, reason }| {
+        let translate = |history::Move { began, address, from, to, downtime, reason, .. }| {
             let [from, to] = [from, to].map(|node: Option<Member>| node.map(|node| Pnn(node.0)));
             Move { began, address, from, to, unserved: downtime, reason: view.translate(reason) }
         };

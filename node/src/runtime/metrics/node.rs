@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use standin_core::cluster::ConnectionCounts;
+use standin_core::cluster::{ConnectionCounts, MoveRecord};
 use standin_core::time::{Duration, Instant};
 
 use super::claims::{self, CallCounts, ClaimCalls};
@@ -23,8 +23,9 @@ const BOUNDS: [u64; 6] = [1_000, 10_000, 50_000, 150_000, 500_000, 2_000_000];
 const STATES: [&str; 4] = ["unhealthy", "drained", "stopped", "banned"];
 
 /// Causes of moves, as their label has them.
-const CAUSES: [&str; 20] = [
+const CAUSES: &[&str] = &[
     "lost",
+    "rejected",
     "unhealthy",
     "check",
     "score",
@@ -54,12 +55,20 @@ pub(crate) struct NodeMetrics {
     margin: LeaseMargin,
     delays: Delays,
     /// By cause.
-    moves: BTreeMap<&'static str, u64>,
+    moves: BTreeMap<&'static str, Counts>,
     /// How often the packet fence was repaired.
     pub(crate) fence_repairs: u64,
     pub(crate) claim_calls: ClaimCalls,
     /// None by CTDB's rules.
     pub(crate) connections: Option<ConnectionCounts>,
+}
+
+/// What has happened to addresses for one cause.
+#[derive(Clone, Copy, Debug, Default)]
+struct Counts {
+    moves: u64,
+    outages: u64,
+    downtime: Duration,
 }
 
 /// How much was left of the lease when it was renewed: the least since a time, and of the minute before.
@@ -116,7 +125,7 @@ struct NodeState {
     snapshot: Snapshot,
     margin: Option<Duration>,
     delays: Delays,
-    moves: BTreeMap<&'static str, u64>,
+    moves: BTreeMap<&'static str, Counts>,
     fence_repairs: u64,
     claim_calls: CallCounts,
     connections: Option<ConnectionCounts>,
@@ -147,7 +156,7 @@ impl Delays {
 impl NodeMetrics {
     pub(crate) fn new(metrics: Metrics, clock: Clock) -> Self {
         let (margin, delays) = (LeaseMargin::new(Instant::START), Delays::default());
-        let moves = CAUSES.map(|cause| (cause, 0)).into();
+        let moves = CAUSES.iter().map(|cause| (*cause, Counts::default())).collect();
         Self {
             metrics,
             clock,
@@ -162,8 +171,18 @@ impl NodeMetrics {
 
     /// Counts a move.
     pub(crate) fn moved(&mut self, cause: &str) {
-        if let Some(count) = self.moves.get_mut(cause) {
-            *count += 1;
+        if let Some(counts) = self.moves.get_mut(cause) {
+            counts.moves += 1;
+        }
+    }
+
+    /// Counts an entry of a `standin.toml` cluster's history.
+    pub(crate) fn recorded(&mut self, record: &MoveRecord) {
+        if let Some(counts) = self.moves.get_mut(record.cause.as_str()) {
+            counts.moves += u64::from(record.is_move);
+            counts.outages += u64::from(record.is_outage);
+            counts.downtime =
+                Duration(counts.downtime.0.saturating_add(record.downtime.unwrap_or_default().0));
         }
     }
 
@@ -219,8 +238,8 @@ impl State for NodeState {
         page.gauge("standin_addresses_unserved", help, unserved);
         let help = "Addresses that have moved, as seen by this node, by cause.";
         let mut family = page.family("standin_address_moves_total", "counter", help);
-        for (cause, count) in &self.moves {
-            family.sample(&[("cause", cause)], count);
+        for (cause, counts) in &self.moves {
+            family.sample(&[("cause", cause)], counts.moves);
         }
         let help = "Problems that `standin status` shows on this node, by kind.";
         let mut family = page.family("standin_problem", "gauge", help);
@@ -263,9 +282,25 @@ impl State for NodeState {
             page.family("standin_fence_repairs_total", "counter", help).sample(&[], self.fence_repairs);
         }
         if let Some(counts) = &self.connections {
+            write_outages(page, &self.moves);
             write_connections(page, counts);
         }
         self.delays.write(page);
+    }
+}
+
+fn write_outages(page: &mut Page, causes: &BTreeMap<&'static str, Counts>) {
+    let help =
+        "Times that an address was down and no other node took it over, as seen by this node, by cause.";
+    let mut family = page.family("standin_address_outages_total", "counter", help);
+    for (cause, counts) in causes {
+        family.sample(&[("cause", cause)], counts.outages);
+    }
+    let help =
+        "Downtime of finished moves and outages, with detection time, summed over addresses, by cause.";
+    let mut family = page.family("standin_address_downtime_seconds_total", "counter", help);
+    for (cause, counts) in causes {
+        family.sample(&[("cause", cause)], seconds(counts.downtime));
     }
 }
 

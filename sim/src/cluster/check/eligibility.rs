@@ -197,6 +197,11 @@ impl Eligibility {
         self.withholds.applies(from) || self.claim_refused.applies(from) || !self.reach.is_flawless(from)
     }
 
+    /// Whether a check that keeps it from serving began to fail at that moment.
+    pub(super) fn began_to_fail(&self, at: Moment) -> bool {
+        self.failing.value.is_some() && self.failing.since == at
+    }
+
     /// Why it has surely been unable to serve since `from`.
     pub(super) fn obstacle(&self, from: Moment) -> Option<&'static str> {
         match self.failing.value {

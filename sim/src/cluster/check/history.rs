@@ -1,5 +1,5 @@
 //! Every move that a daemon records has happened: the address was in the kernel of the one node, and then in that of the
-//! other. In a calm cluster that was only moments ago.
+//! other. In a calm cluster that was only moments ago. The same goes for an outage without a move.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -105,28 +105,44 @@ impl Rule for History {
         if matches!(notice, Notice::LeaseAcquired) {
             self.leased.insert(host, world.now());
         }
-        let Notice::Moved { addresses, from, to, text, .. } = notice else { return Ok(()) };
+        let (addresses, from, to, text) =
+            if let Notice::Moved { addresses, from_address, to_address, text, .. } = notice {
+                (addresses, *from_address, *to_address, text)
+            } else if let Notice::Outage { addresses, at, text, .. } = notice {
+                (addresses, None, Some(*at), text)
+            } else {
+                return Ok(());
+            };
         let recent = before(world.now(), RECORDED_WITHIN).filter(|recent| {
             let calm = seen.horizon(*recent).and_then(|from| seen.calm(from));
             calm.is_some_and(|(nodes, _)| nodes.contains(host)) && self.leased.get(&host) < Some(recent)
         });
-        // Records have node numbers, which a change of `nodes` may give to other hosts.
-        let are_numbers_stable = seen.membership.has_never_changed() && seen.membership.counts(host);
-        if recent.is_none() && !are_numbers_stable {
+        if recent.is_none() && !seen.membership.counts(host) {
             return Ok(());
         }
-        let named = |node: u32| {
-            seen.layout.host_at(world.host(host).machine()?.node_list()?.get(Member(node))?.address)
-        };
+        let named = |node: IpAddr| seen.layout.host_at(node);
+        if let Notice::Moved { to: Some(number), .. } = notice
+            && seen.membership.has_never_changed()
+            && let Some(entry) = world
+                .host(host)
+                .machine()
+                .and_then(Cluster::node_list)
+                .and_then(|list| list.get(Member(*number)))
+            && recent.is_some()
+            && Some(entry.address) != to
+        {
+            let what = format!("{host} has recorded \"{text}\" with the number of {}", entry.address);
+            return Err(Violation::safety("recorded-move-happened", what));
+        }
         for &address in addresses {
             // With a claim, a move ends only when that is verified.
             let recent = recent.filter(|_| !host::provider(world).knows(address));
-            if recent.is_none() && !are_numbers_stable {
+            if recent.is_none() && !seen.membership.counts(host) {
                 continue;
             }
             self.looked += 1;
             let doubt = match to {
-                Some(to) => named(*to).and_then(|to| self.doubt(address, (from.and_then(named), to), recent)),
+                Some(to) => named(to).and_then(|to| self.doubt(address, (from.and_then(named), to), recent)),
                 None => recent.and_then(|recent| {
                     let (_, holders) = seen.addresses(world).find(|(one, _)| *one == address)?;
                     let Holders::One(holder) = holders.value else { return None };

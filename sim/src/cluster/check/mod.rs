@@ -9,6 +9,7 @@ mod announced;
 mod claims;
 mod clients;
 mod clocks;
+mod downtime;
 mod eligibility;
 mod history;
 mod host_set;
@@ -69,6 +70,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("drain-survives-restart", "maintenance", "docs/guides/maintenance.md, Work on a host"),
     ("status-matches-kernels", "status", "docs/reference/standin-command.md, `status`"),
     ("recorded-move-happened", "history", "docs/reference/configuration.md, Files"),
+    ("reported-downtime-is-true", "downtime", "docs/reference/standin-command.md, `why`"),
     ("lost-node-is-silent", "losses", "docs/guides/addresses.md, When another node is lost"),
     ("survivors-run-node-lost", "losses", "docs/guides/addresses.md, When another node is lost"),
     ("clock-drift-is-logged", "clocks", "docs/reference/leases.md, Limits"),
@@ -135,6 +137,7 @@ pub(super) fn all(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<Cluster>>> {
         RuleChecker::<maintenance::Maintenance>::boxed(&observer, false),
         RuleChecker::<status::TrueStatus>::boxed(&observer, false),
         RuleChecker::<history::History>::boxed(&observer, false),
+        RuleChecker::<downtime::Downtime>::boxed(&observer, false),
         RuleChecker::<losses::Losses>::boxed(&observer, false),
         RuleChecker::<clocks::Clocks>::boxed(&observer, false),
         RuleChecker::<announced::Announced>::boxed(&observer, false),

@@ -147,7 +147,9 @@ pub(super) struct Observer {
     /// When a daemon last logged a change of its node list.
     pub(super) lists_changed: Moment,
     /// When the last fault was injected.
-    stepped: Moment,
+    pub(super) stepped: Moment,
+    /// How many have been.
+    pub(super) steps: u64,
     /// The nodes that files name and that are no hosts.
     absent: Vec<IpAddr>,
     network_revision: u64,
@@ -169,6 +171,7 @@ impl Observer {
             changed: Moment::START,
             lists_changed: Moment::START,
             stepped: Moment::START,
+            steps: 0,
             absent: Vec::new(),
             network_revision: 0,
             kernels: Default::default(),
@@ -209,7 +212,7 @@ impl Observer {
     /// Follows a fault or an operator's action, which may leave no other trace.
     pub(super) fn stepped(&mut self, world: &World<Cluster>) {
         self.refresh(world);
-        self.stepped = world.now();
+        (self.stepped, self.steps) = (world.now(), self.steps + 1);
         for (host, it) in world.members().zip(&mut self.hosts.all) {
             it.disk_fails.set(world.now(), !world.host(host).disk.works());
             it.eligibility.follow_faults(world, host, it.file.checks_of(self.layout.address(host)));

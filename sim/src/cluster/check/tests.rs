@@ -184,13 +184,41 @@ fn a_status_that_differs_from_the_hosts_is_found() {
     assert_eq!(cluster.broken_within(1), Some("status-matches-kernels"));
 }
 
+/// A report about the first address.
+fn moved(from: Option<u32>, to: Option<u32>, why: &str, unserved: Duration) -> Notice {
+    let [from_address, to_address] =
+        [from, to].map(|node| node.map(|node| [10, 0, 0, node as u8 + 1].into()));
+    let (addresses, why, text) = (vec![usual_vip4(0)], why.into(), String::new());
+    Notice::Moved { addresses, from, to, from_address, to_address, unserved, why, text }
+}
+
+#[test]
+fn a_downtime_without_the_detection_time_or_with_too_much_is_found() {
+    for (why, fault) in [("was lost", None), ("was unhealthy: check web", Some("check-fail n0 web"))] {
+        for (seconds, promise) in [
+            (None, None),
+            (Some(0), Some("reported-downtime-is-true")),
+            (Some(9), Some("reported-downtime-is-true")),
+        ] {
+            let mut cluster = CalmCluster::new(&[("checks", "web")]);
+            match fault {
+                Some(fault) => cluster.act(fault),
+                None => cluster.0.apply(&StepAction::Fault(Fault::PowerOff(Target::One(HostId(0))))),
+            }
+            assert_eq!(cluster.broken_within(if fault.is_some() { 3 } else { 2 }), None);
+            let to = cluster.0.world.public_holders(usual_vip4(0)).next().unwrap();
+            let report = seconds.map(|seconds| moved(Some(0), Some(to.0), why, Duration::from_secs(seconds)));
+            cluster.0.world.news.extend(report.map(|report| News::Notice(HostId(1), report)));
+            assert_eq!(cluster.broken_within(3), promise, "{why}, {seconds:?}");
+        }
+    }
+}
+
 #[test]
 fn a_recorded_move_that_has_not_happened_is_found() {
     for (from, to) in [(Some(0), Some(2)), (Some(2), Some(0)), (None, Some(0)), (Some(0), None)] {
         let mut cluster = CalmCluster::new(&[]);
-        let (addresses, why, text) = (vec![usual_vip4(0)], String::new(), String::new());
-        let moved = Notice::Moved { addresses, from, to, unserved: Duration::ZERO, why, text };
-        cluster.0.world.news.push(News::Notice(HostId(1), moved));
+        cluster.0.world.news.push(News::Notice(HostId(1), moved(from, to, "", Duration::ZERO)));
         assert_eq!(cluster.broken_within(1), Some("recorded-move-happened"), "{from:?} to {to:?}");
     }
 }
