@@ -131,10 +131,7 @@ impl Claims {
 
     /// Whether an address has a claim, and the provider has not confirmed that it routes it here.
     pub(super) fn is_unverified(&self, address: IpAddr) -> bool {
-        let counts = |Claim { progress, .. }: &Claim| {
-            progress.is_verified || self.plants.has(Plant::TakeCountsAsVerified) && progress.may_be_served()
-        };
-        self.is_configured(address) && !self.held.get(&address).is_some_and(counts)
+        self.is_configured(address) && !self.held.get(&address).is_some_and(|it| it.progress.is_verified)
     }
 
     /// Whether this node claims an address, or has verified it.
@@ -224,8 +221,7 @@ impl Claims {
         let (mut result, failure) = (ClaimResult::of(end), end.failure(output));
         let Some(Claim { progress, .. }) = self.held.get_mut(&address) else {
             self.releases.remove(&address);
-            // "No" means that the address is elsewhere already.
-            if let Some(failure) = failure.filter(|_| result == ClaimResult::Unknown) {
+            if let Some(failure) = failure {
                 let problem = alloc::format!("`{}` {failure}", action.name());
                 cx.notice(Notice::ClaimFailed { address, problem });
             }
@@ -233,6 +229,12 @@ impl Claims {
         };
         if result == ClaimResult::Unknown && self.plants.has(Plant::UnknownCountsAsRefusal) {
             result = ClaimResult::No;
+        }
+        if action == ClaimAction::Verify
+            && !progress.is_verified
+            && self.plants.has(Plant::TakeCountsAsVerified)
+        {
+            result = ClaimResult::Yes;
         }
         let before = progress.problem.clone();
         let event = progress.finished((started, cx.now), (result, failure), &self.options);

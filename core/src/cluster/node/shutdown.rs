@@ -94,8 +94,16 @@ impl Node {
                 while addresses.pop_if(|one| !has_lease || is_served(*one) || is_left_here(*one)).is_some() {}
                 let is_done = addresses.is_empty();
                 if !is_done && cx.now >= *deadline {
-                    let waiting = addresses.iter().filter(|one| !is_served(**one)).count();
-                    cx.notice(Notice::HandoverTimedOut { held: waiting as u32 });
+                    // The next holder reports a claim that is slow or fails.
+                    let is_claimed = |address: &IpAddr| {
+                        self.claims.is_configured(*address)
+                            && self.peers.iter().any(|(_, peer)| peer.lists.holds.contains(address))
+                    };
+                    let waiting =
+                        addresses.iter().filter(|one| !is_served(**one) && !is_claimed(one)).count();
+                    if waiting > 0 {
+                        cx.notice(Notice::HandoverTimedOut { held: waiting as u32 });
+                    }
                 } else if !is_done {
                     return;
                 }

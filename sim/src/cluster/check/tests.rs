@@ -75,6 +75,12 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
         ("returning-node-revives-pause", "pause/resume_outlasts_an_absent_node", "pause-lasts-as-ordered"),
         ("stored-drain-is-ignored", "drain/persistent_drain", "drain-survives-restart"),
         ("weights-are-ignored", "checks/weights_are_added_up", "highest-score-serves"),
+        ("take-counts-as-verified", "claims/served_only_once_verified", "served-is-verified"),
+        ("take-outlives-lease", "claims/late_call_is_repaired", "take-needs-lease"),
+        ("claim-is-verified-once", "claims/late_call_is_repaired", "claim-converges"),
+        ("unknown-counts-as-refusal", "claims/throttling_moves_nothing", "unknown-moves-nothing"),
+        ("refused-claim-is-kept", "claims/refusal_moves_the_group", "refused-claim-moves"),
+        ("claims-are-unbounded", "claims/hundred_addresses_fail_over", "calls-are-bounded"),
     ] {
         let path = format!("{}/../scenarios/cluster/{scenario}.scn", env!("CARGO_MANIFEST_DIR"));
         let text = std::fs::read_to_string(path).expect(scenario);
