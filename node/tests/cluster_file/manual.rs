@@ -14,6 +14,7 @@
 
 mod clouds;
 mod kubernetes;
+mod notifications;
 mod patroni;
 
 use std::cell::RefCell;

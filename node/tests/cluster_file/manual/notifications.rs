@@ -1,0 +1,102 @@
+//! The guide "Notifications by mail or webhook", with 100 addresses and receivers that are slow or dead at first.
+
+use std::fs;
+
+use serde_json::Value;
+
+use super::{Reader, has_programs, page};
+use crate::LIMIT;
+use crate::common::bed::wait;
+
+/// Accepts a mail once `/run/shared/mail-works` exists, and hangs until then.
+const SENDMAIL: &str = r#"[ "$*" = "-i -t" ] || exit 64
+until [ -e /run/shared/mail-works ]; do sleep 0.2; done
+jq -cRs '{text: .}' >>/run/shared/mail
+"#;
+
+/// Stores each request that is valid JSON as one line.
+const WEBHOOK: &str = r#"exec python3 -c '
+import http.server, json, socketserver
+class Hook(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        assert self.headers["Content-Type"] == "application/json"
+        message = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        with open("/run/shared/webhook", "a") as file:
+            file.write(json.dumps(message) + "\n")
+        self.send_response(204)
+        self.end_headers()
+socketserver.TCPServer(("10.0.0.4", 8080), Hook).serve_forever()
+'"#;
+
+/// What a failing check prints.
+const AWKWARD: &str = r#""full" \ 100%s $(echo x) é"#;
+
+#[test]
+fn failovers_lost_hosts_and_a_lost_quorum_are_reported_in_a_few_messages() {
+    if !has_programs(&["curl", "jq", "python3"]) {
+        return;
+    }
+    let Some(mut reader) = Reader::new("guide-notify", 4) else { return };
+    reader.substitute("sendmail", SENDMAIL);
+    reader.substitute("webhook-server", WEBHOOK);
+    reader.substitute("logger", r#"echo "$*" >>/run/shared/errors"#);
+    let mut file =
+        "# /etc/standin/standin.toml\nnodes = [\"10.0.0.1\", \"10.0.0.2\", \"10.0.0.3\"]\n".to_owned();
+    for last in 1..=100 {
+        file += &format!(
+            "[[address]]\naddress = '198.51.100.{last}/24'\ninterface = 'eth0'\nprefer = '10.0.0.2'\n"
+        );
+    }
+    reader.configure(&(file + "[[check]]\nname = 'disk'\ncommand = '! cat /run/sick'\nevery = '200ms'\n"));
+    let no_proxy = "unset http_proxy all_proxy ALL_PROXY";
+    reader.run(&format!("# On every host\n{no_proxy}; systemctl start standin"), None);
+    reader.wait_until_healthy();
+    let (guide, url) =
+        (page("guides/notifications.md"), "URL=https://chat.example.com/hooks/standin\nPAUSE=30\n");
+    assert!(guide.contains(url));
+    reader.follow_text(&guide.replace(url, &format!("URL=http://10.0.0.4:8080/\nPAUSE=0\n{no_proxy}\n")));
+
+    // The mail hangs, and the webhook refuses connections.
+    fs::write(reader.bed.root(1).unwrap().join("run/sick"), AWKWARD).unwrap();
+    let held = |host| reader.on(host, "ip -o address").matches(" 198.51.100.").count();
+    wait(LIMIT, || held(1) == 0 && held(0) + held(2) == 100, || reader.on(0, "standin status || true"));
+    reader.spawn(3, "webhook", "webhook-server");
+    reader.on(3, "touch /run/shared/mail-works");
+
+    let shared = reader.bed.root(0).unwrap().join("run/shared");
+    let messages = |channel: &str| -> Vec<String> {
+        let lines = fs::read_to_string(shared.join(channel)).unwrap_or_default();
+        let complete = lines.split_inclusive('\n').filter(|line| line.ends_with('\n'));
+        complete
+            .map(|line| serde_json::from_str::<Value>(line).unwrap()["text"].as_str().unwrap().to_owned())
+            .collect()
+    };
+    let expect = |parts: &[&str]| {
+        for channel in ["mail", "webhook"] {
+            let has_parts = |line: &str| parts.iter().all(|part| line.contains(part));
+            let arrived = || messages(channel).iter().any(|text| text.lines().any(has_parts));
+            wait(LIMIT, arrived, || format!("no {channel} has {parts:?}: {:#?}", messages(channel)));
+        }
+    };
+    expect(&["test: sent by hand"]);
+    expect(&["unfit: ", AWKWARD]);
+    expect(&["address-up 198.51.100.", "check disk"]);
+    expect(&["more address events"]);
+    for host in 0..3 {
+        let log = reader.on(host, "journalctl");
+        assert!(!log.contains("hook-failed"), "{log}");
+    }
+
+    reader.bed.power_off(1).unwrap();
+    expect(&["node-lost: ", "10.0.0.2"]);
+    reader.bed.power_off(2).unwrap();
+    expect(&["unfit: ", "majority"]);
+
+    for channel in ["mail", "webhook"] {
+        // There were about 400 events.
+        let all = messages(channel);
+        assert!(all.len() <= 30 && all.iter().all(|text| text.lines().count() <= 30), "{all:#?}");
+    }
+    assert!(messages("mail")[0].starts_with("To: ops@example.com\nSubject: Standin on "));
+    assert_eq!(fs::read_to_string(shared.join("errors")).unwrap_or_default(), "");
+}
