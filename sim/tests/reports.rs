@@ -1,15 +1,11 @@
 //! What `standin-sim` prints and draws for people, and the copies of that in the README and the manual.
 
+#[path = "reports/rehearsal.rs"]
+mod rehearsal;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-
-use standin_core::time::Duration;
-use standin_sim::cluster::ClusterKit;
-use standin_sim::rehearsal::Rehearsal;
-use standin_sim::rehearsal::pages::Index;
-use standin_sim::rehearsal::report::Report;
-use standin_sim::rehearsal::troubles::SERVICE;
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
@@ -115,33 +111,4 @@ fn the_picture_in_the_readme_is_what_the_simulator_draws() {
     assert!(ctdb.contains(" s of split brain<") && leases.contains(">no split brain<"), "{picture}");
     let is_current = picture == fs::read_to_string(root().join("docs/images/partition.svg")).unwrap();
     assert!(is_current, "draw it again, and look at it: cargo xtask {draw} docs/images/partition.svg");
-}
-
-#[test]
-fn the_pages_of_a_rehearsal_agree_with_its_table() {
-    let head = "protocol cluster\nnodes 2\nset node-addresses 192.0.2.1,192.0.2.2\nset vips 1\n";
-    let (rehearsal, _) = Rehearsal::<ClusterKit>::read(head).unwrap();
-    let (mut troubles, _) = rehearsal.troubles(true);
-    troubles.retain(|trouble| [SERVICE, "the nodes' network splits"].contains(&trouble.kind.name));
-    troubles.truncate(3);
-    let mut report = Report { noticed_after: Duration::from_secs(2), ..Report::default() };
-    troubles.iter().for_each(|trouble| report.add(trouble, &rehearsal.rehearse(trouble).unwrap()));
-    let pages = rehearsal.pages(&troubles, &report, Index::new("pair.toml", &[], "")).unwrap();
-    let read = |link: &str| {
-        let page = pages.iter().find(|(name, _)| Some(&**name) == link.split('"').next());
-        String::from_utf8(page.expect("links lead to pages").1.clone()).unwrap()
-    };
-    let index = read("index.html");
-    assert!(index.contains("<h1>Rehearsal of pair.toml</h1>"), "{index}");
-    let rows: Vec<_> = index.lines().filter_map(|line| line.strip_prefix("<tr><td><a href=\"")).collect();
-    assert!(rows.len() == 2 && rows[1].contains("class=\"failed\""), "{index}");
-    for row in rows {
-        let (cells, page): (Vec<_>, _) = (row.split("<td").collect(), read(row));
-        let downtime = cells[1].split_once('>').unwrap().1;
-        assert!(page.contains(&format!("Longest downtime: {downtime}.")), "{row}");
-        assert!(page.contains(r#""host_names":["192.0.2.1","192.0.2.2"]"#), "{row}");
-        if let Some((_, link)) = cells[2].split_once("href=\"") {
-            assert!(read(link).contains(r#""verdict":"Split brain","tone":"failed""#), "{row}");
-        }
-    }
 }

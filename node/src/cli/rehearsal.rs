@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
+use standin_core::cluster::Probe;
 use standin_core::ctdb::files::public_addresses::{PublicAddress, PublicAddresses};
 use standin_core::ctdb::files::{ctdb_conf, nodes::Nodes, tunables};
 use standin_core::text::decode;
@@ -62,12 +63,6 @@ impl Rehearsal {
         if some.iter().any(|one| one.interfaces != some[0].interfaces) {
             new.assume("a host's cables to the clients' networks fail together");
         }
-        if some.iter().any(|one| new.nodes.iter().any(|(_, node)| is_in_network(*node, one))) {
-            new.assume(
-                "heartbeats and clients use separate cables; if they share one, pulling it has the effect of \"a \
-                 host loses its network\"",
-            );
-        }
         new
     }
 
@@ -82,6 +77,11 @@ impl Rehearsal {
     /// What a cluster by `standin.toml` does.
     #[must_use]
     pub fn of(file: &ClusterFile) -> Self {
+        Self::with_cables(file, None)
+    }
+
+    /// The same for hosts with so many cables, if that is known.
+    pub(super) fn with_cables(file: &ClusterFile, cables: Option<u8>) -> Self {
         // A link-local address with several sections is placed by its first.
         let (mut file, mut seen) = (file.clone(), BTreeSet::new());
         file.addresses.retain(|one| seen.insert(one.public.address));
@@ -96,6 +96,7 @@ impl Rehearsal {
         let numbers = |nodes: &[IpAddr]| -> Vec<_> {
             nodes.iter().filter_map(|node| file.nodes.iter().position(|known| known == node)).collect()
         };
+        new.set_cables(file, cables);
         new.set("timing", if file.timing == Profile::Fast { "fast" } else { "normal" });
         new.set("return-home", file.return_home);
         new.set("return-home-after", file.return_home_after);
@@ -154,10 +155,38 @@ impl Rehearsal {
         new
     }
 
+    /// A node in the network of a virtual IP most likely has one cable for both. A host route says nothing about its
+    /// network, so the worse case is assumed.
+    fn set_cables(&mut self, file: &ClusterFile, given: Option<u8>) {
+        let public = || file.addresses.iter().map(|one| &one.public);
+        let mut servers = file.nodes.iter().filter(|node| !file.witnesses.contains(node));
+        let is_shared = servers.any(|node| public().any(|one| is_in_network(*node, one)));
+        let is_host_route = |one: &PublicAddress| one.bits == if one.address.is_ipv4() { 32 } else { 128 };
+        let (cables, why) = match given {
+            Some(cables) => (cables, ""),
+            None if file.additional_addresses.len() > 1 => (2, ", since `nodes` has two paths"),
+            None if is_shared => (1, ", since the nodes are in a virtual IP's network"),
+            None if public().any(is_host_route) => (1, ", since a /32 or /128 does not show its network"),
+            None => (2, ", since the nodes are in no virtual IP's network"),
+        };
+        let (what, other) = if cables == 1 { ("one cable", 2) } else { ("separate cables", 1) };
+        self.set("cables", cables);
+        self.assume(format!(
+            "each host has {what} for heartbeats and clients{why} (otherwise use `--cables {other}`)"
+        ));
+        self.assume("clients still reach both sides when the nodes' network splits");
+    }
+
     fn set_checks(&mut self, checks: &[Check]) {
         let time = |check: &Check, runs: u32| Duration::from_micros(check.every.as_micros()) * runs;
-        self.checks =
-            checks.iter().map(|check| (check.name.clone(), time(check, check.down_after))).collect();
+        // The exit of a process is its check's first failure.
+        let runs = |check: &Check| check.down_after - u32::from(check.test.to_probe().watches_process());
+        self.checks = checks.iter().map(|check| (check.name.clone(), time(check, runs(check)))).collect();
+        if checks.len() > 1 {
+            self.assume(
+                "each check watches a service of its own; of two checks of one service, the faster decides",
+            );
+        }
         let is_slow = |check: &Check| time(check, check.down_after.max(check.up_after)) > CHECK_TIME_MAX;
         if checks.iter().any(is_slow) {
             self.set("checks", "monitor down-after=1 up-after=1");
@@ -234,6 +263,7 @@ impl Rehearsal {
         }
         let every = Duration::from_secs(tuned.get("MonitorInterval").unwrap_or_default().into());
         new.checks = vec![("monitor".to_owned(), every)];
+        new.assume("each host has separate cables for the nodes' network and for clients");
         new.assume("every node has this host's files, and event scripts succeed");
         if quorum {
             new.set("quorum", 1);
@@ -246,11 +276,15 @@ impl Rehearsal {
 
 fn check_in_words(check: &Check) -> String {
     let Check { name, test, if_down, every, timeout, down_after, up_after } = check;
-    let process = if test.to_probe().watches_process() { " process" } else { "" };
+    let probe = test.to_probe();
+    let kind = match () {
+        () if probe.watches_process() => " process",
+        () if matches!(probe, Probe::Tcp(_)) => " tcp",
+        () if matches!(probe, Probe::File(_)) => " file",
+        () => "",
+    };
     let last = if *if_down == IfDown::ServeLast { " if-down=serve-last" } else { "" };
-    format!(
-        "{name}{process}{last} every={every} timeout={timeout} down-after={down_after} up-after={up_after}"
-    )
+    format!("{name}{kind}{last} every={every} timeout={timeout} down-after={down_after} up-after={up_after}")
 }
 
 fn is_in_network(node: IpAddr, of: &PublicAddress) -> bool {
@@ -294,20 +328,35 @@ mod tests {
         }
         assert_eq!(nodes[2], (2, file.nodes[2]));
         assert_eq!(checks, vec![("web".to_owned(), Duration::from_secs(4))]);
-        assert_eq!(assumed, [""; 0]);
+        assert!(assumed[0].starts_with("each host has separate cables"), "{assumed:?}");
     }
 
     #[test]
-    fn a_shared_network_and_a_slow_check_are_named_as_assumptions() {
+    fn a_slow_check_is_named_as_an_assumption() {
         let file = "nodes = [\"192.0.2.1\", \"192.0.2.2\"]\nfence = \"guard\"\n\
                     [[address]]\naddress = \"192.0.2.10/24\"\ninterface = \"eth0\"\n\
                     [[check]]\nname = \"web\"\ncommand = \"true\"\nevery = \"1h\"\n";
         let Rehearsal { assumed, simulates_checks, .. } = Rehearsal::of(&cluster::parse(file).unwrap());
-        assert!(
-            matches!(&assumed[..], [cable, check] if cable.contains("cable") && check.contains("minute")),
-            "{assumed:?}"
-        );
-        assert!(!simulates_checks);
+        assert!(!simulates_checks && assumed.iter().any(|one| one.contains("minute")), "{assumed:?}");
+    }
+
+    #[test]
+    fn the_cables_follow_from_the_networks_unless_they_are_given() {
+        for (nodes, address, given, cables) in [
+            ("['192.0.2.1', '192.0.2.2']", "192.0.2.10/24", None, 1),
+            ("['fd01::1', 'fd01::2']", "fd01::10/64", None, 1),
+            ("['10.0.0.1', '10.0.0.2']", "192.0.2.10/32", None, 1),
+            ("['10.0.0.1', '10.0.0.2']", "192.0.2.10/24", None, 2),
+            ("[['192.0.2.1', '10.0.0.1'], ['192.0.2.2', '10.0.0.2']]", "192.0.2.10/24", None, 2),
+            ("['192.0.2.1', '192.0.2.2']", "192.0.2.10/24", Some(2), 2),
+            ("['10.0.0.1', '10.0.0.2']", "192.0.2.10/24", Some(1), 1),
+        ] {
+            let file = format!("nodes = {nodes}\n[[address]]\naddress = '{address}'\ninterface = 'eth0'\n");
+            let Rehearsal { head, assumed, .. } =
+                Rehearsal::with_cables(&cluster::parse(&file).unwrap(), given);
+            assert!(head.contains(&format!("set cables {cables}\n")), "{file}{head}");
+            assert_eq!(assumed[0].contains("one cable"), cables == 1, "{assumed:?}");
+        }
     }
 
     #[test]
@@ -326,7 +375,7 @@ mod tests {
         let file = "nodes = [['10.0.0.1', '192.0.2.1'], ['10.0.0.2', '192.0.2.2'], '10.0.0.3']\nfence = 'guard'\n\
                     [[address]]\naddress = '192.0.2.10/24'\ninterface = 'eth0'\n";
         let Rehearsal { head, assumed, .. } = Rehearsal::of(&cluster::parse(file).unwrap());
-        assert!(head.contains("set second-path 0,1\n") && assumed.is_empty(), "{head}{assumed:?}");
+        assert!(head.contains("set second-path 0,1\n") && assumed.len() == 2, "{head}{assumed:?}");
     }
 
     #[test]

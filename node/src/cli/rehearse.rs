@@ -37,6 +37,9 @@ pub(crate) struct Rehearse {
     /// Start from the cluster's current state: its active configuration, and nodes that are down, unhealthy or drained
     #[arg(long)]
     live: bool,
+    /// Whether a host has 1 cable for heartbeats and clients, or 2 [default: 1 if the nodes are in a virtual IP's network]
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(1..=2), conflicts_with = "base")]
+    cables: Option<u8>,
     /// Simulate only this fault: the node loses power
     #[arg(long, value_name = "NODE")]
     off: Vec<String>,
@@ -73,12 +76,17 @@ pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) ->
             .insert_str(0, &format!("# {}\n", path.display().to_string().replace(char::is_control, " ")));
         cluster
     };
-    let of_file = |path: &Path| cluster::read(path).map(|file| titled(path, Rehearsal::of(&file)));
+    let of_file = |path: &Path| {
+        cluster::read(path).map(|file| titled(path, Rehearsal::with_cables(&file, args.cables)))
+    };
     let of_directory = |path: &Path| Rehearsal::of_folder(path, quorum).map(|cluster| titled(path, cluster));
     let cluster = match (&args.base, &args.file, &daemon) {
         (Some(directory), ..) => of_directory(directory),
         (_, Some(file), _) => of_file(file),
         (.., Some(daemon)) if has_file => of_file(&daemon.socket.with_file_name(IN_FORCE)),
+        (.., Some(_)) if args.cables.is_some() => {
+            return Err(Failure::usage("--cables needs a standin.toml, but the daemon uses CTDB's files"));
+        }
         (.., Some(_)) => of_directory(&Paths::find(None).base),
         (.., None) => of_file(Path::new(cluster::PATH)),
     };
@@ -102,10 +110,8 @@ pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) ->
     if as_json {
         options.push("--json".into());
     }
-    // Not among what another program reads.
-    let status = simulate(&format!("{}{asked}", cluster.head), &options)?;
-    cluster.assumed.iter().for_each(|assumed| eprintln!("Assumed: {assumed}."));
-    Ok(status)
+    let assumed: String = cluster.assumed.iter().map(|assumed| format!("# Assumed: {assumed}.\n")).collect();
+    simulate(&format!("{}{assumed}{asked}", cluster.head), &options)
 }
 
 /// What is out of order now is so before anything else breaks.
@@ -173,7 +179,10 @@ fn question(args: &Rehearse, cluster: &Rehearsal) -> Outcome<String> {
             steps.push((at + *noticed, "look".into()));
         } else {
             // Clients wait from when it stops on.
-            steps.push((at, "look".into()));
+            let has_services = cluster.head.lines().any(|line| line == "protocol cluster");
+            let stop =
+                if has_services { format!("service-stop n{node} without-a-check") } else { "look".into() };
+            steps.push((at, stop));
             steps.push((at + *noticed, format!("script-fail n{node} monitor 1")));
         }
     }

@@ -11,6 +11,7 @@ use super::{clients, options, provider};
 use crate::kit_helpers::{able, hosts};
 use crate::world::fault::{Fault, Target};
 use crate::world::ids::HostId;
+use crate::world::scripts::ScriptFault;
 use crate::world::time::Moment;
 use crate::world::{News, World};
 
@@ -58,6 +59,7 @@ fn targets(world: &World<Cluster>, verb: &Verb) -> Vec<HostId> {
         | Verb::Check(who, ..)
         | Verb::Hook(who, ..)
         | Verb::Service(who, ..)
+        | Verb::HangService(who, _)
         | Verb::Routes(who, _)
         | Verb::FlushRoutes(who)
         | Verb::Provider(who, _)
@@ -128,6 +130,7 @@ fn act_on(layout: &Layout, world: &mut World<Cluster>, host: HostId, verb: &Verb
             all.extend(fault.map(|fault| (name.clone(), fault)));
         }
         Verb::Service(_, name, runs) => service(world, host, name, *runs),
+        Verb::HangService(_, name) => hang_service(world, host, name),
         Verb::Routes(_, accepts) => host::faults_mut(world, host).refuses_routes = !accepts,
         Verb::FlushRoutes(_) => {
             host::activity_mut(world, host).routes.clear();
@@ -203,21 +206,38 @@ fn edit(layout: &Layout, world: &mut World<Cluster>, host: HostId, edit: &Edit) 
 }
 
 fn service(world: &mut World<Cluster>, host: HostId, check: &str, runs: bool) {
-    let stopped = &mut host::faults_mut(world, host).stopped;
+    let Faults { stopped, hung, checks, .. } = host::faults_mut(world, host);
     let changed = if runs { stopped.remove(check) } else { stopped.insert(check.to_owned()) };
-    let (stopped, config) = (&host::faults(world, host).stopped, host::active_config(world, host));
-    let is_down = stopped.iter().any(|check| !options::is_for_addresses(config, check));
-    let served = config.addresses.iter().filter(|one| stopped.iter().any(|check| options::names(one, check)));
+    if hung.remove(check) {
+        checks.remove(check);
+    }
+    show_services_to_clients(world, host);
+    let mut checks = host::active_config(world, host).checks.iter();
+    if changed && !runs && checks.any(|one| one.name == check && one.probe.watches_process()) {
+        world.report(host, Fact::ProcessExited(check.to_owned()));
+    }
+}
+
+fn hang_service(world: &mut World<Cluster>, host: HostId, check: &str) {
+    let mut checks = host::active_config(world, host).checks.iter();
+    let times_out = checks.any(|one| one.name == check && options::awaits_an_answer(one));
+    let faults = host::faults_mut(world, host);
+    faults.hung.insert(check.to_owned());
+    faults.checks.extend(times_out.then(|| (check.to_owned(), ScriptFault::Hangs)));
+    show_services_to_clients(world, host);
+}
+
+fn show_services_to_clients(world: &mut World<Cluster>, host: HostId) {
+    let (faults, config) = (host::faults(world, host), host::active_config(world, host));
+    let failed = || faults.stopped.iter().chain(&faults.hung);
+    let is_down = failed().any(|check| !options::is_for_addresses(config, check));
+    let served = config.addresses.iter().filter(|one| failed().any(|check| options::names(one, check)));
     let addresses: Vec<_> = served
         .flat_map(|one| options::members_of_group(config, one.address))
         .map(|one| one.address)
         .collect();
     world.set_service_down(host, is_down);
     world.set_addresses_without_service(host, addresses);
-    let mut checks = host::active_config(world, host).checks.iter();
-    if changed && !runs && checks.any(|one| one.name == check && one.probe.watches_process()) {
-        world.report(host, Fact::ProcessExited(check.to_owned()));
-    }
 }
 
 /// Restores every file and undoes every fault; then all daemons reload, and are undrained and resumed.

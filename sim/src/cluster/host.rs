@@ -71,6 +71,8 @@ pub(super) struct Faults {
     pub(super) hooks: BTreeMap<String, ScriptFault>,
     /// The checks whose service has stopped.
     pub(super) stopped: BTreeSet<String>,
+    /// The checks whose service runs and does not answer.
+    pub(super) hung: BTreeSet<String>,
     pub(super) refuses_routes: bool,
     /// Its log is not read, and the queue before it is full.
     pub(super) log_stalled: bool,
@@ -205,6 +207,7 @@ pub(super) fn has_routes(world: &World<Cluster>, host: HostId, address: IpAddr) 
 pub(super) fn world(seed: u64, layout: &Rc<Layout>) -> World<Cluster> {
     let mut world = World::new(seed, layout.clone());
     world.set_host_model(layout.clone());
+    world.one_cable = layout.one_cable;
     for (number, (address, config)) in (0..).zip(layout.hosts.iter().zip(&layout.files)) {
         let mut kernel = kernel(layout, *address, number);
         if let Some(second) = layout.interfaces.get(1) {

@@ -16,6 +16,7 @@ mod host;
 pub(crate) mod options;
 mod provider;
 mod rehearsal;
+mod rehearsed_checks;
 mod seeds;
 pub(crate) mod settings;
 #[cfg(test)]

@@ -6,7 +6,8 @@ use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
 use standin_core::cluster::{
-    AddressConfig, Alarm, CheckConfig, Config, Fence, HookConfig, Probe, ProgramProbe, TimingProfile,
+    AddressConfig, Alarm, CheckConfig, Config, Fence, FileProbe, HookConfig, Probe, ProgramProbe,
+    TimingProfile,
 };
 use standin_core::leases::lists::digest;
 use standin_core::text::parse_duration;
@@ -41,7 +42,7 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
     ("return-home-after", "a time up to `1h`"),
     (
         "checks",
-        "`none`, or with commas between them: a name, then any of `process`, `if-down=serve-last`, `every=1s`, \
+        "`none`, or with commas between them: a name, then any of `process`, `tcp`, `file`, `if-down=serve-last`, `every=1s`, \
          `timeout=3s`, `down-after=2`, `up-after=2`, `invert`, `alarm=any-down`",
     ),
     (
@@ -241,12 +242,22 @@ pub(super) fn digest_sections(config: &mut Config) {
 /// A check as the option `checks` takes it.
 pub(super) fn check_in_words(check: &CheckConfig) -> String {
     let CheckConfig { name, probe, serve_last, every, timeout, down_after, up_after, .. } = check;
-    let process = if probe.watches_process() { " process" } else { "" };
+    let kind = match () {
+        () if probe.watches_process() => " process",
+        () if matches!(probe, Probe::Tcp(_)) => " tcp",
+        () if matches!(probe, Probe::File(_)) => " file",
+        () => "",
+    };
     let last = if *serve_last { " if-down=serve-last" } else { "" };
     let invert = if check.invert { " invert" } else { "" };
     format!(
-        "{name}{process}{last} every={every} timeout={timeout} down-after={down_after} up-after={up_after}{invert}"
+        "{name}{kind}{last} every={every} timeout={timeout} down-after={down_after} up-after={up_after}{invert}"
     )
+}
+
+/// Whether a check fails if its service hangs. The process is still there then, and its kernel accepts connections.
+pub(super) const fn awaits_an_answer(check: &CheckConfig) -> bool {
+    !check.probe.watches_process() && !matches!(check.probe, Probe::Tcp(_) | Probe::File(_))
 }
 
 /// Whether an address names this check, so that it does not count for the host.
@@ -377,6 +388,8 @@ fn check(text: &str) -> Option<CheckConfig> {
     for word in words {
         match word.split_once('=') {
             None if word == "process" => check.probe = Probe::Process(name.to_owned()),
+            None if word == "tcp" => check.probe = Probe::Tcp(name.to_owned()),
+            None if word == "file" => check.probe = Probe::File(FileProbe::default()),
             None if word == "invert" => check.invert = true,
             Some(("alarm", value)) => {
                 check.alarm = Alarm::NAMES.into_iter().find(|(name, _)| *name == value)?.1;

@@ -19,6 +19,8 @@ use crate::world::ids::{HostId, Net};
 pub(super) const HOST_SETTINGS: &[(&str, &str)] = &[
     ("ipv6", "0 or 1: the nodes have IPv6 addresses"),
     ("node-addresses", "one address for each host, with commas between them"),
+    ("node-names", "what a rehearsal calls the hosts, with commas between them"),
+    ("cables", "1 or 2: with 1, heartbeats and clients share a host's cable"),
     ("interfaces", "1 or 2: the interfaces of a host on the clients' network"),
     ("no-packet-fence", "hosts, as `n1` or `n1,n3`, or `none`"),
     ("first-leader", "a host: `n1`"),
@@ -47,6 +49,8 @@ pub(super) struct Layout {
     pub(super) files: Vec<Arc<Config>>,
     /// The interfaces on the clients' network.
     pub(super) interfaces: Vec<String>,
+    /// Heartbeats and clients share a host's cable.
+    pub(super) one_cable: bool,
     /// The hosts whose kernel cannot drop packets.
     pub(super) no_packet_fence: Vec<HostId>,
     pub(super) duplicate_detection: bool,
@@ -114,6 +118,10 @@ impl Layout {
                 let distinct = self.hosts.iter().collect::<BTreeSet<_>>().len();
                 (self.hosts.len() == count && distinct == count).then_some(())?;
             }
+            "node-names" => {
+                (value.split(',').count() <= count && !value.split(',').any(str::is_empty)).then_some(())?;
+            }
+            "cables" => self.one_cable = choice(value, "2", "1")?,
             "interfaces" => {
                 self.interfaces.truncate(1);
                 self.interfaces.extend(choice(value, "1", "2")?.then(|| SECOND_INTERFACE.to_owned()));

@@ -43,7 +43,7 @@ fn actions_and_what_undoes_them_are_read_as_they_print() {
         "clients-connect 10.1.0.10 3 and clients-connect fd01::10 1 unlisted and clients-close 10.1.0.10 2",
         "check-fail n0 web and check-hang n0 web and check-slow n0 web 2s and check-fine n0 web",
         "hook-fail n0 fit and hook-hang n0 start and hook-slow n0 address-up 2s and hook-fine n0 unfit",
-        "service-stop n0 web and service-start n1 web",
+        "service-stop n0 web and service-hang n2 web and service-start n1 web",
         "routes-refuse n0 and routes-accept n1 and routes-flush all",
         "kill-guard n0 and udp all off",
         "uplink-down n0 and uplink-up all",

@@ -49,6 +49,7 @@ pub(super) const VERBS: &[&str] = &[
     "hook-slow",
     "hook-fine",
     "service-stop",
+    "service-hang",
     "service-start",
     "routes-refuse",
     "routes-accept",
@@ -138,6 +139,8 @@ pub(crate) enum Verb {
     Hook(Target, String, Option<ScriptFault>),
     /// Whether the service behind a check runs.
     Service(Target, String, bool),
+    /// The service behind a check runs, and does not answer.
+    HangService(Target, String),
     /// Whether the kernel accepts routes.
     Routes(Target, bool),
     FlushRoutes(Target),
@@ -252,6 +255,7 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         "service-stop" | "service-start" => {
             Verb::Service(words.who()?, check_name(words)?, first.text == "service-start")
         }
+        "service-hang" => Verb::HangService(words.who()?, check_name(words)?),
         "routes-refuse" | "routes-accept" => Verb::Routes(words.who()?, first.text == "routes-accept"),
         "routes-flush" => Verb::FlushRoutes(words.who()?),
         "provider-refuse" => Verb::Provider(words.who()?, Some(ProviderFault::Refuses)),
@@ -378,7 +382,7 @@ impl Verb {
             Self::Connection(host, connection, true) => Self::Connection(host, connection, false),
             Self::Check(who, name, Some(_)) => Self::Check(who, name, None),
             Self::Hook(who, name, Some(_)) => Self::Hook(who, name, None),
-            Self::Service(who, name, false) => Self::Service(who, name, true),
+            Self::Service(who, name, false) | Self::HangService(who, name) => Self::Service(who, name, true),
             Self::Routes(who, false) => Self::Routes(who, true),
             Self::Provider(who, Some(_)) => Self::Provider(who, None),
             Self::Log(who, false) => Self::Log(who, true),
@@ -460,6 +464,7 @@ impl fmt::Display for Verb {
             Self::Service(who, name, runs) => {
                 write!(f, "service-{} {who} {name}", if *runs { "start" } else { "stop" })
             }
+            Self::HangService(who, name) => write!(f, "service-hang {who} {name}"),
             Self::Routes(who, accepts) => {
                 write!(f, "routes-{} {who}", if *accepts { "accept" } else { "refuse" })
             }

@@ -82,7 +82,8 @@ pub(crate) mod former {
     #[must_use]
     pub fn changes(cluster: &Cluster, noticed_after: Option<Duration>) -> Vec<Change> {
         by_kit!(&cluster.head(), K => {
-            Rehearsal::<K>::of(cluster.clone()).map(|it| it.changes(noticed_after)).unwrap_or_default()
+            let all = Rehearsal::<K>::of(cluster.clone()).map(|it| it.changes(noticed_after));
+            all.unwrap_or_default().into_iter().map(|(_, change)| change).collect()
         })
     }
 }

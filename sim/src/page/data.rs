@@ -2,11 +2,11 @@
 
 use serde::Serialize;
 
-use super::Heading;
 use super::close_up::CloseUp;
 use super::stretches::{self, Stretch};
 use super::summary::Summary;
 use super::trace_lines::TraceLines;
+use super::{ForOperators, Heading};
 use crate::explanation::Explanation;
 use crate::kit::ColumnMeaning;
 use crate::outcome::{Outcome, Verdict};
@@ -35,8 +35,7 @@ pub(super) struct Data<'a> {
     settings: &'a [(String, String)],
     plant: Option<&'a str>,
     pub(super) summary: Summary,
-    /// What to call each host instead of `n0`, `n1` and so on.
-    pub(super) host_names: &'a [String],
+    pub(super) rehearsal: Option<ForOperators<'a>>,
     failure: Option<Failure<'a>>,
     pub(super) end: Moment,
     /// What is shown first, and the moment in it that matters most.
@@ -120,7 +119,7 @@ impl<'a> Data<'a> {
             settings: &recording.setup.settings,
             plant: recording.setup.plant.as_deref(),
             summary: Summary::of(outcome, &Explanation::default()),
-            host_names: &[],
+            rehearsal: None,
             failure,
             end,
             focus,

@@ -11,14 +11,14 @@ function serviceLines(service) {
   const lines = [];
   service.seen.forEach((span, at) => {
     const before = service.seen[at - 1];
-    const after = before?.how === 'out' ? `, after ${lasting(before.to - before.from)}` : '';
+    const after = before?.how === 'out' && !untilRepaired(before) ? `, after ${lasting(before.to - before.from)}` : '';
     const by = hostNames(span.all);
     const served = service.for_clients ? 'served by ' : '';
     const told = {
       never: null,
-      out: `${service.for_clients ? 'no answer' : 'none'} for ${lasting(span.to - span.from)}`,
+      out: `${service.for_clients ? 'no answer' : 'none'} ${during(span)}`,
       served: `${served}${by}${after}`,
-      twice: `${service.for_clients ? 'split brain: ' : ''}${served}${by} at once, for ${lasting(span.to - span.from)}`,
+      twice: `${service.for_clients ? 'split brain: ' : ''}${served}${by} at once, ${during(span)}`,
     }[span.how];
     if (told) lines.push({ time: span.from, host: null, kind: service.name, text: told, style: span.how, event: true });
   });

@@ -72,12 +72,15 @@ const tellFaults = (faults, time, near) => faults
   .filter(fault => fault.at - near <= time && time <= (fault.until ?? fault.at) + near)
   .map(fault => fault.until === null ? fault.text : `${fault.text}, for ${lasting(fault.until - fault.at)}`);
 
+/** A fault's text in the lane of its host. A rehearsal's texts end with the host. */
+const without = (text, host) => text.replace(`${rehearsal ? ':' : ''} ${host}`, '');
+
 function addHost(of, states, host) {
   // A fault of all hosts is told once, above them.
   const faults = of.faults.filter(fault => fault.hosts.includes(host) && fault.hosts.length < run.nodes);
   const rows = inRows(faults.map(fault => {
     const alone = fault.hosts.length === 1;
-    return { ...fault, words: alone ? fault.text.replace(` ${hostName(host)}`, '') : fault.text };
+    return { ...fault, words: alone ? without(fault.text, hostName(host)) : fault.text };
   }));
   const paint = (pen, scale) => {
     paintStates(pen, states, host, scale);
@@ -122,7 +125,7 @@ function addLanes() {
   services.filter(service => !service.for_clients).forEach(addService);
   const common = run.faults.filter(fault => !fault.hosts.length || fault.hosts.length === run.nodes);
   if (common.length) {
-    const rows = inRows(common.map(fault => ({ ...fault, words: fault.text.replace(' all', '') })));
+    const rows = inRows(common.map(fault => ({ ...fault, words: without(fault.text, 'all') })));
     const height = (from, to) => Math.max(rowsIn(rows, from, to), 1) * FAULT_HEIGHT + 5;
     const paint = (pen, scale) => paintFaults(pen, rows, 2, scale);
     const tell = (time, near) => tellFaults(common, time, near).join('\n');

@@ -67,17 +67,36 @@ pub fn write(
     fill(heading, &Data::new(heading, outcome, recording), out)
 }
 
-/// [`write()`] for operators: with the caller's verdict, and hosts by the names that they know.
+/// What the page of a rehearsal has in addition.
+#[derive(Debug, serde::Serialize)]
+pub(crate) struct ForOperators<'a> {
+    /// What to call each host instead of `n0`, `n1` and so on.
+    pub(crate) hosts: Vec<String>,
+    /// Of `table`.
+    pub(crate) caption: String,
+    /// The figures of this run, under a heading.
+    pub(crate) table: Vec<[String; 4]>,
+    /// Other pages, and what to call them.
+    pub(crate) links: Vec<(String, String)>,
+    pub(crate) assumed: &'a [String],
+    /// Where the initial view begins.
+    pub(crate) begin: Option<Moment>,
+    /// When the fault is repaired.
+    pub(crate) mended: Option<Moment>,
+}
+
+/// [`write()`] for operators, with the caller's verdict.
 pub(crate) fn write_with(
     heading: Heading<'_>,
     summary: Summary,
-    host_names: &[String],
+    rehearsal: ForOperators<'_>,
     outcome: &Outcome,
     out: &mut dyn Write,
 ) -> io::Result<()> {
     let recording = outcome.recording.as_ref().ok_or_else(|| io::Error::other("the run was not recorded"))?;
     let mut data = Data::new(heading, outcome, recording);
-    (data.summary, data.host_names) = (summary, host_names);
+    data.focus = rehearsal.begin.map_or(data.focus, |begin| (begin, data.end));
+    (data.summary, data.rehearsal) = (summary, Some(rehearsal));
     fill(heading, &data, out)
 }
 

@@ -124,8 +124,7 @@ function paintService(pen, seen, scale, none = '') {
   drawSpans(seen, scale, 2, span => span.how === 'out', (span, left, right, part) => {
     pen.fillStyle = colours.bad;
     pen.fillRect(left, height * (1 - part), right - left, height * part);
-    const time = lasting(span.to - span.from);
-    write(pen, [`${none} for ${time}`, time], left, right, height / 2 + 0.5, colours['on-bad']);
+    write(pen, [`${none} ${during(span)}`, during(span).replace('for ', '')], left, right, height / 2 + 0.5, colours['on-bad']);
   });
 }
 

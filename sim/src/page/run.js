@@ -5,13 +5,10 @@ const run = JSON.parse(document.getElementById('data').textContent);
 const SECOND = 1e6;
 
 const element = id => document.getElementById(id);
-const hostName = host => run.host_names[host] ?? 'n' + host;
+const { rehearsal } = run;
+const hostName = host => rehearsal?.hosts[host] ?? 'n' + host;
 /** A text with each `n2` as the reader knows that host. */
 const withHostNames = text => text.replace(/\bn(\d+)\b/g, (_, host) => hostName(host));
-if (run.host_names.length) {
-  run.faults.forEach(fault => { fault.text = withHostNames(fault.text); });
-  run.trace.words = run.trace.words.map(withHostNames);
-}
 const hostNames = hosts => hosts.map(hostName).join(', ').replace(/, ([^,]*)$/, ' and $1');
 
 // Numbers stay in a line with their units.
@@ -25,6 +22,11 @@ const counted = (count, what) => `${number(count)} ${what}${count === 1 ? '' : '
 
 /** `33.9 s`, `340 ms`, `12 min 5 s`, `3 h 20 min`. */
 function lasting(span) {
+  if (rehearsal) {
+    // Rounded up, as in its table.
+    const hundredths = Math.ceil(span / (SECOND / 100));
+    return `${hundredths < 1000 ? (hundredths / 100).toFixed(2) : Math.ceil(hundredths / 100)}${BLANK}s`;
+  }
   const seconds = span / SECOND;
   if (seconds < 0.001) return `${Math.round(span)}${BLANK}µs`;
   if (seconds < 1) return `${+(seconds * 1000).toPrecision(2)}${BLANK}ms`;
@@ -35,6 +37,11 @@ function lasting(span) {
   const whole = [Math.floor(all * small / large), units[0]];
   return (rest ? [...whole, rest, units[1]] : whole).join(BLANK);
 }
+
+/** Whether a span ends only because a rehearsal repairs its fault. */
+const untilRepaired = ({ from, to }) => rehearsal?.mended && from < rehearsal.mended && to >= rehearsal.mended;
+/** `for 33.9 s`, or `until repaired`. */
+const during = span => untilRepaired(span) ? 'until repaired' : `for ${lasting(span.to - span.from)}`;
 
 /** How many entries of a list, ordered by `time`, are not after a time. */
 function upTo(list, time, timeOf) {

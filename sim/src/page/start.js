@@ -17,7 +17,8 @@ function addSummary() {
   // Every other part was between backticks.
   element('caveat').append(...(caveat ?? '').split('`').map((part, at) => at % 2 ? make('code', {}, part) : part));
   const faults = run.faults.filter(fault => fault.text !== 'heal').length;
-  element('summary').textContent = `${counted(run.nodes, 'host')}, ${counted(faults, 'fault')}, ${lasting(run.end)} simulated. ${result}`;
+  const size = `${counted(run.nodes, 'host')}, ${counted(faults, 'fault')}, ${lasting(run.end)} simulated. `;
+  element('summary').textContent = (rehearsal ? '' : size) + result;
   addDetails('invariants', `Invariants that held: ${invariants.map(([name]) => name).join(', ')}`,
     definitions(invariants.map(([name, statement]) => [name, statement.replaceAll('`', '')])));
   addDetails('exits', `Daemon exits${run.failure ? '' : ', expected under these faults'}`,
@@ -65,6 +66,18 @@ function addStretches() {
   }));
 }
 
+/** A rehearsal brings its own figures, so that they are those of its report. */
+function addRehearsal() {
+  const { caption, table, links, assumed } = rehearsal;
+  element('worst-heading').textContent = caption;
+  const row = (cells, place) => make('tr', {}, ...cells.map(cell => make(place ? 'td' : 'th', {}, cell)));
+  element('stretches').replaceWith(make('table', { id: 'figures' }, ...table.map(row)));
+  document.querySelector('.again').replaceWith(
+    make('nav', {}, ...links.map(([href, text]) => make('a', { href }, text))),
+    ...assumed.map(text => make('p', { class: 'assumed' }, `Assumed: ${text}`)));
+  element('in-view').hidden = true;
+}
+
 function addLegend() {
   const height = 14;
   const entry = (words, paint) => {
@@ -87,18 +100,19 @@ function addLegend() {
 
 function addCluster() {
   // A rehearsal's page has no messages, and its cluster's settings are in the operator's own file.
-  element('cluster').hidden = element('arrows').hidden = run.host_names.length > 0;
+  element('cluster').hidden = element('arrows').hidden = !!rehearsal;
   const list = element('cluster').lastElementChild;
   const rows = [['protocol', run.protocol], ['seed', run.seed], ['planted bug', run.plant], ...run.settings];
   rows.filter(([, value]) => value).forEach(([name, value]) => list.append(make('dt', {}, name), make('dd', {}, value)));
 }
 
-const FOCUS = !run.failure ? 'Worst minute' : run.failure.at > run.focus[1] ? 'Where the failure begins' : 'The failure';
+const FOCUS = !run.failure ? (rehearsal ? 'The fault' : 'Worst minute') : run.failure.at > run.focus[1] ? 'Where the failure begins' : 'The failure';
 const focusIsAll = run.focus[1] - run.focus[0] >= run.end;
 
 function tellSpan() {
   const named = view.from === run.focus[0] && view.to === run.focus[1] && !focusIsAll;
-  element('span').textContent = `${named ? `${FOCUS}: ` : ''}${lasting(view.to - view.from)} from ${moment(view.from)}`;
+  element('span').textContent = rehearsal ? `Timeline from ${moment(view.from)} to ${moment(view.to)}`
+    : `${named ? `${FOCUS}: ` : ''}${lasting(view.to - view.from)} from ${moment(view.from)}`;
 }
 
 /** Says in words what the lanes show. */
@@ -135,7 +149,8 @@ element('to-focus').hidden = focusIsAll;
 
 addSummary();
 addHeading();
-addStretches();
+if (rehearsal) addRehearsal();
+else addStretches();
 addLanes();
 addArrows();
 addLegend();

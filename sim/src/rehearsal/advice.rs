@@ -1,17 +1,18 @@
 //! Changes of a cluster that might help. Each is tried; those that help are told.
 
+use std::cmp::Reverse;
 use std::net::IpAddr;
 
 use standin_core::time::Duration;
 
 use super::report::{Report, Row, in_cell};
-use super::troubles::{CABLE, LOOSE_CABLE, POWER, SERVICE, SPLIT};
+use super::troubles::{CABLE, HANG, LOOSE_CABLE, POWER, SERVICE, SPLIT};
 use super::{Cluster, Outage, Profile};
 pub use crate::compat::rehearsal::former::changes;
 
 /// What a check with the default `every` and `down-after` needs to notice.
 pub(crate) const SOON: Duration = Duration::from_secs(2);
-pub(crate) const FASTER_CHECKS: &str = "checks with `every = \"1s\"`, `down-after = 2`";
+pub(crate) const FASTER_CHECKS: &str = "`every = \"1s\"`, `down-after = 2`";
 
 /// A cluster that differs in one thing.
 #[derive(Clone, Debug)]
@@ -30,6 +31,8 @@ pub struct Change {
 #[derive(Clone, Debug)]
 pub(crate) struct Suggestion {
     pub(crate) what: &'static str,
+    /// Follows `what`, and says where.
+    pub(crate) place: String,
     pub(crate) against: &'static [&'static str],
     pub(crate) adds_host: bool,
     pub(crate) settings: Vec<(&'static str, String)>,
@@ -42,7 +45,7 @@ impl Suggestion {
         settings: &[(&'static str, &str)],
     ) -> Self {
         let settings = settings.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
-        Self { what, against, adds_host: false, settings }
+        Self { what, place: String::new(), against, adds_host: false, settings }
     }
 
     pub(crate) fn fast_timing(setting: &'static str) -> Self {
@@ -54,7 +57,12 @@ impl Suggestion {
     }
 }
 
-pub(super) fn list(cluster: &Cluster, profile: &Profile, noticed_after: Option<Duration>) -> Vec<Change> {
+/// Each change, after its full description.
+pub(super) fn list(
+    cluster: &Cluster,
+    profile: &Profile,
+    noticed_after: Option<Duration>,
+) -> Vec<(String, Change)> {
     let (addresses, witnesses) = profile.settings;
     let more = |what, against| Suggestion { adds_host: true, ..Suggestion::new(what, against, &[]) };
     let mut all = Vec::new();
@@ -69,29 +77,37 @@ pub(super) fn list(cluster: &Cluster, profile: &Profile, noticed_after: Option<D
     }
     all.push(more("one more node that serves addresses", &[SPLIT, POWER]));
     all.extend(profile.suggestions.iter().cloned());
-    let change = |Suggestion { what, against, adds_host, settings }| {
+    let change = |Suggestion { what, place, against, adds_host, settings }| {
         let mut cluster = cluster.clone();
         if adds_host {
             let host = cluster.add_host(addresses);
             cluster.witnesses.extend(settings.iter().any(|(name, _)| *name == witnesses).then_some(host));
         }
         settings.iter().for_each(|(name, value)| cluster.set(name, value));
-        Change { what, against, cluster, noticed_after }
+        (format!("{what}{place}"), Change { what, against, cluster, noticed_after })
     };
     let mut all: Vec<_> = all.into_iter().map(change).collect();
     // Only a cluster with checks on a fixed schedule has that option.
     if noticed_after > Some(SOON) && profile.times.monitor_every.is_some() {
         let cluster = cluster.clone();
-        all.push(Change { what: FASTER_CHECKS, against: &[SERVICE], cluster, noticed_after: Some(SOON) });
+        let change = Change { what: FASTER_CHECKS, against: &[SERVICE], cluster, noticed_after: Some(SOON) };
+        all.push((format!("{FASTER_CHECKS} in all checks"), change));
     }
     all
+}
+
+/// Whether a change that is meant for these kinds of trouble is one to health checks, and so leaves the others alone.
+#[must_use]
+pub fn is_about_checks(against: &[&str]) -> bool {
+    against.iter().all(|kind| matches!(*kind, SERVICE | HANG))
 }
 
 /// What got better; the greater one matters more.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Gain {
-    /// Whether no address is on two hosts any more, the outage that is shorter, and the moves that are spared.
-    weight: (bool, Option<Outage>, usize),
+    /// Whether no address is on two hosts any more, the outage that is shorter, the moves that are spared, and the
+    /// outage that is left.
+    weight: ((bool, Option<Outage>, usize), Reverse<Outage>),
     /// Under which kind of trouble.
     pub when: &'static str,
     /// How, in words.
@@ -102,8 +118,11 @@ pub struct Gain {
 /// fault lasts that was not.
 #[must_use]
 pub fn gain(now: &Report, then: &Report, against: &[&str]) -> Option<Gain> {
-    let both =
-        || then.rows.iter().filter_map(|new| Some((now.rows.iter().find(|old| old.kind == new.kind)?, new)));
+    let both = || {
+        then.rows
+            .iter()
+            .filter_map(|new| Some((now.rows.iter().find(|old| old.kind.name == new.kind.name)?, new)))
+    };
     let is_twice = |row: &Row| row.twice > Duration::ZERO;
     let lasts = |row: &Row| row.worst.out >= Outage::UntilMended;
     if both().any(|(old, new)| !is_twice(old) && (is_twice(new) || lasts(new) && !lasts(old))) {
@@ -125,7 +144,7 @@ pub fn gain(now: &Report, then: &Report, against: &[&str]) -> Option<Gain> {
         } else {
             return None;
         };
-        Some(Gain { weight, when: old.kind.name, how })
+        Some(Gain { weight: (weight, Reverse(new.worst.out)), when: old.kind.name, how })
     });
     gains.max()
 }

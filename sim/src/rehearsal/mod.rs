@@ -1,11 +1,13 @@
 //! What clients of one cluster meet when something breaks there, and what would help.
 //!
 //! Nothing is drawn but the faults that are sampled: [`troubles`] lists what can break, [`advice`] the changes of the
-//! cluster that are tried, [`report`] puts it into words and [`pages`] into HTML. A kit takes part as [`Rehearsable`].
+//! cluster that are tried, [`report`] puts it into words and [`pages`] into HTML, for which `timeline` prepares a run.
+//! A kit takes part as [`Rehearsable`].
 
 pub mod advice;
 pub mod pages;
 pub mod report;
+mod timeline;
 pub mod troubles;
 
 use std::marker::PhantomData;
@@ -27,6 +29,9 @@ use crate::scenario::parse::{protocol, sets};
 use crate::scenario::run::play_in;
 use crate::world::availability::history::Sighting;
 use crate::world::time::Moment;
+
+/// Begins a comment of a scenario that states an assumption, which every report repeats.
+pub const ASSUMED: &str = "# Assumed: ";
 
 /// A cluster, as the head of a scenario describes it.
 #[derive(Clone, Debug)]
@@ -105,8 +110,10 @@ pub struct Profile {
     pub(crate) times: Times,
     /// The verb that restarts a daemon gracefully.
     pub(crate) restart: &'static str,
-    /// The service whose end takes the cluster's checks longest to notice.
-    pub(crate) service: Option<Service>,
+    /// The services that fail.
+    pub(crate) services: Vec<Service>,
+    /// Whether heartbeats and clients share a host's cable.
+    pub(crate) one_cable: bool,
     /// The settings for the hosts' own addresses, and for the witnesses.
     pub(crate) settings: (&'static str, &'static str),
     /// Whether heartbeats use the clients' network too.
@@ -120,6 +127,7 @@ pub struct Profile {
 pub struct Rehearsal<K> {
     cluster: Cluster,
     profile: Profile,
+    assumed: Vec<String>,
     kit: PhantomData<fn() -> K>,
 }
 
@@ -140,7 +148,8 @@ impl<K: Rehearsable> Rehearsal<K> {
         let profile = kit.profile();
         let Profile { hosts, addresses: public, witnesses, .. } = profile.clone();
         let cluster = Cluster { setup: scenario.setup, hosts, public, witnesses, before };
-        Ok((Self { cluster, profile, kit: PhantomData }, asked))
+        let assumed = text.lines().filter_map(|line| line.strip_prefix(ASSUMED)).map(str::to_owned).collect();
+        Ok((Self { cluster, profile, assumed, kit: PhantomData }, asked))
     }
 
     /// The rehearsal of a cluster that was changed.
@@ -148,8 +157,8 @@ impl<K: Rehearsable> Rehearsal<K> {
     /// # Errors
     /// If the kit cannot simulate it.
     pub fn of(cluster: Cluster) -> Result<Self, Problems> {
-        let (Self { profile, kit, .. }, _) = Self::read(&cluster.head())?;
-        Ok(Self { cluster, profile, kit })
+        let (read, _) = Self::read(&cluster.head())?;
+        Ok(Self { cluster, ..read })
     }
 
     /// The cluster.
@@ -158,10 +167,16 @@ impl<K: Rehearsable> Rehearsal<K> {
         &self.cluster
     }
 
+    /// What the scenario's author did not know about the cluster, and [assumed](ASSUMED).
+    #[must_use]
+    pub fn assumed(&self) -> &[String] {
+        &self.assumed
+    }
+
     /// Whether the cluster has health checks of its own that notice a stopped service.
     #[must_use]
-    pub const fn has_checks(&self) -> bool {
-        self.profile.service.is_some()
+    pub fn has_checks(&self) -> bool {
+        self.profile.services.iter().any(|service| service.check.is_some())
     }
 
     /// Everything that is tried, and whether some of it is only sampled. With `monitor` the event of that name fails in
@@ -171,12 +186,13 @@ impl<K: Rehearsable> Rehearsal<K> {
         troubles::list(&self.cluster, &self.profile, monitor)
     }
 
-    /// The changes that this cluster can have; `noticed_after` is the time that is added to a failure of `monitor`.
+    /// The changes that this cluster can have, each after its description. `noticed_after` is the time that is added to
+    /// a failure of `monitor`.
     #[must_use]
-    pub fn changes(&self, noticed_after: Option<Duration>) -> Vec<Change> {
+    pub fn changes(&self, noticed_after: Option<Duration>) -> Vec<(String, Change)> {
         let mut all = advice::list(&self.cluster, &self.profile, noticed_after);
         // There is a limit to nodes.
-        all.retain(|change| Self::read(&change.cluster.head()).is_ok());
+        all.retain(|(_, change)| Self::read(&change.cluster.head()).is_ok());
         all
     }
 
@@ -233,18 +249,24 @@ impl Cluster {
         format!("# {title}\n{header}{}{}{}", self.head(), self.before, trouble.steps)
     }
 
+    /// Each host's name, or else its address.
     fn host_names(&self) -> Vec<String> {
-        self.hosts.iter().map(ToString::to_string).collect()
+        let mut names = self.setting("node-names").into_iter().flat_map(|names| names.split(','));
+        self.hosts
+            .iter()
+            .map(|address| names.next().map_or_else(|| address.to_string(), str::to_owned))
+            .collect()
     }
 
     /// A text with each `n2` as people know that host.
     #[must_use]
     pub fn name_hosts(&self, text: &str) -> String {
+        let names = self.host_names();
         let named = text.split(' ').map(|word| {
             let (host, rest) = word.split_at(word.find([',', ':']).unwrap_or(word.len()));
             let number = host.strip_prefix('n').and_then(|number| number.parse::<usize>().ok());
-            match number.and_then(|number| self.hosts.get(number)) {
-                Some(address) => format!("{address}{rest}"),
+            match number.and_then(|number| names.get(number)) {
+                Some(name) => format!("{name}{rest}"),
                 None => word.to_owned(),
             }
         });

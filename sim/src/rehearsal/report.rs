@@ -7,10 +7,88 @@ use std::net::IpAddr;
 use serde_json::{Value, json};
 use standin_core::time::Duration;
 
-use super::troubles::{Kind, SERVICE, Trouble};
+use super::troubles::{HANG, Kind, SERVICE, Trouble};
 use super::{Cluster, Outage, Rehearsed, Seen, stretches};
 use crate::outcome::{Outcome, Verdict};
 use crate::world::time::Moment;
+
+/// The verdict on a fault, the most harmless first. The table, the JSON and the pages all show this one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Rating {
+    /// Every address answers again while the fault lasts, and only from one host.
+    Ok,
+    /// The downtime exceeds the limit.
+    TooSlow,
+    /// An address does not fail over.
+    StaysDown,
+    /// Two hosts answer for one address.
+    SplitBrain,
+    /// An invariant broke, so the figures are incomplete.
+    Bug,
+}
+
+impl Rating {
+    /// Its name in every report.
+    #[must_use]
+    pub const fn words(self) -> &'static str {
+        match self {
+            Self::Ok => "ok",
+            Self::TooSlow => "too slow",
+            Self::StaysDown => "stays down",
+            Self::SplitBrain => "split brain",
+            Self::Bug => "bug",
+        }
+    }
+}
+
+/// The worst that clients saw in one or several runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Figures {
+    /// The longest time without an answer.
+    pub downtime: Outage,
+    /// The longest time that an address was on two hosts.
+    pub split_brain: Outage,
+    /// How often an address went to another host, at most.
+    pub moves: usize,
+    /// The verdict.
+    pub rating: Rating,
+}
+
+impl Figures {
+    /// Of these addresses, in a run that has `passed` or not. A downtime above `limit` is too slow.
+    #[must_use]
+    pub fn of(seen: &[Seen], passed: bool, limit: Option<Duration>) -> Self {
+        let none = Outage::For(Duration::ZERO);
+        let split =
+            |seen: &Seen| if seen.twice_until_mended { Outage::UntilMended } else { Outage::For(seen.twice) };
+        let downtime = seen.iter().map(|seen| seen.out).max().unwrap_or(none);
+        let split_brain = seen.iter().map(split).max().unwrap_or(none);
+        let rating = match () {
+            () if !passed => Rating::Bug,
+            () if split_brain > none => Rating::SplitBrain,
+            () if downtime >= Outage::UntilMended => Rating::StaysDown,
+            () if limit.is_some_and(|limit| downtime > Outage::For(limit)) => Rating::TooSlow,
+            () => Rating::Ok,
+        };
+        Self { downtime, split_brain, moves: seen.iter().map(|seen| seen.moves).max().unwrap_or(0), rating }
+    }
+
+    /// Downtime, split brain and moves, under the headings of [`COLUMNS`].
+    pub(super) fn cells(self) -> [String; 3] {
+        [in_cell(self.downtime), in_cell(self.split_brain), self.moves.to_string()]
+    }
+
+    /// The figures as short sentences.
+    #[must_use]
+    pub fn in_words(self) -> String {
+        let [downtime, split_brain, moves] = self.cells();
+        format!("Downtime: {downtime}. Split brain: {split_brain}. Moves: {moves}.")
+    }
+}
+
+pub(super) const COLUMNS: [&str; 3] = ["downtime", "split brain", "moves"];
 
 /// What came of one kind of trouble.
 #[derive(Clone, Debug)]
@@ -56,6 +134,10 @@ pub struct Report {
     pub noticed_after: Duration,
     /// Of some kinds of trouble only a part was played.
     pub sampled: bool,
+    /// The most downtime that a single fault may cause.
+    pub limit: Option<Duration>,
+    /// The troubles whose runs ended with one of the `bugs`.
+    pub failed: Vec<Trouble>,
 }
 
 impl Report {
@@ -63,15 +145,16 @@ impl Report {
     pub fn add(&mut self, trouble: &Trouble, rehearsed: &Rehearsed) {
         if rehearsed.outcome.verdict != Verdict::Passed {
             self.bugs.push(format!("{}: {}", trouble.what, rehearsed.outcome.verdict.what()));
+            self.failed.push(trouble.clone());
         }
-        let noticed = if trouble.kind.name == SERVICE { self.noticed_after } else { Duration::ZERO };
+        let noticed = self.unsimulated(trouble.kind);
         let seen = rehearsed.seen.iter().map(|seen| Seen { out: seen.out.delayed_by(noticed), ..*seen });
         let seen: Vec<_> = seen.collect();
         for one in seen.iter().filter(|_| trouble.kind.single) {
             let worst = self.addresses.entry(one.address).or_insert(one.out);
             *worst = one.out.max(*worst);
         }
-        let Some(worst) = seen.iter().max_by_key(|seen| seen.out).copied() else { return };
+        let Some(worst) = seen.iter().max_by_key(|seen| (seen.out, seen.twice)).copied() else { return };
         let kind = trouble.kind;
         let place = self.rows.iter().position(|row| row.kind == kind).unwrap_or_else(|| {
             let (trouble, twice) = (trouble.clone(), Duration::ZERO);
@@ -85,9 +168,30 @@ impl Report {
             row.twice_until_mended |= seen.twice_until_mended;
             row.moves = row.moves.max(seen.moves);
         }
-        if worst.out > row.worst.out {
+        if (worst.out, worst.twice) > (row.worst.out, row.worst.twice) {
             (row.worst, row.trouble) = (worst, trouble.clone());
         }
+    }
+
+    /// The time between a fault and the point at which its run begins.
+    pub(super) fn unsimulated(&self, kind: Kind) -> Duration {
+        if kind.name == SERVICE { self.noticed_after } else { Duration::ZERO }
+    }
+
+    /// The verdict and the figures of a row.
+    #[must_use]
+    pub fn figures(&self, row: &Row) -> Figures {
+        let Row { twice, twice_until_mended, moves, .. } = *row;
+        let passed = self.failed.iter().all(|trouble| trouble.kind != row.kind);
+        let limit = self.limit.filter(|_| row.kind.single);
+        Figures::of(&[Seen { twice, twice_until_mended, moves, ..row.worst }], passed, limit)
+    }
+
+    /// The worst verdict on a single fault; a bug counts wherever it was found.
+    #[must_use]
+    pub fn rating(&self) -> Rating {
+        let single = self.rows.iter().filter(|row| row.kind.single).map(|row| self.figures(row).rating);
+        if self.bugs.is_empty() { single.max().unwrap_or(Rating::Ok) } else { Rating::Bug }
     }
 
     /// The worst that a single fault does.
@@ -117,8 +221,7 @@ impl Report {
                 in_words(lasting)
             ),
         };
-        let twice = self.rows.iter().filter(|row| row.kind.single && row.twice > Duration::ZERO);
-        text += &match twice.max_by_key(|row| row.twice) {
+        text += &match self.worst_split_brain() {
             None => ", with no split brain.\n".to_owned(),
             Some(row) => format!(
                 ".\nSplit brain: if {}, two hosts answer for the same address {}.\n",
@@ -126,18 +229,57 @@ impl Report {
                 row.twice_in_words()
             ),
         };
+        if let Some(limit) = self.limit.filter(|limit| worst.worst.out > Outage::For(*limit)) {
+            let _ = writeln!(text, "The downtime exceeds the limit of {limit}.");
+        }
+        if !self.bugs.is_empty() {
+            text += "These figures are incomplete: a simulation ended early because of a bug in Standin.\n";
+        }
         text
+    }
+
+    /// The single fault that leaves an address on two hosts for longest, if any does.
+    #[must_use]
+    pub fn worst_split_brain(&self) -> Option<&Row> {
+        let all = self.rows.iter().filter(|row| row.kind.single && row.twice > Duration::ZERO);
+        all.max_by_key(|row| row.split_brain())
+    }
+
+    /// A sentence for each failure of a service that the [summary](Self::summary) leaves out, after its verdict.
+    pub fn exceptions(&self) -> impl Iterator<Item = (Rating, String)> {
+        self.rows.iter().filter(|row| !row.kind.single && matches!(row.kind.name, SERVICE | HANG)).map(
+            |row| {
+                let text = format!(
+                    "Not included: if {}, an address is down {}.",
+                    row.kind.name,
+                    in_words(row.worst.out)
+                );
+                (self.figures(row).rating, text)
+            },
+        )
     }
 
     /// The table's heading, and a line for each row.
     #[must_use]
-    pub fn cells(&self, cluster: &Cluster) -> Vec<[String; 5]> {
-        let heading = ["fault", "downtime", "split brain", "moves", "worst case"].map(str::to_owned);
+    pub fn table(&self, cluster: &Cluster) -> Vec<[String; 6]> {
+        let [downtime, split_brain, moves] = COLUMNS;
+        let heading = ["fault", "verdict", downtime, split_brain, moves, "worst case"].map(str::to_owned);
         let rows = self.rows.iter().map(|row| {
-            let (name, worst) = (row.kind.name.to_owned(), cluster.name_hosts(&row.trouble.what));
-            [name, in_cell(row.worst.out), in_cell(row.split_brain()), row.moves.to_string(), worst]
+            let (figures, worst) = (self.figures(row), cluster.name_hosts(&row.trouble.what));
+            let [downtime, split_brain, moves] = figures.cells();
+            [row.kind.name.to_owned(), figures.rating.words().to_owned(), downtime, split_brain, moves, worst]
         });
         [heading].into_iter().chain(rows).collect()
+    }
+
+    /// The [table](Self::table) without its verdicts.
+    #[must_use]
+    pub fn cells(&self, cluster: &Cluster) -> Vec<[String; 5]> {
+        let rows = self.table(cluster).into_iter();
+        rows.map(|[fault, _, downtime, split_brain, moves, worst]| {
+            [fault, downtime, split_brain, moves, worst]
+        })
+        .collect()
     }
 
     /// The worst outage of each address; those that fare alike share a line.
@@ -159,6 +301,7 @@ impl Report {
         let rows = self.rows.iter().map(|row| {
             json!({
                 "fault": row.kind.name,
+                "verdict": self.figures(row).rating.words(),
                 "single": row.kind.single,
                 "runs": row.runs,
                 "out": outage_json(row.worst.out),
@@ -173,9 +316,11 @@ impl Report {
         let address = |(address, out): (_, &Outage)| json!({ "address": address, "out": outage_json(*out) });
         json!({
             "version": 1,
+            "verdict": self.rating().words(),
+            "hosts": cluster.host_names(),
             "faults": rows.collect::<Vec<_>>(),
             "addresses": self.addresses.iter().map(address).collect::<Vec<_>>(),
-            "bugs": self.bugs,
+            "bugs": self.bugs.iter().map(|bug| cluster.name_hosts(bug)).collect::<Vec<_>>(),
             "sampled": self.sampled,
         })
     }
@@ -239,14 +384,16 @@ pub fn aligned<const N: usize>(rows: &[[String; N]]) -> String {
 #[must_use]
 pub fn what_clients_saw(cluster: &Cluster, outcome: &Outcome, since: Moment) -> String {
     let end = Moment(outcome.simulated.0);
-    let mut changes: BTreeMap<(u64, String), Vec<IpAddr>> = BTreeMap::new();
+    let names = cluster.host_names();
+    // In order of time, also within a hundredth of a second.
+    let mut changes: BTreeMap<(u64, usize, String), Vec<IpAddr>> = BTreeMap::new();
     for (address, history) in outcome.recording.iter().flat_map(|recording| &recording.addresses) {
-        let mut before = String::new();
+        let (mut before, mut last) = (String::new(), None);
         for (at, _, seen) in stretches(history, since, end) {
-            let on = |host: crate::world::ids::HostId| cluster.hosts[host.index()];
+            let on = |host: crate::world::ids::HostId| &*names[host.index()];
             let now = match (&seen.answering[..], seen.by) {
                 ([_, _, ..], _) => {
-                    let hosts: Vec<_> = seen.answering.iter().map(|host| on(*host).to_string()).collect();
+                    let hosts: Vec<_> = seen.answering.iter().map(|host| on(*host)).collect();
                     format!("split brain, answered by {}", hosts.join(" and "))
                 }
                 (_, Some(host)) => format!("answered by {}", on(host)),
@@ -254,14 +401,15 @@ pub fn what_clients_saw(cluster: &Cluster, outcome: &Outcome, since: Moment) -> 
             };
             if now != before {
                 // Addresses that move together are one line.
-                let hundredths = at.since(since).as_micros() / 10_000;
-                changes.entry((hundredths, now.clone())).or_default().push(*address);
-                before = now;
+                let hundredths = at.since(since).as_micros().div_ceil(10_000);
+                let place = last.filter(|(then, _)| *then == hundredths).map_or(0, |(_, place)| place + 1);
+                changes.entry((hundredths, place, now.clone())).or_default().push(*address);
+                (before, last) = (now, Some((hundredths, place)));
             }
         }
     }
     let mut text = String::new();
-    for ((at, what), addresses) in &changes {
+    for ((at, _, what), addresses) in &changes {
         let named: Vec<_> = addresses.iter().take(4).map(ToString::to_string).collect();
         let more =
             if addresses.len() > 4 { format!(" and {} more", addresses.len() - 4) } else { String::new() };

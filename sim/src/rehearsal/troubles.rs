@@ -1,5 +1,7 @@
 //! What can break in a cluster.
 
+use standin_core::time::Duration;
+
 use super::{Cluster, Profile};
 pub use crate::compat::rehearsal::former::all;
 use crate::world::time::Moment;
@@ -34,25 +36,31 @@ pub struct Trouble {
 pub struct Kind {
     /// In words.
     pub name: &'static str,
-    /// Whether it is a single fault.
+    /// Whether it is a single fault that the cluster is configured to survive. Only these count for a limit.
     pub single: bool,
 }
 
-/// The one kind of trouble that only a check of a service finds.
+/// A kind of trouble that only a check of a service finds.
 pub const SERVICE: &str = "a service stops";
+pub(crate) const HANG: &str = "a service hangs";
 pub(crate) const POWER: &str = "a host loses power";
-pub(super) const CABLE: &str = "a cable to the clients is pulled";
+pub(crate) const CABLE: &str = "a cable to the clients is pulled";
 pub(crate) const LOOSE_CABLE: &str = "a cable to the clients is loose";
 pub(crate) const SPLIT: &str = "the nodes' network splits";
 const KILLED: &str = "a daemon is killed";
 const NETWORK: &str = "a host loses its network";
 
-/// A service that a health check watches.
+/// What steps call a service that has no check.
+pub(super) const UNCHECKED: &str = "without-a-check";
+
+/// A service that fails.
 #[derive(Clone, Debug)]
 pub(crate) struct Service {
-    /// The name of the check.
-    pub(crate) check: String,
-    /// The time between two of its runs, in milliseconds.
+    /// How it fails.
+    pub(crate) kind: Kind,
+    /// The name of the check that watches it.
+    pub(crate) check: Option<String>,
+    /// The time between two of that check's runs, in milliseconds.
     pub(crate) every: u64,
     /// How long it takes at most to go down, or up again.
     pub(crate) takes: u64,
@@ -60,7 +68,9 @@ pub(crate) struct Service {
 
 /// What may happen to a host, which steps call `n#`.
 struct OfOne {
-    name: &'static str,
+    kind: Kind,
+    /// The check that is meant.
+    check: Option<String>,
     does: String,
     undo: String,
     /// Seconds until systemd undoes it; else it lasts.
@@ -76,42 +86,47 @@ fn faults_of_one(profile: &Profile, times: Times, monitor: bool) -> Vec<OfOne> {
     let of_any = |name, does: &str, undo: &str, soon| {
         let (does, undo, in_pairs) =
             (does.to_owned(), undo.to_owned(), matches!(name, POWER | NETWORK | SERVICE));
-        OfOne { name, does, undo, soon, to_witnesses: true, in_pairs, times }
+        OfOne { kind: single(name), check: None, does, undo, soon, to_witnesses: true, in_pairs, times }
     };
     let of_servers =
         |name, does: &str, undo: &str| OfOne { to_witnesses: false, ..of_any(name, does, undo, None) };
-    let service = match &profile.service {
+    let services = if monitor {
         // The time to notice is added afterwards, so it fails just before a run.
-        _ if monitor => {
-            let at = times.monitor_every.map_or(times.at, |every| times.at.next_multiple_of(every) - 4);
-            let fault = of_servers(SERVICE, "script-fail n# monitor 1", "script-fine n# monitor");
-            Some(OfOne { times: Times { at, ..times }, ..fault })
-        }
-        // At worst it stops just after a run has begun.
-        Some(Service { check, every, takes }) => {
+        let at = times.monitor_every.map_or(times.at, |every| times.at.next_multiple_of(every) - 4);
+        let fault = of_servers(SERVICE, "script-fail n# monitor 1", "script-fine n# monitor");
+        vec![OfOne { times: Times { at, ..times }, ..fault }]
+    } else {
+        let fails = |(place, Service { kind, check, every, takes }): (usize, &Service)| {
+            // At worst it fails just after a run has begun.
             let times =
                 Times { at: times.at.next_multiple_of(*every), settles: times.settles + takes, ..times };
-            let [stop, start] = ["stop", "start"].map(|verb| format!("service-{verb} n# {check}"));
-            Some(OfOne { times, ..of_servers(SERVICE, &stop, &start) })
-        }
-        None => None,
+            let verbs = [if kind.name == HANG { "hang" } else { "stop" }, "start"];
+            let [fail, start] =
+                verbs.map(|verb| format!("service-{verb} n# {}", check.as_deref().unwrap_or(UNCHECKED)));
+            let (in_pairs, check) = (place == 0 && kind.single, check.clone());
+            OfOne { kind: *kind, check, in_pairs, times, ..of_servers(kind.name, &fail, &start) }
+        };
+        profile.services.iter().enumerate().map(fails).collect()
     };
-    let [pull, plug] = ["pull", "plug"].map(|verb| format!("cable-{verb} n# private;cable-{verb} n# public"));
-    let all = [
-        Some(of_any(POWER, "power-off n#", "power-on n#", None)),
-        Some(of_any(NETWORK, &pull, &plug, None)),
-        service,
-        Some(of_servers(CABLE, "cable-pull n# public", "cable-plug n# public")),
-        Some(of_any(KILLED, "crash n#", "start n#", Some(1))),
-        Some(of_any("a daemon hangs", "hang n#", "restart n#", Some(10))),
-        Some(of_any("a daemon is restarted", &format!("{} n#", profile.restart), "look", Some(2))),
-        Some(of_servers(
+    let [pull, plug] = ["pull", "plug"].map(|verb| match profile.one_cable {
+        true => format!("cable-{verb} n# public"),
+        false => format!("cable-{verb} n# private;cable-{verb} n# public"),
+    });
+    let mut all =
+        vec![of_any(POWER, "power-off n#", "power-on n#", None), of_any(NETWORK, &pull, &plug, None)];
+    all.extend(services);
+    all.extend([
+        of_servers(CABLE, "cable-pull n# public", "cable-plug n# public"),
+        of_any(KILLED, "crash n#", "start n#", Some(1)),
+        of_any("a daemon hangs", "hang n#", "restart n#", Some(10)),
+        of_any("a daemon is restarted", &format!("{} n#", profile.restart), "look", Some(2)),
+        of_servers(
             "a kernel refuses addresses",
             "addresses-refuse n#;network-restart n# public 10ms",
             "addresses-accept n#",
-        )),
-    ];
-    all.into_iter().flatten().collect()
+        ),
+    ]);
+    all
 }
 
 /// Steps at one moment, which is in milliseconds.
@@ -157,6 +172,10 @@ impl Times {
     }
 }
 
+pub(crate) const fn millis(time: Duration) -> u64 {
+    time.0 / 1_000
+}
+
 const fn single(name: &'static str) -> Kind {
     Kind { name, single: true }
 }
@@ -167,16 +186,17 @@ impl OfOne {
     }
 
     fn on(&self, host: u32) -> String {
-        format!("n{host} {}", self.name.replacen("a host ", "", 1)).replacen(" a ", ": its ", 1)
+        let check = self.check.as_ref().map(|check| format!(" (check \"{check}\")")).unwrap_or_default();
+        format!("n{host} {}", self.kind.name.replacen("a host ", "", 1)).replacen(" a ", ": its ", 1) + &check
     }
 
     fn trouble(&self, cluster: &Cluster, times: Times, host: u32) -> Trouble {
-        let (kind, what) = (single(self.name), self.on(host));
+        let (kind, what) = (self.kind, self.on(host));
         let Some(soon) = self.soon else {
             return times.lasting(kind, what, &[(&self.does, &self.undo, host)]);
         };
         // The guard process does so at once; the simulated one waits as long as it may.
-        let gone = cluster.public.iter().filter(|_| self.name == KILLED);
+        let gone = cluster.public.iter().filter(|_| self.kind.name == KILLED);
         let guard: String =
             gone.map(|address| step(times.at, &format!("address-del n# {address}"), host)).collect();
         let over = times.at + soon * 1_000;
@@ -194,11 +214,13 @@ pub(super) fn list(cluster: &Cluster, profile: &Profile, monitor: bool) -> (Vec<
     let mut all = Vec::new();
     for one in &of_one {
         for (place, host) in hosts.iter().filter(|host| one.meets(cluster, **host)).enumerate() {
-            let by_silence = matches!(one.name, POWER | NETWORK | KILLED);
-            let phase = if one.name == SERVICE && times.monitor_every.is_some() { 0 } else { place as u64 };
+            let name = one.kind.name;
+            let by_silence = matches!(name, POWER | NETWORK | KILLED) || name == CABLE && profile.one_cable;
+            let is_scheduled = matches!(name, SERVICE | HANG) && times.monitor_every.is_some();
+            let phase = if is_scheduled { 0 } else { place as u64 };
             let phases = if by_silence && few { 0..PHASES } else { phase..phase + 1 };
             all.extend(phases.map(|phase| one.trouble(cluster, one.times.shifted(phase), *host)));
-            if one.name == POWER && times.home > 0 {
+            if name == POWER && times.home > 0 {
                 all.push(one.trouble(cluster, times, *host));
             }
         }

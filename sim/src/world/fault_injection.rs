@@ -67,8 +67,8 @@ impl<M: Machine> World<M> {
                 // IPv6 addresses went with the interface; the host configures its own again.
                 world.readdress(host, *net);
             }),
-            Fault::CablePull(who, net) => self.each(*who, |world, host| world.carrier(host, *net, false)),
-            Fault::CablePlug(who, net) => self.each(*who, |world, host| world.carrier(host, *net, true)),
+            Fault::CablePull(who, net) => self.each(*who, |world, host| world.cable(host, *net, false)),
+            Fault::CablePlug(who, net) => self.each(*who, |world, host| world.cable(host, *net, true)),
             Fault::Cut(net, ways) => self.set_cut(*net, ways, true),
             Fault::Mend(net, ways) => self.set_cut(*net, ways, false),
             Fault::Flap { net, ways, down, up } => {
@@ -264,6 +264,14 @@ impl<M: Machine> World<M> {
             && let Ok(facts) = there.kernel.set_admin(&name, up)
         {
             self.kernel_changed(host, facts);
+        }
+    }
+
+    fn cable(&mut self, host: HostId, net: Net, plugged: bool) {
+        for one in [Net::Private, Net::Public] {
+            if one == net || self.one_cable {
+                self.carrier(host, one, plugged);
+            }
         }
     }
 

@@ -245,6 +245,8 @@ pub struct World<M: Machine> {
     guards: Rng,
     /// From when on inputs and effects are written down.
     log_from: Moment,
+    /// Whether one cable connects each host to both networks.
+    pub(crate) one_cable: bool,
     /// Whether `advance` returns when a write to a disk begins.
     pub(crate) stops_at_writes: bool,
     /// The write that it has stopped at: its host, and how long it takes. The caller takes it.
@@ -289,6 +291,7 @@ impl<M: Machine> World<M> {
             datagrams: stream(Stream::Datagrams),
             guards: stream(Stream::Guards),
             log_from: Moment::NEVER,
+            one_cable: false,
             stops_at_writes: false,
             write_begun: None,
             log: Vec::new(),

@@ -9,10 +9,10 @@ use standin_sim::cli::output_file::AtomicFile;
 use standin_sim::cli::{BAD_FILE, Refusal, print};
 use standin_sim::cluster::ClusterKit;
 use standin_sim::ctdb::CtdbKit;
-use standin_sim::outcome::Outcome;
-use standin_sim::rehearsal::pages::{self, Index};
-use standin_sim::rehearsal::report::{self, Report, aligned, in_words, rounded};
-use standin_sim::rehearsal::{Cluster, Outage, Rehearsable, Rehearsal, advice, is_for, play, seen, troubles};
+use standin_sim::outcome::{Outcome, Verdict};
+use standin_sim::rehearsal::pages::Index;
+use standin_sim::rehearsal::report::{self, Figures, Rating, Report, Row, aligned, in_words};
+use standin_sim::rehearsal::{ASSUMED, Rehearsable, Rehearsal, advice, is_for, play, seen, troubles};
 use standin_sim::scenario::parse::title;
 use standin_sim::world::time::Moment;
 
@@ -51,6 +51,8 @@ Exit status:
   64  invalid command line
   65  the file cannot be read or parsed";
 
+const BUG: &str = "This is a bug in Standin; please report it";
+
 fn time(text: &str) -> Result<Duration, String> {
     parse_duration(text).map_err(|error| error.to_string())
 }
@@ -80,10 +82,11 @@ fn run_on<K: Rehearsable>(text: &str, args: &Rehearse) -> Result<u8, Refusal> {
     let (rehearsal, asked) = Rehearsal::<K>::read(text).map_err(refuse)?;
     if let Some(since) = asked {
         let outcome = play::<K>(text).map_err(refuse)?;
-        return one_question(rehearsal.cluster(), text, &outcome, since, args);
+        return one_question(&rehearsal, text, &outcome, since, args);
     }
     let (all, sampled) = rehearsal.troubles(args.service_noticed_after.is_some());
-    let report = Report { sampled, ..played(&rehearsal, &all, args.service_noticed_after) };
+    let report =
+        Report { sampled, limit: args.at_most, ..played(&rehearsal, &all, args.service_noticed_after) };
     let helps = if args.no_advice { Vec::new() } else { what_helps(&rehearsal, &report, args) };
     let (advice, notes) = (advice_table(&helps), notes(&rehearsal, &report, &helps, args));
     if let Some(directory) = &args.html {
@@ -92,11 +95,12 @@ fn run_on<K: Rehearsable>(text: &str, args: &Rehearse) -> Result<u8, Refusal> {
     }
     if args.json {
         let mut json = rehearsal.json(&report);
+        json["assumed"] = rehearsal.assumed().into();
         json["helps"] = helps
             .iter()
             .map(|(what, gain, then)| {
                 let out = then.worst().map(|row| in_words(row.worst.out));
-                let twice = if then.twice() == Duration::ZERO { "never".into() } else { rounded(then.twice()) };
+                let twice = then.worst_split_brain().map_or_else(|| "never".into(), Row::twice_in_words);
                 serde_json::json!({ "change": what, "fault": gain.when, "gain": gain.how, "out": out, "twice": twice })
             })
             .collect();
@@ -104,18 +108,19 @@ fn run_on<K: Rehearsable>(text: &str, args: &Rehearse) -> Result<u8, Refusal> {
     } else {
         let cluster = rehearsal.cluster();
         let parts = [
-            report.summary(cluster),
-            aligned(&report.cells(cluster)),
+            report.summary(cluster) + &report.exceptions().map(|(_, text)| text + "\n").collect::<String>(),
+            aligned(&report.table(cluster)),
             report.by_address(),
-            notes,
+            notes + &assumptions(&rehearsal),
             aligned(&advice),
         ];
         print(&format!("{}\n", parts.join("\n").trim_end()));
     }
-    let fails = args.at_most.is_some_and(|most| {
-        report.twice() > Duration::ZERO || report.worst().is_some_and(|row| row.worst.out > Outage::For(most))
-    });
-    Ok(fails.into())
+    Ok((args.at_most.is_some() && report.rating() != Rating::Ok).into())
+}
+
+fn assumptions<K: Rehearsable>(rehearsal: &Rehearsal<K>) -> String {
+    rehearsal.assumed().iter().map(|assumed| format!("Assumed: {assumed}\n")).collect()
 }
 
 fn played<K: Rehearsable>(
@@ -135,21 +140,26 @@ fn played<K: Rehearsable>(
 }
 
 /// A change that was tried, what it does best, and all that came of it.
-type Help = (&'static str, advice::Gain, Report);
+type Help = (String, advice::Gain, Report);
 
-/// Each change that makes a single fault cost less, the best first. With many hosts it is tried on the faults that it is
-/// meant for, and on the worst.
+/// Each change that makes a single fault cost less, the best first. A change to a check is tried on the faults that it is
+/// meant for. With many hosts so is any other change, and on the worst fault.
 fn what_helps<K: Rehearsable>(rehearsal: &Rehearsal<K>, now: &Report, args: &Rehearse) -> Vec<Help> {
     let Some(worst) = now.worst().map(|row| row.kind) else { return Vec::new() };
     let few = rehearsal.cluster().setup.nodes <= troubles::ALL_HOSTS;
-    let tried = rehearsal.changes(args.service_noticed_after).into_iter().filter_map(|change| {
+    let tried = rehearsal.changes(args.service_noticed_after).into_iter().filter_map(|(what, change)| {
         let changed = Rehearsal::<K>::of(change.cluster).ok()?;
         let (mut all, _) = changed.troubles(change.noticed_after.is_some());
+        let is_local = advice::is_about_checks(change.against);
         all.retain(|one| {
-            one.kind.single && (few || one.kind == worst || change.against.contains(&one.kind.name))
+            change.against.contains(&one.kind.name)
+                || !is_local && one.kind.single && (few || one.kind == worst)
         });
-        let then = played(&changed, &all, change.noticed_after);
-        Some((change.what, advice::gain(now, &then, change.against)?, then))
+        let mut then = played(&changed, &all, change.noticed_after);
+        let gain = advice::gain(now, &then, change.against).filter(|_| then.bugs.is_empty())?;
+        let is_unchanged = |row: &&Row| all.iter().all(|one| one.kind.name != row.kind.name);
+        then.rows.extend(now.rows.iter().filter(is_unchanged).cloned());
+        Some((what, gain, then))
     });
     let mut helps: Vec<_> = tried.collect();
     helps.sort_by(|one, other| other.1.cmp(&one.1));
@@ -173,12 +183,15 @@ fn notes<K: Rehearsable>(
     if report.worst().is_some_and(|row| row.kind.name == troubles::SERVICE) {
         text += "Most of the worst downtime is the time that a health check needs (`every` times `down-after`).\n";
     }
+    if helps.iter().any(|(_, gain, _)| advice::is_about_checks(&[gain.when])) && rehearsal.has_checks() {
+        text +=
+            "A check that fails sooner also causes a failover when its service is only slow for a moment.\n";
+    }
     if helps.is_empty() && !args.no_advice {
         text += "None of the simulated changes to the cluster would help.\n";
     }
     for bug in &report.bugs {
-        text +=
-            &format!("This is a bug in Standin; please report it: {}\n", rehearsal.cluster().name_hosts(bug));
+        text += &format!("{BUG}: {}\n", rehearsal.cluster().name_hosts(bug));
     }
     text
 }
@@ -186,37 +199,45 @@ fn notes<K: Rehearsable>(
 /// The changes that help, under a heading; empty if there are none.
 fn advice_table(helps: &[Help]) -> Vec<[String; 3]> {
     let heading = (!helps.is_empty()).then_some(["what would help most (simulated)", "fault", "effect"]);
-    let rows = helps.iter().map(|(what, gain, _)| [*what, gain.when, &gain.how]);
+    let rows = helps.iter().map(|(what, gain, _)| [&**what, gain.when, &gain.how]);
     heading.into_iter().chain(rows).map(|row| row.map(str::to_owned)).collect()
 }
 
 /// Says what clients saw in a scenario from `since` on.
-fn one_question(
-    cluster: &Cluster,
+fn one_question<K: Rehearsable>(
+    rehearsal: &Rehearsal<K>,
     text: &str,
     outcome: &Outcome,
     since: Moment,
     args: &Rehearse,
 ) -> Result<u8, Refusal> {
-    let seen = seen(outcome, since, None);
+    let (seen, passed) = (seen(outcome, since, None), outcome.verdict == Verdict::Passed);
+    let figures = Figures::of(&seen, passed, args.at_most);
     if let Some(directory) = &args.html {
         let name = title(text).map_or_else(|| "Rehearsal".to_owned(), |name| format!("Rehearsal of {name}"));
-        let page = pages::timeline(cluster, &name, &seen, Duration::ZERO, outcome);
-        write_pages(directory, page.map(|page| vec![("index.html".to_owned(), page)]))?;
+        write_pages(directory, rehearsal.page(&name, figures, since, outcome).map(|page| vec![page]))?;
     }
     if args.json {
         let addresses = seen.iter().map(|seen| {
             let (out, twice) = (report::outage_json(seen.out), seen.twice.as_micros());
             serde_json::json!({ "address": seen.address, "out": out, "twice_us": twice })
         });
-        let json =
-            serde_json::json!({ "version": 1, "addresses": Vec::from_iter(addresses), "scenario": text });
+        let json = serde_json::json!({
+            "version": 1,
+            "verdict": figures.rating.words(),
+            "addresses": Vec::from_iter(addresses),
+            "assumed": rehearsal.assumed(),
+            "scenario": text,
+        });
         print(&format!("{json}\n"));
     } else {
-        print(&format!("{}\nThe scenario:\n\n{text}", report::what_clients_saw(cluster, outcome, since)));
+        let saw = report::what_clients_saw(rehearsal.cluster(), outcome, since);
+        let bug = if passed { String::new() } else { format!("{BUG}: {}\n", outcome.verdict.what()) };
+        let scenario: String = text.split_inclusive('\n').filter(|line| !line.starts_with(ASSUMED)).collect();
+        let verdict = format!("Verdict: {}. {}", figures.rating.words(), figures.in_words());
+        print(&format!("{saw}\n{verdict}\n{bug}{}\nThe scenario:\n\n{scenario}", assumptions(rehearsal)));
     }
-    let too_long = |most| seen.iter().any(|seen| seen.twice > Duration::ZERO || seen.out > Outage::For(most));
-    Ok(args.at_most.is_some_and(too_long).into())
+    Ok((args.at_most.is_some() && figures.rating != Rating::Ok).into())
 }
 
 fn write_pages(directory: &Path, pages: io::Result<Vec<(String, Vec<u8>)>>) -> Result<(), Refusal> {

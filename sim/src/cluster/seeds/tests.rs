@@ -36,7 +36,8 @@ fn every_family_and_verb_is_drawn_and_reads_back_as_a_scenario() {
     }
     assert_eq!(families.len(), FAMILIES.len() + SEQUENCES.len(), "{families:?}");
     let missing: Vec<_> = verbs::VERBS.iter().filter(|verb| !words.contains(**verb)).collect();
-    assert_eq!(missing, [&"list-connections"]);
+    // To a daemon, `service-hang` is `check-hang` or nothing.
+    assert_eq!(missing, [&"list-connections", &"service-hang"]);
 }
 
 #[test]

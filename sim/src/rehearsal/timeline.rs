@@ -1,0 +1,125 @@
+//! A run as an operator reads it: faults in plain words, hosts by their names, and the downtime that the table has.
+
+use std::net::IpAddr;
+
+use standin_core::time::Duration;
+
+use super::Cluster;
+use super::troubles::UNCHECKED;
+use crate::outcome::Outcome;
+use crate::recording::Recording;
+use crate::world::availability::history::Sighting;
+use crate::world::fault::interface_name;
+use crate::world::ids::Net;
+use crate::world::time::Moment;
+
+/// Rewrites the faults and the log of a run.
+pub(super) fn reword(cluster: &Cluster, outcome: &mut Outcome) {
+    let names = cluster.host_names();
+    // The guard's work is a part of the fault "daemon killed".
+    let is_guard = |step: &str| step.starts_with("address-del");
+    outcome.lines.retain(|line| line.host.is_some() || !is_guard(&line.kind));
+    for line in &mut outcome.lines {
+        if line.host.is_none() {
+            (line.kind, line.text) = step_in_words(cluster, &format!("{} {}", line.kind, line.text));
+        } else {
+            line.text = log_line(&line.text, &cluster.hosts, &names);
+        }
+    }
+    if let Some(Recording { faults, .. }) = &mut outcome.recording {
+        faults.retain(|fault| !is_guard(&fault.text));
+        for fault in faults {
+            let (what, hosts) = step_in_words(cluster, &fault.text);
+            fault.text = format!("{what}: {hosts}");
+        }
+    }
+}
+
+/// What a step of a scenario does, and to which hosts. A step that rehearsals do not use keeps its verb.
+fn step_in_words(cluster: &Cluster, step: &str) -> (String, String) {
+    let words: Vec<_> = step.split_whitespace().collect();
+    let cable = |net| match net {
+        _ if cluster.setting("cables") == Some("1") => "cable",
+        "private" => "heartbeat cable",
+        _ => "cable to the clients",
+    };
+    let service =
+        |check| if check == UNCHECKED { "service".to_owned() } else { format!("service of check {check}") };
+    let (what, hosts): (String, _) = match words[..] {
+        ["power-off", host] => ("power lost".into(), host),
+        ["power-on", host] => ("power back".into(), host),
+        ["cable-pull", host, net] => (format!("{} pulled", cable(net)), host),
+        ["cable-plug", host, net] => (format!("{} plugged in", cable(net)), host),
+        ["crash", host] => ("daemon killed".into(), host),
+        ["hang", host] => ("daemon hangs".into(), host),
+        ["start" | "restart", host] => ("daemon restarted by systemd".into(), host),
+        ["restart-gracefully" | "restart-cleanly", host] => ("daemon restarted".into(), host),
+        ["addresses-refuse", host] => ("kernel refuses addresses".into(), host),
+        ["addresses-accept", host] => ("kernel accepts addresses".into(), host),
+        ["network-restart", host, ..] => ("interface restarted".into(), host),
+        ["service-stop", host, check] => (format!("{} stops", service(check)), host),
+        ["service-hang", host, check] => (format!("{} hangs", service(check)), host),
+        ["service-start", host, check] => (format!("{} works again", service(check)), host),
+        ["script-fail", host, "monitor", ..] => ("service fails".into(), host),
+        ["script-fine", host, "monitor"] => ("service works again".into(), host),
+        ["check-fail", host, check] => (format!("check {check} fails"), host),
+        ["drain" | "disable", host, ..] => ("drained".into(), host),
+        ["start-as", host, "drained" | "disabled"] => ("stays drained after a restart".into(), host),
+        [verb @ ("cut" | "mend"), net, ref sides @ ..] => {
+            let path = if net == "private" { "heartbeats" } else { "heartbeats on the second path" };
+            let sides = cluster.name_hosts(&sides.join(" "));
+            let hosts = match sides.split_once(" -> ") {
+                Some((from, to)) => format!("from {from} to {to}"),
+                None => format!("between {}", sides.replace(" <-> ", " and ").replace(" | ", " and ")),
+            };
+            return (format!("{path} {}", if verb == "cut" { "lost" } else { "pass again" }), hosts);
+        }
+        [verb, ref rest @ ..] => return (verb.to_owned(), cluster.name_hosts(&rest.join(" "))),
+        [] => (String::new(), ""),
+    };
+    (what, cluster.name_hosts(hosts))
+}
+
+/// A daemon's log line with the names of nodes, and without the name of the simulated interface.
+fn log_line(text: &str, hosts: &[IpAddr], names: &[String]) -> String {
+    let word = |word: &str| {
+        let bare = word.trim_end_matches([':', ';', ',']);
+        let name = match bare.parse::<IpAddr>() {
+            Ok(address) => hosts.iter().position(|host| *host == address).map(|host| &*names[host]),
+            Err(_) => (bare == interface_name(Net::Public)).then_some("the clients' interface"),
+        };
+        format!("{}{}", name.unwrap_or(bare), &word[bare.len()..])
+    };
+    text.split(' ').map(word).collect::<Vec<_>>().join(" ")
+}
+
+/// Inserts the `time` that a check needs to notice a stopped service, into a run that skips it at `since`.
+pub(super) fn insert_wait(outcome: &mut Outcome, since: Moment, time: Duration) {
+    let shift = |at: &mut Moment| *at = if *at > since { *at + time } else { *at };
+    outcome.simulated = outcome.simulated + time;
+    outcome.failed_at.iter_mut().for_each(shift);
+    outcome.lines.iter_mut().for_each(|line| shift(&mut line.at));
+    let Some(Recording { columns, duties, faults, addresses, .. }) = &mut outcome.recording else { return };
+    columns.iter_mut().for_each(|(at, _)| shift(at));
+    duties.iter_mut().flat_map(|duty| &mut duty.hosts).for_each(|(at, _)| shift(at));
+    faults.iter_mut().flat_map(|fault| fault.until.iter_mut().chain([&mut fault.at])).for_each(shift);
+    for (_, history) in addresses {
+        // The downtime begins before the wait.
+        let first = history.iter().position(|seen| seen.at >= since).filter(|at| history[*at].by.is_none());
+        let others = history.iter_mut().enumerate().filter(|(place, _)| Some(*place) != first);
+        others.for_each(|(_, seen)| shift(&mut seen.at));
+    }
+}
+
+/// Splits each downtime that began before `since`, from which on it counts. Returns when the first of them began.
+pub(super) fn split_downtime(outcome: &mut Outcome, since: Moment) -> Moment {
+    let mut begin = since;
+    for (_, history) in outcome.recording.iter_mut().flat_map(|recording| &mut recording.addresses) {
+        let next = history.partition_point(|seen| seen.at <= since);
+        if let Some(seen) = history[..next].last().filter(|seen| seen.by.is_none() && seen.at < since) {
+            begin = begin.min(seen.at);
+            history.insert(next, Sighting { at: since, ..seen.clone() });
+        }
+    }
+    begin
+}

@@ -1,0 +1,170 @@
+//! Rehearsals: what they predict and advise, and that the table, the JSON and the pages agree.
+
+use serde_json::{Value, json};
+use standin_core::time::Duration;
+use standin_sim::cluster::ClusterKit;
+use standin_sim::rehearsal::pages::Index;
+use standin_sim::rehearsal::report::{Rating, Report, rounded};
+use standin_sim::rehearsal::troubles::{SERVICE, Trouble};
+use standin_sim::rehearsal::{Outage, Rehearsal, advice};
+
+const PAIR: &str =
+    "protocol cluster\nnodes 2\nset node-addresses 192.0.2.1,192.0.2.2\nset vips 1\nset prefer 10.1.0.10@0\n";
+const CABLE: &str = "a cable to the clients is pulled";
+const HANG: &str = "a service hangs";
+
+fn pair(settings: &str) -> Rehearsal<ClusterKit> {
+    Rehearsal::read(&format!("{PAIR}{settings}\n")).unwrap().0
+}
+
+/// The first example of each kind of fault.
+fn examples(rehearsal: &Rehearsal<ClusterKit>, monitor: bool, kinds: &[&str]) -> Vec<Trouble> {
+    let (all, _) = rehearsal.troubles(monitor);
+    kinds.iter().filter_map(|kind| all.iter().find(|one| one.kind.name == *kind).cloned()).collect()
+}
+
+fn played(rehearsal: &Rehearsal<ClusterKit>, troubles: &[Trouble], mut report: Report) -> Report {
+    troubles.iter().for_each(|trouble| report.add(trouble, &rehearsal.rehearse(trouble).unwrap()));
+    assert_eq!(report.bugs, [""; 0]);
+    report
+}
+
+fn report_on(rehearsal: &Rehearsal<ClusterKit>, kinds: &[&str]) -> Report {
+    played(rehearsal, &examples(rehearsal, false, kinds), Report::default())
+}
+
+#[test]
+fn downtimes_follow_the_cabling_and_the_kind_of_check() {
+    let millis = |range: std::ops::Range<u64>| {
+        Outage::For(Duration::from_millis(range.start))..=Outage::For(Duration::from_millis(range.end))
+    };
+    let lasting = || Outage::UntilMended..=Outage::UntilMended;
+    for (settings, kind, expected) in [
+        ("set cables 2", CABLE, millis(0..30)),
+        // Real hosts take 0.39 to 0.47 s, and 1.01 s.
+        ("set cables 1", CABLE, millis(350..520)),
+        ("set checks web process", SERVICE, millis(990..1_020)),
+        ("set checks web", SERVICE, millis(1_990..2_030)),
+        ("set checks web", HANG, millis(6_990..7_030)),
+        ("set checks web tcp", HANG, lasting()),
+        ("", SERVICE, lasting()),
+    ] {
+        let downtime = report_on(&pair(settings), &[kind]).rows[0].worst.out;
+        assert!(expected.contains(&downtime), "{settings}: {kind}: {downtime:?}");
+    }
+}
+
+#[test]
+fn changes_to_checks_are_advised_with_their_gain() {
+    for (checks, change, gain) in [
+        ("none", "a `[[check]]` of the service", "s instead of until repaired"),
+        ("web process", "a `[[check]]` that sends a request", "s instead of until repaired"),
+        ("web process", "`down-after = 1` in check web", "0.01 s instead of 1.0"),
+        ("web", "`every = \"250ms\"` in check web", "s instead of 2.0"),
+        ("web", "`timeout = \"1s\"` in check web", "s instead of 7.0"),
+        ("web, db every=3s", "`every = \"1s\"`, `down-after = 2` in check db", "s instead of 6.0"),
+    ] {
+        let rehearsal = pair(&format!("set checks {checks}"));
+        let (_, found) =
+            rehearsal.changes(None).into_iter().find(|(what, _)| what.starts_with(change)).expect(change);
+        let now = report_on(&rehearsal, found.against);
+        let then = report_on(&Rehearsal::of(found.cluster).unwrap(), found.against);
+        let how = advice::gain(&now, &then, found.against).expect(change).how;
+        assert!(how.contains(gain), "{change}: {how}");
+    }
+}
+
+/// HTML without its tags.
+fn text_of(html: &str) -> String {
+    let text: String =
+        html.split('<').map(|part| part.split_once('>').map_or(part, |(_, text)| text)).collect();
+    text.replace("&lt;", "<").replace("&gt;", ">").replace("&quot;", "\"").replace("&amp;", "&")
+}
+
+#[test]
+fn the_table_the_json_and_every_page_agree() {
+    // One name is markup, and the other is what scenarios call the first host.
+    let rehearsal =
+        pair("set node-names <i>&,n0\nset cables 1\nset checks web process\n# Assumed: <b> is text.");
+    let kinds = [
+        "a host loses power",
+        SERVICE,
+        CABLE,
+        "a daemon is killed",
+        "the nodes' network splits",
+        "two hosts fail together",
+        "all hosts lose power: once it is back",
+    ];
+    let troubles = examples(&rehearsal, true, &kinds);
+    let (noticed_after, limit) = (Duration::from_secs(90), Some(Duration::from_secs(2)));
+    let report = played(&rehearsal, &troubles, Report { noticed_after, limit, ..Report::default() });
+    let (table, json) = (report.table(rehearsal.cluster()), rehearsal.json(&report));
+    let verdicts: Vec<_> = table[1..].iter().map(|row| &*row[1]).collect();
+    assert_eq!(
+        verdicts,
+        ["ok", "too slow", "split brain", "ok", "split brain", "stays down", "ok"],
+        "{table:?}"
+    );
+    assert_eq!((report.rating(), &json["verdict"]), (Rating::SplitBrain, &json!("split brain")));
+    assert_eq!(table[1][5], "<i>& loses power");
+
+    let advice = [["change", "fault", "effect"], ["`a` <u>", "b", "c"]].map(|row| row.map(str::to_owned));
+    let pages = rehearsal.pages(&troubles, &report, Index::new("<s>.toml", &advice, "")).unwrap();
+    let pages: Vec<_> =
+        pages.into_iter().map(|(name, page)| (name, String::from_utf8(page).unwrap())).collect();
+    let index = &pages.iter().find(|(name, _)| name == "index.html").unwrap().1;
+    for part in ["<h1>Rehearsal of &lt;s&gt;.toml</h1>", "<code>a</code> &lt;u&gt;", "<li>&lt;b&gt; is text."]
+    {
+        assert!(index.contains(part), "{part} is not in\n{index}");
+    }
+    for (name, page) in &pages {
+        assert!(["<i>&", "<s>", "<u>", "<b> is"].iter().all(|markup| !page.contains(markup)), "{name}");
+    }
+    let rows: Vec<_> = index.lines().filter(|line| line.starts_with("<tr class=")).collect();
+    assert_eq!((rows.len(), pages.len()), (kinds.len(), kinds.len() + 1));
+    for (place, (html, row)) in rows.iter().zip(&table[1..]).enumerate() {
+        let [fault, verdict, downtime, split_brain, moves, worst] = row;
+        assert_eq!(html.split("<td").skip(1).map(text_of).collect::<Vec<_>>(), row);
+        assert_eq!(html.contains("<strong>"), verdict != "ok", "marked not by colour alone: {html}");
+
+        let of_json = &json["faults"][place];
+        let cell = |micros: &Value, lasts: bool| match micros.as_u64() {
+            _ if lasts => "until repaired".to_owned(),
+            Some(0) => "none".to_owned(),
+            micros => rounded(Duration(micros.unwrap())),
+        };
+        assert!(
+            of_json["fault"] == *fault && of_json["verdict"] == *verdict && of_json["worst"] == *worst,
+            "{of_json}"
+        );
+        assert_eq!(cell(&of_json["out"]["us"], of_json["out"]["until"] == "mended"), *downtime);
+        assert_eq!(cell(&of_json["twice_us"], of_json["twice_until_mended"] == true), *split_brain);
+        assert_eq!(of_json["moves"].to_string(), *moves);
+
+        let (name, page) = &pages[place];
+        assert!(html.contains(&format!("href=\"{name}\"")), "{html}");
+        let data = page.split_once("id=\"data\">").unwrap().1.split_once("</script>").unwrap().0;
+        let data: Value = serde_json::from_str(data).unwrap();
+        let (summary, shown) = (&data["summary"], &data["rehearsal"]);
+        assert!(
+            summary["verdict"] == *verdict && (summary["tone"] == "good") == (verdict == "ok"),
+            "{summary}"
+        );
+        assert_eq!(
+            summary["result"],
+            format!("Downtime: {downtime}. Split brain: {split_brain}. Moves: {moves}.")
+        );
+        // These come from the timeline that is drawn.
+        assert_eq!(shown["table"][1], json!([downtime, split_brain, moves, "10.1.0.10"]), "{fault}");
+        assert!(
+            shown["hosts"] == json["hosts"] && shown["caption"].as_str().unwrap().ends_with(worst),
+            "{shown}"
+        );
+        let words = format!("{} {}", data["trace"]["words"], data["faults"]);
+        for term in
+            ["n1", "pnn", "192.0.2.", "script", "monitor", "private", "power-o", "cable-p", "crash", "eth1"]
+        {
+            assert!(!words.contains(term), "{fault}: `{term}` is in {words}");
+        }
+    }
+}
