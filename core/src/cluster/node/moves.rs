@@ -131,7 +131,13 @@ struct Observer<'a>(&'a Node, Instant);
 
 impl Evidence for Observer<'_> {
     fn obstacle(&self, node: Member, address: IpAddr) -> Option<Obstacle> {
-        self.0.obstacle(self.1, node, address)
+        // During a pause it is the operator who moves an address off a host whose checks fail.
+        let is_by_hand = |obstacle: &Obstacle| {
+            matches!(obstacle, Obstacle::Unhealthy { .. } | Obstacle::CheckDown { .. })
+                && self.0.is_paused()
+                && self.manual_move(address).is_some()
+        };
+        self.0.obstacle(self.1, node, address).filter(|obstacle| !is_by_hand(obstacle))
     }
 
     /// A manual move counts while its node still asks for the address.

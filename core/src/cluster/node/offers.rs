@@ -182,6 +182,8 @@ impl Node {
             }
         }
         self.own.offers_dirty |= core::mem::replace(&mut self.own.eligibility, eligibility) != eligibility;
+        // A drain ends what a pause keeps here, although the node was ineligible before.
+        self.own.offers_dirty |= self.own.kept.is_some() && before.flags != flags;
         let results = self.criteria.results(|name| self.checks.is_up(name));
         // A manual move must not keep an address on a service that has failed since.
         self.own.pinned.retain(|address| {

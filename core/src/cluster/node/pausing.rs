@@ -115,12 +115,13 @@ impl Node {
         *known = theirs.stamp.max(*known);
         self.pausing.pause.align(&theirs);
         let own = self.pausing.pause;
+        let (older, newer) = if theirs.stamp < own.stamp { (theirs, own) } else { (own, theirs) };
         let revives = self.plants.has(Plant::ReturningNodeRevivesPause)
-            && theirs.is_active()
-            && own.stamp.phase == Phase::Ended
+            && older.is_active()
+            && newer.stamp.phase == Phase::Ended
             && self.peers.get(from).is_some_and(|peer| !peer.up);
         if revives {
-            self.adopt_pause(cx, own.next((cx.now, 0), (Phase::Paused, theirs.stamp.by), None));
+            self.adopt_pause(cx, newer.next((cx.now, 0), (Phase::Paused, older.stamp.by), None));
         } else if theirs.stamp > own.stamp {
             self.adopt_pause(cx, theirs);
         }

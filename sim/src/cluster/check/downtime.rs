@@ -153,6 +153,9 @@ impl Rule for Downtime {
             return Ok(());
         };
         let since = incident.calm_since;
+        if seen.may_be_paused(seen.hosts.running, since) {
+            return Ok(());
+        }
         let is_witnessed = |other: HostId| {
             seen.hosts.steady(since).contains(other)
                 && self.leases.get(&other).is_some_and(|changed| *changed <= since)
