@@ -271,7 +271,12 @@ impl Node {
                 list.retain(|address| self.local.holds(*address) && !self.peers.can_take(*address));
             }
         }
-        self.own.pinned.retain(|address| lists.offers.contains(address));
+        // A check that fails only during a pause does not undo a manual move.
+        let is_paused = self.is_paused();
+        self.own.pinned.retain(|address| {
+            lists.offers.contains(address)
+                || is_paused && lists.failed.contains(address) && self.quorum.leases.serves(*address)
+        });
         lists.wants = self.own.pinned.iter().copied().collect();
         self.quorum.leases.offer(now, &lists);
         self.revision += u64::from(!self.own.state.stopping);
