@@ -2,6 +2,8 @@
 
 mod findings;
 
+use std::process::Command;
+
 use standin_core::cluster::{ClaimAction, ClaimResult, CommandEnd, Done, ProgramProbe};
 use standin_core::time::Duration;
 use tokio::sync::watch;
@@ -10,6 +12,9 @@ use super::commands::describe;
 use crate::os::supervisor;
 use crate::runtime::jobs::scripts::run_program;
 use crate::runtime::metrics::claims::ClaimCalls;
+
+/// Runs the text in the variable `_0`. That may have secrets, which all users could read on a command line.
+const SHELL: [&str; 4] = ["/bin/sh", "-c", "eval \"unset _0; $_0\"", "sh"];
 
 /// A shell command that has one of these reads its action by itself.
 const MENTIONS_OF_THE_ACTION: [&str; 6] = ["$1", "${1", "$@", "${@", "$*", "STANDIN_ACTION"];
@@ -43,7 +48,7 @@ impl ClaimRunner {
         async move {
             let (end, line) = match supervisor::command(deadline) {
                 Ok((mut command, feed)) => {
-                    command.args(arguments(&claim)).arg(action.name()).envs(environment);
+                    add_call(command.envs(environment).as_std_mut(), &claim, action);
                     let limit = std::time::Duration::from_micros(timeout.as_micros());
                     tokio::select! {
                         (outcome, output, _) = run_program(command, limit) => describe(outcome, &output),
@@ -58,15 +63,19 @@ impl ClaimRunner {
     }
 }
 
-/// The command line of a claim, up to the action.
-fn arguments(claim: &ProgramProbe) -> Vec<String> {
-    let (script, words) = match claim.words.concat() {
+/// What [`SHELL`] runs for a claim. Its arguments are the words of a list, and the action.
+fn script(claim: &ProgramProbe) -> String {
+    match claim.words.concat() {
         // The shell only searches `PATH`, and reports a program that is missing.
-        _ if !claim.shell => ("exec \"$@\"".to_owned(), &claim.words[..]),
-        text if MENTIONS_OF_THE_ACTION.iter().any(|mention| text.contains(mention)) => (text, &[][..]),
-        text => (format!("{} \"$@\"", text.trim_end()), &[][..]),
-    };
-    ["/bin/sh".into(), "-c".into(), script, "sh".into()].into_iter().chain(words.iter().cloned()).collect()
+        _ if !claim.shell => "exec \"$@\"".to_owned(),
+        text if MENTIONS_OF_THE_ACTION.iter().any(|mention| text.contains(mention)) => text,
+        text => format!("{} \"$@\"", text.trim_end()),
+    }
+}
+
+fn add_call(command: &mut Command, claim: &ProgramProbe, action: ClaimAction) {
+    command.args(SHELL).env("_0", script(claim));
+    command.args(claim.words.iter().filter(|_| !claim.shell)).arg(action.name());
 }
 
 #[cfg(test)]
@@ -86,9 +95,12 @@ mod tests {
                 "nodes = '10.0.0.1'\n[[address]]\naddress = '192.0.2.1/32'\ninterface = 'eth0'\nclaim = {claim}"
             );
             let config = crate::cluster::parse(&file).unwrap().to_config();
-            let words = arguments(config.addresses[0].claim.as_ref().unwrap());
-            let mut command = std::process::Command::new(&words[0]);
-            command.args(&words[1..]).arg("take").env("STANDIN_ACTION", "take");
+            let mut command = Command::new("env");
+            add_call(
+                command.env("STANDIN_ACTION", "take"),
+                config.addresses[0].claim.as_ref().unwrap(),
+                ClaimAction::Take,
+            );
             assert_eq!(command.output().unwrap().stdout, printed.as_bytes(), "{claim}");
         }
     }

@@ -18,11 +18,8 @@ impl ClusterFile {
         let (mut scripts, mut programs, mut errors) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
         for Address { public, line, .. } in &self.addresses {
             let Some(claim) = self.claims.get(&public.address) else { continue };
-            let (arguments, address) = (super::arguments(claim), public.address);
-            if claim.shell
-                && scripts.insert(arguments[2].clone())
-                && !shell_accepts(&["-n", "-c", &arguments[2]])
-            {
+            let (script, address) = (super::script(claim), public.address);
+            if scripts.insert(script.clone()) && !shell_accepts(&["-n", "-c", &script]) {
                 errors.push(format!(
                     "{line}: the claim of {address} has a syntax error (expected a command that the action can be \
                      appended to, or one that reads `$1`)"
