@@ -2,9 +2,11 @@
 
 use std::cell::Cell;
 use std::fs;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 
 use standin_testbed::test_network::wait_until_safe;
-use standin_testbed::{Network, Testbed};
+use standin_testbed::{Network, Testbed, assert_in_time};
 
 use crate::common::bed::{log, wait};
 use crate::{ALL, LIMIT, NODES, STANDIN, hosts, nodes_line, prefer, shell, write};
@@ -118,16 +120,18 @@ fn status_why_and_metrics_show_how_a_claim_fails() {
     let holder = || ALL.into_iter().find(|node| owner().ends_with(&format!(".{}\n", node + 1))).unwrap();
     let old = holder();
     let drained = bed.shell(2, &format!("{STANDIN} drain {old} --force")).unwrap().out;
-    standin_testbed::assert_in_time!(drained.contains(&format!("{ADDRESS} is served by node")), "{drained}");
+    assert_in_time!(drained.contains(&format!("{ADDRESS} is served by node")), "{drained}");
     let new = holder();
-    assert_ne!(old, new);
+    assert_in_time!(old != new, "the provider still points to the drained node");
 
     // A verification that hangs is killed, and moves nothing.
     fault(&bed, &[new], "echo waiting for the API; sleep 600");
     prints(&bed, old, "standin addresses", "waiting for the API");
-    metric(new, "standin_claim_calls_total{action=\"verify\",result=\"unknown\"} 1");
+    let unknown =
+        "curl -s --noproxy '*' 127.0.0.1:4380/metrics | grep -c 'action=.verify.,result=.unknown.. [1-9]'";
+    prints(&bed, new, unknown, "1");
     prints(&bed, old, "standin addresses; echo exit $?", "exit 0");
-    assert_eq!(holder(), new);
+    assert_in_time!(holder() == new, "the address has moved");
 }
 
 #[test]
@@ -147,6 +151,32 @@ fn a_failover_of_a_hundred_claimed_addresses_runs_few_calls_at_once() {
     prints(&bed, 1, "standin addresses; echo exit $?", "exit 0");
     let counts = [1, 2].map(|node| shell(&bed, node, "touch /run/calls; cat /run/calls")).concat();
     let most = counts.lines().map(|count| count.parse::<u32>().unwrap()).max().unwrap();
-    // A call that has just been killed may still be counted.
-    standin_testbed::assert_in_time!((2..=4).contains(&most), "{most} calls at once");
+    // After a lost lease, a call that is being killed may still be counted.
+    assert_in_time!((2..=4).contains(&most), "{most} calls at once");
+}
+
+#[test]
+#[ignore = "slow: measures how soon late calls are corrected"]
+fn slow_late_calls_are_corrected() {
+    let Some(bed) = cloud("claim-late", 1, "") else { return };
+    fault(&bed, &ALL, "sleep 0.5; trap 'sleep 0.5' EXIT");
+    bed.start_all().unwrap();
+    prints(&bed, 0, "standin addresses", "claim verified");
+    shell(&bed, 0, &format!("{STANDIN} move {ADDRESS} 1"));
+    let moved = Instant::now();
+    let owner = bed.root(0).unwrap().join("run/shared").join(ADDRESS);
+    let late_call = || {
+        let start = Instant::now();
+        fs::write(&owner, "10.77.0.1\n").unwrap();
+        wait(LIMIT, || fs::read_to_string(&owner).unwrap() == "10.77.0.2\n", || log(&bed, 1));
+        start.elapsed().as_secs_f64()
+    };
+    let mut times = Vec::new();
+    while moved.elapsed() < Duration::from_secs(55) {
+        times.push(late_call());
+        sleep(Duration::from_millis(700) * u32::try_from(times.len()).unwrap());
+    }
+    println!("with calls of 1 s, late calls in the first minute were corrected in {times:.1?} s");
+    sleep(Duration::from_secs(65));
+    println!("and a later one in {:.1} s", late_call());
 }

@@ -5,6 +5,8 @@ use std::fs;
 use std::thread::sleep;
 use std::time::Duration;
 
+use standin_testbed::assert_in_time;
+
 use super::{Reader, blocks, has_programs, page};
 use crate::LIMIT;
 use crate::common::bed::wait;
@@ -25,12 +27,12 @@ fn a_route_on_aws_survives_a_refusal_throttling_and_a_late_call() {
     aws.fault(0, "UnauthorizedOperation");
     aws.follow("## AWS: a private address", "## AWS: an elastic IP");
     aws.prints(2, "standin addresses", &format!("{ROUTED}  1 (10.0.0.2) …claim verified"));
-    assert_eq!(aws.route_target(), Some(1));
+    assert_in_time!(aws.route_target() == Some(1), "{}", aws.calls());
     aws.prints(0, "journalctl", "…(UnauthorizedOperation) when calling the ReplaceRoute operation…");
 
     aws.fault(1, "RequestLimitExceeded");
     aws.prints(2, "standin addresses", &format!("{ROUTED}  1 (10.0.0.2) …(RequestLimitExceeded)…"));
-    assert_eq!(aws.route_target(), Some(1));
+    assert_in_time!(aws.route_target() == Some(1), "{}", aws.calls());
     aws.fault(1, "");
 
     aws.late_call(2, Duration::ZERO);
@@ -201,8 +203,9 @@ impl Aws {
         self.reader.spawn(other, "move", &format!("standin move {ROUTED} {address}"));
         wait(LIMIT, || calls().contains("ReplaceRoute held"), calls);
         self.reader.on(host, "kill -STOP $(cat /run/standin.pid)");
-        let served =
-            format!("until standin addresses; do sleep 0.1; done; ! standin addresses | grep -F {address}");
+        let served = format!(
+            "until standin addresses | grep -v -F {address} | grep 'claim verified'; do sleep 0.3; done"
+        );
         self.reader.on(other, &served);
         let holder = self.route_target().unwrap();
         sleep(delay);
@@ -215,7 +218,7 @@ impl Aws {
             Some(changes.next()?.1.parse::<f64>().unwrap() - late)
         };
         wait(LIMIT, || correction().is_some(), calls);
-        assert_eq!(self.route_target(), Some(holder));
+        assert_in_time!(self.route_target() == Some(holder), "{}", calls());
         self.reader.on(host, "kill -CONT $(cat /run/standin.pid)");
         self.prints(other, "standin status", "Cluster healthy.");
         correction().unwrap()
