@@ -90,7 +90,15 @@ groups:
           severity: warning
         annotations:
           summary: "A host of {{ $labels.job }} has no quorum"
-          description: "It serves no address. If no other host has a quorum, StandinAddressUnserved fires too. See `standin status` on each host."
+          description: "It serves no address. If no other host has a quorum, StandinAddressUnserved fires too. See `standin status` on each host, and `standin force-quorum` if the majority is down."
+      - alert: StandinQuorumForced
+        expr: max by (job, kind) (standin_problem{kind=~"quorum_forced"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} runs on a forced quorum"
+          description: "Lost hosts that return out of its reach can cause split brain. Bring them back, or remove them from `nodes`."
       - alert: StandinHostRejected
         expr: max by (job, kind) (standin_problem{kind=~"wrong_key|other_node_list|obsolete_version"}) > 0
         for: 1m

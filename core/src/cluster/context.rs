@@ -5,6 +5,7 @@ use alloc::string::String;
 use core::net::IpAddr;
 
 use super::Cluster;
+use super::control::RequestId;
 use super::host::Job;
 use super::notice::Notice;
 use crate::machine::{Effect, JobId, Outbox};
@@ -25,6 +26,8 @@ pub(super) enum Purpose {
     Routes,
     StoreDrain,
     StorePauseVersion,
+    /// Asking the network before this request forces a quorum.
+    FindHolders(RequestId),
     Check(String),
     /// The hook of an address, or of the whole node.
     Hook(Option<IpAddr>),

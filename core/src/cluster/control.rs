@@ -78,6 +78,16 @@ pub enum Request {
         /// The address.
         address: IpAddr,
     },
+    /// Make this node and those that it reaches the only voters, after a majority was lost. Refused while any node has a
+    /// majority, or another host answers for an address. Answered within seconds, before the addresses are served.
+    ForceQuorum {
+        /// Only tell whether it would be refused.
+        #[cfg_attr(feature = "serde", serde(default))]
+        dry_run: bool,
+        /// Do not ask the clients' network who answers for the addresses.
+        #[cfg_attr(feature = "serde", serde(default))]
+        no_probe: bool,
+    },
 }
 
 impl Request {

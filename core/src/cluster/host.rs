@@ -99,6 +99,9 @@ pub enum Job {
         /// When to kill it.
         timeout: Duration,
     },
+    /// Ask by ARP and neighbour discovery which other hosts answer for these addresses: [`Done::Holders`], in about a
+    /// second. No neighbour's table changes.
+    FindHolders(Vec<Placed>),
     /// Append to the stored history of moves.
     RecordMoves(Vec<MoveRecord>),
     /// Store durably whether the next daemon starts drained: [`Done::Written`].
@@ -130,6 +133,8 @@ pub enum Done {
     Command(CommandEnd, String),
     /// The host's own kernel has dropped an announcement of this address.
     AnnouncementDropped(IpAddr),
+    /// The other hosts that answer, one for each such address; or why they could not be asked.
+    Holders(Result<Vec<OtherHolder>, String>),
     /// A job without a result has ended.
     Finished,
 }

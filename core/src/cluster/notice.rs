@@ -228,6 +228,15 @@ notices! {
     /// A persistent drain, its end, or the version of a pause could not be stored.
     "state-not-stored" Warn StateNotStored { file: &'static str, error: FileError } [file, error] =>
         "cannot update /var/lib/standin/{file}: {error}";
+    /// An operator has forced a quorum on this node. `probed`: the network was asked first.
+    "quorum-forced" Warn QuorumForced { voters: Vec<IpAddr>, probed: bool } [voters] =>
+        "an operator has forced a quorum{}, and the only voters are {}; lost nodes that form a majority and cannot reach \
+         them would serve the addresses too", if *probed { "" } else { " without asking the network" }, listed(voters);
+    /// This node has begun to use a forced node list: another node's, or the one that it has stored.
+    "forced-quorum-joined" Warn ForcedQuorumJoined { voters: Vec<IpAddr> } [voters] =>
+        "this node follows a forced quorum, whose voters are {}", listed(voters);
+    /// Each node that a force has left without a vote has it back, or was removed.
+    "forced-quorum-ended" Info ForcedQuorumEnded [] => "every lost node has rejoined or was removed";
 }
 
 words! {
@@ -264,6 +273,10 @@ const fn describe(fence: Fence) -> &'static str {
         Fence::Guard => "the guard process removes addresses (guard)",
         Fence::Kernel => "addresses have a lifetime in the kernel (kernel)",
     }
+}
+
+fn listed(nodes: &[IpAddr]) -> String {
+    nodes.iter().map(IpAddr::to_string).collect::<Vec<_>>().join(", ")
 }
 
 fn address_hash(address: IpAddr) -> u64 {

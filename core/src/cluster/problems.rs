@@ -126,6 +126,21 @@ problems! {
             node: NodeName,
         } => "node {node} cannot write /var/lib/standin/nodes, which blocks changes of `nodes`: see its log, and \
             free space there";
+        /// An operator has forced a quorum, and not all lost nodes have rejoined or been removed.
+        "quorum_forced" QuorumForced {
+            /// Those nodes.
+            without: Vec<NodeName>,
+            /// Those of them that are down are a majority of the earlier voters.
+            split_brain_possible: bool,
+        } => "the quorum was forced without {} {}: start the lost hosts within reach of this one, or remove them from \
+            `nodes`{}",
+            if without.len() == 1 { "node" } else { "nodes" },
+            without.iter().map(NodeName::to_string).collect::<Vec<_>>().join(", "),
+            if *split_brain_possible {
+                ". If they form a majority and cannot reach the survivors, they serve the addresses too (split brain)"
+            } else {
+                ""
+            };
         /// A node's own kernel has dropped its announcements lately, so it serves these addresses only if no other can.
         "announcements_dropped" AnnouncementsDropped {
             /// That node.

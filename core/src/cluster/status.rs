@@ -23,6 +23,8 @@ pub struct Status {
     pub leader: Option<u32>,
     /// Whether this node has a lease from a majority; none under CTDB's rules, which need no majority.
     pub majority: Option<bool>,
+    /// Whether no node has a majority, as far as this one can tell, so that a quorum could be forced.
+    pub quorum_lost: bool,
     /// Whether this node may serve without hearing its only fellow voter; none if the daemon does not say.
     pub pair: Option<bool>,
     /// All nodes, by number.

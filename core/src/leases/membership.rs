@@ -12,10 +12,11 @@
 //!   proposal's version. It acknowledges no earlier version afterwards.
 //! - A leader's first list changes no vote, and so supersedes all that earlier leaders have proposed.
 //!
-//! A proposal itself is never stored, so a restart cannot activate it.
+//! A proposal itself is never stored, so a restart cannot activate it. Only an operator can override all this (`force`).
 
 mod adoption;
 mod changes;
+mod force;
 mod rivals;
 mod storage;
 
@@ -26,10 +27,11 @@ use core::net::IpAddr;
 
 use self::adoption::{Adoption, Answer};
 use self::changes::Proposal;
+pub(crate) use self::force::Refusal;
 use self::storage::Storage;
 use super::lists::digest;
 use super::message::{Envelope, Message};
-use super::node_list::{ListVersion, NODES_MAX, NodeList};
+use super::node_list::{GENERATION_SHIFT, ListVersion, NODES_MAX, NodeList};
 use super::timing::Timing;
 use super::{Config, Effect, Leases, Plant, Plants};
 pub use crate::compat::leases::membership::*;
@@ -113,6 +115,9 @@ struct Peer {
     /// The name of its list, and whether it has a lease under that.
     list: u64,
     leased: bool,
+    /// The generation of that list, and whether it receives this node's messages under it.
+    generation: u64,
+    hears_me: bool,
     says: Advertisement,
 }
 
@@ -284,7 +289,11 @@ impl Membership {
         let (name, message) = (envelope.voters, &envelope.message);
         self.stranger = None;
         if let Message::Heartbeat { report, term, .. } = message {
-            self.record(from, Peer { at: now, list: name, leased: report.leased, says });
+            let (generation, hears_me) = (term.number >> GENERATION_SHIFT, report.hears.contains(leases.me));
+            self.record(
+                from,
+                Peer { at: now, list: name, leased: report.leased, generation, hears_me, says },
+            );
             if name != self.name && says.founded != 0 && says.founded == self.advertisement().founded {
                 // Even to an unknown host: it may be the replaced node of a pair, which serves alone.
                 self.send_list(from, out);
@@ -294,6 +303,9 @@ impl Membership {
             } else if name != self.name && says.upgraded {
                 self.answer_rival(now, (from, name, says.founded), report, leases, out);
             }
+        }
+        if self.ignores(now, from, leases) {
+            return true;
         }
         if name != self.name || self.is_removed() {
             let is_heartbeat = matches!(message, Message::Heartbeat { .. });
@@ -307,7 +319,10 @@ impl Membership {
         // A node that has just started also sends version 1, which carries no digest.
         let configured = if digest == 0 { self.digest_of(now, from).unwrap_or(0) } else { digest };
         let says = Advertisement { configured, upgraded: configured != 0, ..Advertisement::default() };
-        self.record(from, Peer { at: now, list: self.name, leased: false, says });
+        self.record(
+            from,
+            Peer { at: now, list: self.name, leased: false, generation: 0, hears_me: false, says },
+        );
     }
 
     fn record(&mut self, from: IpAddr, peer: Peer) {
@@ -471,8 +486,10 @@ impl Membership {
         (self.accepted, self.proposal) = (None, None);
         let Some(me) = list.find(self.me) else { return self.leave(now, &list, leases, out) };
         let same_voters = list.voter_addresses().eq(self.list.voter_addresses());
-        let start_over =
-            adoption != Adoption::Later || self.is_removed() || !list.has_same_numbers(&self.list);
+        let start_over = adoption != Adoption::Later
+            || self.is_removed()
+            || self.is_other_generation(&list)
+            || !list.has_same_numbers(&self.list);
         if adoption == Adoption::Foreign {
             self.promised = ListVersion::default();
         } else if !self.is_unconfirmed() {
@@ -501,7 +518,7 @@ impl Membership {
     fn leave(&mut self, now: Instant, list: &NodeList, leases: &mut Leases, out: &mut Vec<Effect>) {
         if self.removed_by.replace(list.clone()).is_none() {
             // A node of a pair may have been serving alone, beside the nodes that have removed it.
-            let start_over = core::mem::take(&mut self.is_pair);
+            let start_over = core::mem::take(&mut self.is_pair) || self.is_other_generation(list);
             self.changed = true;
             // This node's number may belong to another node by now.
             let me = leases.me;

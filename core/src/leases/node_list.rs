@@ -2,7 +2,7 @@
 //!
 //! A node keeps its number while others join and leave.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
@@ -45,6 +45,22 @@ impl Identity {
 /// Precedes the identity on the wire. Release 908dc854 ignores both.
 const IDENTITY_TAG: [u8; 4] = *b"CLID";
 
+/// The bits of a term's number that count elections. Those above them are the [generation](NodeList::generation).
+pub(super) const GENERATION_SHIFT: u32 = 24;
+
+/// What is left of a forced quorum.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Forced {
+    /// The nodes that have lost their vote, and have been neither promoted nor removed since.
+    pub(super) lost: BTreeSet<Member>,
+    /// How many voters were a majority before.
+    pub(super) majority: u32,
+}
+
+/// Precedes that on the wire, after the identity.
+const FORCED_TAG: [u8; 4] = *b"FRCD";
+
 /// A node in the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -70,6 +86,8 @@ pub struct NodeList {
     /// Only in a stored list: the later version that its node has accepted, if any.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) promised: ListVersion,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) forced: Option<Forced>,
 }
 
 impl NodeList {
@@ -77,6 +95,49 @@ impl NodeList {
     #[must_use]
     pub fn is_of_same_cluster(&self, other: &Self) -> bool {
         self.identity.is_some() && self.identity == other.identity
+    }
+
+    /// 0 until a quorum is forced, and greater after each force. A list of a later generation has a later version.
+    #[must_use]
+    pub const fn generation(&self) -> u64 {
+        self.made.term.number >> GENERATION_SHIFT
+    }
+
+    /// Whether a quorum was forced, and a node that lost its vote then is still listed without one.
+    #[must_use]
+    pub fn is_forced(&self) -> bool {
+        self.lost().next().is_some()
+    }
+
+    /// Those nodes.
+    pub(crate) fn lost(&self) -> impl Iterator<Item = Member> {
+        self.forced.iter().flat_map(|forced| &forced.lost).copied()
+    }
+
+    /// Whether so many of them are a majority of a list from before a force.
+    pub(crate) fn is_earlier_majority(&self, count: usize) -> bool {
+        self.forced.as_ref().is_some_and(|forced| count >= forced.majority as usize)
+    }
+
+    /// Makes the nodes that `survive` the only voters.
+    pub(super) fn force(&mut self, survives: impl Fn(&Entry) -> bool) {
+        let majority = self.voters().count() as u32 / 2 + 1;
+        let forced = self.forced.get_or_insert(Forced { lost: BTreeSet::new(), majority });
+        forced.majority = forced.majority.min(majority);
+        for (member, entry) in &mut self.nodes {
+            let votes = survives(entry);
+            if votes {
+                forced.lost.remove(member);
+            } else if entry.votes {
+                forced.lost.insert(*member);
+            }
+            entry.votes = votes;
+        }
+    }
+
+    /// A node is no longer one of those that a force has left without a vote.
+    fn unmark(&mut self, member: Member) {
+        self.forced.take_if(|forced| forced.lost.remove(&member) && forced.lost.is_empty());
     }
 
     /// The initial list of a configuration: all nodes vote, numbered by position.
@@ -152,10 +213,12 @@ impl NodeList {
         if let Some(entry) = self.nodes.get_mut(&member) {
             entry.votes = true;
         }
+        self.unmark(member);
     }
 
     pub(super) fn remove(&mut self, member: Member) {
         self.nodes.remove(&member);
+        self.unmark(member);
     }
 
     /// Whether every node that is in both lists has the same number in both.
@@ -202,6 +265,11 @@ impl Wire for NodeList {
             out.u64_le(founded);
             out.u64_le(first_list);
         }
+        if let Some(Forced { lost, majority }) = &self.forced {
+            out.bytes(&FORCED_TAG);
+            out.all_u32_le([*majority, lost.len() as u32]);
+            lost.iter().for_each(|member| out.u32_le(member.0));
+        }
     }
 
     fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
@@ -228,6 +296,16 @@ impl Wire for NodeList {
         if ahead.array() == Ok(&IDENTITY_TAG) {
             from.skip(IDENTITY_TAG.len())?;
             list.identity = Some(Identity { founded: from.u64_le()?, first_list: from.u64_le()? });
+        }
+        let mut ahead = *from;
+        if ahead.array() == Ok(&FORCED_TAG) {
+            from.skip(FORCED_TAG.len())?;
+            let (majority, count) = (from.u32_le()?, from.u32_le()?);
+            if count as usize > NODES_MAX {
+                return Err(DecodeError::BadValue { field: "lost nodes", value: count.into() });
+            }
+            let lost = (0..count).map(|_| from.u32_le().map(Member)).collect::<Result<_, _>>()?;
+            list.forced = Some(Forced { lost, majority });
         }
         Ok(list)
     }
@@ -261,13 +339,29 @@ mod tests {
         assert_eq!(numbers, wanted.map(|(number, last, stays)| (number, address(last), stays)));
     }
 
+    #[test]
+    fn a_list_is_forced_until_each_lost_node_is_promoted_or_removed() {
+        let mut list = NodeList::from_config(&(1..=5).map(address).collect::<Vec<_>>());
+        list.force(|entry| [address(1), address(2)].contains(&entry.address));
+        assert!(list.lost().eq([2, 3, 4].map(Member)) && list.voters().count() == 2);
+        assert!(list.is_earlier_majority(3) && !list.is_earlier_majority(2));
+        list.promote(Member(2));
+        list.remove(Member(3));
+        assert!(list.is_forced());
+        list.promote(Member(4));
+        assert_eq!(list.forced, None);
+    }
+
     proptest! {
         #[test]
-        fn a_list_round_trips(nodes in proptest::collection::btree_map(0_u32..300, any::<(u8, bool, bool)>(), 0..9), identity: Option<(u64, u64)>) {
+        fn a_list_round_trips(nodes in proptest::collection::btree_map(0_u32..300, any::<(u8, bool, bool)>(), 0..9), identity: Option<(u64, u64)>, is_forced: bool) {
             let mut list = NodeList { made: ListVersion { term: Term::default(), number: 7 }, ..NodeList::default() };
             list.identity = identity.map(|(founded, first_list)| Identity { founded, first_list });
             for (member, (last, votes, stays)) in nodes {
                 list.add(Member(member), Entry { address: address(last), votes, stays });
+            }
+            if is_forced {
+                list.force(|entry| entry.stays);
             }
             let bytes = list.to_bytes();
             let is_valid = list.voters().next().is_some();

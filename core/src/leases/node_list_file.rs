@@ -6,14 +6,16 @@
 //! ```
 //!
 //! A version is a term's number, leader and incarnation, and a count. Format 2 has added the optional `cluster` (the
-//! identity) and `promised` (the latest proposal accepted). Readers of format 1 ignore the rest of that line.
+//! identity), `promised` (the latest proposal accepted) and `forced` (the size of a majority before a quorum was forced,
+//! and the nodes that have lost their vote, as in `forced 2 0,1`). Readers of format 1 ignore the rest of that line.
 
 use alloc::format;
-use alloc::string::String;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
 
 use super::Member;
 use super::message::Term;
-use super::node_list::{Entry, Identity, ListVersion, NodeList};
+use super::node_list::{Entry, Forced, Identity, ListVersion, NodeList};
 use crate::text::{Piece, Problem, lines};
 
 /// The file of a list.
@@ -28,6 +30,10 @@ pub fn write(list: &NodeList) -> String {
     }
     if list.promised != ListVersion::default() {
         text += &format!(" promised {}", version(list.promised));
+    }
+    if let Some(Forced { lost, majority }) = list.forced.as_ref().filter(|_| list.is_forced()) {
+        let lost: Vec<String> = lost.iter().map(|member| member.0.to_string()).collect();
+        text += &format!(" forced {majority} {}", lost.join(","));
     }
     text.push('\n');
     for (member, Entry { address, votes, stays }) in list.iter() {
@@ -83,6 +89,12 @@ fn parse_header(line: &str) -> Option<NodeList> {
     if words.next_if_eq(&"promised").is_some() {
         list.promised = version(&mut words)?;
     }
+    if words.next_if_eq(&"forced").is_some() {
+        let majority = words.next()?.parse().ok()?;
+        let lost =
+            words.next()?.split(',').map(|word| word.parse().ok().map(Member)).collect::<Option<_>>()?;
+        list.forced = Some(Forced { lost, majority });
+    }
     Some(list)
 }
 
@@ -112,6 +124,7 @@ mod tests {
             ("made 1 2 3 4\n", 1),
             ("made 1 2 3 4 cluster 5\n0 10.0.0.1 votes\n", 1),
             ("made 1 2 3 4 promised 5 6 7\n0 10.0.0.1 votes\n", 1),
+            ("made 1 2 3 4 forced 2 0,\n0 10.0.0.1 votes\n", 1),
             ("made 1 2 3 4\n0 10.0.0.1 votes\n0 10.0.0.2 votes\n", 3),
             ("made 1 2 3 4\n0 10.0.0.1 votes\n1 10.0.0.1 votes\n", 3),
             ("made 1 2 3 4\n0 10.0.0.1 vot", 2),
@@ -123,7 +136,7 @@ mod tests {
     #[test]
     fn format_2_only_extends_the_first_line_and_keeps_the_name_of_a_list() {
         let nodes = "0 10.0.0.1 votes stays\n1 10.0.0.2 stays\n";
-        let texts = ["made 3 0 17 1", "made 3 0 17 1 cluster 12 905 promised 4 1 22 0"];
+        let texts = ["made 3 0 17 1", "made 3 0 17 1 cluster 12 905 promised 4 1 22 0 forced 2 1,2"];
         let [old, new] = texts.map(|first| {
             let text = format!("{first}\n{nodes}");
             let list = parse(&text).expect("a valid list");

@@ -120,4 +120,8 @@ plants! {
     RefusedClaimIsKept "refused-claim-is-kept",
     /// Every call of a claim starts as soon as it is due.
     ClaimsAreUnbounded "claims-are-unbounded",
+    /// A node ignores the nodes whose quorum was forced without it.
+    ForcedListIsIgnored "forced-list-is-ignored",
+    /// A quorum is forced although another host answers for an address.
+    ForceIgnoresHolders "force-ignores-holders",
 }

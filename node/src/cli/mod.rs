@@ -8,6 +8,7 @@ mod claims;
 mod client;
 mod drain;
 mod failure;
+mod force_quorum;
 pub mod import;
 mod import_command;
 mod key;

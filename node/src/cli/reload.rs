@@ -9,7 +9,7 @@ use standin_core::cluster::{Request, Response, Status};
 use super::client::Client;
 use super::failure::{CONFIG, Failure, Outcome, well_if};
 use super::read_timeout::read_within;
-use super::{nodes, table};
+use super::{force_quorum, nodes, table};
 use crate::cluster::{self, host::Host};
 
 /// How long to wait for the cluster to commit the file's nodes.
@@ -32,10 +32,14 @@ pub(crate) fn reload(client: &mut Client, as_json: bool) -> Outcome {
     let is_committed = |status: &Status| nodes::are_exactly(status, &file.nodes);
     let committed =
         errors.is_empty() && !leaves && is_committed(&client.wait_until(COMMIT_TIMEOUT, is_committed)?);
+    let quorum_lost = errors.is_empty() && !leaves && client.status()?.quorum_lost;
     if as_json {
-        table::print_json(
-            json!({ "wrong": errors, "needs_restart": needs_restart, "nodes_in_force": committed }),
-        );
+        let mut object =
+            json!({ "wrong": errors, "needs_restart": needs_restart, "nodes_in_force": committed });
+        if quorum_lost {
+            object["quorum_lost"] = true.into();
+        }
+        table::print_json(object);
     } else if errors.is_empty() {
         table::say(format_args!("The daemon now uses {path}."));
         needs_restart.iter().for_each(|change| table::say(format_args!("Note: {change}.")));
@@ -43,6 +47,11 @@ pub(crate) fn reload(client: &mut Client, as_json: bool) -> Outcome {
             table::say(
                 "This host is not in its `nodes`: it hands its addresses over and leaves the cluster.",
             );
+        } else if quorum_lost {
+            if !committed {
+                table::say("Its `nodes` cannot take effect without a quorum.");
+            }
+            table::say(force_quorum::REMEDY);
         } else if !committed {
             table::say("Its `nodes` take effect once all running nodes have reloaded the same list.");
         }

@@ -14,6 +14,7 @@ use standin_core::text::parse_duration;
 
 use super::client::Client;
 use super::failure::{Failure, Outcome, USAGE, WELL};
+use super::force_quorum::{ForceQuorum, force_quorum};
 use super::{
     check, drain, import_command, key, move_address, pause, plan, rehearse, reload, status, watch, why,
 };
@@ -114,6 +115,12 @@ enum Command {
     Rehearse(rehearse::Rehearse),
     /// Make the daemon on this host reload its configuration file
     Reload,
+    /// Serve the addresses from the surviving hosts after a majority was lost
+    ///
+    /// Run it on one surviving host. It refuses while a majority is reachable, or another host answers for an address.
+    /// Lost hosts rejoin by themselves. If they form a majority and cannot reach the survivors, they serve the addresses
+    /// too (split brain).
+    ForceQuorum(ForceQuorum),
     /// Move a node's addresses to other nodes for maintenance, and wait until they have moved
     Drain {
         /// The node's IP address, or its number (from 0)
@@ -219,6 +226,7 @@ fn run(arguments: &Arguments) -> Outcome {
         }
         Command::Pause { seconds } => pause::pause(&mut client()?, *seconds, json),
         Command::Resume => pause::resume(&mut client()?, json),
+        Command::ForceQuorum(options) => force_quorum(client, options, json),
         Command::KeepDrain => drain::keep(&snapshot()?),
         Command::Undrain { node } => drain::undrain(&mut client()?, node, json),
         Command::Move { address, node } => move_address::move_address(&mut client()?, *address, node, json),

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use standin_core::cluster::{AddressStatus, CheckStatus, NodeStatus, Status, Warning};
 
 use super::failure::{Outcome, well_if};
-use super::{key, nodes, pause, table};
+use super::{force_quorum, key, nodes, pause, table};
 use crate::config::words::joined;
 
 /// Prints all nodes and addresses, and what is wrong.
@@ -30,6 +30,12 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
         if status.log_lines_dropped > 0 {
             object["log_lines_dropped"] = status.log_lines_dropped.into();
         }
+        if status.quorum_lost {
+            object["quorum_lost"] = true.into();
+        }
+        if force_quorum::forced(status).is_some() {
+            object["quorum_forced"] = true.into();
+        }
         table::print_json(object);
     } else {
         print_nodes(status);
@@ -38,6 +44,9 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
         table::say("");
         print_address_checks(status);
         table::say(majority(status));
+        if status.quorum_lost {
+            table::say(force_quorum::REMEDY);
+        }
         print_fences(status);
         status.warnings.iter().for_each(|warning| table::say(format_args!("Problem: {warning}.")));
         nodes::print_risks(status);
@@ -223,6 +232,7 @@ fn majority(status: &Status) -> String {
         Some(true) if is_pair => {
             "this node serves all addresses; if the other is only cut off, so does it (split brain)"
         }
+        Some(true) if force_quorum::forced(status).is_some() => "a forced quorum",
         Some(true) => "a majority",
         Some(false) => "no majority, so this node serves no address",
         None => "no majority is required to serve addresses (CTDB's rules)",

@@ -7,7 +7,8 @@ use std::rc::Rc;
 
 use standin_core::address_options::is_link_local;
 use standin_core::cluster::{
-    Done, Fact, Job, MoveRecord, Notice, RequestId, Response, RouteFailure, RouteSet, is_peer_port,
+    Done, Fact, Job, MoveRecord, Notice, OtherHolder, RequestId, Response, RouteFailure, RouteSet,
+    is_peer_port,
 };
 use standin_core::host;
 use standin_core::machine::{Datagram, Endpoint, JobId, PortId};
@@ -216,6 +217,12 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 let call = self.work.claims.run((command, action), environment, timeout, calls);
                 self.spawn(job, call);
             }
+            Job::FindHolders(places) => self.spawn(job, async move {
+                let found = kernel.net.find_holders(&places).await.map_err(|error| error.to_string());
+                Done::Holders(
+                    found.map(|all| all.into_iter().map(|it| OtherHolder::new(it.address, it.mac)).collect()),
+                )
+            }),
             Job::RecordMoves(moves) => self.record_moves(moves),
             Job::Respond(request, response) => self.respond(request, response),
             other => unreachable!("the daemon does not know this job of its own machine: {other:?}"),

@@ -198,7 +198,7 @@ pub(super) fn arp_socket() -> io::Result<Socket> {
 }
 
 /// The same for neighbour advertisements.
-fn ndp_socket() -> io::Result<Socket> {
+pub(super) fn ndp_socket() -> io::Result<Socket> {
     const LOAD_BYTE: u16 = 0x30;
     const JUMP_EQUAL: u16 = 0x15;
     const RETURN: u16 = 0x06;
@@ -279,7 +279,7 @@ impl Listener {
     }
 }
 
-fn claim(packet: &[u8], from: &LinkAddr) -> Option<Claim> {
+pub(super) fn claim(packet: &[u8], from: &LinkAddr) -> Option<Claim> {
     // What we send ourselves passes by too.
     if from.pkttype() == libc::PACKET_OUTGOING {
         return None;
@@ -316,7 +316,7 @@ fn warn(claim: Claim) {
 }
 
 /// A hardware address as tools print it.
-fn shown(mac: [u8; 6]) -> String {
+pub(super) fn shown(mac: [u8; 6]) -> String {
     mac.map(|byte| format!("{byte:02x}")).join(":")
 }
 

@@ -4,7 +4,7 @@
 //! off), `netlink` (how the kernel is asked), `request_thread` (where that may take its time), `arp`, `ndp` and `tickle` (packets as bytes),
 //! `raw_sockets` (sent), `tcp_sockets` (connections listed), `tcp_kill` (ended), `connection_watch` (tracked),
 //! `tickle_thread` (their clients reset), `duplicate_address` (who else has an address of
-//! ours), `packet_fence` (what the kernel lets pass), [`routes`] (what comes with an address),
+//! ours), `holder_search` (who has one that is not), `packet_fence` (what the kernel lets pass), [`routes`] (what comes with an address),
 //! `uplinks` and `link_layers` (interfaces that clients cannot reach), `link_scope` (link-local addresses),
 //! `guard` (the process that removes addresses when the daemon dies), `fence` (which of the two a host uses).
 
@@ -34,6 +34,7 @@ pub mod fence;
 #[doc(hidden)]
 pub mod guard;
 pub(crate) mod guard_supervisor;
+mod holder_search;
 mod kernel_state;
 mod link_layers;
 pub(crate) mod link_scope;

@@ -8,6 +8,7 @@ mod common;
 mod compatibility;
 mod control_protocol;
 mod fence;
+mod force_quorum;
 mod heartbeats;
 mod history;
 mod host_network;

@@ -77,7 +77,14 @@ esac
 #[test]
 fn getting_started_and_troubleshooting() {
     let Some(mut reader) = Reader::with_cluster("guide-start", 3) else { return };
-    reader.follow("guides/troubleshooting.md");
+    let page = page("guides/troubleshooting.md");
+    let (first, rest) = page.split_once("## Two of three hosts are gone").unwrap();
+    let (recovery, others) = rest.split_once("\n## ").unwrap();
+    reader.follow_text(&[first, others].concat());
+    for lost in [1, 2] {
+        reader.bed.power_off(lost).unwrap();
+    }
+    reader.follow_text(recovery);
 }
 
 #[test]
@@ -115,14 +122,7 @@ fn addresses() {
 #[test]
 fn change_nodes() {
     let Some(mut reader) = Reader::with_cluster("guide-nodes", 4) else { return };
-    // Between the two examples the majority is lost.
-    let page = page("guides/change-nodes.md");
-    let (replace, recover) = page.split_once("## Recover from a lost majority").unwrap();
-    reader.follow_text(replace);
-    for lost in [1, 3] {
-        reader.bed.power_off(lost).unwrap();
-    }
-    reader.follow_text(recover);
+    reader.follow("guides/change-nodes.md");
 }
 
 #[test]

@@ -56,6 +56,7 @@ fn targets(world: &World<Cluster>, verb: &Verb) -> Vec<HostId> {
         | Verb::SaveNodeList(who)
         | Verb::RestoreNodeList(who)
         | Verb::Status(who)
+        | Verb::ForceQuorum(who, _)
         | Verb::Check(who, ..)
         | Verb::Hook(who, ..)
         | Verb::Service(who, ..)
@@ -116,6 +117,9 @@ fn act_on(layout: &Layout, world: &mut World<Cluster>, host: HostId, verb: &Verb
             replace_node_list(world, host, host::files(world, host).saved_list.clone());
         }
         Verb::Status(_) => ask(world, host, Request::Status),
+        &Verb::ForceQuorum(_, no_probe) => {
+            ask(world, host, Request::ForceQuorum { dry_run: false, no_probe });
+        }
         Verb::Connection(_, connection, true) => ask(world, host, Request::AddConnection(*connection)),
         Verb::Connection(_, connection, false) => ask(world, host, Request::RemoveConnection(*connection)),
         &Verb::ListConnections(_, address) => ask(world, host, Request::Connections { address }),

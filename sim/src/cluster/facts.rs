@@ -75,9 +75,11 @@ const PROBLEMS: [Named<NodeProblem>; 10] = [
     (|it| matches!(it, NodeProblem::FewerAddresses), "fewer-addresses"),
 ];
 
-const WARNINGS: [Named<Warning>; 12] = [
+const WARNINGS: [Named<Warning>; 14] = [
     (|it| matches!(it, Warning::Paused { .. }), "paused"),
     (|it| matches!(it, Warning::ClaimFailing { .. }), "claim-failing"),
+    (|it| matches!(it, Warning::QuorumForced { .. }), "quorum-forced"),
+    (|it| matches!(it, Warning::QuorumForced { split_brain_possible: true, .. }), "split-brain-possible"),
     (|it| matches!(it, Warning::RoutesFailed { .. }), "routes-failed"),
     (|it| matches!(it, Warning::InterfaceUnreachable { .. }), "interface-unreachable"),
     (|it| matches!(it, Warning::CheckDownEverywhere { .. }), "check-down-everywhere"),

@@ -6,8 +6,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use standin_core::cluster::{
-    Cluster, CommandEnd, Config, Done, Fact, Fence, Job, MoveStage, Probe, Request, RequestId, Response,
-    RouteFailure, RouteSet, Startup, Status,
+    Cluster, CommandEnd, Config, Done, Fact, Fence, Job, MoveStage, OtherHolder, Probe, Request, RequestId,
+    Response, RouteFailure, RouteSet, Startup, Status,
 };
 use standin_core::host;
 use standin_core::leases::node_list::NodeList;
@@ -43,6 +43,9 @@ const HOOKS_KEPT: usize = 256;
 /// How long a command takes, and how long a file, the kernel or the list of processes.
 const COMMAND: (Duration, Duration) = (Duration::from_millis(3), Duration::from_millis(15));
 const QUICK: (Duration, Duration) = (Duration(100), Duration(900));
+
+/// How long a daemon waits for answers to its ARP and neighbour discovery probes.
+const PROBING: Duration = Duration::from_millis(900);
 
 /// The files of a host, apart from the node list.
 #[derive(Clone, Debug, Default)]
@@ -96,6 +99,8 @@ pub(super) struct Activity {
     pub(super) resets: u32,
     /// The addresses whose connections it watches.
     pub(super) watched: BTreeSet<IpAddr>,
+    /// How often it has asked who answers for its addresses, and no host did.
+    pub(super) unanswered_probes: u32,
     log_lines_dropped: u64,
     pub(super) last_request: u64,
     /// Its requests in the order of their ids, each with whether it was done, once it is answered.
@@ -317,6 +322,7 @@ impl HostModel<Cluster> for Layout {
                 None
             }
             Job::SyncRoutes(sets) => Some((world.draw_effort(QUICK), sync_routes(world, host, sets))),
+            Job::FindHolders(places) => Some((PROBING, find_holders(world, host, &places))),
             Job::AddAddress(_) => {
                 let Some(after) = leases_only::refuses_addresses(&world.host(host).scripts) else {
                     return Some(what);
@@ -411,6 +417,21 @@ pub(super) fn packet_fence_state(
 pub(super) fn interface_problems(layout: &Layout, lacks_uplink: bool) -> Fact {
     let bridges = layout.interfaces.iter().filter(|_| lacks_uplink);
     Fact::InterfaceProblems(bridges.map(|name| (name.clone(), "has no working uplink".to_owned())).collect())
+}
+
+/// The hosts that receive a probe on the clients' network, and whose answer arrives.
+fn find_holders(world: &mut World<Cluster>, host: HostId, places: &[host::Placed]) -> Done {
+    let network = world.network();
+    let is_reached = |other: HostId| {
+        other != host && network.open(Net::Public, host, other) && network.open(Net::Public, other, host)
+    };
+    let holder = |place: &host::Placed| {
+        let other = world.public_holders(place.address).find(|other| is_reached(*other))?;
+        Some(OtherHolder::new(place.address, format!("02:00:00:00:00:{:02x}", other.0)))
+    };
+    let holders: Vec<_> = places.iter().filter_map(holder).collect();
+    activity_mut(world, host).unanswered_probes += u32::from(holders.is_empty());
+    Done::Holders(Ok(holders))
 }
 
 fn load_config(files: &Files) -> Done {

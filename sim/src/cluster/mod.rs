@@ -126,6 +126,8 @@ impl Kit for ClusterKit {
         (Plant::ClaimIsVerifiedOnce.name(), 500),
         (Plant::RefusedClaimIsKept.name(), 500),
         (Plant::ClaimsAreUnbounded.name(), 500),
+        (Plant::ForcedListIsIgnored.name(), 500),
+        (Plant::ForceIgnoresHolders.name(), 2_000),
     ];
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {

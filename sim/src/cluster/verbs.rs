@@ -29,6 +29,7 @@ pub(super) const VERBS: &[&str] = &[
     "save-node-list",
     "restore-node-list",
     "status",
+    "force-quorum",
     "drain",
     "drain-persistently",
     "undrain",
@@ -103,6 +104,8 @@ pub(crate) enum Verb {
     SaveNodeList(Target),
     RestoreNodeList(Target),
     Status(Target),
+    /// With `true` the network is not asked.
+    ForceQuorum(Target, bool),
     Drain {
         whom: Whom,
         state: Maintenance,
@@ -223,6 +226,7 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         "save-node-list" => Verb::SaveNodeList(words.who()?),
         "restore-node-list" => Verb::RestoreNodeList(words.who()?),
         "status" => Verb::Status(words.who()?),
+        "force-quorum" => Verb::ForceQuorum(words.who()?, words.take_if("no-probe")),
         "drain" => {
             let (whom, state) = (whom(words)?, state(words)?);
             let seconds = words.take_if("for").then(|| whole_seconds(words)).transpose()?;
@@ -424,6 +428,9 @@ impl fmt::Display for Verb {
             Self::SaveNodeList(who) => write!(f, "save-node-list {who}"),
             Self::RestoreNodeList(who) => write!(f, "restore-node-list {who}"),
             Self::Status(who) => write!(f, "status {who}"),
+            Self::ForceQuorum(who, no_probe) => {
+                write!(f, "force-quorum {who}{}", if *no_probe { " no-probe" } else { "" })
+            }
             Self::Drain { whom, state, seconds, force, on: at } => {
                 let time = seconds.map(|seconds| format!(" for {seconds}s")).unwrap_or_default();
                 write!(

@@ -56,6 +56,9 @@ impl Node {
                 return respond(cx, id, Response::Status { status: Box::new(self.status(cx.now)) });
             }
             Request::Reload => return self.reloads.request(cx, Some(id)),
+            Request::ForceQuorum { dry_run, no_probe } => {
+                return self.force_requested(cx, id, dry_run, !no_probe);
+            }
             Request::Connections { address } => {
                 return respond(cx, id, Response::Connections { connections: self.connections.of(address) });
             }

@@ -6,6 +6,7 @@ mod claims;
 mod clients;
 mod commands;
 mod fence;
+mod force;
 mod lease_messages;
 mod losses;
 mod move_refusals;
@@ -33,6 +34,7 @@ use core::net::{IpAddr, SocketAddr};
 
 use self::address_checks::DownEverywhere;
 use self::commands::Commands;
+use self::force::Forcing;
 use self::moves::Moves;
 use self::offers::OwnReport;
 use self::pausing::Pausing;
@@ -138,6 +140,7 @@ pub(super) struct Node {
     own: OwnReport,
     commands: Commands,
     reloads: Reloads,
+    forcing: Forcing,
     list_write: WriteWatch,
     moves: Moves,
     deferred: Deferred,
@@ -205,6 +208,7 @@ impl Node {
             own: OwnReport::new(now),
             commands: Commands::default(),
             reloads: Reloads::default(),
+            forcing: Forcing::default(),
             list_write: WriteWatch::default(),
             moves: Moves::resume(&startup.last_holders),
             deferred: Deferred::default(),
@@ -300,6 +304,7 @@ impl Node {
                 self.own.mark();
             }
             (Purpose::LoadConfig, Done::Config(result)) => self.config_loaded(cx, result),
+            (Purpose::FindHolders(request), Done::Holders(found)) => self.decide_force(cx, request, found),
             (Purpose::AddAddress(address), Done::Address(result)) => {
                 self.local.job_finished(cx, address, true, result);
             }
@@ -348,6 +353,7 @@ impl Node {
             self.poll_peers(cx);
             self.poll_commands(cx);
             self.poll_reload(cx);
+            self.poll_forcing(cx);
             self.poll_check_alarms(cx);
             self.poll_deferred_warnings(cx);
             self.list_write.poll(cx);

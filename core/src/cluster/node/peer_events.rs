@@ -37,6 +37,7 @@ impl Node {
         self.quorum.me = membership.list().find(own).expect("a node only uses lists that name it");
         self.quorum.list_name = membership.list().name();
         self.moves.renumber(membership.list());
+        self.follow_forced_list(cx);
         self.update_paths(cx);
         self.assignment.invalidate();
         self.revision += 1;
@@ -71,6 +72,7 @@ impl Node {
         self.watch_for_loss(at, report, trailer.is_some());
         if update.returned {
             self.streams.peer_returned(cx.now, at);
+            self.reclaim_clients(cx, member);
         }
         if update.is_first && !self.plants.has(Plant::HalfOpenStreamIsKept) {
             self.streams.peer_appeared(cx, at);

@@ -47,6 +47,7 @@ impl Node {
             this_node: self.quorum.me.0,
             leader: leader.filter(|leader| views.iter().any(|view| view.name.number == *leader)),
             majority: Some(self.quorum.leases.lease_end().is_some()),
+            quorum_lost: false,
             pair: Some(self.quorum.membership.is_pair()),
             nodes,
             addresses,
@@ -60,6 +61,7 @@ impl Node {
         };
         status.warnings = self.warnings(&status, &views);
         status.warnings.extend(self.pause_warning(now, &status));
+        self.add_forced_quorum(now, &mut status);
         self.add_paths(
             &mut status,
             views.iter().filter_map(|view| Some((view.name.address, view.details()?))),

@@ -253,6 +253,9 @@ impl Embedded {
                 return turn.answer(id, cluster::Done::Config(active.ok_or_else(Vec::new)));
             }
             (cluster::Job::SyncRoutes(_), _) => return turn.answer(id, cluster::Done::Routes(Vec::new())),
+            (cluster::Job::FindHolders(_), _) => {
+                return turn.answer(id, cluster::Done::Holders(Err("this driver cannot".into())));
+            }
             (cluster::Job::AddAddress(place), _) => {
                 (Job::AddAddress(place.clone()), Some(Fact::Appeared(place)))
             }

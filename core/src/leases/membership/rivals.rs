@@ -20,6 +20,13 @@ impl Membership {
         let rank = |founded: u64, name: u64| (founded != 0, Reverse(founded), name);
         let stranger = self.stranger.as_ref().filter(|(host, _)| *host == other).map(|(_, peer)| peer);
         match stranger.or_else(|| self.peer(now, other)).filter(|peer| peer.list == name) {
+            // Within a cluster the latest forced quorum prevails: the other node is about to adopt it.
+            Some(peer)
+                if peer.says.founded == self.advertisement().founded
+                    && peer.generation != self.list.generation() =>
+            {
+                self.list.generation() > peer.generation
+            }
             Some(peer) if peer.says.upgraded => {
                 rank(self.advertisement().founded, self.name) > rank(peer.says.founded, name)
             }

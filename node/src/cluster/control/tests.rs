@@ -50,6 +50,7 @@ fn commands() -> impl Strategy<Value = Command> {
         Just(Request::Status),
         Just(Request::Reload),
         any::<Option<u32>>().prop_map(|seconds| Request::Pause { seconds }),
+        any::<(bool, bool)>().prop_map(|(dry_run, no_probe)| Request::ForceQuorum { dry_run, no_probe }),
         (any::<(u32, Option<u32>, bool)>(), state())
             .prop_map(|((node, seconds, force), state)| Request::Drain { node, state, seconds, force }),
         (any::<u32>(), state()).prop_map(|(node, state)| Request::Undrain { node, state }),

@@ -198,6 +198,12 @@ impl Membership {
         }
     }
 
+    /// A quorum of these `voters` was forced among these `nodes`. Until all have met, that is a second cluster.
+    pub(super) fn forced(&mut self, now: Moment, voters: HostSet, nodes: HostSet) {
+        self.add_rival(now, voters);
+        (self.rivals, self.is_changing) = (self.rivals | nodes, true);
+    }
+
     /// A cluster begins where none runs.
     fn found(&mut self, now: Moment, nodes: HostSet, founders: HostSet) {
         for host in (0..self.hosts.len() as u32).map(HostId).filter(|host| !founders.contains(*host)) {

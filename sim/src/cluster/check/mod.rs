@@ -11,6 +11,7 @@ mod clients;
 mod clocks;
 mod downtime;
 mod eligibility;
+mod forced;
 mod history;
 mod host_set;
 mod losses;
@@ -50,6 +51,7 @@ use crate::world::{News, World};
 pub(super) const PROMISES: &[Promise] = &[
     ("no-split-brain", "one-holder", "docs/reference/leases.md, Guarantees"),
     ("served-by-majority", "availability", "docs/reference/leases.md, Guarantees"),
+    ("force-is-refused", "forced-quorum", "docs/reference/standin-command.md, `force-quorum`"),
     ("served-after-heal", "recovery", "docs/reference/leases.md, Guarantees"),
     ("nodes-follow-files", "recovery", "docs/guides/change-nodes.md, What happens during a change"),
     ("routes-follow-address", "recovery", "docs/guides/addresses.md, Routes, rules and labels"),
@@ -144,6 +146,7 @@ pub(super) fn all(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<Cluster>>> {
         RuleChecker::<reachable::Reachable>::boxed(&observer, false),
         RuleChecker::<clients::ClientsAreReset>::boxed(&observer, false),
         RuleChecker::<claims::Claims>::boxed(&observer, false),
+        RuleChecker::<forced::Refusals>::boxed(&observer, false),
     ]
 }
 

@@ -10,6 +10,7 @@ use standin_core::time::Duration;
 use super::super::host;
 use super::super::settings::Layout;
 use super::eligibility::Eligibility;
+use super::forced::Forced;
 use super::host_set::HostSet;
 use super::membership::Membership;
 use super::paths::{self, Paths};
@@ -138,6 +139,7 @@ pub(super) struct Observer {
     pub(super) layout: Rc<Layout>,
     pub(super) hosts: Hosts,
     pub(super) membership: Membership,
+    pub(super) forced: Forced,
     pub(super) requests: Requests,
     pub(super) pauses: Pauses,
     /// In the order of [`World::watched`].
@@ -164,6 +166,7 @@ impl Observer {
         Self {
             hosts: Hosts { all: vec![Host::default(); count], links, ..Hosts::default() },
             membership: Membership::new(count),
+            forced: Forced::default(),
             requests: Requests::new(count),
             pauses: Pauses::default(),
             layout,
@@ -189,6 +192,7 @@ impl Observer {
         if differs {
             self.refresh_links(world);
         }
+        self.forced.refresh(&self.layout, world);
         self.requests.refresh(&self.layout, world);
         let are_reliable = self.hosts.all.iter().all(|it| it.daemon.value != Daemon::Unreliable);
         if let Some(from) = self.pauses.refresh(world, are_reliable).and_then(|asked| self.horizon(asked)) {
@@ -221,7 +225,14 @@ impl Observer {
 
     pub(super) fn notice(&mut self, world: &World<Cluster>, host: HostId, notice: &Notice) {
         self.hosts.now = world.now();
-        if matches!(notice, Notice::Reloaded { .. }) {
+        self.forced.notice(&self.layout, world, host, notice);
+        if let Notice::QuorumForced { voters, .. } = notice {
+            let voters = self.set_of(voters);
+            self.membership.forced(world.now(), voters, self.forced.nodes_of(host));
+        }
+        if matches!(notice, Notice::QuorumForced { .. } | Notice::ForcedQuorumJoined { .. }) {
+            self.changed = world.now();
+        } else if matches!(notice, Notice::Reloaded { .. }) {
             let before = Rc::clone(&self.hosts.get(host).file);
             self.load(world, host);
             if !before.additional_addresses.is_empty()
@@ -249,6 +260,7 @@ impl Observer {
 
     pub(super) fn tick(&mut self, world: &World<Cluster>) {
         self.hosts.now = world.now();
+        self.forced.refresh(&self.layout, world);
         self.membership.update(&self.hosts);
         let is_settled = |from: &Moment| self.pauses.answered().is_some_and(|answered| answered <= *from);
         if let Some(from) = self.horizon(world.now()).filter(is_settled) {

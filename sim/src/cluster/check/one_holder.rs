@@ -1,7 +1,8 @@
 //! No address is on two hosts.
 //!
 //! The exceptions are those of the manual: a node of a pair that is cut off; a second cluster, founded by hosts that have no
-//! node list (both until one of the two holders can reach the other); wrong clocks; a host that wakes without a packet fence;
+//! node list; a majority from before a forced quorum (each until one of the two holders can reach the other); wrong clocks;
+//! a host that wakes without a packet fence;
 //! a guard that is killed where the kernel does not fence; and a packet fence that was defeated so lately that the other nodes
 //! do not wait for the guard yet. What an operator adds by hand is not the cluster's doing.
 
@@ -112,6 +113,8 @@ impl OneHolder {
             "an operator added the address to a second host by hand"
         } else if holders().any(|host| self.hosts[host.index()].unfenced.applies(now)) {
             "a host without the packet fence woke from suspend, or lost both its daemon and its guard"
+        } else if holders().any(|one| holders().any(|other| seen.forced.divides(one, other, address))) {
+            "a quorum was forced, and hosts with an earlier node list could not reach it"
         } else if holders().any(|host| !seen.membership.pair(host).is_empty()) {
             "the cluster had only two nodes, which could not reach each other"
         } else if seen.membership.has_rival() {
@@ -202,6 +205,7 @@ impl Rule for OneHolder {
                 let conflicts = |other: &&HostId| {
                     let is_excused = seen.membership.has_rival()
                         && may_be_rivals(seen, world, [one, **other])
+                        || seen.forced.excuses(&seen.hosts, [one, **other], address)
                         || self.serves_alone(seen, one, **other)
                         || self.serves_alone(seen, **other, one);
                     !is_excused || have_met(seen, world, [one, **other], known.since)

@@ -1,5 +1,6 @@
 //! While faults last: where a majority has run and been connected for a few seconds, every address that one of its nodes
-//! can serve is served. What happens to the other hosts meanwhile is no excuse.
+//! can serve is served. What happens to the other hosts meanwhile is no excuse. A forced quorum counts as a majority while
+//! all other hosts are out of its reach.
 
 use standin_core::cluster::Cluster;
 use standin_core::time::Duration;
@@ -49,21 +50,23 @@ impl Rule for Served {
 
     fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
         let patience = seen.hosts.reaction() + EXCLUSION;
-        let Some(from) = before(world.now(), patience).filter(|from| seen.membership.is_one_cluster(*from))
-        else {
+        let Some(from) = before(world.now(), patience) else { return Ok(()) };
+        let forced = seen.forced.quorum(&seen.hosts, from);
+        if forced.is_none() && !seen.membership.is_one_cluster(from) {
             return Ok(());
-        };
+        }
         self.looked += 1;
         let unserved = || seen.addresses(world).filter(|(_, holders)| holders.was(Holders::None, from));
         if unserved().next().is_none() {
             return Ok(());
         }
         let steady = seen.hosts.steady(from).filter(|host| seen.membership.adds_to_majority(host));
-        for server in steady.iter().filter(|host| seen.membership.stays(*host) && seen.can_serve(*host, from))
-        {
+        let servers = forced.unwrap_or_else(|| steady.filter(|host| seen.membership.stays(host)));
+        for server in servers.iter().filter(|host| seen.can_serve(*host, from)) {
             let it = seen.hosts.get(server);
-            let Some(quorum) =
-                quorum_of(seen, server, steady, from).filter(|_| it.nodes.value.contains(server))
+            let Some(quorum) = forced
+                .or_else(|| quorum_of(seen, server, steady, from))
+                .filter(|_| it.nodes.value.contains(server))
             else {
                 continue;
             };

@@ -7,6 +7,7 @@ mod address_checks;
 mod claims;
 mod clients;
 mod families;
+mod force;
 mod lost_lists;
 mod maintenance;
 mod membership;
@@ -51,7 +52,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 42] = [
+const SEQUENCES: [Sequence; 43] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -137,6 +138,8 @@ const SEQUENCES: [Sequence; 42] = [
     sequence("late-call", |it| when(it.has_claims() && it.nodes.len() > 1, 25), claims::late_call),
     sequence("provider-fails", |it| when(it.has_claims(), 40), claims::provider_fails),
     sequence("change-claims", |it| when(it.has_claims(), 10), claims::change_claims),
+    // Drawn apart from the others, as the first of a run.
+    sequence(force::NAME, |_| 0, force::force_quorum),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];
@@ -158,6 +161,7 @@ pub(super) fn draw_sequences(
     time: Range<Moment>,
 ) -> Vec<Step<Action>> {
     let mut script = Script::new(layout, time.start);
+    force::draw(&mut script, rng.clone().bits(), wanted);
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));
         let mut left = rng.below(weights.clone().sum());

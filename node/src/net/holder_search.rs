@@ -1,0 +1,110 @@
+//! Asks the neighbours who has some addresses that this host does not hold.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::net::IpAddr;
+use std::os::fd::AsRawFd as _;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use nix::sys::socket::{LinkAddr, recvfrom};
+use socket2::Socket;
+use standin_core::address_options::is_link_local;
+use standin_core::host::Placed;
+use tokio::task::spawn_blocking;
+
+use super::duplicate_address::{OtherHolder, PROBE_TIMEOUT, arp_socket, claim, ndp_socket, shown};
+use super::kernel_state::KernelState;
+use super::raw_sockets::RawSockets;
+use super::{Net, arp, ndp};
+
+/// How often each address is asked for: a probe or its answer may be lost.
+const ROUNDS: usize = 3;
+/// So many probes are sent, or packets read, between two pauses.
+const BATCH: usize = 64;
+const PAUSE: Duration = Duration::from_millis(2);
+
+/// The questions of one search, and its answers so far.
+#[derive(Debug, Default)]
+struct Search {
+    /// Each address with the index of an interface, and that interface's hardware address.
+    probes: BTreeMap<(IpAddr, u32), [u8; 6]>,
+    own_macs: BTreeSet<[u8; 6]>,
+    holders: BTreeMap<IpAddr, [u8; 6]>,
+}
+
+impl Net {
+    /// The other hosts that answer for these addresses, within about a second. An interface without Ethernet has no
+    /// neighbours to ask.
+    ///
+    /// # Errors
+    /// If the probes cannot be sent, or answers cannot be received.
+    pub(crate) async fn find_holders(&self, places: &[Placed]) -> io::Result<Vec<OtherHolder>> {
+        let prepare = |state: &KernelState| {
+            let probe = |place: &Placed| {
+                let link = state.link(&place.interface).filter(|link| !link.loopback)?;
+                Some(((place.address, link.index), link.mac?))
+            };
+            let own_macs = state.links.values().filter_map(|link| link.mac).collect();
+            Search { probes: places.iter().filter_map(probe).collect(), own_macs, ..Search::default() }
+        };
+        let search = self.look_up(prepare).await?;
+        // Closing a packet socket blocks for longer than heartbeats may wait.
+        spawn_blocking(|| search.run()).await?
+    }
+}
+
+impl Search {
+    fn run(mut self) -> io::Result<Vec<OtherHolder>> {
+        let families: BTreeSet<bool> = self.probes.keys().map(|(address, _)| address.is_ipv6()).collect();
+        let sockets = families.into_iter().map(|is_ipv6| if is_ipv6 { ndp_socket() } else { arp_socket() });
+        let (sockets, sender) = (sockets.collect::<io::Result<Vec<_>>>()?, RawSockets::default());
+        let probes: Vec<_> = self.probes.clone().into_iter().collect();
+        for _ in 0..ROUNDS {
+            for batch in probes.chunks(BATCH) {
+                for &((address, index), mac) in batch {
+                    let frame = match address {
+                        IpAddr::V4(address) => arp::probe(mac, address),
+                        IpAddr::V6(address) => ndp::probe(mac, address),
+                    };
+                    sender.frames(index, &[frame])?;
+                }
+                self.listen(&sockets, PAUSE);
+            }
+            self.listen(&sockets, PROBE_TIMEOUT);
+            if !self.holders.is_empty() {
+                break;
+            }
+        }
+        Ok(self.holders.into_iter().map(|(address, mac)| OtherHolder { address, mac: shown(mac) }).collect())
+    }
+
+    /// Notes the answers that arrive within `span`.
+    fn listen(&mut self, sockets: &[Socket], span: Duration) {
+        let start = Instant::now();
+        while start.elapsed() < span {
+            sleep(PAUSE);
+            for socket in sockets {
+                for _ in 0..2 * BATCH {
+                    let mut packet = [0; 64];
+                    let Ok((length, Some(from))) = recvfrom::<LinkAddr>(socket.as_raw_fd(), &mut packet)
+                    else {
+                        break;
+                    };
+                    if let Some(claim) = claim(&packet[..length], &from)
+                        && !self.own_macs.contains(&claim.mac)
+                        && self.concerns(claim.address, claim.index)
+                    {
+                        self.holders.insert(claim.address, claim.mac);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Whether an address was asked for. A link-local one counts only on the interfaces where it was.
+    fn concerns(&self, address: IpAddr, heard_on: usize) -> bool {
+        let mut asked = self.probes.range((address, 0)..=(address, u32::MAX));
+        asked.any(|((_, index), _)| !is_link_local(address) || *index as usize == heard_on)
+    }
+}
