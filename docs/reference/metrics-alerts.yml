@@ -123,6 +123,14 @@ groups:
         annotations:
           summary: "A claim of {{ $labels.job }} fails"
           description: "The provider refuses calls or does not answer, so a failover may not work. `standin status` has the host and the error."
+      - alert: StandinNotReloaded
+        expr: standin_problem{kind="not_reloaded"} > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The configuration on {{ $labels.instance }} was changed and not reloaded"
+          description: "Its next start would use the changed files. Run `standin check` and `standin reload` there, or undo the edit."
       - alert: StandinHostDegraded
         expr: max by (job, kind) (standin_problem{kind=~"no_answer|starting|shutting_down|udp_blocked|group_split|node_list_not_stored|announcements_dropped|routes_failed|interface_unreachable|fence_fallback"}) > 0
         for: 5m

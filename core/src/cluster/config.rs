@@ -10,6 +10,7 @@ use core::net::IpAddr;
 use core::ops::RangeInclusive;
 
 use super::claim_types::ClaimOptions;
+use super::host_name::HostName;
 use super::probe::{FileProbe, HttpProbe, ProgramProbe};
 use crate::addresses::placement::Preference;
 use crate::leases::Plants;
@@ -37,6 +38,9 @@ pub struct Config {
     pub nodes: Vec<IpAddr>,
     /// The other addresses of the nodes that have several: one for each additional heartbeat path.
     pub additional_addresses: BTreeMap<IpAddr, Vec<IpAddr>>,
+    /// The names of the nodes that have one, for messages.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub names: BTreeMap<IpAddr, HostName>,
     /// Nodes that vote, but serve no address and run no check.
     pub witnesses: Vec<IpAddr>,
     /// The port of all nodes; none for the default.
@@ -71,6 +75,7 @@ impl Default for Config {
         Self {
             nodes: Vec::new(),
             additional_addresses: BTreeMap::new(),
+            names: BTreeMap::new(),
             witnesses: Vec::new(),
             port: None,
             timing: TimingProfile::Normal,

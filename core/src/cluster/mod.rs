@@ -40,6 +40,7 @@ mod drains;
 mod heartbeat;
 mod hooks;
 mod host;
+mod host_name;
 mod listeners;
 mod local;
 mod node;
@@ -77,6 +78,7 @@ pub use self::heartbeat::{FlagsCause, NodeFlags, RequestOrigin};
 pub use self::host::{
     CommandEnd, Connection, Done, Fact, Job, MoveRecord, MoveStage, Order, RouteFailure, RouteSet,
 };
+pub use self::host_name::HostName;
 use self::node::Node;
 pub use self::notice::Notice;
 pub use self::plan::plan;

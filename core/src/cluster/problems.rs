@@ -112,6 +112,15 @@ problems! {
         } => "node {node} uses a different standin.toml from this host ({}): make the files identical, then run \
             `standin reload` on both",
             sections.join(", ");
+        /// This node's configuration on disk differs from the active one, in more than comments and layout. The driver
+        /// adds this to a status, since the machine reads no files.
+        "not_reloaded" NotReloaded {
+            /// The first file that was changed, added or removed.
+            file: String,
+            /// Whether the configuration on disk can be read, and has no errors.
+            valid: bool,
+        } => "{file} has changed on this host and was not reloaded: {}",
+            if *valid { "run `standin reload`" } else { "a reload would fail, and `standin check` shows why" };
         /// A node that is being added has no vote yet.
         "not_voting" NotVoting {
             /// That node.

@@ -10,6 +10,7 @@ use core::net::IpAddr;
 
 use super::claim_types::ClaimStatus;
 use super::config::Fence;
+use super::host_name::HostName;
 pub use super::problems::{Problem, Warning};
 
 /// A snapshot of the cluster.
@@ -47,7 +48,7 @@ pub struct Status {
     pub log_lines_dropped: u64,
 }
 
-/// One node. Of a node that is down only `number`, `address`, `witness`, `votes`, `problems` and `paths` are known.
+/// One node. Of a node that is down only its identity, `witness`, `votes`, `problems` and `paths` are known.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
@@ -56,6 +57,9 @@ pub struct NodeStatus {
     pub number: u32,
     /// Its own address.
     pub address: IpAddr,
+    /// Its name, if the configuration gives it one.
+    #[cfg_attr(feature = "serde", serde(rename = "name", default, skip_serializing_if = "Option::is_none"))]
+    pub host_name: Option<HostName>,
     /// Whether its heartbeats arrive.
     pub up: bool,
     /// Whether it only votes.
@@ -89,6 +93,7 @@ impl NodeStatus {
         Self {
             number,
             address,
+            host_name: None,
             up: false,
             witness: false,
             votes: true,
@@ -118,14 +123,14 @@ impl NodeStatus {
         })
     }
 
-    /// Its number and address.
+    /// Its number, address and name.
     #[must_use]
     pub const fn name(&self) -> NodeName {
-        NodeName { number: self.number, address: self.address }
+        NodeName { number: self.number, address: self.address, host_name: self.host_name }
     }
 }
 
-/// A node's number and address. Prints as `2 (10.0.0.3)`.
+/// A node's identity. Prints as `web3 (10.0.0.3)`, or as `2 (10.0.0.3)` without a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
@@ -134,11 +139,17 @@ pub struct NodeName {
     pub number: u32,
     /// Its own address.
     pub address: IpAddr,
+    /// Its name, if the configuration gives it one.
+    #[cfg_attr(feature = "serde", serde(rename = "name", default, skip_serializing_if = "Option::is_none"))]
+    pub host_name: Option<HostName>,
 }
 
 impl fmt::Display for NodeName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} ({})", self.number, self.address)
+        match self.host_name {
+            Some(name) => write!(f, "{name} ({})", self.address),
+            None => write!(f, "{} ({})", self.number, self.address),
+        }
     }
 }
 

@@ -8,15 +8,15 @@ use std::time::Duration;
 
 use crate::cli::other_programs::{self, OtherProgram};
 use crate::cluster::host::{Host, Role};
+use crate::cluster::sources::Sources;
 use crate::cluster::{self, ClusterFile};
 use crate::config::words::joined;
 use crate::net::fence::Fence;
 use crate::os::realtime::may_change_addresses;
-use crate::runtime::jobs::files::read_now;
 use nix::unistd::geteuid;
 use serde::Serialize;
 use serde_json::json;
-use standin_core::cluster::{Status, Warning};
+use standin_core::cluster::{HostName, Status, Warning};
 
 use super::client::Client;
 use super::failure::{CONFIG, Outcome, WELL};
@@ -36,6 +36,10 @@ pub(crate) struct Findings {
     pub(crate) fence: Option<FenceHere>,
     /// The file with the cluster's key.
     pub(crate) key: Option<PathBuf>,
+    /// The files that were read from `standin.d`.
+    pub(crate) fragments: Vec<String>,
+    /// The name of this host's node.
+    pub(crate) node_name: Option<HostName>,
 }
 
 #[derive(Debug, Serialize)]
@@ -49,29 +53,39 @@ pub(crate) struct FenceHere {
 impl Findings {
     /// What the file alone tells.
     fn of(file: &ClusterFile) -> Self {
-        Self { warnings: file.warnings(), key: file.key_file.clone(), ..Self::default() }
+        let fragments = file.fragments.values().map(|path| path.display().to_string()).collect();
+        Self { warnings: file.warnings(), key: file.key_file.clone(), fragments, ..Self::default() }
     }
 }
 
 /// Looks at the file, then at the host.
 pub(crate) fn check(file: Option<&Path>, no_host: bool, socket: Option<&Path>, as_json: bool) -> Outcome {
     let path = file.unwrap_or(Path::new(cluster::PATH));
-    let findings = match cluster::read(path) {
-        Ok(file) if no_host => Findings::of(&file),
-        Ok(file) => on_this_host(path, &file, running(socket).as_ref()),
+    let findings = match cluster::read_with_sources(path) {
+        Ok((file, _)) if no_host => Findings::of(&file),
+        Ok((file, sources)) => on_this_host(path, &file, &sources, running(socket).as_ref()),
         Err(why) => Findings { wrong: why.lines().map(str::to_owned).collect(), ..Findings::default() },
     };
-    let Findings { wrong, warnings, fence, key } = &findings;
+    let Findings { wrong, warnings, fence, key, fragments, node_name } = &findings;
     let right = wrong.is_empty();
     if as_json {
         let file = path.display().to_string();
-        table::print_json(json!({ "file": file, "right": right, "wrong": wrong, "warnings": warnings,
+        let mut object = json!({ "file": file, "right": right, "wrong": wrong, "warnings": warnings,
             "fence": fence, "key": key,
-        }));
+        });
+        if !fragments.is_empty() {
+            object["fragments"] = json!(fragments);
+        }
+        if let Some(name) = node_name {
+            object["node_name"] = json!(name);
+        }
+        table::print_json(object);
     } else {
         wrong.iter().for_each(table::say);
         warnings.iter().for_each(|warning| table::say(format_args!("warning: {warning}")));
         if right {
+            fragments.iter().for_each(|path| table::say(format_args!("includes: {path}")));
+            node_name.iter().for_each(|name| table::say(format_args!("this node: {name}")));
             if let Some(FenceHere { uses, why }) = fence {
                 let why = why.as_ref().map(|why| format!("; packets cannot be dropped: {why}"));
                 table::say(format_args!("fence: {uses}{}", why.unwrap_or_default()));
@@ -96,7 +110,7 @@ fn running(socket: Option<&Path>) -> Option<Status> {
     (status.config_file.is_some() || !has_ctdbd()).then_some(status)
 }
 
-fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Status>) -> Findings {
+fn on_this_host(path: &Path, file: &ClusterFile, sources: &Sources, running: Option<&Status>) -> Findings {
     let mut findings = Findings::of(file);
     // Another user cannot read the key, and need not.
     if geteuid().is_root() {
@@ -119,16 +133,16 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Status>) -> Fi
     }
     let role = file.role_of(&host);
     let Some(own) = role.node else {
-        let nodes = joined(&file.nodes, ", ");
+        let nodes = joined(file.nodes.iter().map(|node| file.describe_node(*node)), ", ");
         findings.wrong.push(format!("this host has none of the nodes' addresses (expected one of {nodes})"));
         return findings;
     };
-    let located = |what: &String| format!("{}:{what}", path.display());
+    findings.node_name = file.names.get(&own).copied();
+    let located = |what: &String| file.located(path, what);
     findings.wrong.extend(role.complaints(&host).iter().map(located));
     findings.warnings.extend(file.path_warnings(own, &host));
     if !role.is_witness {
-        let unmet =
-            cluster::check_requirements(path, &read_now(path).unwrap_or_default()).err().unwrap_or_default();
+        let unmet = sources.check_requirements().err().unwrap_or_default();
         // Another user may not be permitted to read what the daemon can.
         let list = if geteuid().is_root() { &mut findings.wrong } else { &mut findings.warnings };
         list.extend(unmet.lines().map(str::to_owned));
@@ -159,7 +173,7 @@ fn on_this_host(path: &Path, file: &ClusterFile, running: Option<&Status>) -> Fi
             let config = file.to_config();
             for node in file.nodes.iter().filter(|node| **node != own) {
                 let paths = config.paths_between(own, *node).filter(|(local, _)| is_here(local));
-                paths.for_each(|(_, remote)| try_node(remote, port, &mut findings));
+                paths.for_each(|(_, remote)| try_node(file, remote, port, &mut findings));
             }
         }
     }
@@ -256,8 +270,9 @@ fn try_ports(own: IpAddr, port: u16, findings: &mut Findings) {
 }
 
 /// Another node answers, or at least its host does.
-fn try_node(node: IpAddr, port: u16, findings: &mut Findings) {
-    match TcpStream::connect_timeout(&SocketAddr::new(node, port), PATIENCE) {
+fn try_node(file: &ClusterFile, address: IpAddr, port: u16, findings: &mut Findings) {
+    let node = file.describe_node(address);
+    match TcpStream::connect_timeout(&SocketAddr::new(address, port), PATIENCE) {
         Ok(_) => {}
         Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
             findings.warnings.push(format!("node {node} is reachable, but no daemon runs on it yet"));

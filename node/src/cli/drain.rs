@@ -56,16 +56,18 @@ pub(crate) fn drain(
     let persists = persist || seconds.is_none() && node.drain_persists;
     let exit_status = well_if(kept.is_empty() && unserved.is_empty());
     if as_json {
-        table::print_json(json!({
+        let object = json!({
             "node": number, "drained": true, "seconds": seconds, "moved": moved, "kept": kept,
             "unserved": unserved, "risks": now.risks(), "persists": persists,
-        }));
+        });
+        table::print_json(nodes::with_names(&before, &["node"], object));
         return Ok(exit_status);
     }
+    let short = nodes::short(&now, number);
     let until = match seconds {
         Some(seconds) => format!("for {}", rounded_up(seconds)),
-        None if persists => format!("until `standin undrain {number}`, also across restarts"),
-        None => format!("until `standin undrain {number}`"),
+        None if persists => format!("until `standin undrain {short}`, also across restarts"),
+        None => format!("until `standin undrain {short}`"),
     };
     table::say(format_args!("Node {name} is drained {until}."));
     for address in &moved {
@@ -100,7 +102,8 @@ pub(crate) fn undrain(client: &mut Client, named: &str, as_json: bool) -> Outcom
     client.request(&request, format_args!("undraining node {name}"))?;
     let now = client.wait_until(FAILBACK_TIMEOUT, |now| {
         // Nothing fails back during a pause.
-        let serves = now.served_by(number).next().is_some()
+        let serves = node.witness
+            || now.served_by(number).next().is_some()
             || pause::is_paused(now) && now.unserved().next().is_none();
         now.node(number).is_some_and(|node| node.drained().is_none() && (serves || !nodes::is_eligible(node)))
     })?;
@@ -108,9 +111,15 @@ pub(crate) fn undrain(client: &mut Client, named: &str, as_json: bool) -> Outcom
     let ineligible = now.node(number).filter(|node| !nodes::is_eligible(node));
     let problems = ineligible.map(|node| nodes::problems(&now, node)).unwrap_or_default();
     if as_json {
-        table::print_json(json!({
-            "node": number, "drained": false, "serves": serves, "problems": problems, "risks": now.risks(),
-        }));
+        table::print_json(nodes::with_names(
+            &before,
+            &["node"],
+            json!({
+                "node": number, "drained": false, "serves": serves, "problems": problems, "risks": now.risks(),
+            }),
+        ));
+    } else if node.witness {
+        table::say(format_args!("Node {name} is not drained. It is a witness, and serves no address."));
     } else {
         table::say(format_args!("Node {name} is eligible again; it serves {}.", serves.len()));
         if !problems.is_empty() {

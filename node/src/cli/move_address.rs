@@ -46,7 +46,8 @@ pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as
         after = Some(now);
     }
     if as_json {
-        table::print_json(json!({ "address": address, "from": from, "to": to }));
+        let object = json!({ "address": address, "from": from, "to": to });
+        table::print_json(nodes::with_names(&before, &["from", "to"], object));
     } else {
         table::say(format_args!("{address} is served by node {name}."));
         nodes::print_risks(after.as_ref().unwrap_or(&before));

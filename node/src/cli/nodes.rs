@@ -2,27 +2,57 @@
 
 use std::net::IpAddr;
 
-use standin_core::cluster::{NodeStatus, Problem, Status};
+use serde_json::{Value, json};
+use standin_core::cluster::{HostName, NodeStatus, Problem, Status};
+use standin_core::text::nearest;
 
 use super::failure::{Failure, Outcome};
 use super::{key, table};
 use crate::config::words::joined;
 
-/// The node that a command line names by its number or its address.
+/// The node that a command line specifies by its name, its address or its number.
 pub(crate) fn find<'a>(status: &'a Status, named: &str) -> Outcome<&'a NodeStatus> {
-    let is_named = |node: &&NodeStatus| match named.parse::<IpAddr>() {
+    position(&status.nodes, named).map(|at| &status.nodes[at])
+}
+
+/// The index of that node among these.
+pub(crate) fn position(nodes: &[NodeStatus], named: &str) -> Outcome<usize> {
+    let is_named = |node: &NodeStatus| match named.parse::<IpAddr>() {
         Ok(address) => node.address == address.to_canonical(),
-        Err(_) => named.parse() == Ok(node.number),
+        Err(_) => named.parse() == Ok(node.number) || node.host_name.is_some_and(|name| name.matches(named)),
     };
-    status.nodes.iter().find(is_named).ok_or_else(|| {
-        let all = joined(status.nodes.iter().map(NodeStatus::name), ", ");
-        Failure::usage(format!("unknown node {named}; expected one of: {all}"))
+    nodes.iter().position(is_named).ok_or_else(|| {
+        let all = joined(nodes.iter().map(NodeStatus::name), ", ");
+        let names = || nodes.iter().filter_map(|node| Some(node.host_name.as_ref()?.as_str()));
+        let hint = match nearest(named, names()) {
+            _ if named.parse::<u32>().is_ok() => "; numbers start at 0".to_owned(),
+            Some(name) => format!("; did you mean {name}?"),
+            None if HostName::new(named).is_ok() => "; names come from `nodes`, not from DNS".to_owned(),
+            None => String::new(),
+        };
+        Failure::usage(format!("unknown node {named}; expected one of: {all}{hint}"))
     })
 }
 
-/// `2 (10.0.0.3)`, or only the number of a node that has left the cluster.
+/// Adds `FIELD_name` for each of these fields of a JSON object that has the number of a node with a name.
+pub(crate) fn with_names(status: &Status, fields: &[&str], mut object: Value) -> Value {
+    for field in fields {
+        let number = object.get(field).and_then(Value::as_u64).and_then(|number| number.try_into().ok());
+        if let Some(name) = number.and_then(|number| status.node(number)?.host_name) {
+            object[format!("{field}_name")] = json!(name);
+        }
+    }
+    object
+}
+
+/// `web3 (10.0.0.3)` or `2 (10.0.0.3)`, or only the number of a node that has left the cluster.
 pub(crate) fn name(status: &Status, number: u32) -> String {
     status.node(number).map_or_else(|| number.to_string(), |node| node.name().to_string())
+}
+
+/// What a command line would call a node: its name, or else its number.
+pub(crate) fn short(status: &Status, number: u32) -> String {
+    status.node(number).and_then(|node| node.host_name).map_or_else(|| number.to_string(), String::from)
 }
 
 /// Whether the cluster's nodes are these, in any order.

@@ -9,14 +9,19 @@ use standin_core::cluster::Status;
 
 use super::failure::{Failure, Outcome, WELL};
 use super::table;
-use crate::cluster;
+use crate::cluster::{self, sources};
 
 /// The node of each floating address, by its own address: another file may number the nodes differently.
 type Holders = BTreeMap<IpAddr, Option<IpAddr>>;
 
 /// Compares the file with the running cluster. Nothing is changed.
 pub(crate) fn plan(status: &Status, path: &Path, as_json: bool) -> Outcome {
-    let config = cluster::read(path).map_err(Failure::config)?.to_config();
+    let file = cluster::read(path).map_err(Failure::config)?;
+    let config = file.to_config();
+    let name_now = |node: &IpAddr| status.nodes.iter().find(|one| one.address == *node)?.host_name;
+    let name_of = |node: &IpAddr| file.names.get(node).copied().or_else(|| name_now(node));
+    let describe =
+        |node: &IpAddr| name_of(node).map_or_else(|| node.to_string(), |name| format!("{name} ({node})"));
     let address_of = |node: u32| status.node(node).map(|node| node.address);
     let now: Holders =
         status.addresses.iter().map(|one| (one.address, one.node.and_then(address_of))).collect();
@@ -31,10 +36,17 @@ pub(crate) fn plan(status: &Status, path: &Path, as_json: bool) -> Outcome {
     let held = |holders: &Holders, address: &IpAddr| holders.get(address).copied().flatten();
     if as_json {
         let one = |address: &IpAddr| {
-            json!({
-                "address": address, "from": held(&now, address), "to": held(&then, address),
+            let (from, to) = (held(&now, address), held(&then, address));
+            let mut object = json!({
+                "address": address, "from": from, "to": to,
                 "new": !now.contains_key(address), "removed": !then.contains_key(address),
-            })
+            });
+            for (field, node) in [("from_name", from), ("to_name", to)] {
+                if let Some(name) = node.as_ref().and_then(name_of) {
+                    object[field] = json!(name);
+                }
+            }
+            object
         };
         let moves: Vec<_> = moves.iter().map(one).collect();
         table::print_json(json!({
@@ -43,9 +55,22 @@ pub(crate) fn plan(status: &Status, path: &Path, as_json: bool) -> Outcome {
         return Ok(WELL);
     }
     added.iter().for_each(|node| {
-        table::say(format_args!("Node {node} is new: it gets no address until its daemon runs."));
+        table::say(format_args!("Node {} is new: it gets no address until its daemon runs.", describe(node)));
     });
-    removed.iter().for_each(|node| table::say(format_args!("Node {node} leaves the cluster.")));
+    removed.iter().for_each(|node| table::say(format_args!("Node {} leaves the cluster.", describe(node))));
+    for node in running.iter().filter(|node| config.nodes.contains(node)) {
+        match file.names.get(node) {
+            name if name == name_now(node).as_ref() => {}
+            Some(name) => table::say(format_args!("Node {node} gets the name {name}.")),
+            None => table::say(format_args!("Node {} loses its name.", describe(node))),
+        }
+    }
+    if let Some(active) = status.config_file.as_deref().map(|active| sources::directory(Path::new(active)))
+        && file.fragments.is_empty()
+        && sources::fragments(&active).is_ok_and(|all| !all.is_empty())
+    {
+        table::say(format_args!("Note: {} is not beside this file, and is left out.", active.display()));
+    }
     if let Some(what) = &restart {
         table::say(format_args!("Note: {what}."));
     }
@@ -54,7 +79,7 @@ pub(crate) fn plan(status: &Status, path: &Path, as_json: bool) -> Outcome {
         return Ok(WELL);
     }
     let name = |holders: &Holders, address: &IpAddr, missing: &str| match holders.get(address) {
-        Some(Some(node)) => node.to_string(),
+        Some(Some(node)) => describe(node),
         Some(None) => "not served".to_owned(),
         None => missing.to_owned(),
     };

@@ -12,6 +12,7 @@ use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{ForkResult, fork};
 
 use super::failure::{Failure, Outcome};
+use crate::cluster::{self, ClusterFile, sources};
 
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -22,6 +23,15 @@ pub(crate) fn read_within<T>(path: &Path, read: fn(&Path) -> T) -> Outcome<T> {
         return Err(Failure::refused(format!("{path}: no answer from the file system within {seconds}s")));
     }
     Ok(read(path))
+}
+
+/// The configuration with this main file, unless the file system of one of its files does not answer.
+pub(crate) fn read_config(path: &Path) -> Outcome<ClusterFile> {
+    read_within(path, |_| ())?;
+    for fragment in read_within(&sources::directory(path), sources::fragments)?.unwrap_or_default() {
+        read_within(&fragment, |_| ())?;
+    }
+    cluster::read(path).map_err(Failure::config)
 }
 
 /// Tries the file in a child process. A thread would not do: while it waits in the kernel, its process may not exit.

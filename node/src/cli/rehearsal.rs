@@ -1,11 +1,11 @@
 //! A cluster as the simulator knows it: the head of a scenario, from `standin.toml` or from CTDB's folder.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use standin_core::cluster::Probe;
+use standin_core::cluster::{HostName, Probe};
 use standin_core::ctdb::files::public_addresses::{PublicAddress, PublicAddresses};
 use standin_core::ctdb::files::{ctdb_conf, nodes::Nodes, tunables};
 use standin_core::text::decode;
@@ -30,6 +30,8 @@ pub struct Rehearsal {
     pub head: String,
     /// The simulated hosts in their order: each node's number and address. Deleted nodes have a number, and no host.
     pub nodes: Vec<(u32, IpAddr)>,
+    /// The names of the nodes that have one.
+    pub names: BTreeMap<IpAddr, HostName>,
     /// How long each check takes to find out that its service has stopped.
     pub checks: Vec<(String, Duration)>,
     /// Whether the head has those checks; else one check, `monitor`, stands for all, and their time is added.
@@ -93,6 +95,12 @@ impl Rehearsal {
             (0..).zip(file.nodes.iter().copied()).collect(),
             &public,
         );
+        new.names.clone_from(&file.names);
+        if !file.names.is_empty() {
+            let name =
+                |node: &IpAddr| file.names.get(node).map_or_else(|| node.to_string(), ToString::to_string);
+            new.set("node-names", joined(file.nodes.iter().map(name), ","));
+        }
         let numbers = |nodes: &[IpAddr]| -> Vec<_> {
             nodes.iter().filter_map(|node| file.nodes.iter().position(|known| known == node)).collect()
         };

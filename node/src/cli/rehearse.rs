@@ -6,12 +6,11 @@ use std::env;
 use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::io::{ErrorKind, Write as _};
-use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use standin_core::cluster::Status;
+use standin_core::cluster::{NodeStatus, Status};
 
 use crate::cli::rehearsal::{PASS_EVERYWHERE, Rehearsal};
 use crate::cluster;
@@ -143,16 +142,13 @@ fn as_it_is(rehearsal: &mut Rehearsal, now: &Status) {
 
 /// The steps of the one thing that was asked; none if all is to be tried.
 fn question(args: &Rehearse, cluster: &Rehearsal) -> Outcome<String> {
-    let node = |named: &String| {
-        let host = match named.parse::<IpAddr>() {
-            Ok(address) => cluster.nodes.iter().position(|(_, known)| *known == address.to_canonical()),
-            Err(_) => cluster.nodes.iter().position(|(number, _)| named.parse() == Ok(*number)),
-        };
-        host.ok_or_else(|| {
-            let all = cluster.nodes.iter().map(|(number, address)| format!("{number} ({address})"));
-            Failure::usage(format!("unknown node {named}; expected one of: {}", joined(all, ", ")))
-        })
+    let known = |(number, address): &(u32, _)| {
+        let mut node = NodeStatus::new(*number, *address);
+        node.host_name = cluster.names.get(address).copied();
+        node
     };
+    let known: Vec<_> = cluster.nodes.iter().map(known).collect();
+    let node = |named: &String| nodes::position(&known, named);
     let mut steps: Vec<(Duration, String)> = Vec::new();
     let at = Duration::from_secs(AT);
     for named in &args.off {

@@ -8,9 +8,9 @@ use standin_core::cluster::{Request, Response, Status};
 
 use super::client::Client;
 use super::failure::{CONFIG, Failure, Outcome, well_if};
-use super::read_timeout::read_within;
+use super::read_timeout::read_config;
 use super::{force_quorum, nodes, table};
-use crate::cluster::{self, host::Host};
+use crate::cluster::host::Host;
 
 /// How long to wait for the cluster to commit the file's nodes.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -21,7 +21,7 @@ pub(crate) fn reload(client: &mut Client, as_json: bool) -> Outcome {
             "the daemon on this host does not use a standin.toml, or is too old to reload it",
         ));
     };
-    let file = read_within(Path::new(&path), cluster::read).and_then(|file| file.map_err(Failure::config))?;
+    let file = read_config(Path::new(&path))?;
     if client.is_read_only() {
         return Err(Failure::no_daemon("permission denied: only root may reload"));
     }

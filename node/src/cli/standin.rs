@@ -21,8 +21,8 @@ use super::{
 
 /// Inspect and operate a Standin cluster: show which node serves which virtual IP and why, drain nodes, move addresses.
 ///
-/// Specify a node by its IP address, or by its number as `standin status` shows it (numbers start at 0). Times are
-/// UTC, as in the log.
+/// Specify a node by its name, its IP address, or its number as `standin status` shows it (numbers start at 0).
+/// Times are UTC, as in the log.
 #[derive(Debug, Parser)]
 #[command(
     name = "standin",
@@ -123,7 +123,7 @@ enum Command {
     ForceQuorum(ForceQuorum),
     /// Move a node's addresses to other nodes for maintenance, and wait until they have moved
     Drain {
-        /// The node's IP address, or its number (from 0)
+        /// The node's name, its IP address, or its number (from 0)
         node: String,
         /// Undrain automatically after this time, such as `10m` or `1h30m`. The timer runs on the drained node,
         /// independently of this command; restarting its daemon ends the drain
@@ -141,7 +141,7 @@ enum Command {
     KeepDrain,
     /// Make a drained node eligible for addresses again
     Undrain {
-        /// The node's IP address, or its number (from 0)
+        /// The node's name, its IP address, or its number (from 0)
         node: String,
     },
     /// Stop health checks and failback from moving addresses, on all nodes; a lost host still fails over
@@ -156,7 +156,7 @@ enum Command {
     Move {
         /// The address
         address: IpAddr,
-        /// The node's IP address, or its number (from 0)
+        /// The node's name, its IP address, or its number (from 0)
         node: String,
     },
 }

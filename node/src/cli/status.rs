@@ -15,7 +15,7 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
             "this_node": status.this_node,
             "majority": status.majority,
             "nodes": Value::from_iter(status.nodes.iter().map(|node| node_json(status, node))),
-            "addresses": Value::from_iter(status.addresses.iter().map(address_json)),
+            "addresses": Value::from_iter(status.addresses.iter().map(|one| address_json(status, one))),
             "unserved": Vec::from_iter(status.unserved()),
             "troubles": Value::from_iter(status.warnings.iter().map(Warning::to_string)),
             "risks": status.risks(),
@@ -43,6 +43,7 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
         print_addresses(status);
         table::say("");
         print_address_checks(status);
+        table::say("Node numbers start at 0. Commands also accept a node's address or name.");
         table::say(majority(status));
         if status.quorum_lost {
             table::say(force_quorum::REMEDY);
@@ -65,7 +66,7 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
 pub(crate) fn addresses(status: &Status, as_json: bool) -> u8 {
     if as_json {
         table::print_json(
-            json!({ "addresses": Value::from_iter(status.addresses.iter().map(address_json)) }),
+            json!({ "addresses": Value::from_iter(status.addresses.iter().map(|one| address_json(status, one))) }),
         );
     } else {
         print_addresses(status);
@@ -105,6 +106,7 @@ fn node_json(status: &Status, node: &NodeStatus) -> Value {
     let mut object = json!({
         "number": node.number,
         "address": node.address,
+        "witness": node.witness,
         "up": node.up,
         "healthy": node.healthy,
         "drained": node.drained().is_some(),
@@ -114,6 +116,9 @@ fn node_json(status: &Status, node: &NodeStatus) -> Value {
         "problems": nodes::problems(status, node),
         "fence": fence_json(node),
     });
+    if let Some(name) = node.host_name {
+        object["name"] = json!(name);
+    }
     if !node.paths.is_empty() {
         object["paths"] = json!(node.paths);
     }
@@ -169,7 +174,7 @@ fn print_fences(status: &Status) {
     }
 }
 
-fn address_json(address: &AddressStatus) -> Value {
+fn address_json(status: &Status, address: &AddressStatus) -> Value {
     let mut object = json!({ "address": address.address, "node": address.node });
     if address.moved_by_hand {
         object["moved_by_hand"] = true.into();
@@ -183,7 +188,7 @@ fn address_json(address: &AddressStatus) -> Value {
     if !address.scores.is_empty() {
         object["scores"] = json!(address.scores);
     }
-    object
+    nodes::with_names(status, &["node"], object)
 }
 
 fn print_nodes(status: &Status) {
@@ -197,9 +202,17 @@ fn print_nodes(status: &Status) {
             (node.number == status.this_node, "this host"),
         ];
         let notes = joined(notes.into_iter().filter_map(|(applies, note)| applies.then_some(note)), ", ");
-        [node.number.to_string(), node.address.to_string(), served, nodes::state(status, node), notes]
+        let name = node.host_name.map_or_else(|| "-".to_owned(), String::from);
+        [node.number.to_string(), name, node.address.to_string(), served, nodes::state(status, node), notes]
     };
-    table::print(["NODE", "ADDRESS", "SERVES", "STATE", ""], status.nodes.iter().map(row));
+    let rows = status.nodes.iter().map(row);
+    if status.nodes.iter().any(|node| node.host_name.is_some()) {
+        table::print(["NODE", "NAME", "ADDRESS", "SERVES", "STATE", ""], rows);
+    } else {
+        let unnamed =
+            |[number, _, address, served, state, notes]: [String; 6]| [number, address, served, state, notes];
+        table::print(["NODE", "ADDRESS", "SERVES", "STATE", ""], rows.map(unnamed));
+    }
 }
 
 fn print_addresses(status: &Status) {
@@ -209,7 +222,8 @@ fn print_addresses(status: &Status) {
     let none = if status.knows_holders() { "NOT SERVED" } else { "unknown: no quorum" };
     let row = |one: &AddressStatus| {
         let holder = one.node.map_or_else(|| none.to_owned(), |node| nodes::name(status, node));
-        let scores = one.scores.iter().map(|one| format!("{} on node {}", one.score, one.node));
+        let scores =
+            one.scores.iter().map(|one| format!("{} on node {}", one.score, nodes::short(status, one.node)));
         let notes = [
             one.moved_by_hand.then(|| "moved manually".to_owned()),
             (!one.checks.is_empty()).then(|| format!("requires {}", one.checks.join(", "))),

@@ -36,7 +36,11 @@ pub(crate) fn watch(socket: Option<&Path>, as_json: bool) -> Outcome {
             daemon(true, "the local daemon answers again");
             now
         });
-        changes(&before, &now).into_iter().for_each(|change| print(as_json, change));
+        for Change(object, line) in changes(&before, &now) {
+            // A node that has left is only in the earlier snapshot.
+            let named = |object, status| nodes::with_names(status, &["node", "from", "to"], object);
+            print(as_json, Change([&before, &now].into_iter().fold(object, named), line));
+        }
         before = now;
     }
 }

@@ -51,7 +51,20 @@ pub(crate) fn why(address: IpAddr, socket: Option<&Path>, as_json: bool) -> Outc
     }
     let node = now.and_then(|now| now.node);
     if as_json {
-        let mut object = json!({ "address": address, "node": node, "moves": moves });
+        let known = cluster.clone().unwrap_or_default();
+        // The number of a node that has left may be another's now.
+        let is_member = |host: Option<IpAddr>| {
+            host.is_none_or(|host| known.nodes.iter().any(|node| node.address == host))
+        };
+        let named = |one: &Record| {
+            let ends = [("from", one.from_address), ("to", one.to_address)];
+            let fields: Vec<_> =
+                ends.iter().filter(|(_, host)| is_member(*host)).map(|(field, _)| *field).collect();
+            nodes::with_names(&known, &fields, json!(one))
+        };
+        let moves: Vec<_> = moves.iter().map(named).collect();
+        let object = json!({ "address": address, "node": node, "moves": moves });
+        let mut object = nodes::with_names(&known, &["node"], object);
         if let Some(claim) = now.and_then(|now| now.claim.as_ref()) {
             object["claim"] = json!(claim);
         }

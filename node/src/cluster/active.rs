@@ -10,13 +10,14 @@ use standin_core::cluster::{Config, RouteSet};
 use tokio::sync::watch;
 use tokio::task::spawn_local;
 
+use super::edits::Edits;
 use super::facts::Kernel;
 use super::host::Host;
 use super::last_reload::LastReload;
-use super::reader::read_with_bytes;
+use super::reader::read_with_sources;
 use super::sections::sections;
+use super::sources::Sources;
 use super::{Address, ClusterFile};
-use crate::config::toml_value::text_of;
 use crate::net::Net;
 use crate::net::routes::worker::WithAddress;
 use crate::os::worker::Worker;
@@ -30,7 +31,7 @@ pub(super) struct Loaded {
     /// This host's address among the file's nodes.
     pub(super) node: Option<IpAddr>,
     pub(super) is_witness: bool,
-    bytes: Vec<u8>,
+    sources: Arc<Sources>,
     sections: BTreeMap<String, String>,
     keys: Vec<Key>,
 }
@@ -38,37 +39,40 @@ pub(super) struct Loaded {
 impl Loaded {
     /// Reads and validates the file and the key file that it names. Blocks, and changes nothing.
     pub(super) fn read(path: &Path) -> Result<(Self, Config), String> {
-        let (file, bytes) = read_with_bytes(path)?;
-        Self::check(path, file, bytes)
+        let (file, sources) = read_with_sources(path)?;
+        Self::check(path, file, sources)
     }
 
     /// The same for a file that has been parsed already.
-    pub(super) fn check(path: &Path, file: ClusterFile, bytes: Vec<u8>) -> Result<(Self, Config), String> {
+    pub(super) fn check(path: &Path, file: ClusterFile, sources: Sources) -> Result<(Self, Config), String> {
         // Unwrapped, so that they can leave this thread.
         let keys = file.keys()?.all.into_iter().filter_map(Rc::into_inner).collect();
         let host = Host::read().map_err(|error| format!("cannot list this host's addresses: {error}"))?;
         let role = file.role_of(&host);
-        let errors: Vec<_> =
-            role.complaints(&host).iter().map(|what| format!("{}:{what}", path.display())).collect();
+        let errors: Vec<_> = role.complaints(&host).iter().map(|what| file.located(path, what)).collect();
         if !errors.is_empty() {
             return Err(errors.join("\n"));
         }
         if !role.is_witness {
-            super::check_requirements(path, &bytes)?;
+            sources.check_requirements()?;
         }
         let (node, is_witness) = (role.node, role.is_witness);
-        let sections = text_of(&bytes).map(|text| sections(&text)).unwrap_or_default();
+        let sections = sections(&sources.texts(), &file);
         let mut config = file.to_config();
         config.file = path.display().to_string();
         config.sections.clone_from(&sections);
-        Ok((Self { file: Arc::new(file), node, is_witness, bytes, sections, keys }, config))
+        Ok((
+            Self { file: Arc::new(file), node, is_witness, sources: Arc::new(sources), sections, keys },
+            config,
+        ))
     }
 }
 
 /// The active file, and what follows it.
 #[derive(Debug)]
 pub(super) struct Active {
-    file: Arc<ClusterFile>,
+    pub(super) file: Arc<ClusterFile>,
+    pub(super) edits: Edits,
     last_reload: LastReload,
     pub(super) key: ClusterKey,
     pub(super) metrics: Metrics,
@@ -84,7 +88,8 @@ impl Active {
     pub(super) fn new(path: &Path, loaded: Loaded, kernel: &Kernel, read_only_sockets: Vec<PathBuf>) -> Self {
         let (last_reload, (file, key, metrics)) = (LastReload::none(path, &loaded.file), Default::default());
         let (net, interfaces) = (kernel.net.clone(), kernel.watch_uplinks());
-        let mut active = Self { file, last_reload, key, metrics, net, interfaces, read_only_sockets };
+        let edits = Edits::start();
+        let mut active = Self { file, edits, last_reload, key, metrics, net, interfaces, read_only_sockets };
         active.apply(loaded);
         active
     }
@@ -107,7 +112,7 @@ impl Active {
         self.last_reload.write();
     }
 
-    fn apply(&mut self, Loaded { file, bytes, sections, keys, is_witness, .. }: Loaded) {
+    fn apply(&mut self, Loaded { file, sources, sections, keys, is_witness, .. }: Loaded) {
         let all = keys.into_iter().map(Rc::new).collect();
         self.key.replace(Keys { all, file: file.key_file.clone(), or_none: file.accept_without_key });
         // A reload repeats no warning, and `accept-without-key` is a step in adding a key.
@@ -129,7 +134,9 @@ impl Active {
         self.net.label(file.addresses.iter().filter_map(label).collect());
         let served = file.addresses.iter().filter(|_| !is_witness);
         self.interfaces.send_replace(served.flat_map(|one| one.public.interfaces.iter().cloned()).collect());
-        self.last_reload.activated(&file, bytes, sections);
+        self.metrics.name_nodes(file.names.clone());
+        self.edits.activated(&file, &sources);
+        self.last_reload.activated(&file, sources, sections);
         self.file = file;
     }
 

@@ -40,6 +40,11 @@ impl ClusterFile {
         members.filter_map(|one| Some((one.public.address, self.address_checks.get(&one.public.address)?)))
     }
 
+    /// The first address of each section, for warnings that would otherwise repeat for a whole range.
+    pub(super) fn first_addresses(&self) -> impl Iterator<Item = &Address> {
+        self.addresses.chunk_by(|one, next| one.line == next.line).map(|all| &all[0])
+    }
+
     pub(super) fn add_address_checks(&self, config: &mut Config) {
         for one in &mut config.addresses {
             if let Some(AddressChecks { required, priority, weights, preempt }) =
@@ -58,7 +63,7 @@ impl ClusterFile {
     /// The options that have no effect.
     pub(super) fn address_check_warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
-        for one in &self.addresses {
+        for one in self.first_addresses() {
             let has_scores = |(_, it): (_, &AddressChecks)| !it.priority.is_empty() || !it.weights.is_empty();
             let own = self.address_checks.get(&one.public.address);
             if own.is_some_and(|own| own.preempt == Some(false)) && !self.checks_of_group(one).any(has_scores)

@@ -142,7 +142,11 @@ impl ClusterFile {
                 format!("{line}: {address}/{bits} is in the network of {other}/{theirs} (expected {address}/{theirs})")
             })
         };
-        self.addresses.iter().filter_map(odd).collect()
+        // One line for a whole range.
+        self.addresses
+            .chunk_by(|one, next| one.line == next.line)
+            .filter_map(|all| all.iter().find_map(odd))
+            .collect()
     }
 
     /// What keeps a heartbeat path of `node` from working on its host, or from being independent, a line each.

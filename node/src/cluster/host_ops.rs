@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
@@ -42,6 +43,8 @@ use crate::runtime::streams::noise::End;
 
 /// The host's side of the sans-IO interface.
 pub(super) struct ClusterHostOps<E: Extension> {
+    /// This node.
+    pub(super) address: IpAddr,
     pub(super) extension: E,
     pub(super) clock: Clock,
     pub(super) results: UnboundedSender<HostEvent<E::Machine>>,
@@ -122,14 +125,21 @@ impl<E: Extension> ClusterHostOps<E> {
         }
     }
 
-    /// After a reload its requester finds the new files in the run directory, unless that hangs.
-    fn respond(&self, request: RequestId, response: Response) {
-        if !matches!(response, Response::Reloaded { .. }) {
+    /// A status includes what is on disk now, and after a reload its requester finds the new files in the run directory,
+    /// unless the disk hangs.
+    fn respond(&self, request: RequestId, mut response: Response) {
+        if !matches!(response, Response::Reloaded { .. } | Response::Status { .. }) {
             return self.control.respond(request, response);
         }
         let Some(reply) = self.control.take_reply(request) else { return };
-        spawn_local(async {
-            RUN_FILES.flushed().await;
+        let edits = self.active.edits.clone();
+        spawn_local(async move {
+            if let Response::Status { status } = &mut response {
+                edits.refresh().await;
+                status.warnings.extend(edits.warning());
+            } else {
+                RUN_FILES.flushed().await;
+            }
             let _ = reply.send(response);
         });
     }
@@ -208,11 +218,15 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                     Done::Command(end, line)
                 });
             }
-            Job::Hook { command, environment, timeout, .. } => self.spawn(job, async move {
-                let (end, line) = commands::run(&command, &environment, timeout).await;
-                Done::Command(end, line)
-            }),
-            Job::Claim { action, command, environment, timeout, .. } => {
+            Job::Hook { command, mut environment, timeout, .. } => {
+                self.active.file.add_node_variables(self.address, &mut environment);
+                self.spawn(job, async move {
+                    let (end, line) = commands::run(&command, &environment, timeout).await;
+                    Done::Command(end, line)
+                });
+            }
+            Job::Claim { action, command, mut environment, timeout, .. } => {
+                self.active.file.add_node_variables(self.address, &mut environment);
                 let calls = &self.views.metrics.claim_calls;
                 let call = self.work.claims.run((command, action), environment, timeout, calls);
                 self.spawn(job, call);
@@ -240,7 +254,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
     }
 
     fn noticed(&mut self, machine: &E::Machine, notice: &Notice) {
-        log::notice(notice, machine.as_ref().log_level(notice));
+        log::notice(notice, machine.as_ref().log_level(notice), &self.active.file);
         if let Notice::ReloadFailed { errors } = notice {
             self.active.reload_failed(errors);
         } else if let Notice::Listening { .. } = notice {
@@ -293,7 +307,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
         }
         self.work.pace.look(|| {
             self.views.metrics.fence_repairs = self.fencing.repairs();
-            self.views.follow(cluster, self.clock.now());
+            self.views.follow(cluster, &self.active.edits, self.clock.now());
             let dropped = os::log::dropped_lines();
             if std::mem::replace(&mut self.work.log_lines_dropped, dropped) != dropped {
                 let _ = self.facts.send(Fact::LogLinesDropped(dropped));

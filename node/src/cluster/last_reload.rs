@@ -1,21 +1,19 @@
 //! `reload.json` and `in-force.toml`: the result of the last reload and the active file, for other programs.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+pub use super::sources::IN_FORCE;
+use super::sources::Sources;
 use super::{ClusterFile, RUN};
 use crate::os::worker::RUN_FILES;
 use crate::runtime::jobs::files::{read_json, write_json};
 
 const NAME: &str = "reload.json";
-
-/// Below [`RUN`]: a copy of the file in force, for root alone, since commands may hold secrets.
-pub const IN_FORCE: &str = "in-force.toml";
 
 /// The file below [`RUN`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,11 +46,11 @@ impl LastReload {
     pub(super) fn activated(
         &mut self,
         cluster: &ClusterFile,
-        bytes: Vec<u8>,
+        sources: Arc<Sources>,
         sections: BTreeMap<String, String>,
     ) {
         RUN_FILES.submit(IN_FORCE, move || {
-            if let Err(error) = write_copy(&bytes) {
+            if let Err(error) = sources.write_copy(Path::new(RUN)) {
                 tracing::debug!("{RUN}/{IN_FORCE} cannot be written: {error}");
             }
         });
@@ -82,11 +80,6 @@ impl LastReload {
         ];
         changes.into_iter().filter(|(differs, _)| *differs).map(|(_, change)| change.to_owned()).collect()
     }
-}
-
-fn write_copy(bytes: &[u8]) -> io::Result<()> {
-    let path = Path::new(RUN).join(IN_FORCE);
-    fs::File::options().write(true).create(true).truncate(true).mode(0o600).open(path)?.write_all(bytes)
 }
 
 fn fence(cluster: &ClusterFile) -> Option<String> {

@@ -7,6 +7,7 @@ use standin_core::cluster::AddressConfig;
 use standin_core::text::{Piece, Problem};
 
 use super::Address;
+use super::options::Parsed;
 
 /// The addresses as the machine takes them: each once.
 pub(super) fn merged(sections: &[Address]) -> Vec<AddressConfig> {
@@ -22,22 +23,24 @@ pub(super) fn merged(sections: &[Address]) -> Vec<AddressConfig> {
 }
 
 /// Sections of one address that share an interface, or would place it differently.
-pub(super) fn conflicts(sections: &[Address]) -> Vec<Problem> {
+pub(super) fn conflicts(parsed: &Parsed) -> Vec<Problem> {
     let (mut seen, mut problems) = (BTreeMap::<_, Vec<&Address>>::new(), Vec::new());
-    for section in sections.iter().filter(|one| is_link_local(one.public.address)) {
+    for section in parsed.file.addresses.iter().filter(|one| is_link_local(one.public.address)) {
         let earlier = seen.entry(section.public.address).or_default();
         let at = Piece { text: "", line: section.line, column: 1 };
-        problems.extend(conflict(section, earlier).map(|(what, expected)| at.problem(what, expected)));
+        problems
+            .extend(conflict(section, earlier, parsed).map(|(what, expected)| at.problem(what, expected)));
         earlier.push(section);
     }
     problems
 }
 
-fn conflict(section: &Address, earlier: &[&Address]) -> Option<(String, &'static str)> {
+fn conflict(section: &Address, earlier: &[&Address], parsed: &Parsed) -> Option<(String, &'static str)> {
     let (first, address) = (earlier.first()?, section.public.address);
-    let is_taken = |name: &&String| earlier.iter().any(|one| one.public.interfaces.contains(name));
-    if let Some(name) = section.public.interfaces.iter().find(is_taken) {
-        return Some((format!("{address} already has a section for {name}"), "another interface"));
+    let other_on = |name| Some((name, earlier.iter().find(|one| one.public.interfaces.contains(name))?));
+    if let Some((name, other)) = section.public.interfaces.iter().find_map(other_on) {
+        let what = format!("{address} already has a section for {name}{}", parsed.see(other.line));
+        return Some((what, "another interface"));
     }
     let placement = |section: &Address| {
         let mut config = section.to_config();
@@ -48,8 +51,8 @@ fn conflict(section: &Address, earlier: &[&Address]) -> Option<(String, &'static
     (![placement(first), unset].contains(&placement(section))).then(|| {
         (
             format!(
-                "this section of {address} differs from that in line {}, and one node serves both",
-                first.line
+                "this section of {address} differs from its first, and one node serves both{}",
+                parsed.see(first.line)
             ),
             "the same prefix length, and options such as `prefer` and `group` unset or the same",
         )

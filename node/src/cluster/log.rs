@@ -4,11 +4,12 @@ use serde_json::{Value, json};
 use standin_core::cluster::Notice;
 use standin_core::machine::{Level, Noticed as _};
 
+use super::ClusterFile;
 use crate::os::log::{About, event, facts_of};
 
 /// Logs a notice. Each line of a failed reload's errors comes first.
 #[expect(clippy::wildcard_enum_match_arm, reason = "most notices are logged alike")]
-pub(super) fn notice(notice: &Notice, level: Level) {
+pub(super) fn notice(notice: &Notice, level: Level, file: &ClusterFile) {
     let kind = Notice::KINDS[notice.kind()];
     let (mut check, mut address, mut separator) = (None, None, " ");
     match notice {
@@ -21,7 +22,9 @@ pub(super) fn notice(notice: &Notice, level: Level) {
         _ => {}
     }
     let about = About { check, address: address.as_deref() };
-    event(level, kind, &facts(notice), about, &format!("{kind}{separator}{notice}"));
+    let (mut facts, mut message) = (facts(notice), format!("{kind}{separator}{notice}"));
+    file.name_subject(&mut facts, &mut message);
+    event(level, kind, &facts, about, &message);
 }
 
 /// The `facts` of the JSON log, including the names that earlier releases used.

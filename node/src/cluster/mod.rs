@@ -3,23 +3,27 @@
 //! | module | job |
 //! |---|---|
 //! | this file, `options`, `option_values`, `ip_words`, `link_sections`, `reader` | the file: its content, options, template and parser |
+//! | `sources`, `address_ranges`, `names` | the files in `standin.d`; ranges of addresses; names of nodes in messages and hooks |
 //! | `address_checks` | the checks and scores of single addresses in the file |
 //! | [`host`], `late_network`, `network_warnings` | what the file means on this host |
 //! | [`start`] | from the command line to a running driver |
 //! | `host_ops`, `facts` | the machine's jobs and facts |
 //! | `active`, `sections`, `status_access`, [`last_reload`] | loading and activating a configuration |
 //! | `probes`, `commands`, `claims` | running checks, hooks and claims |
+//! | `edits` | noticing files that were changed and not reloaded |
 //! | `fencing` | the guard, the packet fence and address lifetimes follow the lease |
 //! | `control` | the control protocol's server |
 //! | `log`, `views`, [`checks`] | the log, metrics, systemd's status line and `checks.json` |
 
 mod active;
 mod address_checks;
+mod address_ranges;
 pub mod checks;
 mod claims;
 mod commands;
 mod connections;
 pub(crate) mod control;
+mod edits;
 mod facts;
 mod fencing;
 pub mod host;
@@ -30,12 +34,14 @@ pub(crate) mod late_network;
 mod link_sections;
 mod log;
 mod maintenance_files;
+mod names;
 mod network_warnings;
 mod option_values;
 mod options;
 mod probes;
 mod reader;
 mod sections;
+pub(crate) mod sources;
 pub mod start;
 mod status_access;
 mod views;
@@ -45,7 +51,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
 use standin_core::address_syntax::PublicAddress;
-use standin_core::cluster::{self as machine, AddressConfig, CheckConfig, Config, Probe, TimingProfile};
+use standin_core::cluster::{
+    self as machine, AddressConfig, CheckConfig, Config, HostName, Probe, TimingProfile,
+};
 use standin_core::leases::timing::Timing;
 use standin_core::time::Duration;
 
@@ -57,7 +65,7 @@ use crate::runtime::cluster_key::{Keys, key_file};
 pub use self::address_checks::{AddressChecks, CheckOptions};
 pub(crate) use self::options::man_page;
 pub use self::options::template;
-pub(crate) use self::probes::check_requirements;
+pub(crate) use self::reader::read_with_sources;
 pub use self::reader::{parse, read};
 #[doc(hidden)]
 pub use crate::compat::cluster_file::base;
@@ -88,8 +96,12 @@ pub struct ClusterFile {
     pub nodes: Vec<IpAddr>,
     /// The other addresses of the nodes that have several: one for each additional heartbeat path.
     pub additional_addresses: BTreeMap<IpAddr, Vec<IpAddr>>,
+    /// The names of the nodes that have one.
+    pub names: BTreeMap<IpAddr, HostName>,
     /// The nodes that only vote: they serve no address.
     pub witnesses: Vec<IpAddr>,
+    /// The files that were read from `standin.d`, by the number that their first line has in [`Address::line`].
+    pub fragments: BTreeMap<usize, PathBuf>,
     /// The port of all nodes, TCP and UDP; none for the default.
     pub port: Option<u16>,
     /// The file with the secret that all nodes share; without one every host that can send from a node's address is heard.
@@ -156,7 +168,7 @@ pub struct Address {
     pub routes: Vec<Route>,
     /// Rules that come and go with it.
     pub rules: Vec<Rule>,
-    /// The line of the file that its section begins in.
+    /// The line that its section begins in. The count continues through [`ClusterFile::fragments`].
     pub line: usize,
 }
 
@@ -298,6 +310,7 @@ impl ClusterFile {
         let mut config = Config::default();
         config.nodes.clone_from(&self.nodes);
         config.additional_addresses.clone_from(&self.additional_addresses);
+        config.names.clone_from(&self.names);
         config.witnesses.clone_from(&self.witnesses);
         config.timing = match self.timing {
             Profile::Normal => TimingProfile::Normal,

@@ -11,7 +11,7 @@ impl ClusterFile {
     pub(crate) fn network_warnings(&self) -> Vec<String> {
         let names = self.addresses.iter().flat_map(|one| one.public.interfaces.iter().cloned()).collect();
         let mut warnings = uplinks::warnings(&names).unwrap_or_default();
-        for (route, address) in routes::conflicts(self.addresses.iter().flat_map(|one| {
+        for (route, address) in routes::conflicts(self.first_addresses().flat_map(|one| {
             one.routes.iter().map(|route| (route, &one.public.interfaces[..], one.public.address))
         })) {
             warnings.push(format!(

@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
-use standin_core::address_syntax::{PublicAddress, address_and_bits, address_of};
+use standin_core::address_syntax::{PublicAddress, address_of};
 use standin_core::text::{Piece, Problem, parse_duration};
 use standin_core::time::Duration;
 
@@ -30,47 +30,15 @@ pub(super) fn one_line<'a>(value: &Value<'_>, text: &'a str) -> Result<&'a str, 
 }
 
 pub(super) fn node(value: &Value<'_>) -> Result<IpAddr, InvalidValue> {
-    let text = one_line(value, value.text()?.trim())?;
+    node_address(one_line(value, value.text()?.trim())?)
+}
+
+pub(super) fn node_address(text: &str) -> Result<IpAddr, InvalidValue> {
     // The network's size is no matter here, and no mistake.
     let is_size =
         |size: &str| size.parse::<u8>().is_ok_and(|bits| bits <= 128) || size.parse::<Ipv4Addr>().is_ok();
     let text = text.split_once('/').filter(|(_, size)| is_size(size)).map_or(text, |(address, _)| address);
     Ok(word(text, address_of)?.to_canonical())
-}
-
-/// An address with its network's bits, which may be written as a mask.
-pub(super) fn public_address(value: &Value<'_>) -> Result<PublicAddress, InvalidValue> {
-    let text: String = value.text()?.split_whitespace().collect();
-    let text = one_line(value, &text)?;
-    let (address, bits) = text.split_once('/').unwrap_or((text, ""));
-    let bits = match bits.parse::<Ipv4Addr>() {
-        Ok(mask) if mask.to_bits().leading_ones() == mask.to_bits().count_ones() => {
-            mask.to_bits().count_ones().to_string()
-        }
-        Ok(mask) => return Err(InvalidValue::says(format!("{mask} is not a valid netmask"))),
-        Err(_) => bits.to_owned(),
-    };
-    if !text.contains('/') && address.parse::<IpAddr>().is_ok() {
-        return Err(value.wrong("has no prefix length"));
-    }
-    let (address, bits) = word(&format!("{address}/{bits}"), address_and_bits)?;
-    let public = PublicAddress { address, bits, interfaces: Vec::new() };
-    if public.address.to_canonical().is_loopback() {
-        return Err(value.wrong("is a loopback address"));
-    }
-    if public.bits == 0 {
-        return Err(value.wrong("has a prefix length of 0"));
-    }
-    if let IpAddr::V4(address) = public.address
-        && public.bits < 31
-    {
-        let host = address.to_bits() & (u32::MAX >> public.bits);
-        if host == 0 || host == u32::MAX >> public.bits {
-            let what = if host == 0 { "the network address" } else { "the broadcast address" };
-            return Err(value.wrong(format!("is {what}, not a host address")));
-        }
-    }
-    Ok(public)
 }
 
 pub(super) fn name(value: &Value<'_>) -> Result<String, InvalidValue> {

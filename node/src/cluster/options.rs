@@ -12,17 +12,17 @@ mod nodes;
 mod placement;
 mod probe;
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
+use std::path::PathBuf;
 
 use standin_core::address_syntax::PublicAddress;
 use standin_core::time::Duration;
 
 pub(crate) use self::man_page::man_page;
 pub(super) use self::probe::KINDS;
-use super::option_values::node;
 use super::{Address, AddressChecks, Check, CheckOptions, ClusterFile, Commands, IfDown, Test};
 use crate::config::toml_options::OptionSpec;
-use crate::config::toml_value::{InvalidValue, Value};
 
 /// Where in the file an option stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,9 +67,9 @@ impl Section {
     const fn says(self) -> &'static [&'static str] {
         match self {
             Self::Top => &[],
-            Self::Address => {
-                &["A floating address (virtual IP). Repeat the section for each address, up to 5000."]
-            }
+            Self::Address => &[
+                "A floating address (virtual IP), or several with the same options. Repeat the section for up to 5000 addresses.",
+            ],
             Self::Placement => &["Whether and when addresses fail back."],
             Self::Claims => &["Limits for the `claim` commands of all addresses."],
             Self::Check => &[
@@ -82,34 +82,47 @@ impl Section {
                  for an",
                 "address, STANDIN_ADDRESS, STANDIN_PREFIX (the prefix length) and STANDIN_INTERFACE. Failover does not",
                 "wait for hooks. The hooks of one address run in order, and so do those of the node. A failed hook is",
-                "logged and has no other effect.",
+                "logged and has no other effect. STANDIN_NODE is this node's address, and STANDIN_NODE_NAME its name, or",
+                "its address if it has none.",
             ],
         }
     }
 }
 
 /// What has been read so far. Options of a section that repeats are those of its last one.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Parsed {
     pub(super) file: ClusterFile,
     /// No node was misspelt, so an address that is not in the list is no node.
     pub(super) nodes_are_known: bool,
     /// The names of all checks, known before their sections are read.
     pub(super) check_names: Vec<String>,
-}
-
-impl Default for Parsed {
-    fn default() -> Self {
-        let commands = Commands { timeout: Duration::from_secs(10), ..Commands::default() };
-        let return_home_after = Duration::from_secs(40);
-        let file = ClusterFile { return_home_after, reset_clients: true, commands, ..ClusterFile::default() };
-        Self { file, nodes_are_known: false, check_names: Vec::new() }
-    }
+    /// The main file.
+    pub(super) path: PathBuf,
+    /// The line of the value that is being read, counted through all files.
+    pub(super) line: usize,
+    /// The line in which each node's address and each floating address first occurs.
+    address_lines: BTreeMap<IpAddr, usize>,
+    /// The line of each check's name.
+    check_lines: BTreeMap<String, usize>,
+    /// The addresses of the current section after its first.
+    pub(super) further_addresses: Vec<PublicAddress>,
+    /// The current section is being read again, for one of those.
+    pub(super) is_repeating: bool,
 }
 
 impl Parsed {
+    /// The defaults, for the main file at this path.
+    pub(super) fn new(path: PathBuf) -> Self {
+        let commands = Commands { timeout: Duration::from_secs(10), ..Commands::default() };
+        let return_home_after = Duration::from_secs(40);
+        let file = ClusterFile { return_home_after, reset_clients: true, commands, ..ClusterFile::default() };
+        Self { file, path, ..Self::default() }
+    }
+
     /// Begins a section, with its defaults.
     pub(super) fn begin(&mut self, section: Section, line: usize) {
+        self.is_repeating = false;
         match section {
             Section::Address => {
                 let address = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
@@ -137,7 +150,20 @@ impl Parsed {
         }
     }
 
-    fn address(&mut self) -> &mut Address {
+    /// Ends a message about a conflict with what is in this line.
+    pub(super) fn see(&self, line: usize) -> String {
+        match self.file.fragments.is_empty() {
+            true => format!("; see line {line}"),
+            false => format!("; see {}", self.file.place(&self.path, line)),
+        }
+    }
+
+    /// The same for the line that has this address.
+    fn see_address(&self, address: IpAddr) -> String {
+        self.address_lines.get(&address).map(|line| self.see(*line)).unwrap_or_default()
+    }
+
+    pub(super) fn address(&mut self) -> &mut Address {
         self.file.addresses.last_mut().expect("its section has begun")
     }
 
@@ -178,21 +204,6 @@ pub(super) fn of(section: Section) -> impl Iterator<Item = &'static Spec> + Clon
     first.iter().chain(options)
 }
 
-fn one_of_the_nodes(value: &Value<'_>, parsed: &Parsed) -> Result<IpAddr, InvalidValue> {
-    known_node(node(value)?, parsed)
-}
-
-fn known_node(node: IpAddr, parsed: &Parsed) -> Result<IpAddr, InvalidValue> {
-    if let Some(first) = parsed.file.node_at(node).filter(|first| *first != node) {
-        let what = format!("{node} is not the first address of its node");
-        return Err(InvalidValue::says(what).meant(format!("\"{first}\"")));
-    }
-    if parsed.nodes_are_known && !parsed.file.nodes.contains(&node) {
-        return Err(InvalidValue::says(format!("{node} is not one of the nodes")));
-    }
-    Ok(node)
-}
-
 /// A file with every option, its unit and its default. Without its comments' marks it is a valid file, except that
 /// a check has only one kind.
 #[must_use]
@@ -200,7 +211,8 @@ pub fn template() -> String {
     let mut out = String::from(
         "# The cluster's configuration, identical on all nodes. Omitted options have their defaults. Lines that start\n\
          # with `#` and no space are examples. Apply changes with `systemctl reload standin`. See `man 5 \
-         standin.toml`.\n",
+         standin.toml`.\n\
+         # The files standin.d/*.toml beside this one are read after it. Each option may be set in one file only.\n",
     );
     for section in Section::ALL {
         if section != Section::Top {

@@ -1,6 +1,8 @@
-//! The file's text, read by the table of options: everything wrong is told in one go, each in its line.
+//! Reads the configuration's files by the table of options, and reports all problems at once, each with its line.
 
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
 
 use standin_core::leases::lists::exceeded_limit;
 use standin_core::text::{Piece, Problem, Problems, nearest};
@@ -8,26 +10,36 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::options::{self, Parsed, Section, Spec};
+use super::sources::{SIZE_MAX, Sources};
 use super::{CHECKS_MAX, ClusterFile, link_sections};
 use crate::config::toml_value::{Value, in_order, problem, text_of};
 use crate::config::words::{joined, quoted};
-use crate::runtime::jobs::files;
 
-/// Reads the file.
+/// Reads the file, and the files in the directory `standin.d` beside it.
 ///
 /// # Errors
-/// All that is wrong with it, for a person to read.
+/// All that is wrong with them, for a person to read.
 pub fn read(file: &Path) -> Result<ClusterFile, String> {
-    read_with_bytes(file).map(|(parsed, _)| parsed)
+    read_with_sources(file).map(|(parsed, _)| parsed)
 }
 
 /// [`read`], and the bytes that were parsed.
-pub(super) fn read_with_bytes(file: &Path) -> Result<(ClusterFile, Vec<u8>), String> {
-    let shown = file.display().to_string();
-    let bytes = files::read_now(file)
-        .map_err(|error| format!("{shown}: {error}\n`standind --template` prints a template"))?;
-    let read = text_of(&bytes).map_err(Problems::from).and_then(|text| parse(&text));
-    Ok((read.map_err(|problems| problems.render(&shown, &bytes))?, bytes))
+pub(crate) fn read_with_sources(file: &Path) -> Result<(ClusterFile, Sources), String> {
+    let sources = Sources::read(file)?;
+    Ok((parse_sources(&sources)?, sources))
+}
+
+/// Parses files that have been read.
+pub(super) fn parse_sources(sources: &Sources) -> Result<ClusterFile, String> {
+    let mut texts = Vec::new();
+    for source in sources.all() {
+        texts.push(text_of(&source.bytes).map_err(|problem| source.render(&problem.into()))?);
+    }
+    let files: Vec<_> = sources.all().zip(&texts).map(|(source, text)| (&*source.path, &**text)).collect();
+    parse_files(&files).map_err(|problems| {
+        let wrong = sources.all().zip(problems).filter(|(_, problems)| !problems.is_empty());
+        joined(wrong.map(|(source, problems)| source.render(&problems)), "\n")
+    })
 }
 
 /// The mark that some editors put before a text.
@@ -38,21 +50,77 @@ const MARK: &str = "\u{feff}";
 /// # Errors
 /// All that is wrong with it, in the order of its lines.
 pub fn parse(text: &str) -> Result<ClusterFile, Problems> {
-    let text = text.strip_prefix(MARK).unwrap_or(text);
-    let (table, errors) = DeTable::parse_recoverable(text);
-    let torn: Vec<Problem> = errors.iter().map(|error| misspelt(text, error)).collect();
-    let mut reading = Reading { text, counted: (0, 1), parsed: Parsed::default(), found: Vec::new() };
-    reading.file(table.get_ref());
+    parse_files(&[(Path::new(""), text)]).map_err(|mut problems| problems.remove(0))
+}
+
+/// Parses the main file and its fragments as one configuration, or returns the problems of each.
+fn parse_files(files: &[(&Path, &str)]) -> Result<ClusterFile, Vec<Problems>> {
+    let (mut documents, mut torn) = (Vec::<Document<'_>>::new(), Vec::new());
+    for (_, text) in files {
+        let text = text.strip_prefix(MARK).unwrap_or(text);
+        let (table, errors) = DeTable::parse_recoverable(text);
+        let lines_before = documents.last().map_or(0, |last| last.lines().end - 1);
+        let line_ends = text.match_indices('\n').map(|(at, _)| at).collect();
+        let document = Document { text, table: table.into_inner(), lines_before, line_ends };
+        torn.extend(errors.iter().map(|error| document.shifted(misspelt(text, error))));
+        documents.push(document);
+    }
+    let mut reading = Reading { parsed: Parsed::new(files[0].0.into()), found: Vec::new(), expanded: 0 };
+    let starts = documents.iter().zip(files).skip(1).map(|(one, (path, _))| (one.lines().start, path.into()));
+    reading.parsed.file.fragments = starts.collect::<BTreeMap<usize, PathBuf>>();
+    reading.documents(&documents);
     let Reading { parsed, mut found, .. } = reading;
-    found.extend(too_many(&parsed.file).into_iter().map(|problem| (Kind::Wrong, problem)));
-    found.extend(link_sections::conflicts(&parsed.file.addresses).into_iter().map(|it| (Kind::Wrong, it)));
+    let whole = too_many(&parsed.file).into_iter().chain(link_sections::conflicts(&parsed));
+    found.extend(whole.map(|problem| (Kind::Wrong, problem)));
     // What could not be read there has been told, and what is missing may be there.
     found.retain(|(kind, problem)| {
         let told = torn.iter().any(|torn| torn.line == problem.line);
         !told && (torn.is_empty() || *kind == Kind::Wrong)
     });
-    in_order(torn.into_iter().chain(found.into_iter().map(|(_, problem)| problem)).collect())
-        .into_result(parsed.file)
+    let all: Vec<_> = torn.into_iter().chain(found.into_iter().map(|(_, problem)| problem)).collect();
+    if all.is_empty() { Ok(parsed.file) } else { Err(documents.iter().map(|one| one.own(&all)).collect()) }
+}
+
+/// One file. While the configuration is read, lines are counted through all files.
+struct Document<'a> {
+    text: &'a str,
+    table: DeTable<'a>,
+    lines_before: usize,
+    /// The offset of each newline.
+    line_ends: Vec<usize>,
+}
+
+impl Document<'_> {
+    fn lines(&self) -> Range<usize> {
+        self.lines_before + 1..self.lines_before + self.line_ends.len() + 2
+    }
+
+    fn line_at(&self, offset: usize) -> usize {
+        self.lines_before + self.line_ends.partition_point(|end| *end < offset) + 1
+    }
+
+    fn shifted(&self, problem: Problem) -> Problem {
+        Problem { line: problem.line + self.lines_before, ..problem }
+    }
+
+    fn problem(&self, span: Range<usize>, what: impl Into<String>, expected: impl Into<String>) -> Problem {
+        self.shifted(problem(self.text, span, what, expected))
+    }
+
+    /// The problems that are in this file, with its own line numbers.
+    fn own(&self, all: &[Problem]) -> Problems {
+        let own = all.iter().filter(|problem| self.lines().contains(&problem.line));
+        in_order(own.map(|one| Problem { line: one.line - self.lines_before, ..one.clone() }).collect())
+    }
+}
+
+/// What one file has of a section.
+#[derive(Clone, Copy)]
+struct Part<'a> {
+    document: &'a Document<'a>,
+    table: &'a DeTable<'a>,
+    /// The offset at which it begins.
+    start: usize,
 }
 
 /// More addresses or checks than a cluster can have.
@@ -76,103 +144,147 @@ enum Kind {
     Missing,
 }
 
-struct Reading<'a> {
-    text: &'a str,
-    /// Where the last section begins, and its line: the next is counted from there.
-    counted: (usize, usize),
+struct Reading {
     parsed: Parsed,
     found: Vec<(Kind, Problem)>,
+    /// The bytes that repeating the options of ranges and lists for each address would add to the files.
+    expanded: usize,
 }
 
-impl<'a> Reading<'a> {
-    fn file(&mut self, table: &'a DeTable<'a>) {
-        self.section(Section::Top, table, 0);
-        let checks = table.get(Section::Check.name()).map(|checks| Value::of(self.text, checks).items());
-        let name = |check: &Value<'_>| Some(check.value.get("name")?.get_ref().as_str()?.to_owned());
-        self.parsed.check_names = checks.iter().flatten().filter_map(name).collect();
-        for section in &Section::ALL[1..] {
-            let Some(value) = table.get(section.name()) else { continue };
-            let one = std::slice::from_ref(value);
-            let all = value.get_ref().as_array().filter(|_| section.repeats()).map_or(one, |list| &list[..]);
-            for value in all {
-                match value.get_ref().as_table() {
-                    Some(table) => self.section(*section, table, value.span().start),
-                    None => self.no_section(*section, value),
-                }
+impl Reading {
+    fn documents<'a>(&mut self, documents: &'a [Document<'a>]) {
+        let top = |document: &'a Document<'a>| Part { document, table: &document.table, start: 0 };
+        self.section(Section::Top, &documents.iter().map(top).collect::<Vec<_>>());
+        let checks = documents
+            .iter()
+            .filter_map(|one| Some(Value::of(one.text, one.table.get(Section::Check.name())?).items()));
+        let name = |check: Value<'_>| Some(check.value.get("name")?.get_ref().as_str()?.to_owned());
+        self.parsed.check_names = checks.flatten().filter_map(name).collect();
+        for &section in &Section::ALL[1..] {
+            let parts: Vec<_> = documents.iter().flat_map(|document| self.parts(section, document)).collect();
+            for parts in parts.chunks(if section.repeats() { 1 } else { usize::MAX }) {
+                self.section(section, parts);
             }
         }
     }
 
-    fn no_section(&mut self, section: Section, value: &Spanned<DeValue<'_>>) {
-        let what = format!("`{}` is a section", section.name());
-        let expected = format!("{} on a line of its own, followed by its options", section.header());
-        self.found.push((Kind::Wrong, problem(self.text, value.span(), what, expected)));
+    /// Each occurrence of a section in a file.
+    fn parts<'a>(&mut self, section: Section, document: &'a Document<'a>) -> Vec<Part<'a>> {
+        let Some(value) = document.table.get(section.name()) else { return Vec::new() };
+        let one = std::slice::from_ref(value);
+        let all = value.get_ref().as_array().filter(|_| section.repeats()).map_or(one, |list| &list[..]);
+        let mut parts = Vec::new();
+        for value in all {
+            if let Some(table) = value.get_ref().as_table() {
+                parts.push(Part { document, table, start: value.span().start });
+            } else {
+                let what = format!("`{}` is a section", section.name());
+                let expected = format!("{} on a line of its own, followed by its options", section.header());
+                self.found.push((Kind::Wrong, document.problem(value.span(), what, expected)));
+            }
+        }
+        parts
     }
 
-    /// Reads the options of a section that begins at this byte.
-    fn section(&mut self, section: Section, table: &'a DeTable<'a>, start: usize) {
-        let (before, line) = Some(self.counted).filter(|(before, _)| *before <= start).unwrap_or((0, 1));
-        self.counted = (start, line + self.text[before..start].matches('\n').count());
-        self.parsed.begin(section, self.counted.1);
+    /// Reads the options of a section. One that does not repeat may have a part in each file.
+    fn section(&mut self, section: Section, parts: &[Part<'_>]) {
+        let (first, found_before) = (parts[0], self.found.len());
+        let header = first.start..first.start + 1;
+        self.parsed.begin(section, first.document.line_at(first.start));
         // What is told as misspelt is not missing too.
         let mut meant = Vec::new();
-        for (name, value) in table {
-            let name_text = name.get_ref().as_ref();
-            let is_section = Section::ALL[1..].iter().any(|section| section.name() == name_text);
-            let is_option = options::of(section).any(|option| option.name == name_text);
-            if !is_option && (!is_section || section != Section::Top) {
-                meant.extend(self.unknown(section, name, value));
+        for part in parts {
+            for (name, value) in part.table {
+                let name_text = name.get_ref().as_ref();
+                let is_section = Section::ALL[1..].iter().any(|section| section.name() == name_text);
+                let is_option = options::of(section).any(|option| option.name == name_text);
+                if !is_option && (!is_section || section != Section::Top) {
+                    meant.extend(self.unknown(section, part.document, name, value));
+                }
             }
         }
         for option in options::of(section) {
             let before = self.found.len();
-            match table.get(option.name) {
-                Some(value) => self.option(option, value),
-                None if option.is_required() && !meant.contains(&option.name) => {
-                    self.missing(section, option, start);
-                }
-                None => {}
+            let is_set = self.option(option, parts);
+            if !is_set && option.is_required() && !meant.contains(&option.name) {
+                let place = if section == Section::Top { "there is" } else { "this section has" };
+                let what = format!("{place} no `{}`", option.name);
+                self.found.push((Kind::Missing, first.document.problem(header.clone(), what, option.takes)));
             }
             if option.name == "nodes" {
-                self.parsed.nodes_are_known = table.contains_key(option.name) && before == self.found.len();
+                self.parsed.nodes_are_known = is_set && before == self.found.len();
             }
         }
-        let is_there = |name: &&str| table.contains_key(*name) || meant.contains(name);
+        let is_there = |name: &&str| first.table.contains_key(*name) || meant.contains(name);
         if section == Section::Check && !options::KINDS.iter().any(is_there) {
-            let what = "this check tests nothing";
-            let missing = problem(
-                self.text,
-                start..start + 1,
-                what,
-                format!("one of {}", joined(options::KINDS, ", ")),
-            );
-            self.found.push((Kind::Missing, missing));
+            let expected = format!("one of {}", joined(options::KINDS, ", "));
+            self.found
+                .push((Kind::Missing, first.document.problem(header, "this check tests nothing", expected)));
+        }
+        if section == Section::Address {
+            self.further_addresses(first, found_before);
         }
     }
 
-    fn option(&mut self, option: &Spec, value: &'a Spanned<DeValue<'a>>) {
+    /// Reads a section with a range or a list again for each further address, up to its first problem.
+    fn further_addresses(&mut self, part: Part<'_>, found_before: usize) {
+        let further = std::mem::take(&mut self.parsed.further_addresses);
+        let is_repeated = |name: &str| name != "address";
+        let repeated = part.table.iter().filter(|(name, _)| is_repeated(name.get_ref()));
+        self.expanded += further.len() * repeated.map(|(_, value)| value.span().len()).sum::<usize>();
+        if self.expanded > SIZE_MAX && !further.is_empty() {
+            let what =
+                format!("the options of this section are too long for {} addresses", further.len() + 1);
+            let expected = "at most 16 MiB in all, if they were written out for each address";
+            self.found.push((Kind::Wrong, part.document.problem(part.start..part.start + 1, what, expected)));
+        }
+        for public in further {
+            if self.found.len() > found_before {
+                return;
+            }
+            self.parsed.begin(Section::Address, part.document.line_at(part.start));
+            self.parsed.address().public = public;
+            self.parsed.is_repeating = true;
+            for option in options::of(Section::Address).filter(|option| is_repeated(option.name)) {
+                self.option(option, &[part]);
+            }
+        }
+    }
+
+    /// Reads an option from the one part that may have it, and returns whether there is one.
+    fn option(&mut self, option: &Spec, parts: &[Part<'_>]) -> bool {
+        let mut set =
+            parts.iter().filter_map(|one| Some((one.document, one.table.get_key_value(option.name)?)));
+        let Some((document, (name, value))) = set.next() else { return false };
+        for (other, (again, _)) in set {
+            let what = format!(
+                "`{}` is already set{}",
+                option.name,
+                self.parsed.see(document.line_at(name.span().start))
+            );
+            self.found.push((Kind::Wrong, other.problem(again.span(), what, "each option in one file only")));
+        }
         let one = std::slice::from_ref(value);
         let items = value.get_ref().as_array().filter(|_| option.is_list).map_or(one, |list| &list[..]);
         if items.is_empty() && option.is_required() {
             let what = format!("the list `{}` is empty", option.name);
-            self.found.push((Kind::Wrong, problem(self.text, value.span(), what, option.takes)));
+            self.found.push((Kind::Wrong, document.problem(value.span(), what, option.takes)));
         }
         for item in items {
-            if let Err(problem) = option.read_into(&mut self.parsed, self.text, &Value::of(self.text, item)) {
-                self.found.push((Kind::Wrong, problem));
+            self.parsed.line = document.line_at(item.span().start);
+            if let Err(problem) =
+                option.read_into(&mut self.parsed, document.text, &Value::of(document.text, item))
+            {
+                self.found.push((Kind::Wrong, document.shifted(problem)));
             }
         }
-    }
-
-    fn missing(&mut self, section: Section, option: &Spec, start: usize) {
-        let place = if section == Section::Top { "there is" } else { "this section has" };
-        let what = format!("{place} no `{}`", option.name);
-        self.found.push((Kind::Missing, problem(self.text, start..start + 1, what, option.takes)));
+        true
     }
 
     fn unknown(
         &mut self,
         section: Section,
+        document: &Document<'_>,
         name: &Spanned<std::borrow::Cow<'_, str>>,
         value: &Spanned<DeValue<'_>>,
     ) -> Option<&'static str> {
@@ -200,7 +312,7 @@ impl<'a> Reading<'a> {
             let meant = nearest(&lower, options::of(section).map(|option| option.name));
             (format!("{quoted} is not an option{here}"), expected, meant.filter(|_| elsewhere.is_none()))
         };
-        let problem = problem(self.text, name.span(), what, expected).or_nearest(meant);
+        let problem = document.problem(name.span(), what, expected).or_nearest(meant);
         self.found.push((Kind::Wrong, problem));
         meant
     }

@@ -18,7 +18,8 @@ use super::facts::{DuplicateWatch, Kernel};
 use super::fencing::Fencing;
 use super::host_ops::{ClusterHostOps, Work};
 use super::probes::Probes;
-use super::reader::read_with_bytes;
+use super::reader::read_with_sources;
+use super::sources::Sources;
 use super::views::Views;
 use super::{ClusterFile, DRAINED, RUN, STATE, effective_port, late_network, maintenance_files};
 use crate::net::guard::Guard;
@@ -55,20 +56,21 @@ pub(crate) trait Extension: 'static {
 
 /// Runs the daemon that the file at `path` describes, in the foreground, and returns its exit status.
 pub(crate) fn run(path: &Path, form: Form, extension: impl Extension) -> Result<u8, StartupError> {
-    let (file, bytes) = read_with_bytes(path).map_err(StartupError::config)?;
+    let (file, sources) = read_with_sources(path).map_err(StartupError::config)?;
     // From here on `standin` can tell that a daemon is starting.
     let _pid_file = PidFile::take_at_start(&Path::new(RUN).join("standind.pid"))?;
     late_network::wait(&file);
-    start(path, (file.clone(), bytes), form, extension).map_err(|error| late_network::may_pass(&file, error))
+    start(path, (file.clone(), sources), form, extension)
+        .map_err(|error| late_network::may_pass(&file, error))
 }
 
 fn start(
     path: &Path,
-    (file, bytes): (ClusterFile, Vec<u8>),
+    (file, sources): (ClusterFile, Sources),
     form: Form,
     extension: impl Extension,
 ) -> Result<u8, StartupError> {
-    let (loaded, config) = Loaded::check(path, file, bytes).map_err(StartupError::config)?;
+    let (loaded, config) = Loaded::check(path, file, sources).map_err(StartupError::config)?;
     let port = effective_port(loaded.file.port);
     let address = own_address(path, &loaded, port).map_err(StartupError::config)?;
     if !realtime::may_change_addresses() {
@@ -105,7 +107,12 @@ fn own_address(path: &Path, loaded: &Loaded, port: u16) -> Result<IpAddr, String
         )
     };
     let Some(address) = loaded.node else {
-        let tried: Vec<_> = loaded.file.nodes.iter().map(|node| format!("{node}: on no interface")).collect();
+        let tried: Vec<_> = loaded
+            .file
+            .nodes
+            .iter()
+            .map(|node| format!("{}: on no interface", loaded.file.describe_node(*node)))
+            .collect();
         return Err(none(tried.join("; ")));
     };
     let tried: Vec<_> =
@@ -159,6 +166,7 @@ async fn drive<E: Extension>(
     let active = Active::new(path, loaded, &kernel, read_only_sockets);
     // Programs that find the daemon running also find its files.
     RUN_FILES.flush();
+    let address = startup.address;
     let machine = extension.wrap(Cluster::new(startup));
     let host = ClusterHostOps {
         key: KeyGuard::new(active.key.clone(), RUN.into()),
@@ -169,6 +177,7 @@ async fn drive<E: Extension>(
             .map_err(system("cannot start a thread"))?,
         views: Views::new(NodeMetrics::new(active.metrics.clone(), clock)),
         work: Work::default(),
+        address,
         extension,
         clock,
         results,

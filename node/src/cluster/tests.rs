@@ -58,9 +58,9 @@ fn a_link_local_address_has_a_section_for_each_link() {
     assert!(read("interface = 'eth2'\ngroup = 'a'").is_ok());
     assert_eq!(
         read("interface = ['eth2', 'eth1']").unwrap_err(),
-        ["6:1: fe80::1 already has a section for eth1 (expected another interface)"]
+        ["6:1: fe80::1 already has a section for eth1; see line 2 (expected another interface)"]
     );
-    assert!(read("interface = 'eth2'\ngroup = 'b'").unwrap_err()[0].contains("differs from that in line 2"));
+    assert!(read("interface = 'eth2'\ngroup = 'b'").unwrap_err()[0].contains("serves both; see line 2"));
 }
 
 #[test]

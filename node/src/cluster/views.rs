@@ -6,6 +6,7 @@ use standin_core::cluster::{Cluster, Problem, Status, Warning};
 use standin_core::time::{Duration, Instant};
 
 use super::checks::ChecksFile;
+use super::edits::Edits;
 use crate::os::systemd::{Service, serving, waiting};
 use crate::runtime::metrics::node::{AddressChecks, NodeMetrics, Snapshot};
 
@@ -25,7 +26,7 @@ impl Views {
     }
 
     /// Brings all of them up to date. Takes time in proportion to nodes and addresses.
-    pub(super) fn follow(&mut self, cluster: &Cluster, now: Instant) {
+    pub(super) fn follow(&mut self, cluster: &Cluster, edits: &Edits, now: Instant) {
         if cluster.node_list().is_none() {
             // Still booting: the status is empty.
             return;
@@ -34,7 +35,9 @@ impl Views {
         self.metrics.connections = Some(cluster.connection_counts());
         self.metrics.publish(|now| {
             let lease_left = cluster.lease_end().map_or(Duration::ZERO, |end| end.since(now));
-            snapshot(&cluster.status(now), lease_left)
+            let mut status = cluster.status(now);
+            status.warnings.extend(edits.warning());
+            snapshot(&status, lease_left)
         });
         if self.service.is_heard() {
             let revision = cluster.status_revision();

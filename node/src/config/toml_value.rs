@@ -63,6 +63,11 @@ impl<'a> Value<'a> {
         Self { value: value.get_ref(), start: span.start, written: &text[span], text }
     }
 
+    /// Its offset in the file.
+    pub(crate) const fn start(&self) -> usize {
+        self.start
+    }
+
     /// The items of a list; any other value is a list of one.
     pub(crate) fn items(&self) -> Vec<Self> {
         let item = |item: &'a Spanned<DeValue<'a>>| {

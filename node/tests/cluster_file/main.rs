@@ -15,6 +15,7 @@ mod host_network;
 mod interfaces;
 mod maintenance;
 mod manual;
+mod names;
 mod operator;
 mod options;
 mod resets;

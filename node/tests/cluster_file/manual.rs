@@ -120,6 +120,13 @@ fn addresses() {
 }
 
 #[test]
+fn names_ranges_and_fragments() {
+    let Some(mut reader) = Reader::with_cluster("guide-names", 3) else { return };
+    reader.follow("guides/organise-the-configuration.md");
+    reader.wait_until_healthy();
+}
+
+#[test]
 fn change_nodes() {
     let Some(mut reader) = Reader::with_cluster("guide-nodes", 4) else { return };
     reader.follow("guides/change-nodes.md");

@@ -31,6 +31,7 @@ fn status_tells_who_serves_what_and_what_is_out() {
             json!({
                 "number": number,
                 "address": format!("127.0.0.{}", number + 1),
+                "witness": false,
                 "up": true,
                 "healthy": true,
                 "drained": false,

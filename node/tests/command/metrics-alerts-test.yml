@@ -130,3 +130,14 @@ tests:
         exp_samples:
           - { labels: '{alertname="StandinDuplicateAddress"}', value: 1 }
           - { labels: '{alertname="StandinHostRejected"}', value: 1 }
+  # One host's file stays edited. Another's is reloaded after five minutes.
+  - interval: 15s
+    input_series:
+      - series: standin_problem{job="standin",instance="a",kind="not_reloaded"}
+        values: 1x120
+      - series: standin_problem{job="standin",instance="b",kind="not_reloaded"}
+        values: 1x20 0x100
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples: [{ labels: '{alertname="StandinNotReloaded",instance="a"}', value: 1 }]

@@ -375,9 +375,11 @@ impl Node {
     }
 
     pub(super) fn name_of(&self, member: Member) -> String {
-        self.moves
-            .host(member)
-            .map_or_else(|| format!("node {}", member.0), |(_, address)| format!("node {address}"))
+        let Some((_, address)) = self.moves.host(member) else { return format!("node {}", member.0) };
+        match self.config.names.get(&address) {
+            Some(name) => format!("node {name} ({address})"),
+            None => format!("node {address}"),
+        }
     }
 
     pub(super) const fn unix_micros(&self, at: Instant) -> i64 {

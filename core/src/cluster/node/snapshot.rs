@@ -40,6 +40,9 @@ impl Node {
         }
         nodes.sort_by_key(|node| node.number);
         for node in &mut nodes {
+            node.host_name = self.config.names.get(&node.address).copied();
+            // In a cluster without addresses every node reports that it has none to serve.
+            node.witness &= !addresses.is_empty() || self.config.witnesses.contains(&node.address);
             node.votes = self.quorum.leases.voters().contains(&Member(node.number));
         }
         let leader = self.quorum.leader().map(|leader| leader.0);

@@ -29,7 +29,8 @@ pub(super) struct View<'a> {
 
 impl<'a> View<'a> {
     pub(super) fn of_peer(address: IpAddr, peer: &'a Peer) -> Self {
-        let (name, details) = (NodeName { number: peer.member.0, address }, peer.details.as_ref());
+        let (name, details) =
+            (NodeName { number: peer.member.0, address, host_name: None }, peer.details.as_ref());
         let details = details.map(|(details, at)| (details, *at));
         Self { name, leased: peer.leased, state: peer.state, lists: Arc::clone(&peer.lists), details }
     }
@@ -112,7 +113,7 @@ impl<'a> View<'a> {
 impl Node {
     pub(super) fn own_view(&self) -> View<'_> {
         View {
-            name: NodeName { number: self.quorum.me.0, address: self.endpoint.ip() },
+            name: NodeName { number: self.quorum.me.0, address: self.endpoint.ip(), host_name: None },
             leased: self.quorum.leases.lease_end().is_some(),
             state: self.own.state(),
             lists: self.quorum.leases.lists(),
@@ -125,6 +126,9 @@ impl Node {
         let up =
             self.peers.iter().filter(|(_, peer)| peer.up).map(|(address, peer)| View::of_peer(address, peer));
         let mut views: Vec<View<'_>> = up.chain([self.own_view()]).collect();
+        for view in &mut views {
+            view.name.host_name = self.config.names.get(&view.name.address).copied();
+        }
         views.sort_by_key(|view| view.name.number);
         views
     }

@@ -52,7 +52,7 @@ impl ClusterFile {
                 )
             })
         };
-        self.addresses.iter().filter_map(warning).collect()
+        self.first_addresses().filter_map(warning).collect()
     }
 }
 

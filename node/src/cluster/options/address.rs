@@ -1,30 +1,26 @@
 //! Options of `[[address]]`.
 
-use standin_core::address_options::is_link_local;
-use standin_core::address_syntax::interface;
+use std::net::IpAddr;
 
+use standin_core::address_options::is_link_local;
+use standin_core::address_syntax::{PublicAddress, interface};
+
+use super::super::address_ranges::{ADDRESSES_MAX, AddressRange};
 use super::super::ip_words;
-use super::super::option_values::{label, name, one_line, public_address, word};
-use super::{Spec, address_checks, one_of_the_nodes};
-use crate::config::toml_value::InvalidValue;
+use super::super::option_values::{label, name, one_line, word};
+use super::{Parsed, Spec, address_checks, nodes};
+use crate::config::toml_value::{InvalidValue, Value};
 
 pub(super) const ADDRESS: &[Spec] = &[
     Spec::new("address")
-        .takes("an IP address with its prefix length: \"192.0.2.10/24\"")
+        .takes_list("an IP address or a range with its prefix length, or a list of them: \"192.0.2.10/24\", \"192.0.2.10-192.0.2.50/24\"")
         .required("\"192.0.2.10/24\"")
-        .says(&["The floating address. It must not be one of the nodes' own addresses. A link-local IPv6 address may", "have one section for each link; one node then serves it on all of them."])
-        .read(|value, parsed| {
-            let public = public_address(value)?;
-            let address = public.address;
-            if parsed.file.node_at(address).is_some() {
-                return Err(InvalidValue::says(format!("{address} is a node's own address")));
-            }
-            if !is_link_local(address) && parsed.file.addresses.iter().any(|other| other.public.address == address) {
-                return Err(InvalidValue::says(format!("{address} already has a section")));
-            }
-            parsed.address().public = public;
-            Ok(())
-        }),
+        .says(&[
+            "The floating address. It must not be one of the nodes' own addresses. A link-local IPv6 address may",
+            "have one section for each link; one node then serves it on all of them. A range includes both ends, and lies",
+            "in one network. A range or a list has the same effect as a copy of the section for each address.",
+        ])
+        .read(add),
     Spec::new("interface")
         .takes_list("an interface name, or a list of them: \"eth0\", [\"eth0\", \"eth1\"]")
         .required("\"eth0\"")
@@ -43,15 +39,12 @@ pub(super) const ADDRESS: &[Spec] = &[
             Ok(())
         }),
     Spec::new("prefer")
-        .takes_list("addresses from `nodes`, in order of preference")
+        .takes_list("names or addresses from `nodes`, in order of preference")
         .unset("any node: addresses are spread evenly", "[\"10.0.0.1\"]")
         .says(&["The nodes that should serve the address when they are eligible."])
         .read(|value, parsed| {
-            let node = one_of_the_nodes(value, parsed)?;
-            if parsed.file.witnesses.contains(&node) {
-                return Err(InvalidValue::says(format!("{node} is a witness and serves no address")));
-            }
-            parsed.address().prefer.push(node);
+            let node = nodes::find_serving(nodes::reference(value)?, parsed)?;
+            parsed.address().prefer.extend(node);
             Ok(())
         }),
     Spec::new("group")
@@ -69,7 +62,7 @@ pub(super) const ADDRESS: &[Spec] = &[
         ])
         .read(address_checks::required),
     Spec::new("priority")
-        .takes("a table of nodes with numbers from 1 to 254: { \"10.0.0.1\" = 150 }")
+        .takes("a table of nodes with numbers from 1 to 254: { \"10.0.0.1\" = 150 }, { web1 = 150 }")
         .unset("100 for each node", "{ \"10.0.0.1\" = 150 }")
         .says(&[
             "The base of each node's score. The eligible node with the highest score serves the address, and `prefer` only",
@@ -135,3 +128,38 @@ pub(super) const ADDRESS: &[Spec] = &[
             Ok(())
         }),
 ];
+
+/// Adds an address or a range to the current section.
+fn add(value: &Value<'_>, parsed: &mut Parsed) -> Result<(), InvalidValue> {
+    let range = AddressRange::of(value)?;
+    let is_first = parsed.address().public.address.is_unspecified();
+    let total =
+        parsed.file.addresses.len() - usize::from(is_first) + parsed.further_addresses.len() + range.count;
+    if range.count > 1 && total > ADDRESSES_MAX {
+        let what =
+            format!("this range makes {total} addresses in all, and a cluster has at most {ADDRESSES_MAX}");
+        return Err(InvalidValue::says(what));
+    }
+    let is_taken = |address: &IpAddr| match is_link_local(*address) {
+        true => parsed.file.node_at(*address).is_some(),
+        false => parsed.address_lines.contains_key(address),
+    };
+    if let Some(address) = range.addresses().find(is_taken) {
+        let what = match parsed.file.node_at(address) {
+            Some(_) => "is a node's own address",
+            None if range.count > 1 => "of this range already has a section",
+            None => "already has a section",
+        };
+        return Err(InvalidValue::says(format!("{address} {what}{}", parsed.see_address(address))));
+    }
+    for address in range.addresses() {
+        parsed.address_lines.entry(address).or_insert(parsed.line);
+    }
+    let mut all =
+        range.addresses().map(|address| PublicAddress { address, bits: range.bits, interfaces: Vec::new() });
+    if is_first && let Some(first) = all.next() {
+        parsed.address().public = first;
+    }
+    parsed.further_addresses.extend(all);
+    Ok(())
+}

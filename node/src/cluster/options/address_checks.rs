@@ -1,14 +1,13 @@
 //! Reads the options `checks`, `priority`, `weights` and `preempt` of `[[address]]`.
 
 use std::fmt::Display;
-use std::net::IpAddr;
 
 use standin_core::address_options::is_link_local;
 use standin_core::cluster::SCORES;
 use standin_core::text::nearest;
 
-use super::super::AddressChecks;
-use super::Parsed;
+use super::super::{Address, AddressChecks};
+use super::{Parsed, nodes};
 use crate::config::toml_value::{InvalidValue, Value};
 use crate::config::words::quoted;
 
@@ -24,8 +23,15 @@ pub(super) fn required(value: &Value<'_>, parsed: &mut Parsed) -> Result<(), Inv
 }
 
 pub(super) fn priority(value: &Value<'_>, parsed: &mut Parsed) -> Result<(), InvalidValue> {
+    let mut listed = Vec::new();
     for (text, key, number) in entries(value)? {
-        let node = serving_node(text, parsed).map_err(|wrong| wrong.at(&key))?;
+        let Some(node) = nodes::find_serving(text, parsed).map_err(|wrong| wrong.at(&key))? else { continue };
+        if listed.contains(&node) {
+            return Err(
+                InvalidValue::says(format!("{} is listed twice", parsed.file.describe_node(node))).at(&key)
+            );
+        }
+        listed.push(node);
         let range = (*SCORES.start()).into()..=(*SCORES.end()).into();
         let priority = number.number(range).map_err(|wrong| wrong.at(&number))? as u8;
         agrees(parsed, priority, |other| other.priority.get(&node).copied())
@@ -71,17 +77,6 @@ fn check(name: &str, parsed: &Parsed) -> Result<String, InvalidValue> {
     Err(InvalidValue::says(what).or_meant(meant.map(|name| format!("\"{name}\""))))
 }
 
-fn serving_node(text: &str, parsed: &Parsed) -> Result<IpAddr, InvalidValue> {
-    // As in `nodes`, a prefix length is ignored.
-    let address = text.split_once('/').map_or(text, |(address, _)| address);
-    let node = address.parse::<IpAddr>().map(|node| node.to_canonical());
-    let node = node.map_err(|_| InvalidValue::says(format!("{} is not an IP address", quoted(text))))?;
-    if parsed.file.witnesses.contains(&node) {
-        return Err(InvalidValue::says(format!("{node} is a witness and serves no address")));
-    }
-    super::known_node(node, parsed)
-}
-
 fn weight(value: &Value<'_>) -> Result<i16, InvalidValue> {
     let number = value.value.as_integer().ok_or_else(|| value.is_no("a whole number"))?;
     match i16::from_str_radix(number.as_str(), number.radix()) {
@@ -99,11 +94,16 @@ fn agrees<T: PartialEq + Display + Copy>(
     value: T,
     of: impl Fn(&AddressChecks) -> Option<T>,
 ) -> Result<(), InvalidValue> {
-    let own =
-        parsed.file.addresses.last().filter(|own| own.group.is_some() || is_link_local(own.public.address));
+    // The first address of a range has been compared with the group.
+    let may_differ =
+        |own: &&Address| own.group.is_some() && !parsed.is_repeating || is_link_local(own.public.address);
+    let own = parsed.file.addresses.last().filter(may_differ);
     let group = own.into_iter().flat_map(|own| parsed.file.checks_of_group(own));
     let mut others = group.filter_map(|(address, checks)| Some((address, of(checks)?)));
     others.find(|(_, other)| *other != value).map_or(Ok(()), |(address, other)| {
-        Err(InvalidValue::says(format!("{address} has {other} here, and one node serves both")))
+        Err(InvalidValue::says(format!(
+            "{address} has {other} here, and one node serves both{}",
+            parsed.see_address(address)
+        )))
     })
 }

@@ -44,9 +44,10 @@ pub(super) fn claim(value: &Value<'_>, parsed: &mut Parsed) -> Result<(), Invali
     let address = parsed.address().public.address;
     // A link-local address may have several sections. A wrong address is reported where it stands.
     match parsed.file.claims.insert(address, claim.clone()) {
-        Some(other) if other != claim && !address.is_unspecified() => {
-            Err(InvalidValue::says(format!("{address} has another claim in an earlier section")))
-        }
+        Some(other) if other != claim && !address.is_unspecified() => Err(InvalidValue::says(format!(
+            "{address} has another claim in an earlier section{}",
+            parsed.see_address(address)
+        ))),
         _ => Ok(()),
     }
 }

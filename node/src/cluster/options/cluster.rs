@@ -2,27 +2,31 @@
 
 use super::super::Profile;
 use super::super::option_values::{name, path};
-use super::{Spec, nodes, one_of_the_nodes};
+use super::{Spec, nodes};
 use crate::net::fence::Fence;
 use crate::runtime::metrics;
 
 pub(super) const CLUSTER: &[Spec] = &[
     Spec::new("nodes")
-        .takes_list("the address of each node, or a list of its addresses: [\"10.0.0.1\", \"10.0.0.2\", \"10.0.0.3\"]")
+        .takes_list("an IP address for each node, with or without a name: [\"10.0.0.1\", { name = \"web2\", address = \"10.0.0.2\" }]")
         .required("[\"10.0.0.1\", \"10.0.0.2\", \"10.0.0.3\"]")
         .says(&[
             "All nodes, up to 250. Three or more rule out split brain. They communicate by",
             "TCP and UDP: see `port`. For a second heartbeat path, give each node a list of up to 4 addresses:",
-            "[[\"10.0.0.1\", \"192.0.2.1\"], [\"10.0.0.2\", \"192.0.2.2\"]]. The first one names the node.",
+            "[[\"10.0.0.1\", \"192.0.2.1\"], [\"10.0.0.2\", \"192.0.2.2\"]]. The first one identifies the node.",
+            "If all nodes have names, a table is shorter: { web1 = \"10.0.0.1\", web2 = \"10.0.0.2\" }. A name starts with a letter,",
+            "and has at most 63 letters, digits, `-`, `_` and `.`. It is never looked up in DNS.",
         ])
-        .read(|value, parsed| nodes::add(value, &mut parsed.file)),
+        .read(nodes::add),
     Spec::new("witnesses")
-        .takes_list("addresses from `nodes`")
+        .takes_list("names or addresses from `nodes`")
         .unset("all nodes serve", "[\"10.0.0.3\"]")
         .says(&[
             "Nodes that vote but serve no address and run no check, such as a small third machine beside two servers.",
         ])
-        .read(|value, parsed| one_of_the_nodes(value, parsed).map(|node| parsed.file.witnesses.push(node))),
+        .read(|value, parsed| {
+            nodes::find(nodes::reference(value)?, parsed).map(|node| parsed.file.witnesses.extend(node))
+        }),
     Spec::new("port")
         .takes("a number from 1 to 65535")
         .unset("that of `ctdb` in /etc/services, or 4379", "4378")

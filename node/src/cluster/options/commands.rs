@@ -40,7 +40,8 @@ pub(super) const COMMANDS: &[Spec] = &[
         .says(&[
             "Run once on each surviving node when a majority has confirmed that another node's lease has ended; never",
             "for a graceful stop, and never in a two-node cluster. That node's floating addresses are silent, but its",
-            "host may still run. STANDIN_LOST_NODE names it, and STANDIN_LOST_NODE_ADDRESSES has all its addresses.",
+            "host may still run. STANDIN_LOST_NODE is its first address, STANDIN_LOST_NODE_ADDRESSES has all of them, and",
+            "STANDIN_LOST_NODE_NAME is its name, or its address if it has none.",
         ])
         .read(|value, parsed| command(value).map(|command| parsed.file.commands.node_lost = Some(command))),
     Spec::new("timeout")

@@ -7,7 +7,9 @@ use crate::cluster::PATH;
 
 const DESCRIPTION: &str = "This TOML file configures a Standin cluster, and is identical on all its nodes. Omitted \
     options have their defaults. `standin check` validates the file, `standin plan` shows which addresses a change \
-    would move, and `systemctl reload standin` applies it. `standind --template` prints a file with every option.";
+    would move, and `systemctl reload standin` applies it. `standind --template` prints a file with every option. \
+    The files `standin.d/*.toml` beside it are read after it, in the order of their names. They may have any section and \
+    option, but each option may be set in one file only.";
 
 const EXAMPLE: &str = r#"nodes = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]
 key-file = "/etc/standin/key"

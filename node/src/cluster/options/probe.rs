@@ -21,9 +21,10 @@ pub(super) const PROBE: &[Spec] = &[
         .says(&["The check's name in logs, status and metrics. A file may have up to 100 checks."])
         .read(|value, parsed| {
             let name = name(value)?;
-            if parsed.file.checks.iter().any(|other| other.name == name) {
-                return Err(InvalidValue::says(format!("another check is called `{name}`")));
+            if let Some(line) = parsed.check_lines.get(&name) {
+                return Err(InvalidValue::says(format!("another check is called `{name}`{}", parsed.see(*line))));
             }
+            parsed.check_lines.insert(name.clone(), parsed.line);
             parsed.check().name = name;
             Ok(())
         }),

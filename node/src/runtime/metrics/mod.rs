@@ -9,13 +9,15 @@ pub(crate) mod node;
 pub(crate) mod page;
 mod server;
 
+use std::collections::BTreeMap;
 use std::fmt;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use standin_core::cluster::HostName;
 use tokio::sync::watch;
 
 pub use self::listen_address::parse as parse_address;
@@ -39,6 +41,7 @@ pub struct Metrics(Arc<Shared>);
 #[derive(Default)]
 struct Shared {
     address: watch::Sender<Option<SocketAddr>>,
+    names: watch::Sender<Arc<BTreeMap<IpAddr, HostName>>>,
     has_thread: AtomicBool,
     copy: Mutex<Option<(Instant, Arc<dyn State>)>>,
 }
@@ -64,6 +67,11 @@ impl Metrics {
         }
     }
 
+    /// From now on, each sample whose label `node` is one of these addresses has the label `node_name` too.
+    pub(crate) fn name_nodes(&self, names: BTreeMap<IpAddr, HostName>) {
+        self.0.names.send_replace(Arc::new(names));
+    }
+
     /// Takes another copy of the state, if it is time for one.
     pub(crate) fn copy<S: State + 'static>(&self, state: impl FnOnce() -> S) {
         if !self.0.has_thread.load(Ordering::Relaxed) {
@@ -80,7 +88,8 @@ impl Metrics {
 
     /// The page as it is now.
     fn page(&self) -> String {
-        let mut page = Page::default();
+        let names = Arc::clone(&self.0.names.borrow());
+        let mut page = Page::with_names(names);
         page.family("standin_build_info", "gauge", "Always 1; the label names the version.")
             .sample(&[("version", crate::VERSION)], 1);
         let help = "Log lines that were dropped because the log was not read, or could not be written.";

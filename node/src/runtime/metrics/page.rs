@@ -1,22 +1,36 @@
 //! The text that Prometheus reads: families of samples, each with its help and its type.
 
+use std::collections::BTreeMap;
 use std::fmt::{Display, Write as _};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use standin_core::cluster::HostName;
 
 /// A page that is being written.
 #[derive(Debug, Default)]
-pub(crate) struct Page(String);
+pub(crate) struct Page {
+    text: String,
+    names: Arc<BTreeMap<IpAddr, HostName>>,
+}
 
 /// The samples of one metric.
 pub(crate) struct Family<'a> {
     page: &'a mut String,
+    names: &'a BTreeMap<IpAddr, HostName>,
     name: &'static str,
 }
 
 impl Page {
+    /// A page on which the label `node` comes with `node_name`, for the nodes that have one.
+    pub(crate) const fn with_names(names: Arc<BTreeMap<IpAddr, HostName>>) -> Self {
+        Self { text: String::new(), names }
+    }
+
     /// Begins a metric, of one of Prometheus' types.
     pub(crate) fn family(&mut self, name: &'static str, kind: &str, help: &str) -> Family<'_> {
-        let _ = write!(self.0, "# HELP {name} {help}\n# TYPE {name} {kind}\n");
-        Family { page: &mut self.0, name }
+        let _ = write!(self.text, "# HELP {name} {help}\n# TYPE {name} {kind}\n");
+        Family { page: &mut self.text, names: &self.names, name }
     }
 
     /// A gauge without labels.
@@ -39,7 +53,7 @@ impl Page {
     }
 
     pub(crate) fn into_text(self) -> String {
-        self.0
+        self.text
     }
 }
 
@@ -54,7 +68,10 @@ impl Family<'_> {
         self.page.push_str(self.name);
         self.page.push_str(suffix);
         let mut mark = '{';
-        for (name, value) in labels {
+        let node = labels.iter().find(|(label, _)| *label == "node");
+        let node_name = node.and_then(|(_, node)| self.names.get(&node.parse().ok()?));
+        for (name, value) in labels.iter().copied().chain(node_name.map(|name| ("node_name", name.as_str())))
+        {
             self.page.push(mark);
             self.page.push_str(name);
             self.page.push_str("=\"");

@@ -1,0 +1,97 @@
+//! The names of nodes in messages, log events and the environment of hooks. Nothing is decided by a name.
+
+use std::net::{IpAddr, SocketAddr};
+
+use serde_json::{Value, json};
+
+use super::ClusterFile;
+
+impl ClusterFile {
+    /// The node with this name.
+    pub(super) fn node_named(&self, text: &str) -> Option<IpAddr> {
+        self.names.iter().find(|(_, name)| name.matches(text)).map(|(node, _)| *node)
+    }
+
+    /// `web1 (10.0.0.1)` for any address of a node with a name, and otherwise the address alone.
+    pub(crate) fn describe_node(&self, address: IpAddr) -> String {
+        match self.node_at(address).and_then(|node| self.names.get(&node)) {
+            Some(name) => format!("{name} ({address})"),
+            None => address.to_string(),
+        }
+    }
+
+    /// Adds the variables that identify this node, and the name of a lost node, to a command's environment.
+    pub(super) fn add_node_variables(&self, own: IpAddr, environment: &mut Vec<(String, String)>) {
+        let name = |node: IpAddr| self.names.get(&node).map_or_else(|| node.to_string(), ToString::to_string);
+        let lost = environment.iter().find(|(variable, _)| variable == "STANDIN_LOST_NODE");
+        if let Some(lost) = lost.and_then(|(_, node)| node.parse().ok()) {
+            environment.push(("STANDIN_LOST_NODE_NAME".into(), name(lost)));
+        }
+        // A claim has this one already.
+        environment.retain(|(variable, _)| variable != "STANDIN_NODE");
+        environment.push(("STANDIN_NODE".into(), own.to_string()));
+        environment.push(("STANDIN_NODE_NAME".into(), name(own)));
+    }
+
+    /// If a log event is about a node with a name, which it has in its field `at`, adds that name to its facts and to
+    /// the first mention in its message.
+    pub(super) fn name_subject(&self, facts: &mut Value, message: &mut String) {
+        let Some(at) = facts.get("at").and_then(Value::as_str).map(str::to_owned) else { return };
+        let address = at.parse().or_else(|_| at.parse().map(|at: SocketAddr| at.ip())).ok();
+        let Some((address, name)) = address.and_then(|it| Some((it, self.names.get(&self.node_at(it)?)?)))
+        else {
+            return;
+        };
+        facts["node_name"] = json!(name);
+        if message.contains(&format!("{name} ({address})")) {
+            return;
+        }
+        let mention = |text: String| {
+            let is_whole = |start: &usize| {
+                message[..*start].ends_with(' ')
+                    && !message[start + text.len()..].starts_with(|next: char| next.is_ascii_alphanumeric())
+            };
+            let start = message.match_indices(&text).map(|(start, _)| start).find(is_whole)?;
+            Some((start..start + text.len(), format!("{name} ({text})")))
+        };
+        if let Some((range, named)) = mention(at).or_else(|| mention(address.to_string())) {
+            message.replace_range(range, &named);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::parse;
+    use super::*;
+
+    const NODES: &str = "nodes = [{ name = 'web1', address = ['10.0.0.1', '10.1.0.1'] }, '10.0.0.2']";
+
+    #[test]
+    fn a_log_event_gets_the_name_of_the_node_that_it_is_about() {
+        let file = parse(NODES).unwrap();
+        for (at, before, after) in [
+            ("10.0.0.1", "node 10.0.0.1: from 10.0.0.1", "node web1 (10.0.0.1): from 10.0.0.1"),
+            ("10.0.0.1", "took 10.0.0.10 from 10.0.0.1", "took 10.0.0.10 from web1 (10.0.0.1)"),
+            ("10.1.0.1:4379", "to 10.1.0.1:4379 for 5s", "to web1 (10.1.0.1:4379) for 5s"),
+            ("10.0.0.1:4379", "of node 10.0.0.1 arrive", "of node web1 (10.0.0.1) arrive"),
+            ("10.0.0.2", "node 10.0.0.2 says 10.0.0.1", "node 10.0.0.2 says 10.0.0.1"),
+        ] {
+            let (mut facts, mut message) = (json!({ "at": at }), before.to_owned());
+            file.name_subject(&mut facts, &mut message);
+            assert_eq!(message, after);
+            assert_eq!(facts["node_name"].as_str(), (before != after).then_some("web1"));
+        }
+    }
+
+    #[test]
+    fn a_hook_gets_the_address_of_a_node_without_a_name() {
+        let mut environment = vec![("STANDIN_LOST_NODE".to_owned(), "10.0.0.1".to_owned())];
+        parse(NODES).unwrap().add_node_variables([10, 0, 0, 2].into(), &mut environment);
+        let lines: Vec<_> = environment[1..].iter().map(|(name, value)| format!("{name}={value}")).collect();
+        assert_eq!(
+            lines,
+            ["STANDIN_LOST_NODE_NAME=web1", "STANDIN_NODE=10.0.0.2", "STANDIN_NODE_NAME=10.0.0.2"]
+        );
+    }
+}
