@@ -9,7 +9,7 @@ use standin_core::cluster::{Maintenance, NodeStatus, Request, Status, rounded_up
 
 use super::client::Client;
 use super::failure::{Failure, Outcome, WELL, well_if};
-use super::{nodes, pause, table};
+use super::{nodes, table};
 use crate::cluster::RUN;
 use crate::ctdb::settings::DRAINED;
 
@@ -18,6 +18,8 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(60);
 const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to wait for an undrained node to get addresses. It may never get any.
 const FAILBACK_TIMEOUT: Duration = Duration::from_secs(5);
+/// The same in a `standin.toml` cluster, where it gets them at once or only after `return-home-after`.
+const PROMPT_FAILBACK: Duration = Duration::from_secs(1);
 
 /// Drains a node for so many seconds, or until it is undrained, with `persist` even across restarts. Without `force` it refuses if that would leave an
 /// address unserved.
@@ -56,10 +58,13 @@ pub(crate) fn drain(
     let persists = persist || seconds.is_none() && node.drain_persists;
     let exit_status = well_if(kept.is_empty() && unserved.is_empty());
     if as_json {
-        let object = json!({
+        let mut object = json!({
             "node": number, "drained": true, "seconds": seconds, "moved": moved, "kept": kept,
-            "unserved": unserved, "risks": now.risks(), "persists": persists,
+            "unserved": unserved, "risks": now.risks(),
         });
+        if persists {
+            object["persists"] = true.into();
+        }
         table::print_json(nodes::with_names(&before, &["node"], object));
         return Ok(exit_status);
     }
@@ -100,11 +105,11 @@ pub(crate) fn undrain(client: &mut Client, named: &str, as_json: bool) -> Outcom
     let (number, name) = (node.number, node.name());
     let request = Request::Undrain { node: number, state: Maintenance::Drained };
     client.request(&request, format_args!("undraining node {name}"))?;
+    let start = Instant::now();
     let now = client.wait_until(FAILBACK_TIMEOUT, |now| {
-        // Nothing fails back during a pause.
         let serves = node.witness
             || now.served_by(number).next().is_some()
-            || pause::is_paused(now) && now.unserved().next().is_none();
+            || now.config_file.is_some() && start.elapsed() >= PROMPT_FAILBACK;
         now.node(number).is_some_and(|node| node.drained().is_none() && (serves || !nodes::is_eligible(node)))
     })?;
     let serves: Vec<_> = now.served_by(number).collect();

@@ -19,13 +19,15 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
             "unserved": Vec::from_iter(status.unserved()),
             "troubles": Value::from_iter(status.warnings.iter().map(Warning::to_string)),
             "risks": status.risks(),
-            "paused": pause::is_paused(status),
-            "pause": pause::to_json(status),
             "key": key::to_json(status),
             "fence": status.node(status.this_node).map(fence_json),
         });
         if !status.knows_holders() {
             object["holders_unknown"] = true.into();
+        }
+        if status.config_file.is_some() {
+            object["paused"] = pause::is_paused(status).into();
+            object["pause"] = pause::to_json(status);
         }
         if status.log_lines_dropped > 0 {
             object["log_lines_dropped"] = status.log_lines_dropped.into();
@@ -111,13 +113,15 @@ fn node_json(status: &Status, node: &NodeStatus) -> Value {
         "healthy": node.healthy,
         "drained": node.drained().is_some(),
         "drained_seconds_left": node.drained().flatten(),
-        "drain_persists": node.drain_persists,
         "leads": status.leader == Some(node.number),
         "problems": nodes::problems(status, node),
         "fence": fence_json(node),
     });
     if let Some(name) = node.host_name {
         object["name"] = json!(name);
+    }
+    if node.drain_persists {
+        object["drain_persists"] = true.into();
     }
     if !node.paths.is_empty() {
         object["paths"] = json!(node.paths);

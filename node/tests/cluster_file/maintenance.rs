@@ -84,5 +84,5 @@ fn a_persistent_drain_outlasts_a_restart_and_a_failed_write_is_reported() {
     assert!(!since_start.contains(" taking "), "{since_start}");
     standin(&bed, 2, "undrain 0");
     assert!(!mark.exists());
-    shows(&bed, 1, |it| it["nodes"][0]["drain_persists"] == false && holder(it) == 0);
+    shows(&bed, 1, |it| it["nodes"][0]["drain_persists"].is_null() && holder(it) == 0);
 }
