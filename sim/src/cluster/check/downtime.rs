@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use standin_core::cluster::{Cluster, Notice};
 use standin_core::time::Duration;
 
+use super::super::provider::has_claim;
 use super::observer::{Daemon, Holders, Link, Observer};
 use super::{Rule, Verdict};
 use crate::check::Violation;
@@ -37,6 +38,8 @@ struct Failover {
     left: Option<Moment>,
     /// The next host whose kernel had the address, and since when.
     arrived: Option<(HostId, Moment)>,
+    /// The next host whose claim was verified, and when.
+    claimed: Option<(HostId, Moment)>,
 }
 
 #[derive(Default)]
@@ -48,6 +51,8 @@ pub(super) struct Downtime {
     incident: Option<Incident>,
     /// When each host last acquired or lost a lease.
     leases: BTreeMap<HostId, Moment>,
+    /// The addresses whose last claim has not been verified.
+    unverified: BTreeSet<IpAddr>,
     looked: u64,
 }
 
@@ -56,10 +61,29 @@ impl Downtime {
         let steps = seen.steps - std::mem::replace(&mut self.steps, seen.steps);
         if steps > 0 {
             self.incident = self.calm.take().filter(|_| steps == 1).map(|(calm_since, holders)| {
-                let failover = |(address, from)| (address, Failover { from, left: None, arrived: None });
+                let failover =
+                    |(address, from)| (address, Failover { from, left: None, arrived: None, claimed: None });
                 let addresses = holders.into_iter().map(failover).collect();
                 Incident { at: seen.stepped, calm_since, addresses, reported: BTreeSet::new() }
             });
+        }
+    }
+
+    /// Only a claim that was verified until the failure, and then on the next host, has a known downtime.
+    fn follow_claim(&mut self, seen: &Observer, host: HostId, address: IpAddr, is_verified: bool) {
+        self.follow_steps(seen);
+        self.calm = None;
+        if is_verified {
+            self.unverified.remove(&address);
+        } else {
+            self.unverified.insert(address);
+        }
+        let Some(Incident { addresses, .. }) = &mut self.incident else { return };
+        let Some(failover) = addresses.get_mut(&address) else { return };
+        if failover.from == host {
+            addresses.remove(&address);
+        } else if is_verified {
+            failover.claimed.get_or_insert((host, seen.hosts.now));
         }
     }
 }
@@ -74,12 +98,11 @@ impl Incident {
         why: &str,
     ) -> Option<[Duration; 2]> {
         let failover = self.addresses.get(&address).filter(|failover| failover.from == from)?;
-        let (_, arrived) = failover.arrived.filter(|(host, _)| *host == to)?;
-        let (holder, whole) = (seen.hosts.get(from), arrived.since(self.at));
+        let holder = seen.hosts.get(from);
         // An address with a claim is down until the provider has confirmed that.
-        if holder.file.addresses.iter().any(|one| one.claim.is_some()) {
-            return None;
-        }
+        let arrival = if has_claim(&holder.file, address) { failover.claimed } else { failover.arrived };
+        let (_, arrived) = arrival.filter(|(host, _)| *host == to)?;
+        let whole = arrived.since(self.at);
         if why.contains("was lost") && holder.daemon.was(Daemon::Down, self.at) {
             return Some([arrived.since(failover.left?), whole + EXCESS]);
         }
@@ -118,7 +141,7 @@ impl Rule for Downtime {
             None => {
                 let holders = seen.addresses(world).filter_map(|(address, holders)| {
                     let Holders::One(host) = holders.value else { return None };
-                    Some((address, host))
+                    (!self.unverified.contains(&address)).then_some((address, host))
                 });
                 self.calm = Some((from, holders.collect()));
             }
@@ -129,6 +152,11 @@ impl Rule for Downtime {
     fn notice(&mut self, seen: &Observer, world: &World<Cluster>, host: HostId, notice: &Notice) -> Verdict {
         if matches!(notice, Notice::LeaseAcquired | Notice::LeaseLost) {
             self.leases.insert(host, world.now());
+        } else if let Notice::Claiming { address }
+        | Notice::ClaimLost { address }
+        | Notice::Claimed { address, .. } = notice
+        {
+            self.follow_claim(seen, host, *address, matches!(notice, Notice::Claimed { .. }));
         } else if matches!(notice, Notice::Releasing { .. } | Notice::Acquiring { .. }) {
             // An address that fails back between the last tick and the next step.
             self.follow_steps(seen);
