@@ -49,6 +49,9 @@ fn actions_and_what_undoes_them_are_read_as_they_print() {
         "kill-guard n0 and udp all off",
         "uplink-down n0 and uplink-up all",
         "log-stall n0 and log-resume all",
+        "provider-refuse n0 and provider-throttle n1 and provider-hang all and provider-fine n0",
+        "provider-slow n0 2s and provider-late n1 500ms and provider-point 10.1.0.10 n2",
+        "pause-moves n0 for 30s and resume-moves n1 and drain-persistently n1 force on n0",
         "fence-defeat n0 and fence-restore all and announcements-drop n1 and announcements-pass all",
     ];
     for text in all {

@@ -30,11 +30,13 @@ impl Node {
     pub(super) fn follow_claim(&mut self, cx: &mut Context<'_>, address: IpAddr, outcome: &Outcome) {
         if !self.claims.is_configured(address) && !self.claims.holds(address) {
             // The other nodes must not show a lost address as served either.
-            self.revision +=
-                u64::from(self.quorum.leases.set_unverified(cx.now, address, self.local.is_lost(address)));
+            if !self.is_withdrawn(address) {
+                let is_lost = self.local.is_lost(address);
+                self.revision += u64::from(self.quorum.leases.set_unverified(cx.now, address, is_lost));
+            }
             return;
         }
-        let is_wanted = self.is_assigned(address) && self.local.configured(address).is_some();
+        let is_wanted = self.quorum.leases.serves(address) && !self.is_withdrawn(address);
         match self.local.place(address).filter(|_| is_wanted) {
             Some(place) => {
                 let mut claims = core::mem::take(&mut self.claims);
@@ -47,6 +49,13 @@ impl Node {
             None => self.claims.give_up(cx, address),
         }
         self.publish_claim(cx, address);
+    }
+
+    /// Whether heartbeats still list an address as held, although this node is exiting or its file has dropped it. If it
+    /// was not verified, they must go on saying so.
+    fn is_withdrawn(&self, address: IpAddr) -> bool {
+        self.quorum.leases.serves(address)
+            && (self.shutdown.is_releasing() || self.local.configured(address).is_none())
     }
 
     fn claim_environment(&self, place: &Placed) -> Vec<(String, String)> {
@@ -63,7 +72,7 @@ impl Node {
     fn publish_claim(&mut self, cx: &mut Context<'_>, address: IpAddr) {
         let is_unverified =
             self.claims.holds(address) && self.claims.is_unverified(address) || self.local.is_lost(address);
-        if self.quorum.leases.set_unverified(cx.now, address, is_unverified) {
+        if !self.is_withdrawn(address) && self.quorum.leases.set_unverified(cx.now, address, is_unverified) {
             self.revision += 1;
             // The lease may have ended since the claim began.
             if self.claims.holds(address) || self.is_assigned(address) {
