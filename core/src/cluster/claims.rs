@@ -15,6 +15,7 @@ use super::context::{Context, Purpose};
 use super::host::{CommandEnd, Job};
 use super::notice::Notice;
 use super::probe::ProgramProbe;
+use super::serials::Serial;
 use super::wire::ClaimFailure;
 use crate::host::Placed;
 use crate::leases::{Plant, Plants};
@@ -39,6 +40,8 @@ struct Target {
     command: ProgramProbe,
     place: Placed,
     environment: Vec<(String, String)>,
+    /// No call starts before the address has its serial.
+    serial: Option<Serial>,
     /// The incarnation of the lease under which the address was acquired.
     incarnation: u64,
 }
@@ -159,11 +162,19 @@ impl Claims {
         self.releases.remove(&address);
         let Some(command) = command else { return };
         cx.notice(Notice::Claiming { address });
-        let target = Target { command, place: place.clone(), environment: environment(), incarnation };
+        let target =
+            Target { command, place: place.clone(), environment: environment(), serial: None, incarnation };
         self.held
             .insert(address, Claim { target, progress: Progress::new(cx.now, was_served), is_taken: false });
         if let Some(until) = self.penalties.get_mut(&address).and_then(|penalty| penalty.until.as_mut()) {
             *until = Instant::NEVER;
+        }
+    }
+
+    /// Follows the serial of an address that is claimed.
+    pub(super) fn set_serial(&mut self, now: Instant, address: IpAddr, serial: Option<Serial>) {
+        if let Some(claim) = self.held.get_mut(&address).filter(|claim| claim.target.serial != serial) {
+            (claim.target.serial, self.due) = (serial, Some(now));
         }
     }
 
@@ -306,7 +317,8 @@ impl Claims {
 
     /// The calls that are not running, each with when it is due.
     fn waiting(&self) -> impl Iterator<Item = (Urgency, Instant, IpAddr)> {
-        let held = self.held.iter().map(|(address, Claim { progress, .. })| {
+        let held = self.held.iter().filter(|(_, claim)| claim.target.serial.is_some());
+        let held = held.map(|(address, Claim { progress, .. })| {
             let urgency = match progress.action {
                 ClaimAction::Take => Urgency::Take,
                 _ if progress.is_verified => Urgency::Verification,
@@ -346,6 +358,8 @@ impl Claims {
             }
         };
         let (command, mut environment) = (target.command.clone(), target.environment.clone());
+        let serial = target.serial.into_iter().flat_map(Serial::variables);
+        environment.extend(serial.map(|(name, value)| (["STANDIN_", name].concat(), value)));
         environment.push(("STANDIN_ACTION".into(), action.name().into()));
         let job =
             cx.start(Purpose::Claim(address), Job::Claim { address, action, command, environment, timeout });

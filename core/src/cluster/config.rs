@@ -13,6 +13,7 @@ use super::claim_types::ClaimOptions;
 use super::host_name::HostName;
 use super::probe::{FileProbe, HttpProbe, ProgramProbe};
 use crate::addresses::placement::Preference;
+use crate::host::FileError;
 use crate::leases::Plants;
 use crate::leases::timing::Timing;
 use crate::time::Duration;
@@ -426,6 +427,8 @@ pub struct Startup {
     pub pause_version: u64,
     /// The last holder of each address, with its number at that time, according to the stored history of moves.
     pub last_holders: BTreeMap<IpAddr, Option<(u32, IpAddr)>>,
+    /// The content of the file that [`Job::WriteSerial`](super::Job::WriteSerial) writes.
+    pub stored_serial: Result<Vec<u8>, FileError>,
     /// A bug planted in the leases, to test the simulator's checkers.
     pub plants: Plants,
 }
@@ -445,6 +448,7 @@ impl Startup {
             drain_persists: false,
             pause_version: 0,
             last_holders,
+            stored_serial: Err(FileError::Missing),
             plants,
         }
     }

@@ -18,6 +18,7 @@ pub(super) enum Purpose {
     ReadNodeList,
     /// Storing the list of this name.
     WriteNodeList(u64),
+    WriteSerial,
     PacketFence,
     LoadConfig,
     AddAddress(IpAddr),

@@ -1,13 +1,29 @@
-//! The end of every lease datagram: optional fields, their length, a checksum and a magic.
+//! The end of every lease datagram: the serial counter, optional fields, their length, a checksum and a magic.
 //!
 //! UDP's own checksum is weak, and offloads and middleboxes may recompute it over damaged bytes. Earlier releases ignore
 //! what follows a lease message, and append nothing.
 
 use alloc::vec::Vec;
 
+use super::serials::Counter;
 use crate::leases::message::{Envelope, Message, VERSION};
 
 const MAGIC: [u8; 4] = *b"STDN";
+
+/// Follows the counter, which is a u64 and a u8 that is 1 while its sender is recovering it.
+const COUNTER_MAGIC: [u8; 4] = *b"SERL";
+
+/// Appends the serial counter to a message.
+pub(super) fn put_counter(datagram: &mut Vec<u8>, counter: Counter) {
+    datagram.extend(counter.highest.to_le_bytes());
+    datagram.push(counter.is_recovering.into());
+    datagram.extend(COUNTER_MAGIC);
+}
+
+fn counter_after(message: &[u8]) -> Option<Counter> {
+    let (flags, rest) = message.strip_suffix(&COUNTER_MAGIC)?.split_last()?;
+    Some(Counter { highest: u64::from_le_bytes(*rest.last_chunk()?), is_recovering: flags & 1 != 0 })
+}
 
 /// Ends a datagram with these fields, of at most 255 bytes.
 pub(super) fn finish(datagram: &mut Vec<u8>, fields: &[u8]) {
@@ -17,22 +33,22 @@ pub(super) fn finish(datagram: &mut Vec<u8>, fields: &[u8]) {
     datagram.extend(MAGIC);
 }
 
-/// The message of a datagram and the fields after it; none if it is damaged. An earlier release sends no fields.
-pub(super) fn open(datagram: &[u8]) -> Option<(Envelope, &[u8])> {
+/// The message of a datagram and what follows it; none if it is damaged. An earlier release sends only the message.
+pub(super) fn open(datagram: &[u8]) -> Option<(Envelope, Option<Counter>, &[u8])> {
     let checked = datagram.strip_suffix(&MAGIC).and_then(<[u8]>::split_last_chunk);
     if let Some((covered, _)) = checked.filter(|(covered, sum)| checksum(covered) == **sum) {
         let (length, rest) = covered.split_last()?;
         let (message, fields) = rest.split_at(rest.len().checked_sub(usize::from(*length))?);
-        return Some((Message::decode(message).ok()?, fields));
+        return Some((Message::decode(message).ok()?, counter_after(message), fields));
     }
     let envelope = Message::decode(datagram).ok()?;
     if envelope.version == VERSION {
         // Bytes after the message are what is left of a damaged end.
         let mut exact = Vec::with_capacity(datagram.len());
         envelope.message.encode(envelope.from, envelope.voters, &mut exact);
-        return (exact == datagram).then_some((envelope, &[]));
+        return (exact == datagram).then_some((envelope, None, &[]));
     }
-    Some((envelope, &[]))
+    Some((envelope, None, &[]))
 }
 
 /// Appends a tagged field, of at most 255 bytes.
@@ -81,15 +97,16 @@ mod tests {
     #[test]
     fn a_datagram_of_an_earlier_release_has_no_fields() {
         let bytes = message();
-        assert_eq!(open(&bytes), Some((Message::decode(&bytes).expect("a message"), &[][..])));
+        assert_eq!(open(&bytes), Some((Message::decode(&bytes).expect("a message"), None, &[][..])));
     }
 
     proptest! {
         #[test]
-        fn a_damaged_datagram_is_dropped(fields: Vec<u8>, at: usize, flip in 1_u8..) {
-            let mut bytes = message();
+        fn a_damaged_datagram_is_dropped(fields: Vec<u8>, highest: u64, is_recovering: bool, at: usize, flip in 1_u8..) {
+            let (mut bytes, counter) = (message(), Counter { highest, is_recovering });
+            put_counter(&mut bytes, counter);
             finish(&mut bytes, &fields);
-            prop_assert_eq!(open(&bytes).map(|(_, fields)| fields), Some(&fields[..]));
+            prop_assert_eq!(open(&bytes).map(|(_, counter, fields)| (counter, fields)), Some((Some(counter), &fields[..])));
             let at = at % bytes.len();
             bytes[at] ^= flip;
             prop_assert_eq!(open(&bytes), None);

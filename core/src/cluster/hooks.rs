@@ -13,6 +13,7 @@ use super::config::{Config, HookConfig};
 use super::context::{Context, Purpose};
 use super::host::Job;
 use super::notice::Notice;
+use super::serials::Serial;
 use crate::host::Placed;
 
 /// The most hooks in one queue. Beyond that the two oldest that wait are dropped: an event and its opposite.
@@ -46,6 +47,8 @@ pub(super) struct Hooks {
     node: VecDeque<Hook>,
     /// No queue here is empty.
     addresses: BTreeMap<IpAddr, VecDeque<Hook>>,
+    /// The reason of each `address-up` that waits for the serial of its address.
+    deferred: BTreeMap<IpAddr, String>,
 }
 
 impl Hooks {
@@ -67,18 +70,26 @@ impl Hooks {
         }
     }
 
-    /// Queues `address-up` or `address-down`, if it is configured.
+    /// Queues `address-up` or `address-down`, if it is configured. Without a serial the first waits for it, and the second is
+    /// dropped with the first.
     pub(super) fn address_event(
         &mut self,
         cx: &mut Context<'_>,
         config: &HookConfig,
-        (place, up): (&Placed, bool),
+        (place, up, serial): (&Placed, bool, Option<Serial>),
         reason: impl FnOnce() -> String,
     ) {
         let (name, command) =
             if up { ("address-up", &config.address_up) } else { ("address-down", &config.address_down) };
+        self.deferred.remove(&place.address);
         if let Some(command) = command {
+            let Some(serial) = serial else {
+                return self.deferred.extend(up.then(|| (place.address, reason())));
+            };
+            let [serial, metric] = serial.variables();
             let variables = [
+                serial,
+                metric,
                 ("ADDRESS", place.address.to_string()),
                 ("PREFIX", place.prefix.to_string()),
                 ("INTERFACE", place.interface.clone()),
@@ -86,6 +97,20 @@ impl Hooks {
             ];
             self.queue(cx, Some(place.address), name, job(config, name, command, variables));
         }
+    }
+
+    /// An address that this node holds has got its serial.
+    pub(super) fn serial_issued(
+        &mut self,
+        cx: &mut Context<'_>,
+        config: &HookConfig,
+        place: &Placed,
+        serial: Serial,
+    ) {
+        let reason = self.deferred.remove(&place.address);
+        self.address_event(cx, config, (place, true, Some(serial)), || {
+            reason.unwrap_or_else(|| "it was assigned again before its release had ended".into())
+        });
     }
 
     /// Queues `node-lost`, if it is configured.

@@ -25,6 +25,8 @@ pub enum Job {
     ReadNodeList,
     /// Replace the stored node list atomically and durably: [`Done::Written`].
     WriteNodeList(String),
+    /// Replace the [stored serial](super::Startup::stored_serial) atomically and durably: [`Done::Written`].
+    WriteSerial(String),
     /// Attach the packet fence, closed: [`Done::PacketFence`]. Later changes are reported as [`Fact::PacketFence`].
     AttachPacketFence {
         /// The interfaces that floating addresses may be on.
@@ -270,6 +272,8 @@ pub struct RouteSet {
     pub routes: Vec<String>,
     /// Its [`rules`](super::AddressConfig::rules).
     pub rules: Vec<String>,
+    /// The value of `$STANDIN_METRIC`, if one of the routes uses it.
+    pub metric: Option<u32>,
 }
 
 /// A route or rule that could not be installed.

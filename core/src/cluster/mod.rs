@@ -19,6 +19,7 @@
 //! | `local` `routes` `connections` | parts: addresses on this host, and what follows them |
 //! | `resets` `client_lists` | part: the connections of clients, which the next holder of their address resets |
 //! | `claims` `claim_types` | part: the calls that make a provider route an address to this host |
+//! | `serials` `serial_file` | parts: the numbers that rise with each move of an address, and their storage |
 //! | `checks` `hooks` `drains` | parts: health, hooks and maintenance |
 //! | `pause` `paused_placement` `stored` | the pause of automatic moves, the leader's part in it, and small values on disk |
 //!
@@ -56,6 +57,8 @@ mod problems;
 mod quorum;
 mod resets;
 mod routes;
+mod serial_file;
+mod serials;
 mod status;
 mod stored;
 mod streams;

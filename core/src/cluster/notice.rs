@@ -237,9 +237,27 @@ notices! {
         "this node follows a forced quorum, whose voters are {}", listed(voters);
     /// Each node that a force has left without a vote has it back, or was removed.
     "forced-quorum-ended" Info ForcedQuorumEnded [] => "every lost node has rejoined or was removed";
+    /// A majority knows the serial number under which this node has acquired these addresses.
+    "serial" Debug SerialIssued { addresses: Vec<IpAddr>, serial: u64 } [addresses, serial] =>
+        "{serial} for {}", match &addresses[..] { [one] => one.to_string(), all => format!("{} addresses", all.len()) };
+    /// The stored serial is damaged or unreadable.
+    "serial-not-read" Warn SerialNotRead { problem: String } [] =>
+        "cannot use /var/lib/standin/serial: {problem}; continuing with the value that the other nodes know";
+    /// The serial cannot be written. Logged once while that lasts.
+    "serial-not-stored" Warn SerialNotStored { error: FileError } [error] =>
+        "cannot write /var/lib/standin/serial: {error}; serial numbers may repeat after a restart of most nodes";
+    /// The serial has passed a multiple of 2^24.
+    "metric-carried" Warn MetricCarried { serial: u64 } [serial] =>
+        "at serial {serial} the low 24 bits of STANDIN_METRIC start over: where FRR on the hosts makes them the MED, the \
+         next failover of each address waits for BGP's hold time";
+    /// The metric has reached its minimum.
+    "metric-exhausted" Warn MetricExhausted { serial: u64 } [serial] =>
+        "at serial {serial} STANDIN_METRIC no longer falls: stop all nodes, remove /var/lib/standin/serial on each, and \
+         start them again";
 }
 
 words! {
+    number: u64 => [*number];
     number: u32 => [(*number).into()];
     number: Option<u32> => [number.map_or(u64::MAX, u64::from)];
     span: Duration => [span.0];

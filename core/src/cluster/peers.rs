@@ -1,5 +1,6 @@
 //! What this node knows of the others from their heartbeats and details: who is up, in which state, holding what.
 
+use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -69,6 +70,8 @@ pub(super) struct Peer {
     pub(super) path: Path,
     clock: ClockRate,
     pub(super) loss: Loss,
+    /// The serials of its addresses, as last reported.
+    pub(super) serials: BTreeMap<IpAddr, u64>,
 }
 
 /// The incarnations of a peer that decide whether its loss is reported; 0 for none.

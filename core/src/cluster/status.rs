@@ -162,6 +162,9 @@ pub struct AddressStatus {
     pub address: IpAddr,
     /// The node whose kernel has it, and whose claim is verified if it has one; none if it is not served.
     pub node: Option<u32>,
+    /// The serial number under which that node serves it. It rises with every move.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub serial: Option<u64>,
     /// An operator has moved it there: it stays until that node is lost or cannot serve it.
     pub moved_by_hand: bool,
     /// The nodes that could serve it now.
@@ -200,6 +203,7 @@ impl AddressStatus {
         Self {
             address,
             node: None,
+            serial: None,
             moved_by_hand: false,
             eligible: Vec::new(),
             last_resort: Vec::new(),

@@ -95,6 +95,13 @@ pub(super) struct SilentPath {
     pub(super) remote: IpAddr,
 }
 
+/// The serial under which a node holds an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct AddressSerial {
+    pub(super) address: IpAddr,
+    pub(super) serial: u64,
+}
+
 /// An operator's request, as the node that carries it out gets it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Command {
@@ -154,6 +161,10 @@ pub(super) enum Message {
         from: String,
         to: String,
         downtime: u64,
+    },
+    /// The serials of all addresses of the sender.
+    Serials {
+        serials: Vec<AddressSerial>,
     },
     /// Bytes between adapters that wrap the machine.
     Tunnel {
@@ -260,6 +271,7 @@ records! {
     CheckStatus { name, up, serves_last, failures, successes, failure; for_addresses }
     InterfaceStatus { name, up, problem }
     OtherHolder { address, mac }
+    AddressSerial { address, serial }
     Connection { server, client }
     ListId { address, node, serial }
     Client { address, port, server_port }
@@ -279,6 +291,7 @@ choices! {
         10 => ClientsOffered { list, digest }
         11 => ClientsWanted { list }
         12 => ClientsReset { list }
+        40 => Serials { serials }
     }
     Command {
         1 => Drain { state, seconds }
@@ -442,6 +455,7 @@ mod tests {
             Message::CommandResult { id: 2, error: Some(text()) },
             Message::Connections { open: true, connections: [Connection::new(end, end)].into() },
             Message::Repaired { address, from: text(), to: text(), downtime: 5 },
+            Message::Serials { serials: [AddressSerial { address, serial: 6 }].into() },
             Message::Tunnel { bytes: [0].into() },
             Message::Copy { run: 3, number: 4, frame: [0].into() },
         ])

@@ -260,6 +260,11 @@ impl Leases {
         self.grants.is_revoked(member, incarnation)
     }
 
+    /// How many voters, counting this node, make a quorum.
+    pub(crate) const fn quorum(&self) -> usize {
+        self.voters.quorum()
+    }
+
     /// Whether this node has ever granted to another.
     #[must_use]
     pub fn has_seen(&self, member: Member) -> bool {

@@ -66,6 +66,12 @@ plants! {
     RemovedNodesAreNotHeard "removed-nodes-are-not-heard",
     /// The leader of a pair excludes a silent partner until its lease expires, which it never does once that is back.
     PartnerStaysExcluded "partner-stays-excluded",
+    /// A node uses a serial before a majority knows it.
+    SerialIsUsedUnconfirmed "serial-is-used-unconfirmed",
+    /// A node that starts continues at its stored serial, although it may have known later ones.
+    SerialReserveIsReused "serial-reserve-is-reused",
+    /// A node of a pair that starts alone skips none of the serials that its partner may have used.
+    AbsentPartnerSkipsNoSerials "absent-partner-skips-no-serials",
     /// A node keeps the packet fence's short grants although that fence has failed.
     FailedFenceIsTrusted "failed-fence-is-trusted",
     /// A node keeps an address whose announcements its own kernel drops.

@@ -180,6 +180,9 @@ fn print_fences(status: &Status) {
 
 fn address_json(status: &Status, address: &AddressStatus) -> Value {
     let mut object = json!({ "address": address.address, "node": address.node });
+    if let Some(serial) = address.serial {
+        object["serial"] = serial.into();
+    }
     if address.moved_by_hand {
         object["moved_by_hand"] = true.into();
     }

@@ -159,7 +159,10 @@ impl Active {
                 (sections.clone().flat_map(|one| &one.routes), sections.flat_map(|one| &one.rules));
             Some(WithAddress {
                 address: set.address,
-                routes: routes.filter(|route| set.routes.contains(&route.text)).cloned().collect(),
+                routes: routes
+                    .filter(|route| set.routes.contains(&route.text))
+                    .map(|route| route.with_metric(set.metric))
+                    .collect(),
                 rules: rules.filter(|rule| set.rules.contains(&rule.text)).cloned().collect(),
                 interface: set.interface,
             })

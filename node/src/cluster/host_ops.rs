@@ -28,7 +28,7 @@ use super::start::Extension;
 use super::views::Views;
 use super::{STATE, commands, log, maintenance_files};
 use crate::net::routes::worker::RouteWorker;
-use crate::os::blocking::on_file;
+use crate::os::blocking::{on_file, within};
 use crate::os::worker::RUN_FILES;
 use crate::os::{self, realtime};
 use crate::runtime::clock::Clock;
@@ -150,6 +150,16 @@ impl<E: Extension> ClusterHostOps<E> {
     }
 }
 
+/// Reads the stored serial at the start. The node can do without it, so a disk that hangs is not waited for long.
+pub(super) fn read_serial() -> Result<Vec<u8>, host::FileError> {
+    let read = within(std::time::Duration::from_secs(5), || files::read_blocking(&serial_file()));
+    read.unwrap_or(Err(host::FileError::Other))
+}
+
+fn serial_file() -> PathBuf {
+    Path::new(STATE).join("serial")
+}
+
 fn node_list() -> PathBuf {
     Path::new(STATE).join("nodes")
 }
@@ -163,6 +173,12 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 self.spawn(
                     job,
                     async move { Done::Written(files::write(&node_list(), text.as_bytes()).await) },
+                );
+            }
+            Job::WriteSerial(text) => {
+                self.spawn(
+                    job,
+                    async move { Done::Written(files::write(&serial_file(), text.as_bytes()).await) },
                 );
             }
             Job::AttachPacketFence { interfaces } => {

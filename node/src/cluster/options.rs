@@ -83,7 +83,8 @@ impl Section {
                 "address, STANDIN_ADDRESS, STANDIN_PREFIX (the prefix length) and STANDIN_INTERFACE. Failover does not",
                 "wait for hooks. The hooks of one address run in order, and so do those of the node. A failed hook is",
                 "logged and has no other effect. STANDIN_NODE is this node's address, and STANDIN_NODE_NAME its name, or",
-                "its address if it has none.",
+                "its address if it has none. For an address, STANDIN_SERIAL rises with each of its moves,",
+                "and STANDIN_METRIC falls.",
             ],
         }
     }

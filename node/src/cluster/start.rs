@@ -16,7 +16,7 @@ use super::connections::Connections;
 use super::control::Control;
 use super::facts::{DuplicateWatch, Kernel};
 use super::fencing::Fencing;
-use super::host_ops::{ClusterHostOps, Work};
+use super::host_ops::{ClusterHostOps, Work, read_serial};
 use super::probes::Probes;
 use super::reader::read_with_sources;
 use super::sources::Sources;
@@ -157,6 +157,7 @@ async fn drive<E: Extension>(
     let kernel = Kernel::open(facts.clone()).await.map_err(system("cannot open a netlink socket"))?;
     let control = Control::open(Path::new(RUN), move |id, request| order(Order::Request(id, request)))
         .map_err(system("cannot open the control socket"))?;
+    startup.stored_serial = read_serial();
     let (moves, records) =
         MovesFile::open(Path::new(STATE).join("moves.json")).map_err(system("cannot start a thread"))?;
     startup.last_holders = last_holders(&records);

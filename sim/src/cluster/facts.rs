@@ -28,6 +28,7 @@ pub(super) const FACTS: &[&str] = &[
     "holds",
     "source",
     "routes",
+    "serial",
     "resets",
     "provider",
     "calls",
@@ -122,6 +123,7 @@ pub(crate) enum Claim {
     Holds(HostId, u32),
     Source(HostId, IpAddr, IpAddr),
     Routes(HostId, IpAddr),
+    Serial(HostId, IpAddr, u32),
     Resets(HostId),
     /// Where the provider routes an address.
     Provider(IpAddr, Option<HostId>),
@@ -203,6 +205,7 @@ fn claim(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Claim, Problem> 
         "holds" => Claim::Holds(words.host()?, count(words)?),
         "source" => Claim::Source(words.host()?, ip_address(words)?, ip_address(words)?),
         "routes" => Claim::Routes(words.host()?, ip_address(words)?),
+        "serial" => Claim::Serial(words.host()?, ip_address(words)?, count(words)?),
         "resets" => Claim::Resets(words.host()?),
         "provider" => Claim::Provider(
             ip_address(words)?,
@@ -321,6 +324,9 @@ impl View<'_> {
             Claim::Holds(host, count) => self.held(*host) == *count as usize,
             Claim::Source(host, to, from) => world.host(*host).kernel.source(*to) == Some(*from),
             Claim::Routes(host, address) => host::has_routes(world, *host, *address),
+            Claim::Serial(host, address, serial) => status(host).is_some_and(|it| {
+                it.address(*address).is_some_and(|one| one.serial == Some((*serial).into()))
+            }),
             Claim::Resets(host) => activity(host).is_some_and(|it| it.resets > 0),
             Claim::Provider(address, to) => host::provider(world).routes_to(*address) == *to,
             Claim::Calls(host, action, count) => {

@@ -33,6 +33,8 @@ pub(super) const NODE_LIST: &str = "nodes";
 /// The mark of a persistent drain, which is empty if there is none, and the version of the last pause.
 pub(super) const DRAINED: &str = "drained";
 const PAUSE_VERSION: &str = "pause-version";
+/// The stored serial, on the world's disk.
+pub(super) const SERIAL: &str = "serial";
 /// The exit status of a daemon whose file has an error.
 const BAD_CONFIG: u8 = 78;
 /// Why a packet fence that was defeated is not effective.
@@ -62,6 +64,8 @@ pub(super) struct Files {
     pub(super) saved_list: Option<Vec<u8>>,
     /// How often the stored node list was deleted or replaced by hand.
     pub(super) list_replacements: u32,
+    /// The last serial that a daemon has begun to store.
+    pub(super) serial_written: Option<String>,
     /// Where each address went last, according to the history of moves.
     last_holders: BTreeMap<IpAddr, Option<(u32, IpAddr)>>,
 }
@@ -250,6 +254,7 @@ impl Translator<Cluster> for Layout {
         let version = disk.read(PAUSE_VERSION).ok().and_then(|bytes| bytes.try_into().ok());
         startup.pause_version = version.map_or(0, u64::from_le_bytes);
         startup.last_holders.clone_from(&files.last_holders);
+        startup.stored_serial = disk.read(SERIAL).map(<[u8]>::to_vec);
         Cluster::new(startup)
     }
 
@@ -262,6 +267,7 @@ impl Translator<Cluster> for Layout {
             Job::StorePauseVersion(version) => {
                 Some(DiskJob::Replace(PAUSE_VERSION.to_owned(), version.to_le_bytes().to_vec()))
             }
+            Job::WriteSerial(text) => Some(DiskJob::Replace(SERIAL.to_owned(), text.clone().into_bytes())),
             Job::WriteNodeList(text) => {
                 Some(DiskJob::Replace(NODE_LIST.to_owned(), text.clone().into_bytes()))
             }
@@ -355,6 +361,10 @@ impl HostModel<Cluster> for Layout {
                 }
                 world.news.push(News::Changed);
                 None
+            }
+            Job::WriteSerial(ref text) => {
+                files_mut(world, host).serial_written = Some(text.clone());
+                return Some(what);
             }
             Job::ActivateConfig => None,
             // The first job of a daemon.

@@ -146,7 +146,8 @@ impl LocalAddresses {
                 let link = config.links.iter().find(|link| link.interfaces.contains(&interface));
                 let (routes, rules) =
                     link.map_or((&config.routes, &config.rules), |it| (&it.routes, &it.rules));
-                sets.push(RouteSet { address, interface, routes: routes.clone(), rules: rules.clone() });
+                let (routes, rules) = (routes.clone(), rules.clone());
+                sets.push(RouteSet { address, interface, routes, rules, metric: None });
             }
         }
         sets

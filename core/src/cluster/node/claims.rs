@@ -44,6 +44,7 @@ impl Node {
                 claims.hold(cx, (place, is_new), self.quorum.leases.incarnation(), || {
                     self.claim_environment(place)
                 });
+                claims.set_serial(cx.now, address, self.serials.current(address));
                 self.claims = claims;
             }
             None => self.claims.give_up(cx, address),

@@ -97,6 +97,7 @@ impl Node {
     }
 
     fn force(&mut self, cx: &mut Context<'_>, probed: bool) {
+        self.serials.quorum_forced();
         let unix_micros = self.host.time_of_day.saturating_add_unsigned(cx.now.0);
         let (quorum, seconds) = (&mut self.quorum, u64::try_from(unix_micros / 1_000_000).unwrap_or(0));
         quorum.membership.force(cx.now, seconds, &mut quorum.leases, &mut quorum.effects);

@@ -9,6 +9,7 @@ use crate::cluster::datagram;
 use crate::cluster::heartbeat::{Trailer, advertisement};
 use crate::cluster::notice::Notice;
 use crate::cluster::peers::Peer;
+use crate::cluster::serials::Counter;
 use crate::cluster::streams::Release;
 use crate::leases::membership::Advertisement;
 use crate::leases::message::{Envelope, Lists, Message, Report, VERSION};
@@ -87,6 +88,7 @@ impl Node {
     fn encode(&self, now: Instant, message: &Message) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(320);
         message.encode(self.quorum.me, self.quorum.list_name, &mut bytes);
+        datagram::put_counter(&mut bytes, self.serials.counter());
         if matches!(message, Message::Heartbeat { .. }) {
             let founded = self.quorum.membership.advertisement().founded;
             let mut trailer = self.own.state().trailer(now, founded).to_vec();
@@ -132,14 +134,14 @@ impl Node {
         cx: &mut Context<'_>,
         Datagram { peer, bytes }: &Datagram,
     ) {
-        let Some((said, fields)) = datagram::open(bytes) else { return };
+        let Some((said, counter, fields)) = datagram::open(bytes) else { return };
         let (remote, from) = (peer.ip(), self.paths.node_at(peer.ip()));
         if self.peers.get_mut(from).is_some_and(|peer| peer.path.by_udp(cx.now)) {
             self.own.mark();
         }
         self.path_delivered(cx, from, remote);
         if !self.is_ignored(remote, false, bytes) {
-            self.lease_received(cx, from, said, fields);
+            self.lease_received(cx, from, said, counter, fields);
         }
     }
 
@@ -152,7 +154,8 @@ impl Node {
         bytes: &[u8],
     ) {
         let from = self.paths.node_at(remote);
-        let (Some((said, fields)), Some(peer)) = (datagram::open(bytes), self.peers.get_mut(from)) else {
+        let (Some((said, counter, fields)), Some(peer)) = (datagram::open(bytes), self.peers.get_mut(from))
+        else {
             return;
         };
         let is_stream_only = peer.path.stream_needed(cx.now, self.timing.lease) == Some(true);
@@ -165,7 +168,7 @@ impl Node {
             self.path_delivered(cx, from, remote);
         }
         if !self.is_ignored(remote, true, bytes) {
-            self.lease_received(cx, from, said, fields);
+            self.lease_received(cx, from, said, counter, fields);
         }
     }
 
@@ -177,7 +180,15 @@ impl Node {
         self.paths.is_copy(remote, by_stream, bytes)
     }
 
-    fn lease_received(&mut self, cx: &mut Context<'_>, from: IpAddr, said: Envelope, fields: &[u8]) {
+    fn lease_received(
+        &mut self,
+        cx: &mut Context<'_>,
+        from: IpAddr,
+        said: Envelope,
+        counter: Option<Counter>,
+        fields: &[u8],
+    ) {
+        self.serials.received(cx.now, counter);
         let trailer = Trailer::of(fields);
         if said.version != VERSION {
             return self.obsolete_message(cx, from, &said);
@@ -210,6 +221,11 @@ impl Node {
         } else {
             None
         };
+        if let Message::Answer { number, life, .. } = said.message
+            && life == self.quorum.leases.incarnation()
+        {
+            self.serials.answered(said.from, number, counter, &self.quorum.leases);
+        }
         self.stop_field_received(&said.message, fields);
         let revoked = if let Message::Gone { of, life, .. } = said.message { Some((of, life)) } else { None };
         self.quorum.input(cx.now, Input::Heard(said.from, said.message));

@@ -11,6 +11,7 @@ mod lease_messages;
 mod losses;
 mod move_refusals;
 mod moves;
+mod numbering;
 mod offers;
 mod outages;
 mod pair;
@@ -62,6 +63,8 @@ use super::peers::Peers;
 use super::quorum::{Joining, Quorum};
 use super::resets::Resets;
 use super::routes::Routes;
+use super::serial_file::SerialFile;
+use super::serials::Serials;
 use super::status::{CheckStatus, KeyStatus, OtherHolder};
 use super::streams::Streams;
 use crate::host;
@@ -128,6 +131,8 @@ pub(super) struct Node {
     local: LocalAddresses,
     routes: Routes,
     claims: Claims,
+    serials: Serials,
+    serial_file: SerialFile,
     connections: Connections,
     resets: Resets,
     checks: Checks,
@@ -171,6 +176,9 @@ impl Node {
         let had_stored_list = stored.is_some();
         let joining =
             Joining { own, file: &config.nodes, stored, timing, incarnation, plants: startup.plants };
+        let quorum = Quorum::new(now, joining)?;
+        let (serial_file, voters) =
+            (SerialFile::open(cx, &startup.stored_serial), quorum.leases.voters().len());
         let mut node = Self {
             endpoint,
             configured_port: config.port,
@@ -187,7 +195,7 @@ impl Node {
                 contested: now,
                 partner_serves_until: now,
             },
-            quorum: Quorum::new(now, joining)?,
+            quorum,
             assignment: Assignment::default(),
             peers: Peers::default(),
             paths: Paths::default(),
@@ -196,6 +204,8 @@ impl Node {
             local,
             routes: Routes::default(),
             claims: Claims::new(startup.plants),
+            serials: Serials::new(now, serial_file.stored(), had_stored_list, voters, startup.plants),
+            serial_file,
             connections: Connections::default(),
             resets: Resets::new(own, incarnation),
             checks: Checks::default(),
@@ -303,6 +313,7 @@ impl Node {
                 self.quorum.stored(cx, name, result);
                 self.own.mark();
             }
+            (Purpose::WriteSerial, Done::Written(result)) => self.serial_file.written(cx, result),
             (Purpose::LoadConfig, Done::Config(result)) => self.config_loaded(cx, result),
             (Purpose::FindHolders(request), Done::Holders(found)) => self.decide_force(cx, request, found),
             (Purpose::AddAddress(address), Done::Address(result)) => {
@@ -375,6 +386,7 @@ impl Node {
             self.apply_lease_effects(cx);
             self.lease_changes(cx);
             self.reconcile(cx);
+            self.poll_serials(cx);
             self.poll_claims(cx);
             self.poll_shutdown(cx);
             let is_due = self.own.is_dirty() || cx.now >= self.quorum.leases.next_deadline();
@@ -384,7 +396,7 @@ impl Node {
         }
         self.poll_announcements(cx);
         self.poll_resets(cx);
-        self.routes.poll(cx, || self.local.routes());
+        self.routes.poll(cx, || self.serials.with_metrics(self.local.routes()));
     }
 
     /// Changes whenever one part has something new for another.
@@ -405,12 +417,18 @@ impl Node {
                     self.send_lease(cx, &message, |_, _| true);
                     if let leases::message::Message::Gone { of, life, .. } = message {
                         self.revocation_seen(cx, of, life);
+                    } else if let leases::message::Message::Heartbeat { number, .. } = message {
+                        self.serials.heartbeat_sent(number);
                     }
                 }
                 Effect::Tell(to, message) => self.send_lease_to(cx, to, &message),
-                Effect::PutOn(address) => self.local.mark(address),
+                Effect::PutOn(address) => {
+                    self.serials.assigned(address, self.local.holds(address));
+                    self.local.mark(address);
+                }
                 Effect::TakeOff(address) => {
                     self.own.unpin(address);
+                    self.serials.unassigned(address);
                     self.local.mark(address);
                 }
                 Effect::Keep(list) => {

@@ -195,7 +195,8 @@ impl Node {
     fn address_hook(&mut self, cx: &mut Context<'_>, place: &Placed, up: bool) {
         let mut hooks = core::mem::take(&mut self.hooks);
         let now = cx.now;
-        hooks.address_event(cx, &self.config.hooks, (place, up), || {
+        let serial = if up { self.serials.current(place.address) } else { self.serials.last(place.address) };
+        hooks.address_event(cx, &self.config.hooks, (place, up, serial), || {
             let reason =
                 self.moves.history.reason_now(now, (self.quorum.me, place.address), up, &Observer(self, now));
             self.describe(&reason)
@@ -209,7 +210,8 @@ impl Node {
         if from == to {
             // What the hook has set up may have vanished with the address.
             let reason = self.describe(&repair(from.clone(), to.clone()));
-            self.hooks.address_event(cx, &self.config.hooks, (place, true), || reason);
+            let serial = self.serials.current(address);
+            self.hooks.address_event(cx, &self.config.hooks, (place, true, serial), || reason);
         }
         let message = Message::Repaired { address, from: from.clone(), to: to.clone(), downtime: downtime.0 };
         self.streams.broadcast(cx, &message);

@@ -159,6 +159,7 @@ impl Node {
                     self.streams.send(cx, peer, &Message::Connections { open: true, connections });
                 }
                 self.share_clients(cx, peer);
+                self.share_serials(cx, peer);
             }
             Event::Received(remote, message) => self.message_received(cx, remote, message),
             Event::Undecodable(at, error) => cx.notice(Notice::FrameRefused { node: number(at), at, error }),
@@ -202,6 +203,7 @@ impl Node {
                     self.moves.repaired(cx.now, (peer.member, address), (before, to), Duration(downtime));
                 }
             }
+            Message::Serials { serials } => self.serials_received(from, serials),
             Message::Tunnel { bytes } => self.tunneled.push((from, bytes)),
             // The streams have unwrapped it, and no node sends one within another.
             Message::Copy { .. } => {}

@@ -107,7 +107,8 @@ impl Node {
         self.reconfigure_resets(cx);
         if before.hooks.address_up != self.config.hooks.address_up {
             for place in self.local.held().filter(|place| self.local.configured(place.address).is_some()) {
-                self.hooks.address_event(cx, &self.config.hooks, (place, true), || {
+                let serial = self.serials.current(place.address);
+                self.hooks.address_event(cx, &self.config.hooks, (place, true, serial), || {
                     "the configuration was reloaded".into()
                 });
             }

@@ -114,7 +114,7 @@ impl Node {
                     *deadline = (cx.now + RELEASE_TIMEOUT).min(*limit);
                 }
                 let is_late = cx.now >= *deadline;
-                self.routes.poll(cx, || self.local.routes());
+                self.routes.poll(cx, || self.serials.with_metrics(self.local.routes()));
                 let is_idle = self.hooks.is_idle() && self.routes.is_idle() && self.claims.is_idle();
                 if is_late || self.local.is_empty() && is_idle {
                     self.claims.abandon(cx);

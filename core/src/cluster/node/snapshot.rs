@@ -96,6 +96,7 @@ impl Node {
         }
         all.values_mut().for_each(|one| self.add_criteria(one, views));
         all.values_mut().for_each(|one| self.add_claim(one, views));
+        all.values_mut().for_each(|one| one.serial = self.serial_of(one));
         all.into_values().collect()
     }
 

@@ -240,7 +240,9 @@ impl Embedded {
             (cluster::Job::ReadNodeList, None) => {
                 return turn.answer(id, cluster::Done::Read(Err(FileError::Missing)));
             }
-            (cluster::Job::WriteNodeList(_), None) => return turn.answer(id, cluster::Done::Written(Ok(()))),
+            (cluster::Job::WriteNodeList(_), None) | (cluster::Job::WriteSerial(_), _) => {
+                return turn.answer(id, cluster::Done::Written(Ok(())));
+            }
             (cluster::Job::StoreDrain(_) | cluster::Job::StorePauseVersion(_), _) => {
                 return turn.answer(id, cluster::Done::Written(Err(FileError::Denied)));
             }

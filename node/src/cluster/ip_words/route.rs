@@ -8,8 +8,9 @@ use netlink_packet_route::route::{
     RouteScope, RouteType,
 };
 
-use super::{Prefix, Words};
+use super::{Prefix, Words, number};
 use crate::config::toml_value::{InvalidValue, Value};
+use crate::config::words::quoted;
 use crate::net::routes::{Interface, OWN, Route};
 
 const TYPES: [(&str, RouteType); 6] = [
@@ -52,6 +53,9 @@ struct Read {
     kind: Option<RouteType>,
     table: Option<u32>,
     metric: Option<u32>,
+    follows_serial: bool,
+    /// The floating address.
+    own: Option<IpAddr>,
     scope: Option<RouteScope>,
     onlink: bool,
     tos: u8,
@@ -61,14 +65,21 @@ struct Read {
     next_hops: Vec<(Option<IpAddr>, RouteNextHop, Interface)>,
 }
 
-/// Reads a route for an address of this family, which counts where the route names none.
-pub(in super::super) fn route(value: &Value<'_>, for_ipv4: bool) -> Result<Route, InvalidValue> {
+/// Reads a route for this address, whose family counts where the route names none.
+pub(in super::super) fn route(value: &Value<'_>, address: IpAddr) -> Result<Route, InvalidValue> {
     let mut words = Words::of(value.text()?);
-    let mut read = Read::default();
+    let mut read = Read { own: Some(address), ..Read::default() };
     while let Some(word) = words.next() {
         read.word(&mut words, word)?;
     }
-    read.finish(value, for_ipv4)
+    read.finish(value, address.is_ipv4())
+}
+
+/// Whether a word is `$NAME` or `${NAME}`.
+fn is_variable(word: &str, name: &str) -> bool {
+    word.strip_prefix('$').is_some_and(|rest| {
+        rest.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or(rest) == name
+    })
 }
 
 impl Read {
@@ -101,7 +112,15 @@ impl Read {
             }
             "src" => self.source = Some(words.read("address")?),
             "table" => self.table = Some(words.table()?),
-            "metric" | "priority" | "preference" => self.metric = Some(words.number()?),
+            "metric" | "priority" | "preference" => {
+                let word = words.value()?;
+                self.follows_serial = is_variable(word, "STANDIN_METRIC");
+                // No other route has this metric; the real one is set when the route is installed.
+                let metric = if self.follows_serial { Some(0xfeff_ffff) } else { number(word) };
+                let expected = "(expected a number or $STANDIN_METRIC)";
+                let wrong = || words.wrong(format!("{} is not a valid number {expected}", quoted(word)));
+                self.metric = Some(metric.ok_or_else(wrong)?);
+            }
             "tos" | "dsfield" => self.tos = words.tos()?,
             "scope" => {
                 self.scope = Some(match words.value()? {
@@ -144,6 +163,13 @@ impl Read {
     fn destination(&mut self, words: &Words<'_>, word: &str) -> Result<(), InvalidValue> {
         let to = match word {
             "default" | "any" | "all" => None,
+            _ if is_variable(word, "STANDIN_ADDRESS") => {
+                self.own.map(|own| (own, if own.is_ipv4() { 32 } else { 128 }))
+            }
+            _ if word.starts_with('$') => {
+                let expected = "(expected a network or $STANDIN_ADDRESS)";
+                return Err(words.wrong(format!("{} is not a destination {expected}", quoted(word))));
+            }
             _ if word.contains(['.', ':', '/']) || word.starts_with(|first: char| first.is_ascii_digit()) => {
                 Some(words.prefix(word)?)
             }
@@ -215,7 +241,13 @@ impl Read {
             Interface::Unsaid
         };
         let next_hops = self.next_hops.into_iter().map(next_hop).collect();
-        Ok(Route { text: value.text()?.into(), message, interface, next_hops })
+        Ok(Route {
+            text: value.text()?.into(),
+            message,
+            interface,
+            next_hops,
+            follows_serial: self.follows_serial,
+        })
     }
 }
 

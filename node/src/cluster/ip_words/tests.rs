@@ -26,6 +26,8 @@ fn routes_are_read_as_ip_route_takes_them() {
         "to 10.1/16 dev eth1 scope link table 0x64",
         "10.1.2.3 via 192.0.2.1 mtu lock 1400 advmss 1360",
         "blackhole 10.0.0.0/8",
+        "blackhole $STANDIN_ADDRESS table 100 metric $STANDIN_METRIC",
+        "default via 192.0.2.1 metric ${STANDIN_METRIC}",
         "unreachable default table main metric 4278198272",
         "2001:db8:1::/48 via fe80::1 dev eth0 pref high",
         "default proto 4 nexthop via 192.0.2.1 weight 2 nexthop via 192.0.2.2 dev eth1 onlink",
@@ -55,6 +57,12 @@ fn rules_are_read_as_ip_rule_takes_them() {
 fn what_is_wrong_with_a_route_or_rule_is_told_with_its_place() {
     for (option, value, wanted) in [
         ("routes", "default via 192.0.2.300", "5:23: `192.0.2.300` is not a valid gateway address"),
+        (
+            "routes",
+            "default metric $METRIC",
+            "5:26: `$METRIC` is not a valid number (expected a number or $S",
+        ),
+        ("routes", "$ADDRESS dev eth0", "5:11: `$ADDRESS` is not a destination"),
         ("routes", "default via", "5:19: `via` has no value"),
         ("routes", "default vai 192.0.2.1", "5:19: `vai` is not supported here"),
         ("routes", "10.1.2.3/16 dev eth1", "5:11: `10.1.2.3/16` has bits set beyond its prefix length"),

@@ -109,10 +109,11 @@ pub(super) const ADDRESS: &[Spec] = &[
         .says(&[
             "Routes that are added and removed with the address, and restored if something deletes them. Without `via`",
             "or `dev`, they use the interface that the address is on.",
+            "The destination may be `$STANDIN_ADDRESS`. `metric $STANDIN_METRIC` falls with each move of the address.",
         ])
         .read(|value, parsed| {
             let address = parsed.address();
-            let route = ip_words::route(value, address.public.address.is_ipv4())?;
+            let route = ip_words::route(value, address.public.address)?;
             address.routes.push(route);
             Ok(())
         }),

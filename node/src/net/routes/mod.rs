@@ -6,7 +6,7 @@
 mod in_kernel;
 pub(crate) mod worker;
 
-use netlink_packet_route::route::{RouteMessage, RouteNextHop, RouteProtocol};
+use netlink_packet_route::route::{RouteAttribute, RouteMessage, RouteNextHop, RouteProtocol};
 use netlink_packet_route::rule::RuleMessage;
 
 pub(crate) use self::in_kernel::{conflicts, remove_all, remove_left_over};
@@ -24,6 +24,23 @@ pub struct Route {
     pub(crate) interface: Interface,
     /// Of several ways, each with its interface.
     pub(crate) next_hops: Vec<(RouteNextHop, Interface)>,
+    /// Its metric is `$STANDIN_METRIC`.
+    pub(crate) follows_serial: bool,
+}
+
+impl Route {
+    /// The route with this value for `$STANDIN_METRIC`.
+    pub(crate) fn with_metric(&self, metric: Option<u32>) -> Self {
+        let mut route = self.clone();
+        for attribute in &mut route.message.attributes {
+            if let (RouteAttribute::Priority(own), Some(metric), true) =
+                (attribute, metric, self.follows_serial)
+            {
+                *own = metric;
+            }
+        }
+        route
+    }
 }
 
 /// Which interface packets leave by.

@@ -98,7 +98,8 @@ pub async fn read(path: &Path) -> Result<Vec<u8>, FileError> {
     on_file(path, read_blocking).await.unwrap_or(Err(FileError::Other))
 }
 
-fn read_blocking(path: &Path) -> Result<Vec<u8>, FileError> {
+/// As [`read`], on this thread.
+pub(crate) fn read_blocking(path: &Path) -> Result<Vec<u8>, FileError> {
     read_now(path).map_err(|error| told(path, &error))
 }
 

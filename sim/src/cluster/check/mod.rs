@@ -26,6 +26,7 @@ mod reachable;
 mod recovery;
 mod requests;
 mod reunion;
+mod serials;
 mod served;
 mod stability;
 mod status;
@@ -75,6 +76,8 @@ pub(super) const PROMISES: &[Promise] = &[
     ("reported-downtime-is-true", "downtime", "docs/reference/standin-command.md, `why`"),
     ("lost-node-is-silent", "losses", "docs/guides/addresses.md, When another node is lost"),
     ("survivors-run-node-lost", "losses", "docs/guides/addresses.md, When another node is lost"),
+    ("serial-rises", "serials", "docs/reference/serials.md, What is promised"),
+    ("holder-has-serial", "serials", "docs/reference/serials.md, Where it appears"),
     ("clock-drift-is-logged", "clocks", "docs/reference/leases.md, Limits"),
     ("holder-can-announce", "announcements", "docs/reference/fencing.md, Dropped announcements"),
     ("holder-is-reachable", "reachability", "docs/guides/addresses.md, When clients cannot reach a host"),
@@ -141,6 +144,7 @@ pub(super) fn all(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<Cluster>>> {
         RuleChecker::<history::History>::boxed(&observer, false),
         RuleChecker::<downtime::Downtime>::boxed(&observer, false),
         RuleChecker::<losses::Losses>::boxed(&observer, false),
+        RuleChecker::<serials::Serials>::boxed(&observer, false),
         RuleChecker::<clocks::Clocks>::boxed(&observer, false),
         RuleChecker::<announced::Announced>::boxed(&observer, false),
         RuleChecker::<reachable::Reachable>::boxed(&observer, false),

@@ -14,6 +14,7 @@ mod membership;
 mod operations;
 mod paths;
 mod script;
+mod serials;
 mod settings;
 mod stalls;
 #[cfg(test)]
@@ -52,7 +53,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 43] = [
+const SEQUENCES: [Sequence; 46] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -121,6 +122,13 @@ const SEQUENCES: [Sequence; 43] = [
         |it| when(it.nodes.len() > 2 || !it.spares().is_empty(), 3),
         stalls::stall_node_list,
     ),
+    sequence(
+        "cut-new-holder",
+        |it| when(it.nodes.len() > 2 && !it.config().addresses.is_empty(), 3),
+        serials::cut_new_holder,
+    ),
+    sequence("serve-in-turn", |it| when(it.nodes.len() == 2, 4), serials::serve_in_turn),
+    sequence("lose-all-power", |it| when(!it.config().addresses.is_empty(), 2), serials::lose_all_power),
     sequence("stall-logs", |_| 2, stalls::stall_logs),
     sequence("defeat-fence", |it| when(it.nodes.len() > 2, 3), operations::defeat_fence),
     sequence("drop-announcements", |it| when(it.nodes.len() > 1, 2), operations::drop_announcements),

@@ -60,8 +60,10 @@ const STAGES: [&[Row]; 5] = [
         ("routes", 15, |rng, it| {
             let address = it.address(rng)?;
             Some(format!(
-                "{address} default via {} table 100",
-                if address.is_ipv4() { "10.1.0.1" } else { "fd01::1" }
+                "{address} default via {} table 100{}",
+                if address.is_ipv4() { "10.1.0.1" } else { "fd01::1" },
+                // By the address, so that it takes no draw.
+                if address.to_string().ends_with(['0', '2', '5']) { " metric $STANDIN_METRIC" } else { "" }
             ))
         }),
         ("rules", 10, |rng, it| it.address(rng).map(|address| format!("{address} from {address} table 100"))),
