@@ -1,4 +1,4 @@
-//! `bench failover`, `calm`, `checks`, `resets`, `samba`, `status`, `bus` and `deaths`: one command line for what measures real daemons.
+//! `bench failover`, `calm`, `checks`, `resets`, `samba`, `bgp`, `status`, `bus` and `deaths`: one command line for what measures real daemons.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -8,7 +8,9 @@ use standin_testbed::{Options, Testbed};
 
 use crate::cluster::Shape;
 use crate::failure::Failure;
-use crate::{bench_bus, bench_calm, bench_checks, bench_failover, bench_resets, bench_samba, bench_status};
+use crate::{
+    bench_bgp, bench_bus, bench_calm, bench_checks, bench_failover, bench_resets, bench_samba, bench_status,
+};
 
 #[derive(Parser)]
 #[command(name = "cargo xtask bench", bin_name = "cargo xtask bench")]
@@ -19,6 +21,7 @@ enum Args {
     Resets(bench_resets::Args),
     Status(bench_status::Args),
     Samba(bench_samba::Args),
+    Bgp(bench_bgp::Args),
     #[command(flatten)]
     Bus(bench_bus::Args),
 }
@@ -38,6 +41,7 @@ pub fn run(root: &Path, args: &[OsString]) -> i32 {
         Ok(Args::Resets(args)) => bench_resets::run(root, &args),
         Ok(Args::Status(args)) => bench_status::run(root, &args),
         Ok(Args::Samba(args)) => bench_samba::run(root, &args),
+        Ok(Args::Bgp(args)) => bench_bgp::run(root, &args),
         Ok(Args::Bus(args)) => bench_bus::run(root, args),
         Err(status) => Ok(status),
     };

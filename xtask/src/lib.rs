@@ -10,6 +10,7 @@ use std::process::{Command, ExitStatus};
 
 pub mod api;
 pub mod bench;
+mod bench_bgp;
 mod bench_bus;
 mod bench_calm;
 mod bench_checks;

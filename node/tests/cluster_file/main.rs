@@ -2,6 +2,7 @@
 //! its checks, commands and rules hold.
 
 mod address_checks;
+mod bgp;
 mod claims;
 #[path = "../common/mod.rs"]
 mod common;

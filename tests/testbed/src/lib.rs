@@ -11,7 +11,7 @@
 //!
 //! Reading order: `options` and `testbed` (what there is), `node`, `program` and `daemon` (what runs),
 //! `faults`, `client`, `responder`, `observer`, `monitor`, `usage`; below them `switch`, `files`, `cleanup`,
-//! `netns`, `shell`, `background`, `waiting`. [`samba`] adds clustered Samba.
+//! `netns`, `shell`, `background`, `waiting`. [`samba`] adds clustered Samba, and [`bgp`] a router.
 //! [`test_network`] is for tests of one host, and [`verdict`] says which
 //! failures of a test may be retried.
 
@@ -19,6 +19,7 @@ use std::fmt;
 use std::path::Path;
 
 mod background;
+pub mod bgp;
 mod cleanup;
 mod client;
 mod cluster_file;

@@ -1,0 +1,120 @@
+//! Hosts behind a BGP router, set up as `docs/guides/bgp.md` says.
+
+use std::time::{Duration, Instant};
+
+use standin_testbed::bgp::Speaker::{Bird, Frr};
+use standin_testbed::bgp::{ADDRESS, ADDRESS6, Bgp, ROUTER, Setup, Speaker};
+use standin_testbed::{Network, assert_in_time, test_has, usable};
+
+use crate::common::bed::{others, standind, unique, wait};
+use crate::{LIMIT, shell};
+
+/// A silent host's session lasts at least this long: the hold time minus the interval of keepalives.
+const HOLD: Duration = Duration::from_secs(6);
+
+fn cluster(name: &str, setup: Setup) -> Option<Bgp> {
+    let has_all = test_has(usable().and(setup.hosts.is_installed()).and(setup.router.is_installed()));
+    has_all.then(|| Bgp::up(&unique(name), &standind(), setup).unwrap())
+}
+
+/// The host that the IPv4 address is on, after the IPv6 address has been moved there too.
+fn holder(bgp: &Bgp) -> usize {
+    let [host, _] = bgp.holders().expect("both addresses are reached");
+    bgp.standin(host, &format!("move {ADDRESS6} {host}")).unwrap();
+    wait(LIMIT, || bgp.holders() == Some([host; 2]), || format!("{:?}", bgp.holders()));
+    host
+}
+
+/// Does something to the holder of both addresses. They must be reached elsewhere before its sessions could time out.
+fn fails_over(bgp: &mut Bgp, fault: impl FnOnce(&mut Bgp, usize)) -> usize {
+    let (host, begin) = (holder(bgp), Instant::now());
+    fault(bgp, host);
+    let has_moved = || bgp.holders().is_some_and(|holders| !holders.contains(&host));
+    wait(LIMIT, has_moved, || shell(&bgp.bed, ROUTER, "ip route; ip -6 route"));
+    assert_in_time!(begin.elapsed() < HOLD, "the failover took {:?}", begin.elapsed());
+    host
+}
+
+/// The serial of the IPv4 address in a host's status.
+fn serial(bgp: &Bgp, host: usize) -> u64 {
+    let read = || {
+        let status: serde_json::Value =
+            serde_json::from_str(&bgp.standin(host, "status --json || true").unwrap()).unwrap();
+        status["addresses"][0]["serial"].as_u64()
+    };
+    wait(LIMIT, || read().is_some(), || "the status has no serial".into());
+    read().unwrap()
+}
+
+#[test]
+fn bird_follows_the_falling_metric() {
+    let Some(mut bgp) = cluster("bgp", Setup { hosts: Bird, router: Bird, med: true, bfd: false }) else {
+        return;
+    };
+    let first = serial(&bgp, 0);
+
+    // Nothing on the host withdraws the route. Its next daemon removes it.
+    let killed = fails_over(&mut bgp, |bgp, host| bgp.bed.kill_all(host).unwrap());
+    let second = serial(&bgp, others(killed)[0]);
+    assert!(second > first, "{first}, then {second}");
+    let routes = shell(&bgp.bed, ROUTER, &format!("birdc show route {ADDRESS}/32 all"));
+    for serial in [first, second] {
+        assert!(routes.contains(&format!("BGP.med: {}\n", 4_278_190_079 - serial)), "{serial}: {routes}");
+    }
+    bgp.bed.start(killed).unwrap();
+    let old = format!("metric {}", 4_278_190_079 - first);
+    let table = || shell(&bgp.bed, killed, "ip route show table all");
+    wait(LIMIT, || !table().contains(&old), table);
+    bgp.settle().unwrap();
+
+    let lost = fails_over(&mut bgp, |bgp, host| bgp.bed.power_off(host).unwrap());
+    assert!(serial(&bgp, others(lost)[0]) > second);
+    fails_over(&mut bgp, |bgp, host| kill_speaker(bgp, host, Bird));
+}
+
+fn kill_speaker(bgp: &Bgp, host: usize, speaker: Speaker) {
+    shell(&bgp.bed, host, &format!("kill -9 $(cat {})", speaker.pid_file()));
+}
+
+/// Each failure of the guide's table. Only BFD notices a silent uplink within the hold time.
+fn survives_each_failure(name: &str, setup: Setup) {
+    let Some(mut bgp) = cluster(name, setup) else { return };
+    let host = fails_over(&mut bgp, |bgp, host| bgp.bed.power_off(host).unwrap());
+    bgp.bed.power_on(host).unwrap();
+    bgp.boot(host).unwrap();
+    bgp.settle().unwrap();
+
+    if setup.bfd {
+        fails_over(&mut bgp, |bgp, host| bgp.bed.partition(Network::Public, &[&[], &[host]]).unwrap());
+        bgp.bed.heal(Network::Public).unwrap();
+        bgp.settle().unwrap();
+    }
+    let host = fails_over(&mut bgp, |bgp, host| bgp.bed.cable(host, Network::Public, false).unwrap());
+    bgp.bed.cable(host, Network::Public, true).unwrap();
+    bgp.settle().unwrap();
+    fails_over(&mut bgp, |bgp, host| kill_speaker(bgp, host, setup.hosts));
+}
+
+#[test]
+#[ignore = "slow: runs FRR"]
+fn slow_bird_hosts_and_an_frr_router() {
+    survives_each_failure("bgp-bf", Setup { hosts: Bird, router: Frr, med: true, bfd: false });
+}
+
+#[test]
+#[ignore = "slow: runs FRR"]
+fn slow_frr_hosts_and_a_bird_router() {
+    survives_each_failure("bgp-fb", Setup { hosts: Frr, router: Bird, med: true, bfd: false });
+}
+
+#[test]
+#[ignore = "slow: waits for BGP sessions"]
+fn slow_bird_with_bfd_alone() {
+    survives_each_failure("bgp-bb", Setup { hosts: Bird, router: Bird, med: false, bfd: true });
+}
+
+#[test]
+#[ignore = "slow: runs FRR"]
+fn slow_frr_with_bfd_alone() {
+    survives_each_failure("bgp-ff", Setup { hosts: Frr, router: Frr, med: false, bfd: true });
+}
