@@ -36,6 +36,7 @@ fn actions_and_what_undoes_them_are_read_as_they_print() {
         "copy-node-list n0 n1 and save-node-list all and restore-node-list n2",
         "drain leader as banned for 30s force on n1",
         "undrain all",
+        "force-quorum n0 and force-quorum all no-probe",
         "drain-persistently leader force on n1 and pause-moves n0 for 30s and pause-moves n1 and resume-moves n2",
         "move 10.1.0.10 n1 on n0",
         "add-connection n0 10.1.0.10:445 10.2.0.1:5000",
