@@ -304,7 +304,7 @@ impl Membership {
                 self.answer_rival(now, (from, name, says.founded), report, leases, out);
             }
         }
-        if self.ignores(now, from, leases) {
+        if self.ignores(now, from, message, leases) {
             return true;
         }
         if name != self.name || self.is_removed() {

@@ -9,7 +9,7 @@ use core::net::IpAddr;
 
 use super::Membership;
 use super::adoption::Adoption;
-use crate::leases::message::Term;
+use crate::leases::message::{Message, Term};
 use crate::leases::node_list::{GENERATION_SHIFT, Identity, ListVersion, NodeList};
 use crate::leases::{Effect, Leases, Member, Plant};
 use crate::time::Instant;
@@ -76,10 +76,12 @@ impl Membership {
         !self.is_unconfirmed() && list.generation() != self.list.generation()
     }
 
-    /// Whether a planted bug drops a host's messages.
-    pub(super) fn ignores(&self, now: Instant, host: IpAddr, leases: &Leases) -> bool {
+    /// Whether a planted bug drops a host's message.
+    pub(super) fn ignores(&self, now: Instant, host: IpAddr, message: &Message, leases: &Leases) -> bool {
+        let own = self.list.generation();
         leases.plants.has(Plant::ForcedListIsIgnored)
-            && self.peer(now, host).is_some_and(|peer| peer.generation > self.list.generation())
+            && (self.peer(now, host).is_some_and(|peer| peer.generation > own)
+                || matches!(message, Message::Nodes { list, .. } if list.generation() > own))
     }
 }
 
