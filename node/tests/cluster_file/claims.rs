@@ -23,7 +23,9 @@ const ADDRESS: &str = "198.51.100.1";
 
 /// Hosts with so many routed addresses, which prefer the first node.
 fn cloud(name: &str, count: usize, more: &str) -> Option<Testbed> {
-    let bed = hosts(name, NODES)?;
+    let bed = hosts(name, NODES + 1)?;
+    // Like a cloud's router, the last host answers ARP for the first address.
+    shell(&bed, NODES, &format!("ip address add {ADDRESS}/32 dev eth1"));
     fs::write(bed.root(0).unwrap().join("run/shared/provider"), PROVIDER).unwrap();
     let mut file = nodes_line(&ALL) + "metrics = '127.0.0.1:4380'\n";
     for number in 1..=count {
@@ -57,7 +59,7 @@ fn a_running_take_does_not_outlive_its_lease() {
     let Some(bed) = cloud("claim-kill", 1, "") else { return };
     // `timeout` leaves the process group.
     fault(&bed, &ALL, "trap '' TERM; [ $1 != take ] || { sleep 601 & timeout 700 sleep 602 & wait; }");
-    bed.start_all().unwrap();
+    ALL.iter().for_each(|&node| bed.start(node).unwrap());
     let runs =
         |node: usize, seconds: u32| bed.shell(node, &format!("pgrep -fx 'sleep {seconds}'")).unwrap().ok();
     let taker = || {
@@ -101,7 +103,7 @@ fn status_why_and_metrics_show_how_a_claim_fails() {
         "echo first line; echo \"no $1 of $STANDIN_ADDRESS/$STANDIN_PREFIX on $STANDIN_INTERFACE\" >&2; exit 1",
     );
     let refusal = format!("no take of {ADDRESS}/32 on eth1");
-    bed.start_all().unwrap();
+    ALL.iter().for_each(|&node| bed.start(node).unwrap());
     let metric =
         |node: usize, line: &str| prints(&bed, node, "curl -s --noproxy '*' 127.0.0.1:4380/metrics", line);
     prints(&bed, 2, "standin status", &refusal);
@@ -132,6 +134,7 @@ fn status_why_and_metrics_show_how_a_claim_fails() {
     prints(&bed, new, unknown, "1");
     prints(&bed, old, "standin addresses; echo exit $?", "exit 0");
     assert_in_time!(holder() == new, "the address has moved");
+    assert!(!shell(&bed, new, &format!("{STANDIN} status || true")).contains("another device"));
 }
 
 #[test]
@@ -143,7 +146,7 @@ fn a_failover_of_a_hundred_claimed_addresses_runs_few_calls_at_once() {
         &[1, 2],
         "[ $1 != take ] || { pgrep -cx -P $(cat /run/standin/standind.pid) -r R,S,D standin-claim >>/run/calls; sleep 0.1; }",
     );
-    bed.start_all().unwrap();
+    ALL.iter().for_each(|&node| bed.start(node).unwrap());
     prints(&bed, 0, "standin status; echo exit $?", "exit 0");
     let left = |bed: &Testbed| shell(bed, 1, "cat /run/shared/198.* | grep -cx 10.77.0.1 || true");
     bed.power_off(0).unwrap();
@@ -160,7 +163,7 @@ fn a_failover_of_a_hundred_claimed_addresses_runs_few_calls_at_once() {
 fn slow_late_calls_are_corrected() {
     let Some(bed) = cloud("claim-late", 1, "") else { return };
     fault(&bed, &ALL, "sleep 0.5; trap 'sleep 0.5' EXIT");
-    bed.start_all().unwrap();
+    ALL.iter().for_each(|&node| bed.start(node).unwrap());
     prints(&bed, 0, "standin addresses", "claim verified");
     shell(&bed, 0, &format!("{STANDIN} move {ADDRESS} 1"));
     let moved = Instant::now();
@@ -179,4 +182,15 @@ fn slow_late_calls_are_corrected() {
     println!("with calls of 1 s, late calls in the first minute were corrected in {times:.1?} s");
     sleep(Duration::from_secs(65));
     println!("and a later one in {:.1} s", late_call());
+}
+
+#[test]
+#[ignore = "slow: the provider takes longer than the control socket waits"]
+fn slow_a_move_waits_for_a_slow_provider() {
+    let Some(bed) = cloud("claim-move", 1, "[claims]\ntimeout = '1m'\n") else { return };
+    fault(&bed, &[1], "[ $1 != take ] || sleep 40");
+    ALL.iter().for_each(|&node| bed.start(node).unwrap());
+    prints(&bed, 2, "standin status; echo exit $?", "exit 0");
+    assert!(shell(&bed, 2, &format!("{STANDIN} move {ADDRESS} 1")).contains("is served by node"));
+    assert_eq!(shell(&bed, 2, &format!("cat /run/shared/{ADDRESS}")), "10.77.0.2\n");
 }
