@@ -202,14 +202,19 @@ impl History {
         let held: Vec<IpAddr> = held.map(|(address, _)| *address).collect();
         for address in &held {
             self.observe(now, (*address, None), false, evidence);
-            if let Some(one) = self.pending.get_mut(address) {
-                (one.began, one.obstacle) = (ended, Some(cause.clone()));
-            }
+            self.backdate(*address, node, (ended, cause));
         }
         for one in self.pending.values_mut().chain(self.parked.values_mut()) {
             one.released |= one.from == Some(node);
         }
         held
+    }
+
+    /// A node that has just released an address had stopped serving it earlier: `since` then, for this `cause`.
+    pub(crate) fn backdate(&mut self, address: IpAddr, node: Member, (since, cause): (Instant, &Obstacle)) {
+        if let Some(one) = self.pending.get_mut(&address).filter(|one| one.from == Some(node)) {
+            (one.began, one.obstacle) = (one.began.min(since), Some(cause.clone()));
+        }
     }
 
     /// The nodes have other numbers from now on.

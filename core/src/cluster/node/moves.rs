@@ -41,6 +41,8 @@ pub(super) struct Moves {
     arrivals: BTreeMap<IpAddr, (Member, Instant)>,
     /// The addresses that a peer claims which may no longer run, or whose report may be outdated.
     unconfirmed: BTreeSet<IpAddr>,
+    /// For those: the peer, and since when it claims the address.
+    doubted: BTreeMap<IpAddr, (Member, Instant)>,
 }
 
 impl Moves {
@@ -294,8 +296,14 @@ impl Node {
         let rank = |peer: &&Peer| (last.is_some_and(|(holder, _)| holder == peer.member), peer.heard);
         let peer = || claims.max_by_key(rank).map(|peer| peer.member);
         let holder = is_local.then_some(self.quorum.me).or_else(peer).filter(|_| !is_claiming);
-        if !is_credulous && holder.is_some_and(|holder| self.may_be_gone(now, holder)) {
+        let doubted = self.moves.doubted.remove(&address).filter(|(peer, _)| Some(*peer) == holder);
+        let arrived = doubted.map_or(now, |(_, since)| since);
+        if let Some(holder) = holder.filter(|holder| !is_credulous && self.may_be_gone(now, *holder)) {
             self.moves.unconfirmed.insert(address);
+            // Outdated lists tell no time.
+            if self.peers.by_member(holder).is_some_and(|(_, peer)| !peer.lists_outdated) {
+                self.moves.doubted.insert(address, (holder, arrived));
+            }
             return;
         }
         if let Some(holder) = holder.filter(|holder| is_local || last.is_none_or(|(last, _)| last != *holder))
@@ -303,10 +311,13 @@ impl Node {
             self.moves.arrivals.insert(address, (holder, now));
         }
         self.with_history(now, |history, evidence| {
-            history.observe(now, (address, holder), is_local, evidence);
+            history.observe(arrived, (address, holder), is_local, evidence);
         });
         if !is_local {
             self.moves.history.confirm_release(address, self.quorum.me);
+            if let Some(since) = self.moves.outages.take_lapse(now, address) {
+                self.moves.history.backdate(address, self.quorum.me, (since, &Obstacle::NoQuorum));
+            }
         }
     }
 
@@ -324,6 +335,8 @@ impl Node {
         let addresses = core::mem::take(&mut self.moves.unconfirmed);
         if self.quorum.leases.lease_end().is_some() {
             addresses.into_iter().for_each(|address| self.observe_holder(now, address));
+        } else {
+            self.moves.doubted.clear();
         }
     }
 

@@ -37,6 +37,8 @@ pub(super) struct Outages {
     /// The addresses that their holder had in its first report, so that this node has not seen them arrive.
     found: BTreeSet<IpAddr>,
     gap: Option<Gap>,
+    /// The addresses that this node held when its lease last ended, and has not removed yet; with that time.
+    lapsed: BTreeMap<IpAddr, Instant>,
 }
 
 #[derive(Clone, Debug)]
@@ -82,6 +84,12 @@ impl Outages {
         }
     }
 
+    /// This node has removed an address. Returns when its lease ended, if that is why: the next may have begun already.
+    pub(super) fn take_lapse(&mut self, now: Instant, address: IpAddr) -> Option<Instant> {
+        let is_recent = self.gap.as_ref().is_some_and(|gap| now.since(gap.until) < PROMPT);
+        self.lapsed.remove(&address).filter(|_| is_recent)
+    }
+
     /// Forgets the addresses that are no longer configured.
     pub(super) fn keep_only(&mut self, addresses: &BTreeSet<IpAddr>) {
         self.ongoing.retain(|address, _| addresses.contains(address));
@@ -92,9 +100,10 @@ impl Outages {
 impl Node {
     /// Notes when this node is without a quorum.
     pub(super) fn follow_quorum_gap(&mut self, now: Instant, changes: Changes) {
-        let gap = &mut self.moves.outages.gap;
-        // A quorum that was too short for any move to be recorded does not end a gap.
+        let Outages { gap, lapsed, .. } = &mut self.moves.outages;
         if let Some(since) = changes.ended {
+            *lapsed = self.local.held().map(|place| (place.address, since)).collect();
+            // A quorum that was too short for any move to be recorded does not end a gap.
             if let Some(gap) = gap.as_mut().filter(|gap| since.since(gap.until) < BRIEF) {
                 gap.until = Instant::NEVER;
             } else {
