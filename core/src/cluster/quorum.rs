@@ -13,7 +13,7 @@ use crate::leases::message::{Envelope, Message};
 use crate::leases::node_list::NodeList;
 use crate::leases::timing::Timing;
 use crate::leases::{Effect, Input, Leases, Member, Plants, node_list_file};
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 
 /// What a node needs to join the protocol.
 pub(super) struct Joining<'a> {
@@ -50,6 +50,8 @@ struct Logged {
     leads: bool,
     /// The nodes whose lease has ended, as the leader knows.
     ended: BTreeSet<Member>,
+    /// The node with another list that this node last began to wait for, and when.
+    served_elsewhere: Option<(IpAddr, Instant)>,
 }
 
 /// How the leases have changed since they were last logged.
@@ -121,8 +123,24 @@ impl Quorum {
         let reply = self.leases.handle_foreign(cx.now, (member, message), prevail, &mut self.effects);
         if !waited && self.leases.defers_to_foreign_list(cx.now) {
             cx.notice(Notice::ServedElsewhere { at });
+            self.logged.served_elsewhere = Some((at, cx.now));
         }
         reply
+    }
+
+    /// Whether this node has begun to wait for nodes with another list, and has not logged that again.
+    pub(super) const fn has_begun_to_wait(&self) -> bool {
+        self.logged.served_elsewhere.is_some()
+    }
+
+    /// Logs again that this node waits for nodes with another list, if it still does after `grace`.
+    pub(super) fn repeat_served_elsewhere(&mut self, cx: &mut Context<'_>, grace: Duration) {
+        if let Some((at, _)) =
+            self.logged.served_elsewhere.take_if(|(_, since)| cx.now.since(*since) >= grace)
+            && self.leases.defers_to_foreign_list(cx.now)
+        {
+            cx.notice(Notice::ServedElsewhere { at });
+        }
     }
 
     /// Has a list written.

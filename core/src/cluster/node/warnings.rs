@@ -21,6 +21,8 @@ const PROCEDURE: Duration = Duration::from_secs(300);
 const RELOADS: Duration = Duration::from_secs(10);
 /// The options whose change takes several steps.
 const STEPWISE: [&str; 4] = ["nodes", "witnesses", "key-file", "accept-without-key"];
+/// The time in which a new node receives and stores the cluster's node list.
+const JOINING: Duration = Duration::from_secs(5);
 /// A node that has just started may not accept connections yet.
 const STARTING: Duration = Duration::from_secs(2);
 
@@ -49,6 +51,7 @@ impl Node {
         match notice {
             Notice::LeaseEnded { at, .. } => self.peers.get(*at).is_some_and(Peer::has_stopped),
             Notice::NodeUnreachable { at, .. } => self.deferred.unreachable.contains_key(&at.ip()),
+            Notice::ServedElsewhere { .. } => self.quorum.has_begun_to_wait(),
             Notice::NodesWait { .. } => self.deferred.nodes_wait.is_some(),
             Notice::ConfigDiffers { at, .. } => {
                 self.deferred.files.get(at).is_some_and(|(due, _)| *due != Instant::NEVER)
@@ -101,6 +104,7 @@ impl Node {
 
     /// Warns of the procedures that have not been finished in time.
     pub(super) fn poll_deferred_warnings(&mut self, cx: &mut Context<'_>) {
+        self.quorum.repeat_served_elsewhere(cx, JOINING);
         let Self { deferred, peers, paths, streams, .. } = self;
         deferred.unreachable.retain(|remote, (began, why)| {
             let (node, since) = (paths.node_at(*remote), cx.now.since(*began));
