@@ -17,7 +17,7 @@ pub(crate) struct Args {
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..))]
     runs: u8,
     /// The columns to measure.
-    #[arg(long, value_delimiter = ',', default_value = "med,bfd,neither")]
+    #[arg(long, value_delimiter = ',', default_value = "med,fast,bfd,neither")]
     only: Vec<Method>,
     /// The standind to run, with `standin` beside it; without it, this tree's are built.
     #[arg(long, value_name = "FILE", value_parser = |path: &str| std::path::absolute(path))]
@@ -31,6 +31,8 @@ pub(crate) struct Args {
 enum Method {
     /// A falling MED, without BFD.
     Med,
+    /// The same with `timing = "fast"`.
+    Fast,
     /// BFD, with the same MED on all hosts.
     Bfd,
     /// Only BGP's hold time.
@@ -48,6 +50,7 @@ pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
     let standind = Program::Standind { path, strict: false };
     let title = |method: &Method| match method {
         Method::Med => "falling MED |",
+        Method::Fast => "falling MED, fast timing |",
         Method::Bfd => "BFD |",
         Method::Neither => "neither |",
     };
@@ -59,7 +62,8 @@ pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
     {
         let mut row = format!("| {} | {} |", hosts.name(), router.name());
         for method in &args.only {
-            let setup = Setup { hosts, router, med: *method == Method::Med, bfd: *method == Method::Bfd };
+            let (fast, bfd) = (*method == Method::Fast, *method == Method::Bfd);
+            let setup = Setup { hosts, router, med: fast || *method == Method::Med, bfd, fast };
             let mut bgp = Bgp::up(&args.name, &standind, setup)?;
             let figures = (0..args.runs).map(|_| Ok(format!("{:.2}", power_loss(&mut bgp)?.as_secs_f64())));
             row += &format!(" {} |", figures.collect::<Result<Vec<_>, Failure>>()?.join(", "));

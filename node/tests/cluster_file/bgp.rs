@@ -7,10 +7,13 @@ use standin_testbed::bgp::{ADDRESS, ADDRESS6, Bgp, ROUTER, Setup, Speaker};
 use standin_testbed::{Network, assert_in_time, test_has, usable};
 
 use crate::common::bed::{others, standind, unique, wait};
-use crate::{LIMIT, shell};
+use crate::{FILE, LIMIT, shell};
 
 /// A silent host's session lasts at least this long: the hold time minus the interval of keepalives.
 const HOLD: Duration = Duration::from_secs(6);
+
+/// The metric of serial 0.
+const METRIC_MAX: u64 = 4_278_190_079;
 
 fn cluster(name: &str, setup: Setup) -> Option<Bgp> {
     let has_all = test_has(usable().and(setup.hosts.is_installed()).and(setup.router.is_installed()));
@@ -48,7 +51,9 @@ fn serial(bgp: &Bgp, host: usize) -> u64 {
 
 #[test]
 fn bird_follows_the_falling_metric() {
-    let Some(mut bgp) = cluster("bgp", Setup { hosts: Bird, router: Bird, med: true, bfd: false }) else {
+    let Some(mut bgp) =
+        cluster("bgp", Setup { hosts: Bird, router: Bird, med: true, bfd: false, fast: false })
+    else {
         return;
     };
     let first = serial(&bgp, 0);
@@ -59,16 +64,29 @@ fn bird_follows_the_falling_metric() {
     assert!(second > first, "{first}, then {second}");
     let routes = shell(&bgp.bed, ROUTER, &format!("birdc show route {ADDRESS}/32 all"));
     for serial in [first, second] {
-        assert!(routes.contains(&format!("BGP.med: {}\n", 4_278_190_079 - serial)), "{serial}: {routes}");
+        assert!(routes.contains(&format!("BGP.med: {}\n", METRIC_MAX - serial)), "{serial}: {routes}");
     }
     bgp.bed.start(killed).unwrap();
-    let old = format!("metric {}", 4_278_190_079 - first);
+    let old = format!("metric {}", METRIC_MAX - first);
     let table = || shell(&bgp.bed, killed, "ip route show table all");
     wait(LIMIT, || !table().contains(&old), table);
     bgp.settle().unwrap();
 
-    let lost = fails_over(&mut bgp, |bgp, host| bgp.bed.power_off(host).unwrap());
-    assert!(serial(&bgp, others(lost)[0]) > second);
+    // All daemons die at once, and come back with a hook.
+    let hook =
+        "[commands]\naddress-up = \"echo $STANDIN_ADDRESS $STANDIN_SERIAL $STANDIN_METRIC >>/run/shared/up\"";
+    for host in 0..ROUTER {
+        shell(&bgp.bed, host, &format!("echo '{hook}' >>{FILE}"));
+        bgp.bed.kill(host).unwrap();
+    }
+    (0..ROUTER).for_each(|host| bgp.bed.start(host).unwrap());
+    bgp.settle().unwrap();
+    assert!(serial(&bgp, 0) > second);
+    let last = || serial(&bgp, 0);
+    let hooks = || shell(&bgp.bed, 0, "cat /run/shared/up || true");
+    wait(LIMIT, || hooks().contains(&format!("{ADDRESS} {} {}\n", last(), METRIC_MAX - last())), hooks);
+
+    fails_over(&mut bgp, |bgp, host| bgp.bed.power_off(host).unwrap());
     fails_over(&mut bgp, |bgp, host| kill_speaker(bgp, host, Bird));
 }
 
@@ -98,23 +116,23 @@ fn survives_each_failure(name: &str, setup: Setup) {
 #[test]
 #[ignore = "slow: runs FRR"]
 fn slow_bird_hosts_and_an_frr_router() {
-    survives_each_failure("bgp-bf", Setup { hosts: Bird, router: Frr, med: true, bfd: false });
+    survives_each_failure("bgp-bf", Setup { hosts: Bird, router: Frr, med: true, bfd: false, fast: false });
 }
 
 #[test]
 #[ignore = "slow: runs FRR"]
 fn slow_frr_hosts_and_a_bird_router() {
-    survives_each_failure("bgp-fb", Setup { hosts: Frr, router: Bird, med: true, bfd: false });
+    survives_each_failure("bgp-fb", Setup { hosts: Frr, router: Bird, med: true, bfd: false, fast: false });
 }
 
 #[test]
 #[ignore = "slow: waits for BGP sessions"]
 fn slow_bird_with_bfd_alone() {
-    survives_each_failure("bgp-bb", Setup { hosts: Bird, router: Bird, med: false, bfd: true });
+    survives_each_failure("bgp-bb", Setup { hosts: Bird, router: Bird, med: false, bfd: true, fast: false });
 }
 
 #[test]
 #[ignore = "slow: runs FRR"]
 fn slow_frr_with_bfd_alone() {
-    survives_each_failure("bgp-ff", Setup { hosts: Frr, router: Frr, med: false, bfd: true });
+    survives_each_failure("bgp-ff", Setup { hosts: Frr, router: Frr, med: false, bfd: true, fast: false });
 }

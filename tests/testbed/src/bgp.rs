@@ -101,6 +101,8 @@ pub struct Setup {
     pub med: bool,
     /// Whether the sessions use BFD.
     pub bfd: bool,
+    /// Whether Standin has `timing = "fast"`.
+    pub fast: bool,
 }
 
 /// A running cluster with its router.
@@ -123,6 +125,7 @@ impl Bgp {
         setup.hosts.is_installed().and(setup.router.is_installed())?;
         let mut bed = Testbed::up(name, &Options { public: 0, ..Options::new(ROUTER + 1, standind) })?;
         let file = guide(&format!("/etc/standin/standin.toml, with {}", setup.hosts.name()))?;
+        let file = if setup.fast { format!("timing = \"fast\"\n{file}") } else { file };
         bed.go_by(&if setup.med { file } else { file.replace("$STANDIN_METRIC", "100") })?;
         ip(&format!("-n {} route add {ADDRESS} via 10.78.0.{}", bed.space("client"), ROUTER + 1))?;
         let bgp = Self { client: Client::asking(&bed, &[ADDRESS])?, bed, setup };
