@@ -391,6 +391,11 @@ impl Node {
 
     pub(super) fn name_of(&self, member: Member) -> String {
         let Some((_, address)) = self.moves.host(member) else { return format!("node {}", member.0) };
+        self.name_at(address)
+    }
+
+    /// `node web1 (10.0.0.1)`, or `node 10.0.0.1` without a name.
+    pub(super) fn name_at(&self, address: IpAddr) -> String {
         match self.config.names.get(&address) {
             Some(name) => format!("node {name} ({address})"),
             None => format!("node {address}"),

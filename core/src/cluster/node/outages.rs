@@ -225,7 +225,7 @@ impl Node {
             _ if peer.has_other_list(now) => "node list",
             _ => return,
         };
-        entry.why = format!("node {at} was rejected: its {differs} differs from this node's");
+        entry.why = format!("{} was rejected: its {differs} differs from this node's", self.name_at(at));
         entry.cause = "rejected".into();
     }
 

@@ -99,7 +99,7 @@ impl Node {
             });
         }
         for (line, (addresses, longest)) in lines {
-            cx.notice(line.notice(addresses, longest));
+            cx.notice(line.notice(addresses, longest, |at| self.name_at(at)));
         }
         if !records.is_empty() {
             cx.run(Job::RecordMoves(records));
@@ -108,7 +108,7 @@ impl Node {
 }
 
 impl Line {
-    fn notice(self, addresses: Vec<IpAddr>, unserved: Duration) -> Notice {
+    fn notice(self, addresses: Vec<IpAddr>, unserved: Duration, name: impl Fn(IpAddr) -> String) -> Notice {
         let Self { from, to, why, event, downtime } = self;
         let ((from, from_address), (to, to_address)) = (from.unzip(), to.unzip());
         let (all, down) = (list(&addresses), describe_downtime(downtime, unserved));
@@ -121,14 +121,14 @@ impl Line {
                 return Notice::HolderKnown { addresses, at, text: format!("{all}: {why}") };
             }
             (Event::Outage, _, Some(at)) => {
-                let text = format!("{all} on node {at} again: {why}{down}");
+                let text = format!("{all} on {} again: {why}{down}", name(at));
                 return Notice::Outage { addresses, at, unserved, why, text };
             }
             (_, Some(from), Some(to)) if from == to => {
                 format!("{all}: {why}; down for {} ms", unserved.0.div_ceil(1_000))
             }
-            (_, Some(from), Some(to)) => format!("{all} from node {from} to node {to}: {why}{down}"),
-            (_, None, Some(to)) => format!("{all} to node {to}: {why}{down}"),
+            (_, Some(from), Some(to)) => format!("{all} from {} to {}: {why}{down}", name(from), name(to)),
+            (_, None, Some(to)) => format!("{all} to {}: {why}{down}", name(to)),
             (_, _, None) => format!("{all}: NOT SERVED any more: {why}"),
         };
         Notice::Moved { addresses, from, to, from_address, to_address, unserved, why, text }
