@@ -3,6 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use serde_json::{Value, json};
+use standin_core::cluster::HostName;
 
 use super::ClusterFile;
 
@@ -33,19 +34,21 @@ impl ClusterFile {
         environment.push(("STANDIN_NODE_NAME".into(), name(own)));
     }
 
-    /// If a log event is about a node with a name, which it has in its field `at`, adds that name to its facts and to
-    /// the first mention in its message.
+    /// Adds names to a log event for the nodes in its fields `at` and `voters`: to the first mention of each in its
+    /// message, and for `at` to its facts.
     pub(super) fn name_subject(&self, facts: &mut Value, message: &mut String) {
-        let Some(at) = facts.get("at").and_then(Value::as_str).map(str::to_owned) else { return };
-        let address = at.parse().or_else(|_| at.parse().map(|at: SocketAddr| at.ip())).ok();
-        let Some((address, name)) = address.and_then(|it| Some((it, self.names.get(&self.node_at(it)?)?)))
-        else {
-            return;
-        };
-        facts["node_name"] = json!(name);
-        if message.contains(&format!("{name} ({address})")) {
-            return;
+        for voter in facts["voters"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+            self.name_mention(voter, message);
         }
+        if let Some(name) = facts["at"].as_str().and_then(|at| self.name_mention(at, message)) {
+            facts["node_name"] = json!(name);
+        }
+    }
+
+    /// `at` is an address, with or without a port. Returns the name of its node.
+    fn name_mention(&self, at: &str, message: &mut String) -> Option<HostName> {
+        let address: IpAddr = at.parse().or_else(|_| at.parse().map(|at: SocketAddr| at.ip())).ok()?;
+        let name = *self.names.get(&self.node_at(address)?)?;
         let mention = |text: String| {
             let is_whole = |start: &usize| {
                 message[..*start].ends_with(' ')
@@ -54,9 +57,12 @@ impl ClusterFile {
             let start = message.match_indices(&text).map(|(start, _)| start).find(is_whole)?;
             Some((start..start + text.len(), format!("{name} ({text})")))
         };
-        if let Some((range, named)) = mention(at).or_else(|| mention(address.to_string())) {
+        if !message.contains(&format!("{name} ({address})"))
+            && let Some((range, named)) = mention(at.to_owned()).or_else(|| mention(address.to_string()))
+        {
             message.replace_range(range, &named);
         }
+        Some(name)
     }
 }
 
@@ -82,6 +88,9 @@ mod tests {
             assert_eq!(message, after);
             assert_eq!(facts["node_name"].as_str(), (before != after).then_some("web1"));
         }
+        let mut message = "the voters are 10.0.0.2, 10.0.0.1".to_owned();
+        file.name_subject(&mut json!({ "voters": ["10.0.0.2", "10.0.0.1"] }), &mut message);
+        assert_eq!(message, "the voters are 10.0.0.2, web1 (10.0.0.1)");
     }
 
     #[test]
