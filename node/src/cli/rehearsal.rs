@@ -19,9 +19,21 @@ const ADDRESSES_MAX: usize = 50;
 /// Checks that take longer to go down or up are not simulated run by run.
 const CHECK_TIME_MAX: Duration = Duration::from_secs(60);
 
+/// About as long as a cloud's command-line tool needs for one call.
+const CLAIM_LATENCY: Duration = Duration::from_secs(1);
+
 /// What a file does not say about the checks that addresses name.
 pub(super) const PASS_EVERYWHERE: &str = "the checks of single addresses pass on every node; if one passes on one node \
     only, add the time that your service needs to promote another, or use --live";
+
+/// What a file does not tell about a cluster; none where it is to be assumed.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Surroundings {
+    /// Of each host.
+    pub(super) cables: Option<u8>,
+    /// How long a call of a claim takes.
+    pub(super) claim_latency: Option<Duration>,
+}
 
 /// A cluster to rehearse, and what was assumed of it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -79,11 +91,11 @@ impl Rehearsal {
     /// What a cluster by `standin.toml` does.
     #[must_use]
     pub fn of(file: &ClusterFile) -> Self {
-        Self::with_cables(file, None)
+        Self::with(file, Surroundings::default())
     }
 
-    /// The same for hosts with so many cables, if that is known.
-    pub(super) fn with_cables(file: &ClusterFile, cables: Option<u8>) -> Self {
+    /// The same with what is known beyond the file.
+    pub(super) fn with(file: &ClusterFile, Surroundings { cables, claim_latency }: Surroundings) -> Self {
         // A link-local address with several sections is placed by its first.
         let (mut file, mut seen) = (file.clone(), BTreeSet::new());
         file.addresses.retain(|one| seen.insert(one.public.address));
@@ -143,6 +155,7 @@ impl Rehearsal {
         if !groups.is_empty() {
             new.set("groups", joined(groups.iter().map(members), ","));
         }
+        new.set_claims(file, some, claim_latency.unwrap_or(CLAIM_LATENCY));
         new.set_checks(&file.checks);
         new.set_address_checks(file, some);
         let Commands { address_up, address_down, start, fit, unfit, node_lost, timeout } = &file.commands;
@@ -183,6 +196,28 @@ impl Rehearsal {
             "each host has {what} for heartbeats and clients{why} (otherwise use `--cables {other}`)"
         ));
         self.assume("clients still reach both sides when the nodes' network splits");
+    }
+
+    fn set_claims(&mut self, file: &ClusterFile, addresses: &[Address], latency: Duration) {
+        let claimed =
+            addresses.iter().map(|one| one.public.address).filter(|one| file.claims.contains_key(one));
+        let (claimed, options) = (Vec::from_iter(claimed), file.claim_options);
+        if claimed.len() < file.claims.len() {
+            self.assume(format!(
+                "{} claims that were not simulated only make the queue of calls longer",
+                file.claims.len() - claimed.len()
+            ));
+        }
+        if claimed.is_empty() {
+            return;
+        }
+        self.set("claims", joined(&claimed, ","));
+        self.set("claim-timeout", options.timeout);
+        self.set("claim-verify-every", options.verify_every);
+        // Fewer addresses need as many rounds of calls as all would.
+        self.set("claims-at-once", (options.at_once as usize * claimed.len() / file.claims.len()).max(1));
+        self.set("provider-latency", format_args!("{}ms", latency.as_millis()));
+        self.assume(format!("each call of a `claim` takes {latency:?} and has taken effect by then (otherwise use `--claim-latency`)"));
     }
 
     fn set_checks(&mut self, checks: &[Check]) {
@@ -360,8 +395,10 @@ mod tests {
             ("['10.0.0.1', '10.0.0.2']", "192.0.2.10/24", Some(1), 1),
         ] {
             let file = format!("nodes = {nodes}\n[[address]]\naddress = '{address}'\ninterface = 'eth0'\n");
-            let Rehearsal { head, assumed, .. } =
-                Rehearsal::with_cables(&cluster::parse(&file).unwrap(), given);
+            let Rehearsal { head, assumed, .. } = Rehearsal::with(
+                &cluster::parse(&file).unwrap(),
+                Surroundings { cables: given, claim_latency: None },
+            );
             assert!(head.contains(&format!("set cables {cables}\n")), "{file}{head}");
             assert_eq!(assumed[0].contains("one cable"), cables == 1, "{assumed:?}");
         }
@@ -384,6 +421,19 @@ mod tests {
                     [[address]]\naddress = '192.0.2.10/24'\ninterface = 'eth0'\n";
         let Rehearsal { head, assumed, .. } = Rehearsal::of(&cluster::parse(file).unwrap());
         assert!(head.contains("set second-path 0,1\n") && assumed.len() == 2, "{head}{assumed:?}");
+    }
+
+    #[test]
+    fn claims_are_simulated_with_as_many_rounds_of_calls() {
+        let section = |last| {
+            format!("[[address]]\naddress = '192.0.2.{last}/32'\ninterface = 'eth0'\nclaim = 'true'\n")
+        };
+        let file =
+            format!("nodes = ['10.0.0.1', '10.0.0.2']\n{}", (1..=100).map(section).collect::<String>());
+        let Rehearsal { head, assumed, .. } = Rehearsal::of(&cluster::parse(&file).unwrap());
+        assert!(head.contains(",192.0.2.50\nset claim-timeout 30s\n"), "{head}");
+        assert!(head.contains("set claims-at-once 4\nset provider-latency 1000ms\n"), "{head}");
+        assert!(assumed.iter().any(|one| one.contains("`claim` takes 1s")), "{assumed:?}");
     }
 
     #[test]

@@ -11,8 +11,9 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use standin_core::cluster::{NodeStatus, Status};
+use standin_core::text::parse_duration;
 
-use crate::cli::rehearsal::{PASS_EVERYWHERE, Rehearsal};
+use crate::cli::rehearsal::{PASS_EVERYWHERE, Rehearsal, Surroundings};
 use crate::cluster;
 use crate::cluster::last_reload::IN_FORCE;
 use crate::config::words::joined;
@@ -39,6 +40,9 @@ pub(crate) struct Rehearse {
     /// Whether a host has 1 cable for heartbeats and clients, or 2 [default: 1 if the nodes are in a virtual IP's network]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(1..=2), conflicts_with = "base")]
     cables: Option<u8>,
+    /// How long one call of an address's `claim` takes [default: 1s]
+    #[arg(long, value_name = "TIME", value_parser = claim_latency, conflicts_with = "base")]
+    claim_latency: Option<Duration>,
     /// Simulate only this fault: the node loses power
     #[arg(long, value_name = "NODE")]
     off: Vec<String>,
@@ -59,6 +63,12 @@ pub(crate) struct Rehearse {
     html: Option<PathBuf>,
 }
 
+fn claim_latency(text: &str) -> Result<Duration, String> {
+    let time = parse_duration(text).ok().map(|time| Duration::from_micros(time.as_micros()));
+    let range = Duration::from_millis(10)..=Duration::from_secs(60);
+    time.filter(|time| range.contains(time)).ok_or_else(|| "expected a time from 10ms to 60s".to_owned())
+}
+
 /// When the first minute is over, in which everything starts.
 const AT: u64 = 60;
 
@@ -75,9 +85,9 @@ pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) ->
             .insert_str(0, &format!("# {}\n", path.display().to_string().replace(char::is_control, " ")));
         cluster
     };
-    let of_file = |path: &Path| {
-        cluster::read(path).map(|file| titled(path, Rehearsal::with_cables(&file, args.cables)))
-    };
+    let surroundings = Surroundings { cables: args.cables, claim_latency: args.claim_latency };
+    let of_file =
+        |path: &Path| cluster::read(path).map(|file| titled(path, Rehearsal::with(&file, surroundings)));
     let of_directory = |path: &Path| Rehearsal::of_folder(path, quorum).map(|cluster| titled(path, cluster));
     let cluster = match (&args.base, &args.file, &daemon) {
         (Some(directory), ..) => of_directory(directory),

@@ -230,6 +230,7 @@ pub(super) fn world(seed: u64, layout: &Rc<Layout>) -> World<Cluster> {
     let stranger = usual_address(Net::Private, layout.hosts[0].is_ipv6(), STRANGER);
     world.add_stranger(kernel(layout, stranger, STRANGER));
     layout.vips().into_iter().for_each(|address| world.watch(address));
+    provider_mut(&mut world).latency = layout.provider_latency;
     provider::follow_files(&mut world);
     world
 }

@@ -71,6 +71,8 @@ pub(super) struct Provider {
     pub(super) calls: Vec<Call>,
     /// Those that may still run.
     running: Vec<Call>,
+    /// How long every call takes, in place of [`CALL`].
+    pub(super) latency: Option<Duration>,
     /// An address was routed by hand.
     pub(super) was_meddled_with: bool,
 }
@@ -135,7 +137,7 @@ pub(super) fn call(
 ) -> (Duration, Done) {
     let (now, fault) = (world.now(), host::faults(world, host).provider);
     let longer = if let Some(ProviderFault::Slow(longer)) = fault { longer } else { Duration::ZERO };
-    let takes = world.draw_effort(CALL) + longer;
+    let takes = host::provider(world).latency.unwrap_or_else(|| world.draw_effort(CALL)) + longer;
     let is_owner = host::provider(world).routes_to(address) == Some(host);
     let (status, output, route) = match action {
         _ if fault == Some(ProviderFault::Throttles) => (THROTTLED, "request limit exceeded", None),

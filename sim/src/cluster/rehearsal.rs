@@ -3,10 +3,10 @@
 use standin_core::cluster::{Fence, TimingProfile};
 use standin_core::time::Duration;
 
-use super::{ClusterKit, rehearsed_checks};
+use super::{ClusterKit, provider, rehearsed_checks};
 use crate::compat::leases_only;
 use crate::rehearsal::advice::Suggestion;
-use crate::rehearsal::troubles::{AT, CABLE, LOOSE_CABLE, SPLIT, Times, millis};
+use crate::rehearsal::troubles::{AT, CABLE, Claims, LOOSE_CABLE, SPLIT, Times, millis};
 use crate::rehearsal::{Profile, Rehearsable};
 
 /// The default of `return-home-after`.
@@ -40,6 +40,14 @@ impl Rehearsable for ClusterKit {
         }
         suggestions.extend(rehearsed_checks::suggestions(config));
         let settles = if config.fence == Some(Fence::Kernel) { 15_000 } else { 6_000 };
+        let claimed: Vec<_> = provider::claimed(config).collect();
+        let call = layout.provider_latency.unwrap_or(provider::CALL.1).min(config.claims.timeout);
+        let claims = (!claimed.is_empty()).then(|| Claims {
+            round: millis(provider::queue_time(config, call).max(call)),
+            at_once: claimed.into_iter().take(config.claims.at_once as usize).collect(),
+        });
+        // `release`, `take` and `verify`, and once more if the first undoes the second.
+        let settles = settles + claims.as_ref().map_or(0, |claims| 5 * claims.round);
         let home = if config.return_home { millis(config.return_home_after).min(AT * 1_000) } else { 0 };
         let heartbeat = millis(config.lease_timing(layout.hosts[0], Fence::Guard).heartbeat);
         let monitor_every = Some(monitor.map_or(1_000, |check| millis(check.every)));
@@ -53,6 +61,7 @@ impl Rehearsable for ClusterKit {
             restart: "restart-gracefully",
             services: rehearsed_checks::services(config),
             one_cable: layout.one_cable,
+            claims,
             settings: ("node-addresses", "witnesses"),
             has_second_path,
             suggestions,

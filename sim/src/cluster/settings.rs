@@ -6,6 +6,8 @@ use std::sync::Arc;
 
 use standin_core::cluster::Config;
 use standin_core::leases::{Plant, Plants};
+use standin_core::text::parse_duration;
+use standin_core::time::Duration;
 
 use super::options::{self, OPTIONS, Scope};
 use crate::compat::leases_only;
@@ -21,6 +23,7 @@ pub(super) const HOST_SETTINGS: &[(&str, &str)] = &[
     ("node-addresses", "one address for each host, with commas between them"),
     ("node-names", "what a rehearsal calls the hosts, with commas between them"),
     ("cables", "1 or 2: with 1, heartbeats and clients share a host's cable"),
+    ("provider-latency", "how long a call of a claim takes: from `10ms` to `60s`"),
     ("interfaces", "1 or 2: the interfaces of a host on the clients' network"),
     ("no-packet-fence", "hosts, as `n1` or `n1,n3`, or `none`"),
     ("first-leader", "a host: `n1`"),
@@ -51,6 +54,8 @@ pub(super) struct Layout {
     pub(super) interfaces: Vec<String>,
     /// Heartbeats and clients share a host's cable.
     pub(super) one_cable: bool,
+    /// How long each call of a claim takes; drawn if none.
+    pub(super) provider_latency: Option<Duration>,
     /// The hosts whose kernel cannot drop packets.
     pub(super) no_packet_fence: Vec<HostId>,
     pub(super) duplicate_detection: bool,
@@ -122,6 +127,10 @@ impl Layout {
                 (value.split(',').count() <= count && !value.split(',').any(str::is_empty)).then_some(())?;
             }
             "cables" => self.one_cable = choice(value, "2", "1")?,
+            "provider-latency" => {
+                let range = Duration::from_millis(10)..=Duration::from_secs(60);
+                self.provider_latency = Some(parse_duration(value).ok().filter(|time| range.contains(time))?);
+            }
             "interfaces" => {
                 self.interfaces.truncate(1);
                 self.interfaces.extend(choice(value, "1", "2")?.then(|| SECOND_INTERFACE.to_owned()));

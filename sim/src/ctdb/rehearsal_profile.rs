@@ -42,6 +42,7 @@ impl Rehearsable for CtdbKit {
             restart: "restart-cleanly",
             services: Vec::new(),
             one_cable: false,
+            claims: None,
             settings: ("addresses", "publicless"),
             has_second_path: false,
             suggestions,

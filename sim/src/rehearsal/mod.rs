@@ -19,7 +19,7 @@ use standin_core::time::Duration;
 
 use self::advice::{Change, Suggestion};
 use self::report::Report;
-use self::troubles::{Service, Times, Trouble};
+use self::troubles::{Claims, Service, Times, Trouble};
 use crate::kit::Kit;
 use crate::outcome::Outcome;
 use crate::plan::{Setup, StepAction};
@@ -114,6 +114,8 @@ pub struct Profile {
     pub(crate) services: Vec<Service>,
     /// Whether heartbeats and clients share a host's cable.
     pub(crate) one_cable: bool,
+    /// The addresses that a provider has to route to their holder.
+    pub(crate) claims: Option<Claims>,
     /// The settings for the hosts' own addresses, and for the witnesses.
     pub(crate) settings: (&'static str, &'static str),
     /// Whether heartbeats use the clients' network too.

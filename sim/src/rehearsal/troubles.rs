@@ -1,5 +1,7 @@
 //! What can break in a cluster.
 
+use std::net::IpAddr;
+
 use standin_core::time::Duration;
 
 use super::{Cluster, Profile};
@@ -64,6 +66,15 @@ pub(crate) struct Service {
     pub(crate) every: u64,
     /// How long it takes at most to go down, or up again.
     pub(crate) takes: u64,
+}
+
+/// The addresses with a claim.
+#[derive(Clone, Debug)]
+pub(crate) struct Claims {
+    /// As many of them as one host has calls running for.
+    pub(crate) at_once: Vec<IpAddr>,
+    /// How long one call for each address takes, in milliseconds.
+    pub(crate) round: u64,
 }
 
 /// What may happen to a host, which steps call `n#`.
@@ -235,6 +246,7 @@ pub(super) fn list(cluster: &Cluster, profile: &Profile, monitor: bool) -> (Vec<
             hosts.iter().take(SAMPLED).map(|host| all_paths(times.shifted((*host).into()), &hosts, *host)),
         );
     }
+    all.extend(profile.claims.iter().flat_map(|claims| provider_faults(times, cluster, claims)));
     if hosts.len() > 1 {
         all.extend([restarts(times, &hosts, profile.restart), blackout(times.shifted(0), &hosts)]);
     }
@@ -307,6 +319,48 @@ fn all_paths(times: Times, hosts: &[u32], host: u32) -> Trouble {
     times.lasting(kind, format!("n{host} cut off on both paths"), &[(&does, &undo, host)])
 }
 
+/// The provider's API fails, alone or while an address has to move.
+fn provider_faults(times: Times, cluster: &Cluster, claims: &Claims) -> Vec<Trouble> {
+    let servers: Vec<_> =
+        cluster.running().into_iter().filter(|host| !cluster.witnesses.contains(host)).collect();
+    let double = |name| Kind { name, single: false };
+    // For three refusals, or for the longest pause between two calls.
+    let slow = Times { settles: times.settles + 4 * claims.round + 15_000, ..times.shifted(0) };
+    let (outage, off) =
+        (("provider-throttle all", "provider-fine all", 0), |host| ("power-off n#", "power-on n#", host));
+    let mut all =
+        vec![slow.lasting(single("the provider's API is down"), "no call succeeds".into(), &[outage])];
+    if servers.len() < 2 {
+        return all;
+    }
+    let some = &servers[..servers.len().min(ALL_HOSTS as usize)];
+    all.extend(some.iter().map(|host| {
+        let kind = double("a host fails while the provider's API is down");
+        slow.lasting(kind, format!("n{host} loses power"), &[outage, off(*host)])
+    }));
+    all.extend(two_of(some).map(|(lost, refused)| {
+        let (kind, refuse) = (
+            double("a host fails and the provider refuses another"),
+            ("provider-refuse n#", "provider-fine n#", refused),
+        );
+        slow.lasting(kind, format!("n{lost} loses power, n{refused} is refused"), &[refuse, off(lost)])
+    }));
+    // Only the downtime from the late call on counts. It arrives at three points between two calls of `verify`.
+    all.extend(some.iter().flat_map(|host| [0, 500, 1_000].map(|phase| (*host, phase))).map(
+        |(host, phase)| {
+            let late = Times { at: times.at + times.settles + phase, ..slow };
+            let calls = claims
+                .at_once
+                .iter()
+                .map(|address| step(late.at, &format!("provider-point {address} n#"), host));
+            let steps = step(times.at, "power-off n#", host) + &calls.collect::<String>();
+            let what = format!("n{host} has lost power, and its call takes effect");
+            late.passing(double("a former holder's call arrives late"), what, &steps, late.at)
+        },
+    ));
+    all
+}
+
 /// Two faults soon after each other, each of which lasts.
 fn pairs(times: Times, cluster: &Cluster, of_one: &[OfOne]) -> Vec<Trouble> {
     let kind = Kind { name: "two hosts fail together", single: false };
@@ -336,6 +390,7 @@ fn restarts(times: Times, hosts: &[u32], verb: &str) -> Trouble {
 fn blackout(times: Times, hosts: &[u32]) -> Trouble {
     let kind = Kind { name: "all hosts lose power: once it is back", single: false };
     let back = Times { at: times.at + times.settles, ..times };
-    let on: String = hosts.iter().map(|host| step(back.at, "power-on n#", *host)).collect();
-    back.passing(kind, "all hosts lose power".into(), &(step(times.at, "power-off all", 0) + &on), back.at)
+    let each = |at: u64, does: &str| hosts.iter().map(|host| step(at, does, *host)).collect::<String>();
+    let steps = each(times.at, "power-off n#") + &each(back.at, "power-on n#");
+    back.passing(kind, "all hosts lose power".into(), &steps, back.at)
 }

@@ -55,6 +55,25 @@ fn downtimes_follow_the_cabling_and_the_kind_of_check() {
 }
 
 #[test]
+fn a_claimed_address_waits_for_its_provider() {
+    let head = "protocol cluster\nnodes 3\nset vips 1\nset prefer 10.1.0.10@0+1\nset claims all\nset provider-latency 1s\n";
+    let (rehearsal, _) = Rehearsal::read(head).unwrap();
+    let between =
+        |least, most| Outage::For(Duration::from_millis(least))..=Outage::For(Duration::from_millis(most));
+    for (kind, expected) in [
+        ("a host loses power", between(1_300, 1_600)),
+        ("the provider's API is down", between(0, 0)),
+        ("a host fails while the provider's API is down", Outage::UntilMended..=Outage::UntilMended),
+        // Three refusals, with pauses between them, and then the third host's call.
+        ("a host fails and the provider refuses another", between(5_500, 7_000)),
+        ("a former holder's call arrives late", between(1_000, 5_000)),
+    ] {
+        let downtime = report_on(&rehearsal, &[kind]).rows[0].worst.out;
+        assert!(expected.contains(&downtime), "{kind}: {downtime:?}");
+    }
+}
+
+#[test]
 fn changes_to_checks_are_advised_with_their_gain() {
     for (checks, change, gain) in [
         ("none", "a `[[check]]` of the service", "s instead of until repaired"),
@@ -102,7 +121,7 @@ fn the_table_the_json_and_every_page_agree() {
     let verdicts: Vec<_> = table[1..].iter().map(|row| &*row[1]).collect();
     assert_eq!(
         verdicts,
-        ["ok", "too slow", "split brain", "ok", "split brain", "stays down", "ok"],
+        ["ok", "too slow", "ok", "ok", "split brain", "stays down", "ok"],
         "{table:?}"
     );
     assert_eq!((report.rating(), &json["verdict"]), (Rating::SplitBrain, &json!("split brain")));
