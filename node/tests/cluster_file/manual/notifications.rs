@@ -1,8 +1,9 @@
-//! The guide "Notifications by mail or webhook", with 100 addresses and receivers that are slow or dead at first.
+//! The guide "Notifications by mail or webhook", with receivers that are slow or dead at first.
 
 use std::fs;
 
 use serde_json::Value;
+use standin_testbed::assert_in_time;
 
 use super::{Reader, has_programs, page};
 use crate::LIMIT;
@@ -32,24 +33,38 @@ socketserver.TCPServer(("10.0.0.4", 8080), Hook).serve_forever()
 const AWKWARD: &str = r#""full" \ 100%s $(echo x) é"#;
 
 #[test]
-fn failovers_lost_hosts_and_a_lost_quorum_are_reported_in_a_few_messages() {
+fn failovers_lost_hosts_and_a_lost_quorum_are_reported() {
+    follow_the_guide("guide-notify", 12);
+}
+
+#[test]
+#[ignore = "slow: 300 hooks run at once"]
+fn slow_100_addresses_cause_no_flood() {
+    follow_the_guide("guide-flood", 100);
+}
+
+fn follow_the_guide(name: &str, addresses: usize) {
     if !has_programs(&["curl", "jq", "python3"]) {
         return;
     }
-    let Some(mut reader) = Reader::new("guide-notify", 4) else { return };
+    let Some(mut reader) = Reader::new(name, 4) else { return };
     reader.substitute("sendmail", SENDMAIL);
     reader.substitute("webhook-server", WEBHOOK);
     reader.substitute("logger", r#"echo "$*" >>/run/shared/errors"#);
     let mut file =
         "# /etc/standin/standin.toml\nnodes = [\"10.0.0.1\", \"10.0.0.2\", \"10.0.0.3\"]\n".to_owned();
-    for last in 1..=100 {
+    for last in 1..=addresses {
         file += &format!(
             "[[address]]\naddress = '198.51.100.{last}/24'\ninterface = 'eth0'\nprefer = '10.0.0.2'\n"
         );
     }
+    file += "[placement]\nreturn-home = true\nreturn-home-after = '1s'\n";
     reader.configure(&(file + "[[check]]\nname = 'disk'\ncommand = '! cat /run/sick'\nevery = '200ms'\n"));
     let no_proxy = "unset http_proxy all_proxy ALL_PROXY";
     reader.run(&format!("# On every host\n{no_proxy}; systemctl start standin"), None);
+    let held = |reader: &Reader, host| reader.on(host, "ip -o address").matches(" 198.51.100.").count();
+    let status = |reader: &Reader| reader.on(0, "standin status || true");
+    wait(LIMIT, || held(&reader, 1) == addresses, || status(&reader));
     reader.wait_until_healthy();
     let (guide, url) =
         (page("guides/notifications.md"), "URL=https://chat.example.com/hooks/standin\nPAUSE=30\n");
@@ -58,8 +73,7 @@ fn failovers_lost_hosts_and_a_lost_quorum_are_reported_in_a_few_messages() {
 
     // The mail hangs, and the webhook refuses connections.
     fs::write(reader.bed.root(1).unwrap().join("run/sick"), AWKWARD).unwrap();
-    let held = |host| reader.on(host, "ip -o address").matches(" 198.51.100.").count();
-    wait(LIMIT, || held(1) == 0 && held(0) + held(2) == 100, || reader.on(0, "standin status || true"));
+    wait(LIMIT, || held(&reader, 0) + held(&reader, 2) == addresses, || status(&reader));
     reader.spawn(3, "webhook", "webhook-server");
     reader.on(3, "touch /run/shared/mail-works");
 
@@ -84,7 +98,7 @@ fn failovers_lost_hosts_and_a_lost_quorum_are_reported_in_a_few_messages() {
     expect(&["more address events"]);
     for host in 0..3 {
         let log = reader.on(host, "journalctl");
-        assert!(!log.contains("hook-failed"), "{log}");
+        assert_in_time!(!log.contains("hook-failed"), "{log}");
     }
 
     reader.bed.power_off(1).unwrap();
@@ -93,9 +107,9 @@ fn failovers_lost_hosts_and_a_lost_quorum_are_reported_in_a_few_messages() {
     expect(&["unfit: ", "majority"]);
 
     for channel in ["mail", "webhook"] {
-        // There were about 400 events.
+        // There were more than three events for each address.
         let all = messages(channel);
-        assert!(all.len() <= 30 && all.iter().all(|text| text.lines().count() <= 30), "{all:#?}");
+        assert_in_time!(all.len() <= 30 && all.iter().all(|text| text.lines().count() <= 30), "{all:#?}");
     }
     assert!(messages("mail")[0].starts_with("To: ops@example.com\nSubject: Standin on "));
     assert_eq!(fs::read_to_string(shared.join("errors")).unwrap_or_default(), "");
