@@ -4,9 +4,9 @@ use std::time::{Duration, Instant};
 
 use standin_testbed::bgp::Speaker::{Bird, Frr};
 use standin_testbed::bgp::{ADDRESS, ADDRESS6, Bgp, ROUTER, Setup, Speaker};
-use standin_testbed::{Network, assert_in_time, test_has, usable};
+use standin_testbed::{Network, assert_in_time, comes_true, test_has, usable};
 
-use crate::common::bed::{others, standind, unique, wait};
+use crate::common::bed::{standind, unique, wait};
 use crate::{FILE, LIMIT, shell};
 
 /// A silent host's session lasts at least this long: the hold time minus the interval of keepalives.
@@ -20,10 +20,25 @@ fn cluster(name: &str, setup: Setup) -> Option<Bgp> {
     has_all.then(|| Bgp::up(&unique(name), &standind(), setup).unwrap())
 }
 
-/// The host that the IPv4 address is on, after the IPv6 address has been moved there too.
+/// The host that the router reaches at the IPv4 address.
+fn reached(bgp: &Bgp) -> usize {
+    let mut holders = None;
+    assert_in_time!(
+        comes_true(LIMIT, || {
+            holders = bgp.holders();
+            holders.is_some()
+        }),
+        "the addresses are not reached"
+    );
+    holders.unwrap()[0]
+}
+
+/// The same, after both addresses have been pinned there.
 fn holder(bgp: &Bgp) -> usize {
-    let [host, _] = bgp.holders().expect("both addresses are reached");
-    bgp.standin(host, &format!("move {ADDRESS6} {host}")).unwrap();
+    let host = reached(bgp);
+    for address in [ADDRESS.to_string(), ADDRESS6.to_string()] {
+        bgp.standin(host, &format!("move {address} {host}")).unwrap();
+    }
     wait(LIMIT, || bgp.holders() == Some([host; 2]), || format!("{:?}", bgp.holders()));
     host
 }
@@ -56,11 +71,11 @@ fn bird_follows_the_falling_metric() {
     else {
         return;
     };
-    let first = serial(&bgp, 0);
+    let first = serial(&bgp, holder(&bgp));
 
     // Nothing on the host withdraws the route. Its next daemon removes it.
     let killed = fails_over(&mut bgp, |bgp, host| bgp.bed.kill_all(host).unwrap());
-    let second = serial(&bgp, others(killed)[0]);
+    let second = serial(&bgp, reached(&bgp));
     assert!(second > first, "{first}, then {second}");
     let routes = shell(&bgp.bed, ROUTER, &format!("birdc show route {ADDRESS}/32 all"));
     for serial in [first, second] {
