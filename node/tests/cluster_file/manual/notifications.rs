@@ -62,7 +62,7 @@ fn follow_the_guide(name: &str, addresses: usize) {
     reader.configure(&(file + "[[check]]\nname = 'disk'\ncommand = '! cat /run/sick'\nevery = '200ms'\n"));
     let no_proxy = "unset http_proxy all_proxy ALL_PROXY";
     reader.run(&format!("# On every host\n{no_proxy}; systemctl start standin"), None);
-    let held = |reader: &Reader, host| reader.on(host, "ip -o address").matches(" 198.51.100.").count();
+    let held = |reader: &Reader, host| reader.on(host, "ip -o address").matches("inet 198.51.100.").count();
     let status = |reader: &Reader| reader.on(0, "standin status || true");
     wait(LIMIT, || held(&reader, 1) == addresses, || status(&reader));
     reader.wait_until_healthy();
