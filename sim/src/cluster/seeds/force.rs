@@ -30,7 +30,8 @@ pub(super) fn force_quorum(it: &mut Script<'_>) {
     if it.chance(35) {
         // Refused: the others are only cut off, and serve.
         it.apart(&survivors, |it| {
-            it.wait(10, 2_000);
+            // While the lease lasts, the request is refused before the network is asked.
+            it.wait(450, 2_000);
             it.say(&format!("force-quorum {first}"));
             it.wait(2_500, 3_000);
         });
