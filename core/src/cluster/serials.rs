@@ -246,7 +246,8 @@ impl Serials {
         self.poll_recovery(now);
         self.follow_partner(now, leases, lease);
         let mut issued: BTreeMap<Serial, Vec<IpAddr>> = BTreeMap::new();
-        if !core::mem::take(&mut self.has_news) || self.pending.is_empty() {
+        // A node that has become a quorum by itself gets no more grants.
+        if !(core::mem::take(&mut self.has_news) || leases.quorum() == 1) || self.pending.is_empty() {
             return issued;
         }
         let granted = self.granted_by_quorum(leases);

@@ -150,10 +150,9 @@ impl<E: Extension> ClusterHostOps<E> {
     }
 }
 
-/// Reads the stored serial at the start. The node can do without it, so a disk that hangs is not waited for long.
-pub(super) fn read_serial() -> Result<Vec<u8>, host::FileError> {
-    let read = within(std::time::Duration::from_secs(5), || files::read_blocking(&serial_file()));
-    read.unwrap_or(Err(host::FileError::Other))
+/// Reads the stored serial at the start. A disk that hangs fails the start: the node would count from 0 again.
+pub(super) fn read_serial() -> std::io::Result<Result<Vec<u8>, host::FileError>> {
+    within(std::time::Duration::from_secs(5), || files::read_blocking(&serial_file()))
 }
 
 fn serial_file() -> PathBuf {

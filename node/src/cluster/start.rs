@@ -157,7 +157,7 @@ async fn drive<E: Extension>(
     let kernel = Kernel::open(facts.clone()).await.map_err(system("cannot open a netlink socket"))?;
     let control = Control::open(Path::new(RUN), move |id, request| order(Order::Request(id, request)))
         .map_err(system("cannot open the control socket"))?;
-    startup.stored_serial = read_serial();
+    startup.stored_serial = read_serial().map_err(system("cannot read /var/lib/standin/serial"))?;
     let (moves, records) =
         MovesFile::open(Path::new(STATE).join("moves.json")).map_err(system("cannot start a thread"))?;
     startup.last_holders = last_holders(&records);

@@ -188,7 +188,8 @@ impl Node {
         counter: Option<Counter>,
         fields: &[u8],
     ) {
-        self.serials.received(cx.now, counter);
+        let is_known = self.peers.get(from).is_some() || self.config.nodes.contains(&from);
+        self.serials.received(cx.now, counter.filter(|_| is_known));
         let trailer = Trailer::of(fields);
         if said.version != VERSION {
             return self.obsolete_message(cx, from, &said);
