@@ -142,7 +142,7 @@ problems! {
             /// Those of them that are down are a majority of the earlier voters.
             split_brain_possible: bool,
         } => "the quorum was forced without {} {}: start the lost hosts within reach of this one, or remove them from \
-            `nodes`{}",
+            `nodes` and keep them off{}",
             if without.len() == 1 { "node" } else { "nodes" },
             without.iter().map(NodeName::to_string).collect::<Vec<_>>().join(", "),
             if *split_brain_possible {

@@ -38,7 +38,7 @@ impl Net {
     /// neighbours to ask.
     ///
     /// # Errors
-    /// If the probes cannot be sent, or answers cannot be received.
+    /// If no interface has Ethernet, the probes cannot be sent, or answers cannot be received.
     pub(crate) async fn find_holders(&self, places: &[Placed]) -> io::Result<Vec<OtherHolder>> {
         let prepare = |state: &KernelState| {
             let probe = |place: &Placed| {
@@ -49,6 +49,11 @@ impl Net {
             Search { probes: places.iter().filter_map(probe).collect(), own_macs, ..Search::default() }
         };
         let search = self.look_up(prepare).await?;
+        if search.probes.is_empty() && !places.is_empty() {
+            return Err(io::Error::other(
+                "no interface has Ethernet. Make sure that the other hosts are off, and use `--no-probe`",
+            ));
+        }
         // Closing a packet socket blocks for longer than heartbeats may wait.
         spawn_blocking(|| search.run()).await?
     }
