@@ -150,7 +150,7 @@ mod tests {
     proptest! {
         #[test]
         fn what_is_written_is_read(last in proptest::collection::btree_set(any::<u8>(), 1..9), life in any::<u64>()) {
-            let nodes: alloc::vec::Vec<_> = last.iter().map(|last| [10, 0, 0, *last].into()).collect();
+            let nodes: Vec<_> = last.iter().map(|last| [10, 0, 0, *last].into()).collect();
             let mut list = NodeList::from_config(&nodes);
             list.made.term.life = life;
             prop_assert_eq!(parse(&write(&list)).ok(), Some(list));

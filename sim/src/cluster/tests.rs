@@ -149,7 +149,8 @@ fn a_node_logs_the_fault_that_made_an_address_move() {
         ("power-off n0", "", "was lost: last heard at"),
         ("crash n0", "", "was lost: last heard at"),
         ("hang n0", "", "was lost: last heard at"),
-        ("cable-pull n0 private", "had lost the majority", "was lost: last heard at"),
+        // Without a quorum it cannot know where the address has gone.
+        ("cable-pull n0 private", "", "was lost: last heard at"),
         ("cable-pull n0 public", "had no link on eth1", "had no link on eth1"),
         ("check-fail n0 web", "was unhealthy: check web", "was unhealthy: check web"),
         ("drain n0", "was drained", "was drained"),
