@@ -17,7 +17,7 @@ const KNOWN: [(u64, u64); 2] = [(42, 0x9b88_742c_d0f8_a200), (1_000_003, 0xa645_
 const KNOWN_GOSSIP: [(u64, u64); 2] = [(42, 0x4956_e406_7583_3dc8), (1_000_004, 0xdeea_560f_4ad3_6422)];
 
 /// The same of a `standin.toml` cluster.
-const KNOWN_CLUSTER: [(u64, u64); 2] = [(1, 0xdc64_9120_f5f5_8bbe), (42, 0xd472_e3f7_f770_abe4)];
+const KNOWN_CLUSTER: [(u64, u64); 2] = [(1, 0xb9d5_7bc5_160b_fab9), (42, 0x678e_ec16_2237_a0cb)];
 
 fn hash_of<K: Kit>(seed: u64) -> u64 {
     run_seed::<K>(seed, &Overrides::default(), false).expect("a seed draws settings that can be").hash

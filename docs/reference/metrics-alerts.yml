@@ -98,7 +98,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.job }} runs on a forced quorum"
-          description: "Lost hosts that return out of its reach can cause split brain. Bring them back, or remove them from `nodes`."
+          description: "Lost hosts that return out of its reach can cause split brain. Bring them back, or keep them off and remove them from `nodes`."
       - alert: StandinHostRejected
         expr: max by (job, kind) (standin_problem{kind=~"wrong_key|other_node_list|obsolete_version"}) > 0
         for: 1m

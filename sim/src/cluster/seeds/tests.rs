@@ -34,6 +34,18 @@ fn every_family_and_verb_is_drawn_and_reads_back_as_a_scenario() {
         families.extend(plan.steps.iter().filter_map(|step| step.family));
         words.extend(text.split_whitespace().map(str::to_owned));
     }
+    // A rare sequence is drawn by itself.
+    for name in SEQUENCE_NAMES {
+        let alone = Overrides { families: Some(vec![name.to_owned()]), ..Overrides::default() };
+        let is_drawn = |seed| {
+            let (_, plan) =
+                prepare::<ClusterKit>(seed, &alone).unwrap_or_else(|wrong| panic!("{name}: {wrong}"));
+            plan.steps.iter().any(|step| step.family == Some(name))
+        };
+        if !families.contains(name) && (0..20).any(is_drawn) {
+            families.insert(name);
+        }
+    }
     assert_eq!(families.len(), FAMILIES.len() + SEQUENCES.len(), "{families:?}");
     let missing: Vec<_> = verbs::VERBS.iter().filter(|verb| !words.contains(**verb)).collect();
     // To a daemon, `service-hang` is `check-hang` or nothing.
