@@ -260,7 +260,7 @@ impl Cluster {
         self.members[at].child.as_ref().map(Process::pid)
     }
 
-    /// A node's memory in kB: `VmRSS` or `VmHWM`.
+    /// A node's memory in kB: `RssAnon` or `VmHWM`.
     pub(crate) fn memory(&self, at: usize, kind: &str) -> u64 {
         kilobytes(self.pid(at).expect("it runs"), kind)
     }

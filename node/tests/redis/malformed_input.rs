@@ -15,7 +15,8 @@ use standin_testbed::test_network::is_hung_up;
 use super::cluster::{Cluster, LONG};
 
 /// Resident memory of a daemon after an attack, in kB; idle it holds about 6 MB.
-const MEMORY_MAX_KB: u64 = 32 * 1024;
+/// Without the pages of the program itself, which grow with its code.
+const MEMORY_MAX_KB: u64 = 24 * 1024;
 
 fn id(letter: char) -> NodeId {
     NodeId::new(letter.to_string().repeat(40).as_bytes()).expect("an id")
@@ -78,7 +79,7 @@ fn attacked(name: &str, attack: impl FnOnce(&Cluster, usize)) {
     assert_eq!(cluster.nodes(witness).len(), 3, "{}", cluster.told());
     cluster.wait_checked(&[witness]);
     assert_eq!(cluster.pid(witness), pid);
-    cluster.wait("its memory is back", |it| it.memory(witness, "VmRSS") < MEMORY_MAX_KB);
+    cluster.wait("its memory is back", |it| it.memory(witness, "RssAnon") < MEMORY_MAX_KB);
 }
 
 #[test]
@@ -189,7 +190,7 @@ fn slow_and_silent_peers_do_not_disturb_others() {
         }
         slow.write_all(last).expect("it reads");
         assert_eq!(heard(&mut slow), Kind::Pong.to_wire());
-        assert!(cluster.memory(at, "VmRSS") < MEMORY_MAX_KB, "promises cost nothing");
+        assert!(cluster.memory(at, "RssAnon") < MEMORY_MAX_KB, "promises cost nothing");
         assert!(cluster.is_ok(at));
         drop((halves, greedy, mute));
     });
