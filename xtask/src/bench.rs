@@ -1,4 +1,4 @@
-//! `bench failover`, `calm`, `checks`, `resets`, `samba`, `bgp`, `status`, `bus` and `deaths`: one command line for what measures real daemons.
+//! One command line for the benchmarks that measure real daemons: `bench failover`, `timing`, `calm` and others.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -10,12 +10,14 @@ use crate::cluster::Shape;
 use crate::failure::Failure;
 use crate::{
     bench_bgp, bench_bus, bench_calm, bench_checks, bench_failover, bench_resets, bench_samba, bench_status,
+    bench_timing,
 };
 
 #[derive(Parser)]
 #[command(name = "cargo xtask bench", bin_name = "cargo xtask bench")]
 enum Args {
     Failover(Box<bench_failover::Args>),
+    Timing(bench_timing::Args),
     Calm(bench_calm::Args),
     Checks(bench_checks::Args),
     Resets(bench_resets::Args),
@@ -36,6 +38,7 @@ pub fn run(root: &Path, args: &[OsString]) -> i32 {
     // What stands for the program's name is not looked at.
     let ended = match crate::parse(&[&[OsString::new()], args].concat()) {
         Ok(Args::Failover(args)) => bench_failover::run(root, &args),
+        Ok(Args::Timing(args)) => bench_timing::run(root, &args),
         Ok(Args::Calm(args)) => bench_calm::run(root, &args),
         Ok(Args::Checks(args)) => bench_checks::run(root, &args),
         Ok(Args::Resets(args)) => bench_resets::run(root, &args),

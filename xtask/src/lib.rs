@@ -18,6 +18,7 @@ mod bench_failover;
 mod bench_resets;
 mod bench_samba;
 mod bench_status;
+mod bench_timing;
 mod build;
 mod busy;
 pub mod ci;

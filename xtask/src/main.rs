@@ -17,7 +17,8 @@ enum Command {
     #[command(disable_help_flag = true)]
     Scenario(simulator::Args),
     /// Benchmark the simulator, built with profile-guided optimisation unless `--untrained` comes first. `bench
-    /// failover`, `calm`, `checks`, `resets`, `samba`, `bgp`, `status`, `bus` and `deaths` measure real daemons in network namespaces.
+    /// failover`, `timing`, `calm`, `checks`, `resets`, `samba`, `bgp`, `status`, `bus` and `deaths`
+    /// measure real daemons in network namespaces.
     #[command(disable_help_flag = true)]
     Bench(simulator::Args),
     /// Compute CTDB's allocation of public addresses; the arguments go to `standin-sim allocate`.

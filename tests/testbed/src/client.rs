@@ -1,11 +1,13 @@
 //! A client on the public network that wants every address all the time.
 
 use std::net::{Ipv4Addr, UdpSocket};
+use std::os::fd::AsFd as _;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use nix::poll::{PollFd, PollFlags, ppoll};
 use nix::sys::socket::{setsockopt, sockopt};
 
 use crate::background::Background;
@@ -77,6 +79,19 @@ impl Client {
     ///
     /// As [`start`](Self::start).
     pub fn asking(bed: &Testbed, addresses: &[Ipv4Addr]) -> Result<Self> {
+        Self::with(bed, addresses, None)
+    }
+
+    /// The same at a shorter interval, and with real-time scheduling, so that a busy machine adds no gaps.
+    ///
+    /// # Errors
+    ///
+    /// As [`start`](Self::start).
+    pub fn precise(bed: &Testbed, addresses: &[Ipv4Addr], every: Duration) -> Result<Self> {
+        Self::with(bed, addresses, Some(every))
+    }
+
+    fn with(bed: &Testbed, addresses: &[Ipv4Addr], precise: Option<Duration>) -> Result<Self> {
         let count = addresses.len();
         if count > ASKED_MAX {
             return Err(Error::new(format!("a client asks {ASKED_MAX} addresses at most, not {count}")));
@@ -85,14 +100,16 @@ impl Client {
         let socket = netns::inside(&space, || UdpSocket::bind(("0.0.0.0", 0)))?;
         let socket = socket.and_then(|socket| {
             setsockopt(&socket, sockopt::SndBufForce, &(count.max(1) * UNRESOLVED_BYTES))?;
+            socket.set_read_timeout(Some(EVERY / 2))?;
             socket.set_write_timeout(Some(EVERY / 2)).map(|()| socket)
         });
         let socket = io(space.as_ref(), socket)?;
-        let responders = responder::start(bed.nodes.iter().map(Node::space));
+        let responders = responder::start(bed.nodes.iter().map(Node::space), precise.is_some());
         let logs: Arc<Logs> =
             Arc::new(addresses.iter().map(|&address| (address, Mutex::default())).collect());
         let asked = Arc::clone(&logs);
-        let asker = Background::default().with(move |stop| ask(&socket, &asked, stop));
+        let asker = Background::realtime_if(precise.is_some())
+            .with(move |stop| ask(&socket, &asked, precise.unwrap_or(EVERY), stop));
         Ok(Self { logs, _asker: asker, _responders: responders })
     }
 
@@ -228,7 +245,7 @@ fn told(all: &[(Ipv4Addr, Option<usize>)]) -> String {
 }
 
 /// A question is an address' place among those asked, and an answer the node's number before it.
-fn ask(socket: &UdpSocket, logs: &Logs, stop: &AtomicBool) {
+fn ask(socket: &UdpSocket, logs: &Logs, every: Duration, stop: &AtomicBool) {
     let mut next = Instant::now();
     let mut answer = [0; 64];
     while !stop.load(Ordering::Relaxed) {
@@ -237,10 +254,12 @@ fn ask(socket: &UdpSocket, logs: &Logs, stop: &AtomicBool) {
             let _ = socket.send_to(&[place], (*address, PORT));
         }
         // After a stall one question, not all that were missed.
-        next = (next + EVERY).max(Instant::now());
+        next = (next + every).max(Instant::now());
         loop {
             let left = next.saturating_duration_since(Instant::now());
-            if left.is_zero() || socket.set_read_timeout(Some(left)).is_err() {
+            // A socket's own timeout counts in kernel ticks, which are too coarse.
+            let mut readable = [PollFd::new(socket.as_fd(), PollFlags::POLLIN)];
+            if left.is_zero() || ppoll(&mut readable, Some(left.into()), None) != Ok(1) {
                 break;
             }
             if let Ok((2, _)) = socket.recv_from(&mut answer) {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
+use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
@@ -217,6 +218,25 @@ impl Testbed {
     /// As [`lose`](Self::lose).
     pub fn drop_udp(&self, drops: bool) -> Result<()> {
         self.drop_on_arrival(drops.then(|| "meta l4proto udp".to_owned()))
+    }
+
+    /// The switch drops everything that these nodes send, on both networks from the same instant, and nothing that
+    /// others send. To the others that is a power loss, but it takes none of the kernel's locks that they wait for.
+    ///
+    /// # Errors
+    ///
+    /// As [`lose`](Self::lose).
+    pub fn mute(&self, nodes: &[usize]) -> Result<()> {
+        let mut rules =
+            String::from("add table netdev mute\ndelete table netdev mute\nadd table netdev mute\n");
+        for port in nodes.iter().flat_map(|&node| Network::ALL.map(|network| port(network, node))) {
+            rules += &format!(
+                "add chain netdev mute {port} {{ type filter hook ingress device \"{port}\" priority 0; }}\n\
+                 add rule netdev mute {port} drop\n"
+            );
+        }
+        let switch = format!("--net=/run/netns/{}", self.space("switch"));
+        run(Command::new("nsenter").args([&switch, "nft", &rules])).map(drop)
     }
 
     fn drop_on_arrival(&self, what: Option<String>) -> Result<()> {

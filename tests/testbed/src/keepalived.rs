@@ -4,13 +4,28 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 
 use crate::switch::Network;
-use crate::{Result, files};
+use crate::{Result, Testbed, files};
 
 /// keepalived's file in a node's `etc`, and as the node sees it.
 pub(crate) const FILE: &str = "keepalived.conf";
 pub(crate) const CONFIGURATION: &str = "/etc/ctdb/keepalived.conf";
 /// Where a node has this file in its `etc`, keepalived goes by it.
 pub(crate) const GIVEN: &str = "keepalived.given";
+
+impl Testbed {
+    /// From its next start every keepalived has real-time scheduling and locked memory, as `standind` has by default.
+    ///
+    /// # Errors
+    ///
+    /// A file cannot be read or written.
+    pub fn prioritise_keepalived(&self, advert_ms: u32) -> Result<()> {
+        (0..self.len()).try_for_each(|node| {
+            let file = self.write_keepalived_file(node, advert_ms)?;
+            let text = files::read(&file)? + "global_defs {\n  vrrp_rt_priority 1\n  vrrp_no_swap\n}\n";
+            files::put(&file.with_file_name(GIVEN), &text)
+        })
+    }
+}
 
 /// Writes its file, from those that CTDB reads. Adverts go over the private network, as CTDB's packets do.
 pub(crate) fn configure(etc: &Path, node: usize, advert_ms: u32) -> Result<()> {

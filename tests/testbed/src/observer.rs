@@ -54,7 +54,7 @@ impl Observer {
     ///
     /// The observer's namespace cannot be entered, or its packet socket does not open.
     pub fn start(bed: &Testbed) -> Result<Self> {
-        Self::with(bed, |Sighting { address, nodes, .. }| {
+        Self::with(bed, EVERY, |Sighting { address, nodes, .. }| {
             eprintln!("{SAFETY_VIOLATION}split brain: nodes {nodes:?} answered for {address}");
         })
     }
@@ -65,18 +65,27 @@ impl Observer {
     ///
     /// As [`start`](Self::start).
     pub fn allowing_split_brain(bed: &Testbed) -> Result<Self> {
-        Self::with(bed, |_| {})
+        Self::with(bed, EVERY, |_| {})
     }
 
-    fn with(bed: &Testbed, on_split_brain: fn(&Sighting)) -> Result<Self> {
+    /// The same for a few addresses, at a shorter interval and with real-time scheduling.
+    ///
+    /// # Errors
+    ///
+    /// As [`start`](Self::start).
+    pub fn precise(bed: &Testbed, every: Duration) -> Result<Self> {
+        Self::with(bed, every, |_| {})
+    }
+
+    fn with(bed: &Testbed, every: Duration, on_split_brain: fn(&Sighting)) -> Result<Self> {
         let opened = netns::inside(&bed.space("observer"), open)?;
         let (socket, mac) =
             opened.map_err(|why| Error::new(format!("the observer's packet socket: {why}")))?;
         let seen: Seen = bed.addresses().iter().map(|&address| (address, Vec::new())).collect();
         let seen = Arc::new(Mutex::new(seen));
         let (shared, addresses) = (Arc::clone(&seen), bed.addresses().to_vec());
-        let asker = Background::default()
-            .with(move |stop| look(&socket, mac, &addresses, &shared, on_split_brain, stop));
+        let asker = Background::realtime_if(every < EVERY)
+            .with(move |stop| look(&socket, mac, &addresses, every, &shared, on_split_brain, stop));
         Ok(Self { seen, _asker: asker })
     }
 
@@ -138,6 +147,7 @@ fn look(
     socket: &OwnedFd,
     mac: [u8; 6],
     addresses: &[Ipv4Addr],
+    every: Duration,
     seen: &Mutex<Seen>,
     on_split_brain: fn(&Sighting),
     stop: &AtomicBool,
@@ -148,10 +158,14 @@ fn look(
             // One question more or less: the next is 100 ms away.
             let _ = send(socket.as_raw_fd(), &question(mac, address), MsgFlags::empty());
         }
+        if every < EVERY {
+            // The socket's timeout is too coarse, and this wakes the thread only once.
+            std::thread::sleep(every.saturating_sub(asked.elapsed()));
+        }
         let mut round: BTreeMap<Ipv4Addr, BTreeSet<usize>> = BTreeMap::new();
         loop {
             // What has come is read to the end, however late: in the next round it would look like a second host.
-            let over = asked.elapsed() >= EVERY;
+            let over = asked.elapsed() >= every;
             let flags = if over { MsgFlags::MSG_DONTWAIT } else { MsgFlags::empty() };
             let mut bytes = [0; 128];
             let got = recv(socket.as_raw_fd(), &mut bytes, flags);

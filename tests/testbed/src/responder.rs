@@ -18,10 +18,10 @@ pub(crate) const PORT: u16 = 7077;
 const LOOK: Duration = Duration::from_millis(50);
 
 /// One thread a node, until dropped.
-pub(crate) fn start(spaces: impl Iterator<Item = String>) -> Background {
+pub(crate) fn start(spaces: impl Iterator<Item = String>, realtime: bool) -> Background {
     let add =
         |all: Background, (node, space): (usize, String)| all.with(move |stop| respond(node, &space, stop));
-    spaces.enumerate().fold(Background::default(), add)
+    spaces.enumerate().fold(Background::realtime_if(realtime), add)
 }
 
 /// Answers with the node's number and the question. A node that was switched off comes back in another

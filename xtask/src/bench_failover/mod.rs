@@ -12,6 +12,7 @@ use clap::builder::RangedU64ValueParser;
 use standin_testbed::{Error, Options, Program};
 
 use self::situations::{Setup, Situation, measure};
+pub(crate) use self::tables::spread;
 use self::tables::{beside_table, table};
 use crate::busy::Busy;
 use crate::cluster::Shape;
@@ -167,7 +168,11 @@ fn staggered<T: Send>(
 }
 
 /// Does `work` for each place in a thread of its own, each begun after a pause, and collects the results.
-fn side_by_side<T: Send>(count: usize, pause: Duration, work: impl Fn(usize) -> T + Sync) -> Vec<T> {
+pub(crate) fn side_by_side<T: Send>(
+    count: usize,
+    pause: Duration,
+    work: impl Fn(usize) -> T + Sync,
+) -> Vec<T> {
     let work = &work;
     thread::scope(|scope| {
         let begin = |place| {

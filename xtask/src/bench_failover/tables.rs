@@ -42,7 +42,7 @@ pub(super) fn with_range(values: &[f64]) -> String {
 }
 
 /// Least, median and most.
-pub(super) fn spread(values: &[f64]) -> [f64; 3] {
+pub(crate) fn spread(values: &[f64]) -> [f64; 3] {
     let mut sorted = values.to_vec();
     sorted.sort_by(f64::total_cmp);
     let median = f64::midpoint(sorted[(sorted.len() - 1) / 2], sorted[sorted.len() / 2]);

@@ -1,0 +1,101 @@
+//! Three hosts with one address, run by Standin or by keepalived.
+
+use std::net::Ipv4Addr;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+use standin_testbed::{Error, Options, Program, Testbed};
+
+const HOSTS: usize = 3;
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL: Duration = Duration::from_millis(500);
+
+/// One row of the tables.
+pub(super) struct Cluster {
+    pub(super) title: String,
+    pub(super) bed: Testbed,
+}
+
+impl Cluster {
+    pub(super) fn standin(name: &str, program: &Program, timing: &str, key: bool) -> Result<Self, Error> {
+        let mut bed = up(name, program)?;
+        let key_file = if key { bed.make_key()? } else { "" };
+        bed.go_by(&bed.cluster_file(&format!("timing = {timing:?}\n{key_file}")))?;
+        bed.start_all()?;
+        Ok(Self { title: format!("Standin, `{timing}`{}", if key { ", with a key" } else { "" }), bed })
+    }
+
+    pub(super) fn keepalived(name: &str, advert_ms: u32) -> Result<Self, Error> {
+        let bed = up(name, &Program::Keepalived { advert_ms })?;
+        bed.prioritise_keepalived(advert_ms)?;
+        bed.start_all()?;
+        Ok(Self { title: format!("keepalived, {advert_ms} ms"), bed })
+    }
+
+    pub(super) fn address(&self) -> Ipv4Addr {
+        self.bed.addresses()[0]
+    }
+
+    fn is_keepalived(&self) -> bool {
+        matches!(self.bed.program(0), Program::Keepalived { .. })
+    }
+
+    /// Waits until one host has the address; with keepalived, the host with the highest priority.
+    pub(super) fn wait_until_served(&self) -> Result<(), Error> {
+        retry(|| {
+            let mut holders = Vec::new();
+            for host in 0..HOSTS {
+                holders.extend(self.bed.reachable_on(host)?.iter().map(|_| host));
+            }
+            match holders[..] {
+                [host] if host == 0 || !self.is_keepalived() => Ok(()),
+                _ => Err(Error::new(format!("{}: the address is on the hosts {holders:?}", self.title))),
+            }
+        })
+    }
+
+    /// Waits until all hosts are up, and has the leader or a follower hold the address; returns that host. keepalived's
+    /// holder is always its leader.
+    pub(super) fn place(&self, on_leader: bool) -> Result<usize, Error> {
+        if self.is_keepalived() {
+            return self.wait_until_served().map(|()| 0);
+        }
+        retry(|| {
+            let status = self.command(&["status"])?;
+            let mut nodes = status["nodes"].as_array().into_iter().flatten();
+            let leader =
+                nodes.position(|node| node["leads"] == true).ok_or(Error::new("there is no leader"))?;
+            let host = if on_leader { leader } else { (leader + 1) % HOSTS };
+            self.command(&["move", &self.address().to_string(), &host.to_string()]).map(|_| host)
+        })
+    }
+
+    /// Runs `standin` on the first host; an error unless it succeeds.
+    fn command(&self, arguments: &[&str]) -> Result<Value, Error> {
+        let program = self.bed.standin()?.get_program().to_string_lossy().into_owned();
+        let output = self.bed.command(0, &program)?.args(arguments).arg("--json").output();
+        let output = output.map_err(|why| Error::new(format!("{program}: {why}")))?;
+        serde_json::from_slice(&output.stdout).ok().filter(|_| output.status.success()).ok_or_else(|| {
+            let text = [output.stdout, output.stderr].concat();
+            Error::new(format!("standin {}: {}", arguments[0], String::from_utf8_lossy(&text)))
+        })
+    }
+}
+
+fn up(name: &str, program: &Program) -> Result<Testbed, Error> {
+    if Testbed::exists(name) {
+        return Err(Error::new(format!("a cluster {name} is up already: choose another --name")));
+    }
+    Testbed::up(name, &Options { public: 1, ..Options::new(HOSTS, program) })
+}
+
+fn retry<T>(attempt: impl Fn() -> Result<T, Error>) -> Result<T, Error> {
+    let start = Instant::now();
+    loop {
+        match attempt() {
+            Err(_) if start.elapsed() < START_TIMEOUT => sleep(POLL),
+            result => return result,
+        }
+    }
+}

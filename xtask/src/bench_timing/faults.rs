@@ -1,0 +1,130 @@
+//! CPU use at rest, and downtime when the holder loses power or its daemon is killed.
+
+use std::hash::{BuildHasher as _, RandomState};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use standin_testbed::{Client, Error, Observer, Program};
+
+use super::cluster::Cluster;
+use super::{Args, INTERVAL, Measure, for_each, load_average};
+use crate::bench_failover::spread;
+
+/// Time for a host that has started to become a full member.
+const SETTLE: Duration = Duration::from_secs(2);
+const FAILOVER_TIMEOUT: Duration = Duration::from_secs(40);
+/// How long the client and the observer go on after a failover.
+const AFTERWARDS: Duration = Duration::from_millis(100);
+
+/// What one fault did.
+#[derive(Clone, Copy)]
+struct Run {
+    hit_leader: bool,
+    downtime: f64,
+    split_brain: bool,
+}
+
+/// Measures and prints a table for each figure. `other` is only measured at rest.
+pub(super) fn run(mut clusters: Vec<Cluster>, other: Option<Cluster>, args: &Args) -> Result<(), Error> {
+    if args.measure.contains(&Measure::Rest) {
+        let count = clusters.len();
+        clusters.extend(other.map(|other| Cluster { title: "the other standind, `normal`".into(), ..other }));
+        at_rest(&clusters, Duration::from_secs(args.seconds.into()))?;
+        clusters.truncate(count);
+    }
+    for (fault, title) in
+        [(Measure::Power, "the holder loses power"), (Measure::Killed, "its daemon is killed")]
+    {
+        if !args.measure.contains(&fault) {
+            continue;
+        }
+        let mut runs = vec![Vec::new(); clusters.len()];
+        let measured = (0..args.runs).try_for_each(|run| {
+            let round = round(&mut clusters, fault, run % 2 == 0)?;
+            runs.iter_mut().zip(round).for_each(|(all, one)| all.push(one));
+            Ok(())
+        });
+        println!(
+            "\nDowntime in seconds when {title}; load average {:.1}\n\n\
+             | program | runs | median | worst | median, leader | median, follower | runs with split brain |\n\
+             |---|---|---|---|---|---|---|",
+            load_average()
+        );
+        clusters
+            .iter()
+            .zip(&runs)
+            .for_each(|(cluster, runs)| println!("| {} | {} |", cluster.title, cells(runs)));
+        measured?;
+    }
+    Ok(())
+}
+
+fn at_rest(clusters: &[Cluster], length: Duration) -> Result<(), Error> {
+    sleep(SETTLE * 3);
+    let shares = for_each(clusters, |_, Cluster { bed, .. }| {
+        let used =
+            || (0..bed.len()).map(|host| Ok(bed.usage(host)?.processor)).sum::<Result<Duration, Error>>();
+        let (before, start) = (used()?, Instant::now());
+        sleep(length);
+        Ok(100.0 * used()?.saturating_sub(before).div_duration_f64(start.elapsed()) / bed.len() as f64)
+    })?;
+    println!(
+        "\nAt rest; load average {:.1}\n\n| program | CPU per host, % of a core |\n|---|---|",
+        load_average()
+    );
+    clusters.iter().zip(shares).for_each(|(cluster, share)| println!("| {} | {share:.3} |", cluster.title));
+    Ok(())
+}
+
+/// One fault in every cluster. Hosts are removed and started only when all have failed over: that takes a lock in the
+/// kernel which adding an address needs too.
+fn round(clusters: &mut [Cluster], fault: Measure, hit_leader: bool) -> Result<Vec<Run>, Error> {
+    let holders = for_each(clusters, |_, cluster| cluster.place(hit_leader))?;
+    sleep(SETTLE / 2);
+    let runs = for_each(clusters, |place, cluster| fail(cluster, holders[place], fault, hit_leader))?;
+    if fault == Measure::Power {
+        for (Cluster { bed, .. }, &holder) in clusters.iter_mut().zip(&holders) {
+            bed.power_off(holder)?;
+            bed.mute(&[])?;
+            bed.power_on(holder)?;
+        }
+    }
+    for_each(clusters, |place, cluster| cluster.bed.start(holders[place]))?;
+    sleep(SETTLE);
+    Ok(runs)
+}
+
+fn fail(cluster: &Cluster, holder: usize, fault: Measure, hit_leader: bool) -> Result<Run, Error> {
+    let (bed, address) = (&cluster.bed, cluster.address());
+    let (client, observer) = (Client::precise(bed, &[address], INTERVAL)?, Observer::precise(bed, INTERVAL)?);
+    client.wait(Instant::now(), FAILOVER_TIMEOUT, |all| all[0].1 == Some(holder))?;
+    // At any moment between two heartbeats.
+    sleep(Duration::from_micros(RandomState::new().hash_one(holder) % 1_000_000));
+    let start = Instant::now();
+    if fault == Measure::Power { bed.mute(&[holder]) } else { bed.kill(holder) }?;
+    client.wait(start, FAILOVER_TIMEOUT, |all| all[0].1.is_some_and(|host| host != holder))?;
+    sleep(AFTERWARDS);
+    Ok(Run {
+        hit_leader: hit_leader || matches!(bed.program(0), Program::Keepalived { .. }),
+        downtime: client.longest_gap(address, start, Instant::now()).length().as_secs_f64(),
+        split_brain: !observer.ever_twice().is_empty(),
+    })
+}
+
+fn cells(runs: &[Run]) -> String {
+    const MEDIAN: usize = 1;
+    const WORST: usize = 2;
+    let figure = |which: usize, hit_leader: Option<bool>| {
+        let chosen = runs.iter().filter(|run| hit_leader.is_none_or(|wanted| run.hit_leader == wanted));
+        let times: Vec<f64> = chosen.map(|run| run.downtime).collect();
+        if times.is_empty() { "-".to_owned() } else { format!("{:.3}", spread(&times)[which]) }
+    };
+    let figures =
+        [figure(MEDIAN, None), figure(WORST, None), figure(MEDIAN, Some(true)), figure(MEDIAN, Some(false))];
+    format!(
+        "{} | {} | {}",
+        runs.len(),
+        figures.join(" | "),
+        runs.iter().filter(|run| run.split_brain).count()
+    )
+}
