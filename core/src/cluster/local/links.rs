@@ -112,6 +112,9 @@ impl LocalAddresses {
         }
         missing.retain(|place| self.reconciler.step(place, Vec::new()).then == Then::Add);
         for place in &missing {
+            if !self.held.contains_key(&address) {
+                cx.notice(Notice::Acquiring { address, interface: place.interface.clone() });
+            }
             // The announcements begin anew once it is there.
             self.stop_announcing(address);
             self.reconciler.started(address);
