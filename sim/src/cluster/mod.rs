@@ -66,7 +66,7 @@ impl Kit for ClusterKit {
     const SPARED: &'static [&'static str] = &["scripts", "lock-lost", "lock-stall", "lock-reach"];
     const SIZES: [u32; 8] = seeds::HOSTS;
     const ALWAYS_DENSE: bool = true;
-    const DENSE_LENGTH: (Duration, Duration) = (Duration::from_secs(12), Duration::from_secs(40));
+    const DENSE_LENGTH: (Duration, Duration) = (Duration::from_secs(12), Duration::from_secs(33));
     const SEQUENCES: &'static [&'static str] = &seeds::SEQUENCE_NAMES;
     const PROMISES: &'static [Promise] = check::PROMISES;
     const SPLIT_BRAIN: Option<&'static str> = Some(

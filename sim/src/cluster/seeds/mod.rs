@@ -90,7 +90,7 @@ const SEQUENCES: [Sequence; 46] = [
     sequence("undo-removal", |it| when(it.nodes.len() > 2, 3), membership::undo_removal),
     sequence(
         "replace-all",
-        |it| when(it.nodes.len() == 3 && !it.spares().is_empty(), 3),
+        |it| when(it.nodes.len() == 3 && !it.spares().is_empty(), 12),
         lost_lists::replace_all,
     ),
     sequence(
