@@ -44,4 +44,6 @@ plants! {
     LossClearsAll "loss-clears-all",
     /// A node that takes a master's place has forgotten what it replicated.
     WinnerForgets "winner-forgets",
+    /// The quorum shrinks when voters lose their slots, and their votes still count.
+    FormerVotersCount "former-voters-count",
 }

@@ -88,6 +88,7 @@ impl Kit for GossipKit {
         (Plant::WriteNotPassedOn.name(), 50),
         (Plant::LossClearsAll.name(), 100),
         (Plant::WinnerForgets.name(), 200),
+        (Plant::FormerVotersCount.name(), 5_000),
     ];
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {

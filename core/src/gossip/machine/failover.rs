@@ -39,18 +39,30 @@ impl Gossip {
         match self.election.stage(now, timeout) {
             Stage::Planned => {}
             Stage::Due => self.request_votes(out, manual),
-            Stage::Asked { votes } => {
-                let needed = self.quorum() - u32::from(self.config.plants.has(Plant::QuorumOneLess));
-                if votes >= needed {
+            Stage::Asked => {
+                let (votes, needed) = self.tally();
+                if votes >= needed - u32::from(self.config.plants.has(Plant::QuorumOneLess)) {
                     self.win_election(now, out, votes);
                 }
             }
             Stage::Late => {
-                if let Some((epoch, votes)) = self.election.expire() {
-                    out.notice(Notice::ElectionExpired { epoch, votes, needed: self.quorum() });
+                if let Some(epoch) = self.election.expire() {
+                    let (votes, needed) = self.tally();
+                    out.notice(Notice::ElectionExpired { epoch, votes, needed });
                 }
             }
         }
+    }
+
+    /// The votes that count now, and how many are needed. A winner needs a majority of the owners of slots both when
+    /// it requested votes and now: owners can become replicas meanwhile, and a rival may have won with the old quorum.
+    fn tally(&self) -> (u32, u32) {
+        let voters = self.election.voters();
+        if self.config.plants.has(Plant::FormerVotersCount) {
+            return (voters.len() as u32, self.quorum());
+        }
+        let votes = voters.iter().filter(|&&at| self.table.get(at).is_owner()).count();
+        (votes as u32, self.quorum().max(self.election.quorum()))
     }
 
     /// Our master, if it has slots and failed, or must not have failed.
@@ -119,7 +131,8 @@ impl Gossip {
             let Some(epoch) = self.next_epoch(out) else { return };
             epoch
         };
-        self.election.ask(epoch);
+        let owners = self.table.iter().filter(|(_, node)| node.is_owner()).map(|(at, _)| at).collect();
+        self.election.ask(epoch, owners, self.quorum());
         out.notice(Notice::ElectionStarted { epoch, needed: self.quorum() });
         let bytes = self.begin(Kind::AuthRequest, if manual { FORCEACK } else { 0 }, 0);
         self.broadcast(Kind::AuthRequest, &bytes);
@@ -131,9 +144,11 @@ impl Gossip {
         if !self.table.get(sender).is_owner() || self.table.me().is_master() {
             return;
         }
-        let Some(votes) = self.election.vote(sender, said_in) else { return };
-        let of = self.table.get(sender).id;
-        out.notice(Notice::VoteReceived { of, votes, needed: self.quorum() });
+        if !self.election.vote(sender, said_in) {
+            return;
+        }
+        let (votes, needed) = self.tally();
+        out.notice(Notice::VoteReceived { of: self.table.get(sender).id, votes, needed });
         self.todo |= Todo::ELECTION;
     }
 

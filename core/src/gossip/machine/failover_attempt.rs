@@ -24,6 +24,9 @@ pub(super) struct Election {
     rank: u32,
     /// The epoch that votes were asked for in; none if they were not yet.
     epoch: Option<Epoch>,
+    /// The owners of slots, and their quorum, when votes were requested.
+    electorate: Vec<Ix>,
+    quorum: u32,
     voters: Vec<Ix>,
     /// Why this replica does not stand, once that is in the log.
     barred: Option<NoElectionCause>,
@@ -37,8 +40,8 @@ pub(super) enum Stage {
     Planned,
     /// Votes are to be asked for now.
     Due,
-    /// Votes were asked for, and so many came.
-    Asked { votes: u32 },
+    /// Votes were asked for.
+    Asked,
     /// The attempt took too long.
     Late,
 }
@@ -63,7 +66,7 @@ impl Election {
         if now.since(at) > timeout {
             Stage::Late
         } else if self.epoch.is_some() {
-            Stage::Asked { votes: self.voters.len() as u32 }
+            Stage::Asked
         } else {
             Stage::Due
         }
@@ -78,9 +81,11 @@ impl Election {
         }
     }
 
-    /// Votes are asked for in this epoch.
-    pub(super) fn ask(&mut self, epoch: Epoch) {
+    /// Votes are requested in this epoch, from these owners of slots.
+    pub(super) fn ask(&mut self, epoch: Epoch, electorate: Vec<Ix>, quorum: u32) {
         self.epoch = Some(epoch);
+        self.electorate = electorate;
+        self.quorum = quorum;
         self.voters.clear();
     }
 
@@ -89,20 +94,32 @@ impl Election {
         self.epoch
     }
 
-    /// An owner of slots votes for us. Returns how many did, if this vote counts and is a new one.
-    pub(super) fn vote(&mut self, by: Ix, said_in: Epoch) -> Option<u32> {
-        if self.epoch.is_none_or(|epoch| said_in < epoch) || self.voters.contains(&by) {
-            return None;
+    /// Records a vote. Returns whether it is new, and of this election.
+    pub(super) fn vote(&mut self, by: Ix, said_in: Epoch) -> bool {
+        let counts = self.epoch.is_some_and(|epoch| said_in >= epoch)
+            && self.electorate.contains(&by)
+            && !self.voters.contains(&by);
+        if counts {
+            self.voters.push(by);
         }
-        self.voters.push(by);
-        Some(self.voters.len() as u32)
+        counts
     }
 
-    /// Too few voted in time. Returns the epoch and their number, once.
-    pub(super) fn expire(&mut self) -> Option<(Epoch, u32)> {
+    /// The nodes that have voted for us.
+    pub(super) fn voters(&self) -> &[Ix] {
+        &self.voters
+    }
+
+    /// The quorum when votes were requested.
+    pub(super) const fn quorum(&self) -> u32 {
+        self.quorum
+    }
+
+    /// Too few voted in time. Returns the epoch, once.
+    pub(super) fn expire(&mut self) -> Option<Epoch> {
         let epoch = self.epoch?;
         let first = !core::mem::replace(&mut self.expired, true);
-        first.then_some((epoch, self.voters.len() as u32))
+        first.then_some(epoch)
     }
 
     /// What keeps us from standing, if anything does. Returns it if it did not before.
@@ -113,6 +130,7 @@ impl Election {
 
     /// A node is no longer known: its place may be another's soon.
     pub(super) fn forget(&mut self, at: Ix) {
+        self.electorate.retain(|&owner| owner != at);
         self.voters.retain(|&voter| voter != at);
     }
 }
@@ -131,20 +149,21 @@ mod tests {
         election.give_way(2);
         assert_eq!(election.stage(start + Duration::from_millis(1_999), TIMEOUT), Stage::Planned);
         assert_eq!(election.stage(start + Duration::from_secs(2), TIMEOUT), Stage::Due);
-        election.ask(Epoch(3));
+        election.ask(Epoch(3), Vec::new(), 1);
         election.give_way(5);
-        assert_eq!(election.stage(start + Duration::from_secs(2), TIMEOUT), Stage::Asked { votes: 0 });
+        assert_eq!(election.stage(start + Duration::from_secs(2), TIMEOUT), Stage::Asked);
     }
 
     #[test]
     fn vote_counts_once_and_in_its_epoch_only() {
         let mut election = Election::planned(Instant::START, 0);
-        let [one, two] = [1, 2].map(Ix::at_number);
-        assert_eq!(election.vote(one, Epoch(3)), None, "not asked for yet");
-        election.ask(Epoch(3));
-        let votes =
-            [(one, 2), (one, 3), (one, 3), (two, 4)].map(|(by, epoch)| election.vote(by, Epoch(epoch)));
-        assert_eq!(votes, [None, Some(1), None, Some(2)]);
-        assert_eq!((election.expire(), election.expire()), (Some((Epoch(3), 2)), None), "told once");
+        let [one, two, newcomer] = [1, 2, 3].map(Ix::at_number);
+        assert!(!election.vote(one, Epoch(3)), "not asked for yet");
+        election.ask(Epoch(3), [one, two].into(), 2);
+        let votes = [(one, 2), (one, 3), (one, 3), (two, 4), (newcomer, 3)];
+        let counted = votes.map(|(by, epoch)| election.vote(by, Epoch(epoch)));
+        assert_eq!(counted, [false, true, false, true, false]);
+        assert_eq!(election.voters(), [one, two]);
+        assert_eq!((election.expire(), election.expire()), (Some(Epoch(3)), None), "told once");
     }
 }

@@ -28,8 +28,8 @@ pub(super) struct ElectionWins {
     won: SortedMap<(u32, Epoch), (NodeId, SortedSet<NodeId>)>,
     /// Each candidate's epoch, the master that it means to replace, and by which epoch that master claimed.
     stands: SortedMap<HostId, Candidacy>,
-    /// By epoch and candidate: the hosts that voted for it.
-    granted: SortedMap<(Epoch, NodeId), SortedSet<HostId>>,
+    /// By epoch and candidate: the hosts that voted for it, and their ids then.
+    granted: SortedMap<(Epoch, NodeId), SortedMap<HostId, NodeId>>,
     suspicion: Suspicion,
     looked: u64,
 }
@@ -69,7 +69,7 @@ impl ElectionWins {
 
     /// Whether a node voted for both in an epoch.
     fn voters_of_both(&self, epoch: Epoch, one: NodeId, other: NodeId) -> bool {
-        let voters = |of| self.granted.get(&(epoch, of)).into_iter().flatten();
+        let voters = |of| self.granted.get(&(epoch, of)).into_iter().flat_map(SortedMap::keys);
         voters(one).any(|voter| voters(other).any(|also| also == voter))
     }
 
@@ -80,11 +80,19 @@ impl ElectionWins {
         }
         self.looked += 1;
         let (me, size) = (node.id(), node.size());
+        let size = size.max(stand.owners.len() as u32);
         let quorum = size / 2 + 1;
-        let given = self.granted.get(&(stand.epoch, me)).map_or(0, SortedSet::len) as u32;
+        // The master that the winner replaces votes in a manual failover, and has just lost its slots.
+        let table = node.table();
+        let is_owner = |id: &&NodeId| {
+            stand.of.is_some_and(|(master, _)| master == **id)
+                || table.find(id).is_some_and(|at| table.get(at).is_owner())
+        };
+        let voters = self.granted.get(&(stand.epoch, me)).into_iter().flat_map(SortedMap::values);
+        let given = voters.filter(is_owner).count() as u32;
         if votes < quorum || given < quorum {
             let what = format!(
-                "{host} won epoch {} with {votes} votes, {given} of them given; {quorum} of {size} are a majority",
+                "{host} won epoch {} with {votes} votes, {given} of them given by owners of slots; {quorum} of {size} are a majority",
                 stand.epoch
             );
             return Err(Violation::safety("winner-has-majority", what));
@@ -135,7 +143,7 @@ impl Checker<Gossip> for ElectionWins {
                 self.stands.insert(host, Candidacy { epoch: *epoch, of, owners: owners.collect() });
             }
             Notice::VoteGranted { to, epoch } => {
-                self.granted.entry((*epoch, *to)).or_default().insert(host);
+                self.granted.entry((*epoch, *to)).or_default().insert(host, machine.id());
             }
             Notice::Promoted { epoch, votes } => return self.promoted(machine, host, *epoch, *votes),
             _ => {}
