@@ -326,3 +326,27 @@ fn no_packet_cut_or_changed_anywhere_breaks_the_machine() {
         }
     }
 }
+
+#[test]
+fn a_light_message_counts_only_on_the_connection_of_a_known_node() {
+    let golden = Golden::load();
+    let mut node = golden.node();
+    let client = node.client();
+    node.command(client, "SUBSCRIBE a");
+    let light = b"RCmb\0\0\0\x1b\0\x01\0\0\x80\x04\0\0\0\0\0\x01\0\0\0\x02ahi";
+    let stranger = node.dialled();
+    node.bytes(stranger, light);
+    assert!(node.said(client).is_empty());
+
+    let member = plays(&mut node, &golden, 2);
+    assert_ne!(Packet::read(&node.said(member)[0]).unwrap().flags.bits() & 2048, 0, "the header is offered");
+    light.chunks(5).for_each(|piece| node.bytes(member, piece));
+    assert_eq!(node.said(client).concat(), b"*3\r\n$7\r\nmessage\r\n$1\r\na\r\n$2\r\nhi\r\n");
+    assert!(node.closed.is_empty());
+
+    // No other type may be that short.
+    let mut ping = *light;
+    ping[13] = 0;
+    node.bytes(member, &ping);
+    assert_eq!(node.closed, [member]);
+}

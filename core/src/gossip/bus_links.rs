@@ -30,6 +30,8 @@ pub(super) struct BusLink {
     pub(super) inbound: bool,
     /// Bytes can be sent.
     pub(super) open: bool,
+    /// Published messages are sent with the light header.
+    pub(super) light: bool,
     pub(super) since: Instant,
     /// When anything last came.
     pub(super) heard: Instant,
@@ -82,6 +84,7 @@ impl BusLinks {
             node: Some(node),
             inbound: false,
             open: false,
+            light: false,
             since: now,
             heard: now,
             remote: Some(to.ip()),
@@ -98,6 +101,7 @@ impl BusLinks {
             node: None,
             inbound: true,
             open: true,
+            light: false,
             since: now,
             heard: now,
             remote: from.ip(),

@@ -12,6 +12,7 @@ mod log_times;
 mod malformed_input;
 mod network;
 mod node_roles;
+mod published_messages;
 mod server_versions;
 mod slot_migration;
 mod standind_cluster;

@@ -16,7 +16,11 @@ use super::tls::member_over_tls;
 
 /// What the manual calls each story, in its order, and what it says of servers without it.
 const STORIES: &[(&str, &str, &str)] = &[
-    ("joins_and_moves_slots", "joins with `--cluster add-node`; `reshard` moves slots to it and back", ""),
+    (
+        "joins_and_moves_slots",
+        "joins with `--cluster add-node`; passes published messages on; `reshard` moves slots to it and back",
+        "",
+    ),
     ("its_vote_decides", "its vote decides who replaces a dead master", ""),
     (
         "all_start_again",
@@ -106,6 +110,7 @@ fn joins_and_moves_slots(mut cluster: Cluster) {
     let moved = format!("-MOVED 0 {}", cluster.address(1));
     cluster.wait("it follows", |it| it.ask(witness, "GET 3560").as_ref() == Some(&moved));
     assert_eq!(cluster.ask(1, "GET 3560").as_deref(), Some("value"));
+    super::published_messages::exchange(&cluster, 0, witness);
     cluster.reshard(witness, 1, 1);
     cluster.wait_checked(&all);
     cluster.wait("three votes", |it| it.info(0, "cluster_size") == "3");

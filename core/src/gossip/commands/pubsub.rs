@@ -8,7 +8,6 @@ use super::super::machine::Gossip;
 use super::super::resp::{ARGUMENT_COST, ReplyWriter, Resp};
 use super::super::slots::key_slot;
 use super::super::table::Ix;
-use super::super::wire::{self, Kind};
 use super::Clients;
 use super::command_spec::{CommandSpec, Flags};
 use super::command_table::row;
@@ -179,11 +178,7 @@ impl Gossip {
 pub(super) fn publish(machine: &mut Gossip, call: &mut Request<'_>, topic: Topic) -> Outcome {
     let (sharded, channel, message) = (topic == Shard, call.word(1), call.word(2));
     let here = machine.publish(sharded, channel, message);
-    let kind = if sharded { Kind::PublishShard } else { Kind::Publish };
-    let mut bytes = machine.begin(kind, 0, channel.len() + message.len() + 8);
-    wire::push_publish(&mut bytes, channel, message);
-    let told = if sharded { machine.tell_shard(kind, &bytes) } else { machine.broadcast(kind, &bytes) };
-    machine.clients.spent += told * bytes.len();
+    machine.clients.spent += machine.send_publication(sharded, channel, message);
     call.integer(here as i64)
 }
 

@@ -7,6 +7,7 @@ use core::net::{IpAddr, SocketAddr};
 use super::super::config::Config;
 use super::super::notice::Notice;
 use super::super::table::{Ix, Node};
+use super::super::wire::{HEADER, light_kind};
 use super::{Gossip, Out};
 use crate::bytes::DecodeError;
 use crate::machine::{Effect, Endpoint, How, LinkId, Why};
@@ -82,6 +83,9 @@ impl Gossip {
         let (from, is_stranger) = (known.remote, known.node.is_none());
         let error = match known.buffer.next_frame(bytes) {
             Ok(None) if is_stranger => self.too_much_held(link)?,
+            Ok(Some(frame)) if frame.len() < HEADER && light_kind(&frame).is_none() => {
+                DecodeError::BadValue { field: "totlen", value: frame.len() as u64 }
+            }
             Ok(frame) => return frame,
             Err(error) => error,
         };

@@ -4,7 +4,7 @@ use super::super::notice::{Notice, PacketProblem, UnknownFeature};
 use super::super::plant::Plant;
 use super::super::table::Ix;
 use super::super::types::NodeFlags;
-use super::super::wire::{Body, ClientAddress, Extensions, Kind, Packet, PacketError};
+use super::super::wire::{self, ACCEPTS_LIGHT, Body, ClientAddress, Extensions, Kind, Packet, PacketError};
 use super::{Gossip, Out, Todo};
 use crate::machine::LinkId;
 use crate::time::Instant;
@@ -35,6 +35,9 @@ impl Gossip {
         link: LinkId,
         frame: &'f [u8],
     ) -> Option<Publication<'f>> {
+        if let Some(kind) = wire::light_kind(frame) {
+            return self.receive_light(now, out, link, kind, frame);
+        }
         if let Some(kind) = Packet::kind_of(frame) {
             self.traffic.count_received(kind);
         }
@@ -93,6 +96,23 @@ impl Gossip {
             (Body::Module { .. }, _) => {}
         }
         None
+    }
+
+    /// A published message with the light header. It counts only on the connection of a known node.
+    fn receive_light<'f>(
+        &mut self,
+        now: Instant,
+        out: Out<'_>,
+        link: LinkId,
+        kind: Kind,
+        frame: &'f [u8],
+    ) -> Option<Publication<'f>> {
+        self.traffic.count_received(kind);
+        let body = wire::read_light(kind, frame).inspect_err(|why| self.refused(out, link, why)).ok()?;
+        let sender = self.links.get(link)?.node.filter(|&at| !self.table.get(at).in_handshake())?;
+        self.table.get_mut(sender).data_received = now.into();
+        let Body::Publish { channel, message } = body else { return None };
+        Some(Publication { sharded: kind == Kind::PublishShard, channel, message })
     }
 
     fn refused(&self, out: Out<'_>, link: LinkId, refused: &PacketError) {
@@ -172,6 +192,12 @@ impl Gossip {
         }
         if kind == Kind::Pong && !way.inbound {
             self.answered(now, out, at);
+            // Valkey closes a connection on which a light header arrives before it knows the sender. It does know us
+            // once it has connected to us and answered on this connection.
+            let light = packet.flags.contains(ACCEPTS_LIGHT) && self.table.get(at).inbound.is_some();
+            if let Some(link) = self.links.get_mut(way.link) {
+                link.light = light;
+            }
         }
         self.learn_role(out, at, packet);
         self.receive_slot_claim(out, at, packet);

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use super::super::config::Role;
 use super::super::table::Ix;
 use super::super::types::NodeId;
-use super::super::wire::{self, Header, Kind, PAUSED};
+use super::super::wire::{self, ACCEPTS_LIGHT, Header, Kind, PAUSED};
 use super::Gossip;
 use crate::machine::LinkId;
 
@@ -32,7 +32,7 @@ impl Gossip {
             sender: me.id,
             replica_of,
             announced_ip: self.config.announce_ip,
-            flags: me.flags,
+            flags: me.flags | ACCEPTS_LIGHT,
             state_ok: self.health.state.is_ok(),
             mflags: [flags | paused, 0, 0],
         };
@@ -87,24 +87,38 @@ impl Gossip {
             .collect()
     }
 
-    /// Sends the same message to all nodes. Returns how many they are.
-    pub(in super::super) fn broadcast(&mut self, kind: Kind, bytes: &[u8]) -> usize {
-        let audience = self.broadcast_targets();
-        for &at in &audience {
+    /// Sends the same message to all nodes.
+    pub(super) fn broadcast(&mut self, kind: Kind, bytes: &[u8]) {
+        for at in self.broadcast_targets() {
             self.send_to(at, kind, bytes.to_vec());
         }
-        audience.len()
     }
 
-    /// Sends the same to our master and its other replicas, or to our replicas.
-    pub(in super::super) fn tell_shard(&mut self, kind: Kind, bytes: &[u8]) -> usize {
+    /// Passes a client's message on to all nodes, or to those of our shard. Returns how many bytes that takes.
+    pub(in super::super) fn send_publication(
+        &mut self,
+        sharded: bool,
+        channel: &[u8],
+        message: &[u8],
+    ) -> usize {
+        let kind = if sharded { Kind::PublishShard } else { Kind::Publish };
         let head = self.speaks_for();
         let mut audience = self.broadcast_targets();
-        audience.retain(|&at| at == head || self.table.get(at).master == Some(head));
-        for &at in &audience {
-            self.send_to(at, kind, bytes.to_vec());
+        audience.retain(|&at| !sharded || at == head || self.table.get(at).master == Some(head));
+        let mut spent = 0;
+        for at in audience {
+            let link = self.table.get(at).outbound.and_then(|link| self.links.get(link));
+            let bytes = if link.is_some_and(|link| link.light) {
+                wire::begin_light(kind, channel, message)
+            } else {
+                let mut bytes = self.begin(kind, 0, channel.len() + message.len() + 8);
+                wire::push_publish(&mut bytes, channel, message);
+                bytes
+            };
+            spent += bytes.len();
+            self.send_to(at, kind, bytes);
         }
-        audience.len()
+        spent
     }
 
     pub(super) fn broadcast_fail(&mut self, id: NodeId) {

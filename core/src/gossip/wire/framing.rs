@@ -1,6 +1,6 @@
 //! How the bus's stream falls into packets.
 
-use super::HEADER;
+use super::light::LIGHT_HEADER;
 use crate::bytes::{DecodeError, Framing};
 
 /// The longest packet that is taken: 64 MiB. (Our limit: Redis has none.)
@@ -17,7 +17,8 @@ impl Framing for Bus {
     const HEAD: usize = 8;
     const CEILING: usize = PACKET_CEILING;
 
-    /// As Redis, which closes the link on a wrong mark or a length shorter than the header.
+    /// As Redis, which closes the link on a wrong mark or a length shorter than any header. Whether a packet
+    /// may have the light one is known only once its type has arrived.
     #[inline]
     fn frame_length(head: &[u8]) -> Result<usize, DecodeError> {
         let Some(&[a, b, c, d, e, f, g, h]) = head.first_chunk() else {
@@ -28,7 +29,7 @@ impl Framing for Bus {
             return Err(DecodeError::BadValue { field: "sig", value: value.into() });
         }
         let length = u32::from_be_bytes([e, f, g, h]);
-        if length < HEADER as u32 {
+        if length < LIGHT_HEADER as u32 {
             return Err(DecodeError::BadValue { field: "totlen", value: length.into() });
         }
         Ok(length as usize)
@@ -47,7 +48,7 @@ mod tests {
         assert_eq!(next(b"RCmb\x04\x00\x00\x00"), Ok(()));
         let bad = |field, value| Err(DecodeError::BadValue { field, value });
         assert_eq!(next(b"RCma\x00\x00\x08\xd0"), bad("sig", 0x5243_6d61));
-        assert_eq!(next(b"RCmb\x00\x00\x08\xcf"), bad("totlen", 2255));
+        assert_eq!(next(b"RCmb\x00\x00\x00\x0f"), bad("totlen", 15));
         assert_eq!(next(b"RCmb\x00\x00\x00\x00"), bad("totlen", 0));
         let long = DecodeError::TooLong { length: (64 << 20) + 1, ceiling: 64 << 20 };
         assert_eq!(next(b"RCmb\x04\x00\x00\x01"), Err(long));

@@ -9,6 +9,7 @@
 mod body;
 mod framing;
 mod kind;
+mod light;
 mod packet;
 #[cfg(test)]
 mod tests;
@@ -17,6 +18,7 @@ mod write;
 pub use self::body::{Body, ClientAddress, Entries, Entry, Extension, Extensions};
 pub use self::framing::{Bus, PACKET_CEILING};
 pub use self::kind::Kind;
+pub(super) use self::light::{ACCEPTS_LIGHT, begin_light, light_kind, read_light};
 pub use self::packet::{Packet, PacketError};
 pub use self::write::{
     EntryChanges, EntryTemplate, Header, NewEntry, accept_extensions, begin, begin_from, count_entries,
@@ -25,7 +27,7 @@ pub use self::write::{
 };
 pub use crate::compat::gossip_wire::*;
 
-/// Bytes of the header every packet begins with.
+/// Bytes of the header that every packet begins with, except published messages between nodes that accept a light one.
 pub const HEADER: usize = 2256;
 
 /// Bytes of one gossip entry.

@@ -278,14 +278,19 @@ fn wide<const AT: usize>(header: &[u8; HEADER]) -> u64 {
 }
 
 /// Holds a packet's length against its contents.
-struct Check {
-    kind: Kind,
-    totlen: u32,
+pub(super) struct Check {
+    pub(super) kind: Kind,
+    pub(super) totlen: u32,
 }
 
 impl Check {
     /// What follows the header, if it is as long as it says.
-    fn body<'a>(&self, body: &'a [u8], count: u16, extensions: u16) -> Result<Body<'a>, PacketError> {
+    pub(super) fn body<'a>(
+        &self,
+        body: &'a [u8],
+        count: u16,
+        extensions: u16,
+    ) -> Result<Body<'a>, PacketError> {
         let mut from = Reader::new(body);
         let read = match self.kind {
             Kind::Ping | Kind::Pong | Kind::Meet => {
@@ -332,6 +337,7 @@ impl Check {
 
     /// The length that follows from what is there.
     fn computed(&self, body: &[u8], behind: &Reader<'_>) -> u64 {
+        let header = u64::from(self.totlen).saturating_sub(body.len() as u64);
         let mut from = Reader::new(body);
         let length = |from: &mut Reader<'_>| u64::from(from.u32_be().unwrap_or(0));
         let body = match self.kind {
@@ -345,7 +351,7 @@ impl Check {
                 13 + length(&mut from)
             }
         };
-        HEADER as u64 + body
+        header + body
     }
 }
 
