@@ -286,3 +286,26 @@ fn scripts_end_with_the_daemon() {
     drop(runtime);
     assert_in_time!(comes_true(Duration::from_secs(1), || !runs(&id)), "SIGKILL comes at once");
 }
+
+#[tokio::test]
+async fn a_script_that_is_disabled_during_an_event_counts_as_disabled() {
+    let folder = Folder::new("scripts");
+    let second = folder.file("01.b.script");
+    let first = folder.script("00.a.script", &format!("rm {}", second.display()));
+    let scripts = plain();
+    let outcomes =
+        || scripts.last("monitor").unwrap().scripts.iter().map(|ran| ran.outcome).collect::<Vec<_>>();
+
+    folder.script("01.b.script", "exit 1");
+    scripts.list(folder.path()).await.unwrap();
+    assert_eq!([run(&scripts, &first, LONG).await, run(&scripts, &second, LONG).await], [ScriptEnd::Ok; 2]);
+    assert_eq!(outcomes()[1], Outcome::Disabled);
+
+    folder.script("01.b.script", "exit 1");
+    assert_eq!(scripts.event(folder.path(), "monitor", &[], LONG, false).await, EventEnd::Ok);
+    assert_eq!(outcomes()[1], Outcome::Disabled);
+
+    symlink("/there/is/none", folder.file("02.c.script")).unwrap();
+    folder.script("01.b.script", "exit 1");
+    assert_eq!(scripts.event(folder.path(), "monitor", &[], LONG, false).await, EventEnd::Failed);
+}

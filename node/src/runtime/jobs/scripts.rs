@@ -179,7 +179,10 @@ impl Scripts {
     pub async fn run(&self, path: &Path, event: &str, arguments: &[String], limit: Duration) -> ScriptEnd {
         let plan = self.history().plan_of(path);
         let unless_dropped = Cancel { scripts: self, plan };
-        let ran = self.execute(path, event, arguments, limit).await;
+        let mut ran = self.execute(path, event, arguments, limit).await;
+        if plan.is_some() {
+            forgive_removal(path, &mut ran).await;
+        }
         std::mem::forget(unless_dropped);
         let end = ran.outcome.end();
         // The notify script is told of events and belongs to none.
@@ -274,7 +277,9 @@ impl Scripts {
                 continue;
             }
             let left = limit.saturating_sub(begin.elapsed());
-            let ran = self.execute(&directory.join(&script.name), event, arguments, left).await;
+            let path = directory.join(&script.name);
+            let mut ran = self.execute(&path, event, arguments, left).await;
+            forgive_removal(&path, &mut ran).await;
             let outcome = ran.outcome;
             run.push(ran);
             if outcome.is_failure() {
@@ -418,6 +423,15 @@ pub(crate) async fn run_program(
     let (outcome, output) = program.outcome().await;
     let remains = if outcome == Outcome::TimedOut { Some(program.process.end_all().await) } else { None };
     (outcome, output, remains)
+}
+
+/// `ctdb event script disable` removes a link. A script that was listed and is gone when its turn comes therefore counts
+/// as disabled. A dangling link or a missing interpreter is still a failure.
+async fn forgive_removal(path: &Path, ran: &mut Ran) {
+    let is_gone = |path: &Path| path.symlink_metadata().is_err_and(|it| it.kind() == io::ErrorKind::NotFound);
+    if ran.outcome.end() == ScriptEnd::NotStarted && blocking::on_file(path, is_gone).await.unwrap_or(false) {
+        ran.outcome = Outcome::Disabled;
+    }
 }
 
 /// The machine's event is over if this is dropped.
