@@ -47,13 +47,13 @@ fn every_plant_is_found<K: Kit>() {
 
 #[test]
 fn every_planted_bug_is_found_within_its_seeds() {
-    assert_eq!(CtdbKit::PLANTS.len(), 34);
+    assert_eq!(CtdbKit::PLANTS.len(), 35);
     every_plant_is_found::<CtdbKit>();
 }
 
 #[test]
 fn every_bug_planted_in_gossip_is_found_within_its_seeds() {
-    assert_eq!(GossipKit::PLANTS.len(), 19);
+    assert_eq!(GossipKit::PLANTS.len(), 20);
     every_plant_is_found::<GossipKit>();
 }
 
@@ -144,6 +144,18 @@ fn slow_other_seeds_find_every_bug_planted_in_a_cluster() {
             "{plant} was not found within {within} seeds"
         );
     });
+}
+
+#[test]
+fn votes_of_former_masters_fail_the_regression_scenario() {
+    let story = include_str!("../../scenarios/regressions/elections/votes_of_former_masters_counted.scn");
+    let story = story.replace("seed 1", "seed 1; plant former-voters-count");
+    let scenario = parse::<GossipKit>(&story).expect("it can be read");
+    let kit = GossipKit::new(&scenario.setup).expect("it can be built");
+    let Verdict::Broken(broken) = play(kit, &scenario, false).outcome.verdict else {
+        panic!("no promise broke");
+    };
+    assert_eq!(broken.checker, "winner-has-majority", "{}", broken.what);
 }
 
 #[test]

@@ -263,7 +263,8 @@ pub struct Fixes {
     /// order asks itself. So does a node that
     /// was told by a former leader where an address belongs, and not since by the one that leads: the
     /// order may have been long under way, and another node serve the address by now. And a node that
-    /// is told to stop has its addresses moved first; ctdbd before 4.23 drops them.
+    /// is told to stop has its addresses moved first; ctdbd before 4.23 drops them. A leader that is
+    /// stopped or banned does the same, and names its successor.
     pub run_after_change: bool,
     /// A request for a change of an address that is under way already is answered when that is done.
     /// In ctdbd that is a failure, which ends the run and costs credits. An address that is on its

@@ -64,6 +64,10 @@ pub(super) enum Wake {
     Enable,
     /// Nodes with a longer nodes file have not said for a while that they serve by leases.
     ServedByLeases,
+    /// A leader that is to be stopped or banned waits no longer for its addresses to move.
+    HandOver,
+    /// An attempt to take the cluster lock has lasted long enough to be reported.
+    LockSlow,
 }
 
 impl Timer for Wake {
@@ -93,6 +97,8 @@ impl Timer for Wake {
             Self::Lease => "lease",
             Self::Enable => "enable",
             Self::ServedByLeases => "served-by-leases",
+            Self::HandOver => "hand-over",
+            Self::LockSlow => "lock-slow",
         }
     }
 }

@@ -50,6 +50,8 @@ pub(super) enum Task {
     Keepers,
     /// A node is to say what its nodes file says, before ours is taken over.
     NodesFiles,
+    /// A node is to say on which interface it holds an address, so that it can be asked to announce it there.
+    Announce,
     /// The answer is not wanted.
     Unread,
 }

@@ -67,6 +67,8 @@ plants! {
     PersistentMixed "persistent-mixed",
     /// A node without storage stays a location master beside volatile databases.
     StubStaysMaster "stub-stays-master",
+    /// A leader that is stopped or banned drops its addresses before other nodes have them.
+    StopsWithoutHandover "stops-without-handover",
 }
 
 /// A nodes file as a planted bug may read it.

@@ -7,6 +7,10 @@ use super::failure::{Outcome, well_if};
 use super::{force_quorum, key, nodes, pause, table};
 use crate::config::words::joined;
 
+/// Advice for a cluster that follows CTDB's rules. It does not affect the exit status.
+const WITHOUT_QUORUM: &str = "Warning: unless all nodes (at least three) run standind with --quorum, the addresses of \
+    a lost host are down for about 27 s (with default tunables), and a partition can cause split brain.";
+
 /// Prints all nodes and addresses, and what is wrong.
 pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
     if as_json {
@@ -47,6 +51,9 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
         print_address_checks(status);
         table::say("Node numbers start at 0. Commands also accept a node's address or name.");
         table::say(majority(status));
+        if status.majority.is_none() {
+            table::say(WITHOUT_QUORUM);
+        }
         if status.quorum_lost {
             table::say(force_quorum::REMEDY);
         }

@@ -19,6 +19,9 @@ pub struct HostState {
     pub file: Option<LastReload>,
     /// Devices that answer for addresses of this host.
     pub other_holders: Vec<OtherHolder>,
+    /// The cluster lock, while an attempt to take it hangs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hanging_lock: Option<String>,
 }
 
 impl ClusterFile {

@@ -88,6 +88,8 @@ pub struct CtdbHostOps {
     /// For announcements by leases, of which the machine has to know whether they leave.
     net: Option<Net>,
     orders: UnboundedSender<HostEvent<Ctdb>>,
+    /// For `standin status`.
+    hanging_lock: host_state::HangingLock,
 }
 
 impl CtdbHostOps {
@@ -125,6 +127,7 @@ impl CtdbHostOps {
             fencing: None,
             net,
             orders,
+            hanging_lock: host_state::HangingLock::default(),
         }
     }
 
@@ -254,6 +257,7 @@ impl HostOps<Ctdb> for CtdbHostOps {
         }
         self.pace.look(|| {
             self.service.turned(machine, self.clock);
+            *crate::runtime::mutex::lock(&self.hanging_lock) = machine.hanging_lock().map(str::to_owned);
             let moved = self.moves.as_mut().map(|moves| moves.turned(machine)).unwrap_or_default();
             if let Some(metrics) = &mut self.metrics {
                 moved.iter().for_each(|one| metrics.moved(metrics::cause(&one.reason)));

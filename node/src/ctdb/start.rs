@@ -14,6 +14,7 @@ use standin_core::address_options::is_link_local;
 use standin_core::ctdb::config::{Config, Databases, Fixes};
 use standin_core::ctdb::files::ctdb_conf::{self, LogLocation};
 use standin_core::ctdb::files::public_addresses::PublicAddresses;
+use standin_core::ctdb::notice::Notice;
 use standin_core::ctdb::{Ctdb, Order};
 use standin_core::host::Fact;
 use standin_core::leases::lists::SERVED_MAX;
@@ -24,7 +25,7 @@ use tokio::signal::unix::SignalKind;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::fencing::Chosen;
-use super::host_state::HostFiles;
+use super::host_state::{HangingLock, HostFiles};
 use super::moves::{self, MoveRecord};
 use super::paths::Paths;
 use super::settings::{self, Settings};
@@ -157,6 +158,12 @@ fn start(paths: Paths, options: &StartOptions, mut quorum: Option<LeaseOptions>)
     for warning in warnings {
         tracing::warn!("{warning}");
     }
+    if quorum.is_none() && !config.failover_disabled {
+        // A node is declared dead up to one interval after the limit.
+        let interval = config.tunables.keepalive_interval().as_secs();
+        let seconds = interval.saturating_mul(config.tunables.keepalive_limit().into()) + interval / 2;
+        log::notice(&Notice::QuorumOff { seconds: u32::try_from(seconds).unwrap_or(u32::MAX) });
+    }
     realtime::claim_resources(
         realtime,
         for_real,
@@ -231,7 +238,9 @@ async fn run(
     let lock_helper = std::env::var_os("CTDB_CLUSTER_MUTEX_HELPER").map(PathBuf::from);
     let moves_file = moves::file_of(&paths.socket);
     let moves = MoveRecord::open(moves_file.clone(), clock).map_err(system("cannot start a thread"))?;
-    let host = Arc::new(HostFiles { net: net.clone(), moves: moves_file });
+    let hanging_lock = HangingLock::default();
+    let host =
+        Arc::new(HostFiles { net: net.clone(), moves: moves_file, hanging_lock: hanging_lock.clone() });
     let tools = Tools { base: paths.base.clone(), scripts, net, lock_helper, host };
     let has_kernel_fence = config.quorum.is_some_and(|timing| timing.has_kernel_fence());
     let kernel_fence = tools.net.clone().filter(|_| has_kernel_fence).map(|net| Lifetimes::new(net, clock));
@@ -242,6 +251,7 @@ async fn run(
         metrics: Some(NodeMetrics::new(metrics, clock)),
         kernel_fence,
         fencing,
+        hanging_lock,
         ..CtdbHostOps::new(tools, guard, tell.clone()).watching(watched).logging(log_control)
     };
     let machine = Ctdb::new(config, daemon::seed());

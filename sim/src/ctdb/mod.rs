@@ -124,6 +124,7 @@ impl Kit for CtdbKit {
         (Plant::MastersCopyIgnored.name(), 500),
         (Plant::PersistentMixed.name(), 500),
         (Plant::StubStaysMaster.name(), 500),
+        (Plant::StopsWithoutHandover.name(), 50),
         (LeasePlant::NoMargin.name(), 20),
         (LeasePlant::LivingMajority.name(), 50),
         (LeasePlant::LeaseRevives.name(), 50),

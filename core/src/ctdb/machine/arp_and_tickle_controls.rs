@@ -7,9 +7,11 @@ use core::net::IpAddr;
 use super::super::context::{Cx, Wake, cx};
 use super::super::control_answers::Answer;
 use super::super::jobs::Purpose;
-use super::super::pending_requests::Asker;
+use super::super::pending_requests::{Asker, Task};
 use super::super::public_addresses::Entry;
-use super::super::wire::{AddrInfo, Connection, RequestData, Text};
+use super::super::self_messages::Heard;
+use super::super::types::Pnn;
+use super::super::wire::{AddrInfo, Connection, ReplyData, RequestData, Text};
 use super::{Daemon, Out};
 use crate::host::Job;
 use crate::time::{Duration, Instant};
@@ -21,6 +23,9 @@ const ARP_REQUESTS_APART: Duration = Duration::from_secs(1);
 
 /// Such announcements under way at a time. (Our limit.)
 const ARP_REQUESTS_MAX: usize = 1024;
+
+/// In place of a prefix length, which ctdbd does not read: the request is a leader's, and counts only while the address is held.
+const IF_HELD: u32 = u32::MAX;
 
 /// An announcement that an operator asked for; whether the address is here, or ours, is not
 /// asked, as in ctdbd.
@@ -56,12 +61,27 @@ impl Daemon {
         }
     }
 
-    /// SEND_GRATUITOUS_ARP. A leader names no interface: the address is announced where it is, if it stays here.
+    /// A node has answered where it has an address that was served twice. It is asked to announce it on that interface:
+    /// ctdbd needs the name.
+    pub(super) fn request_announcement(&mut self, now: Instant, out: Out<'_>, holder: Pnn, heard: &Heard) {
+        if let ReplyData::PublicIpInfo(info) = &heard.data
+            && info.ip.pnn == holder
+            && let Some(interface) = info.interfaces.get(info.active as usize)
+        {
+            let interfaces = Some(Text::from(interface.name.as_bytes()));
+            let request = AddrInfo { address: info.ip.address, mask: IF_HELD, interfaces };
+            self.ask(now, out, &[holder], &RequestData::SendGratuitousArp(request), Task::Unread);
+        }
+    }
+
+    /// SEND_GRATUITOUS_ARP. For a leader the address is announced where it is, if it stays here. Leaders of earlier
+    /// releases name no interface.
     pub(super) fn gratuitous_arp_asked(&mut self, now: Instant, out: Out<'_>, asked: &AddrInfo) {
         let names = asked.interfaces.as_ref().and_then(Text::as_str).unwrap_or_default();
         let (interface, address) =
             (names.split(',').next().unwrap_or_default().to_string(), asked.address.ip());
-        if !interface.is_empty() || !self.config.fixes.announce_kept {
+        let from_leader = interface.is_empty() || asked.mask == IF_HELD;
+        if !from_leader || !self.config.fixes.announce_kept {
             self.send_requested_arp(now, out, ArpRequest { at: now, left: ARP_REQUESTS, interface, address });
         } else if self.kernel.holds(address) && !self.addresses.is_releasing(address) {
             self.addresses.announce_again(&mut cx!(self, now, out), address);

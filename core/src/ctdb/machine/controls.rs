@@ -129,7 +129,10 @@ impl Daemon {
                 let disables = matches!(data, RequestData::DisableNode);
                 self.own_flag_asked(out, question, NodeFlags::PERMANENTLY_DISABLED, disables)
             }
-            RequestData::ContinueNode => self.own_flag_asked(out, question, NodeFlags::STOPPED, false),
+            RequestData::ContinueNode => {
+                self.end_handover(now, out);
+                self.own_flag_asked(out, question, NodeFlags::STOPPED, false)
+            }
             RequestData::StopNode => return self.stop_asked(now, out, (asker, self.by(question.asker))),
             RequestData::SetBanState(ban) => {
                 return self.ban_asked(now, out, *ban, (asker, self.by(question.asker)));

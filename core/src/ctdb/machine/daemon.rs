@@ -178,9 +178,9 @@ impl Daemon {
         self.offers() && self.rules.lease().is_none_or(|lease| lease.is_held)
     }
 
-    /// Whether this node was told to stop and gives its addresses to others first.
+    /// Whether this node is to shut down, stop or be banned, and gives its addresses to others first.
     pub(super) const fn gives_away(&self) -> bool {
-        !matches!(self.leaving, None | Some(Leaving::Serving))
+        !matches!(self.leaving, None | Some(Leaving::Serving)) || self.standing.handover.is_some()
     }
 
     /// Whether this node is changing a public address just now.

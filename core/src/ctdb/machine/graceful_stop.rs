@@ -1,6 +1,7 @@
 //! Leaving without an outage: the addresses go to other nodes, then the lead, then the daemon ends.
 //!
-//! Leaving begins in [`stop`](Daemon::stop), and every input may bring it one step further.
+//! Leaving begins in [`stop`](Daemon::stop), and every input may bring it one step further. A leader that is
+//! stopped or banned takes the same steps, and stays running.
 
 use super::super::context::Wake;
 use super::super::notice::Notice;
@@ -31,6 +32,19 @@ impl Ctdb {
             Leaving::Serving | Leaving::Moving | Leaving::Moved | Leaving::Lingering => return,
         };
         self.daemon.leaving = Some(next);
+    }
+
+    /// Ends a leader's handover once its addresses have moved, or cannot; then passes the lead on.
+    pub(super) fn step_down(&mut self, now: Instant, out: Out<'_>) {
+        if let Some(handover) = &self.daemon.standing.handover {
+            let moved = handover.moved && !self.recovery.is_moving_addresses();
+            if moved || !self.daemon.state.is_leader() || !self.daemon.has_company() {
+                self.daemon.end_handover(now, out);
+            }
+        }
+        if core::mem::take(&mut self.daemon.standing.steps_down) {
+            self.recovery.step_down(via!(self, now, out));
+        }
     }
 
     /// Leaving has lasted as long as it may.

@@ -183,6 +183,12 @@ impl Ctdb {
         self.recovery.holds_lock()
     }
 
+    /// The cluster lock's name, while an attempt to take it has been unanswered for more than a second.
+    #[must_use]
+    pub fn hanging_lock(&self) -> Option<&str> {
+        self.daemon.config.cluster_lock.as_deref().filter(|_| self.recovery.lock_hangs())
+    }
+
     /// The public addresses this node knows, in the order of GET_PUBLIC_IPS, as they are held in
     /// its own eyes.
     pub fn public_addresses(&self) -> impl ExactSizeIterator<Item = PublicView<'_>> {

@@ -197,6 +197,8 @@ impl Ctdb {
                 Wake::LockTry => self.recovery.lock_late(via!(self, now, out)),
                 Wake::LockCheck => self.daemon.lock_checked(now, out, LockNews::TimedOut),
                 Wake::Leave => self.leave_due(now, out),
+                Wake::HandOver => self.daemon.end_handover(now, out),
+                Wake::LockSlow => self.recovery.lock_slow(via!(self, now, out)),
                 Wake::Enable => self.daemon.enable_due(now, out),
                 // Their absence is what counts.
                 Wake::TakeoverRunsOn | Wake::RecoveriesOn | Wake::ServedByLeases => {}
@@ -286,6 +288,16 @@ impl Machine for Ctdb {
             self.settle(now, out);
         }
         if !self.daemon.self_messages.is_empty() {
+            self.read_self_messages(now, out);
+        }
+        while !self.daemon.over
+            && (self.daemon.standing.handover.is_some() || self.daemon.standing.steps_down)
+        {
+            self.step_down(now, out);
+            self.settle(now, out);
+            if self.daemon.self_messages.is_empty() {
+                break;
+            }
             self.read_self_messages(now, out);
         }
         if self.daemon.knows_leases() {

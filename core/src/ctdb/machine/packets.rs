@@ -172,6 +172,7 @@ impl Ctdb {
             Task::Keepers => self.daemon.keeper_heard(out, from, &heard),
             Task::LockName => self.daemon.lock_name_answer(now, out, ticket, &heard),
             Task::NodesFiles => self.daemon.nodes_file_heard(now, out, from, ticket, &heard),
+            Task::Announce => self.daemon.request_announcement(now, out, from, &heard),
             Task::Unread => {}
         }
     }

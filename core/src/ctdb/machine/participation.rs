@@ -15,6 +15,9 @@ use super::{Daemon, Out};
 use crate::machine::JobId;
 use crate::time::{Duration, Instant};
 
+/// How long a leader delays its stop or ban while its addresses move: half of the `ctdb` tool's timeout.
+const HANDOVER_MAX: Duration = Duration::from_secs(5);
+
 /// What keeps this node from taking part, and what is being done about it.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -29,6 +32,24 @@ pub(super) struct Standing {
     pub(super) gave_up: bool,
     /// Requests for normal mode that wait for news of the lock.
     pub(super) lock_check: Option<(JobId, Vec<Asker>)>,
+    /// A stop or ban that waits until other nodes have this leader's addresses.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) handover: Option<Handover>,
+    /// This node has become inactive during this input: if it leads, another node has to.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) steps_down: bool,
+}
+
+/// A request to stop or ban the leader.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Handover {
+    /// The length of the ban; none for a stop.
+    ban_seconds: Option<u32>,
+    asker: Option<Asker>,
+    by: By,
+    /// A takeover run has ended, and left this node no address.
+    pub(super) moved: bool,
 }
 
 /// All addresses are being given up, one after the other.
@@ -120,12 +141,16 @@ impl Daemon {
         if !self.state.is_me(ban.pnn) {
             return Some(Answer::failed("that is another node's ban"));
         }
+        self.end_handover(now, out);
         if ban.seconds == 0 {
             self.unban(out, FlagsCause::Told(by));
             return Some(Answer::OK);
         }
         if !self.config.tunables.enable_bans() {
             return Some(Answer::OK);
+        }
+        if self.begin_handover(now, out, Some(ban.seconds), (asker, by)) {
+            return None;
         }
         let was = self.state.own_flags().contains(NodeFlags::BANNED);
         self.ban(now, out, ban.seconds, BanCause::Told(by), asker);
@@ -177,15 +202,57 @@ impl Daemon {
         out: Out<'_>,
         (asker, by): (Option<Asker>, By),
     ) -> Option<Answer> {
+        self.end_handover(now, out);
         if self.state.own_flags().contains(NodeFlags::STOPPED) {
             return Some(Answer::OK);
         }
-        self.set_own_flag(out, NodeFlags::STOPPED, true, FlagsCause::Told(by));
-        self.become_inactive(now, out, asker);
+        if !self.begin_handover(now, out, None, (asker, by)) {
+            self.stop_node(now, out, asker, by);
+        }
         None
     }
 
+    fn stop_node(&mut self, now: Instant, out: Out<'_>, asker: Option<Asker>, by: By) {
+        self.set_own_flag(out, NodeFlags::STOPPED, true, FlagsCause::Told(by));
+        self.become_inactive(now, out, asker);
+    }
+
+    /// Delays a stop or ban of the leader until it has moved its addresses: the next leader may be a ctdbd, which needs
+    /// a second or more. False if there is nothing to move, or no node to move it to.
+    fn begin_handover(
+        &mut self,
+        now: Instant,
+        out: Out<'_>,
+        ban_seconds: Option<u32>,
+        (asker, by): (Option<Asker>, By),
+    ) -> bool {
+        let (state, config, held) = (&self.state, &self.config, self.addresses.held());
+        let by_runs = config.fixes.run_after_change && !config.failover_disabled && !self.rules.are_leases();
+        let leads =
+            state.is_leader() && !state.own_flags().is_inactive() && state.runstate == RunState::Running;
+        let has_taker = state.active().any(|pnn| !state.is_me(pnn) && !state.is_unfit(pnn));
+        if held == 0 || !by_runs || !leads || !has_taker || config.plants.has(Plant::StopsWithoutHandover) {
+            return false;
+        }
+        out.notice(Notice::HandingOver { held, ban: ban_seconds.is_some() });
+        self.standing.handover = Some(Handover { ban_seconds, asker, by, moved: false });
+        self.timers.set(Wake::HandOver, now + HANDOVER_MAX);
+        self.ask_for_takeover(out);
+        true
+    }
+
+    /// Carries out the stop or ban that was delayed, if any. Later requests call this first, to keep their order.
+    pub(super) fn end_handover(&mut self, now: Instant, out: Out<'_>) {
+        let Some(Handover { ban_seconds, asker, by, .. }) = self.standing.handover.take() else { return };
+        self.timers.cancel(Wake::HandOver);
+        let Some(seconds) = ban_seconds else { return self.stop_node(now, out, asker, by) };
+        let was = self.state.own_flags().contains(NodeFlags::BANNED);
+        self.ban(now, out, seconds, BanCause::Told(by), asker.filter(|_| !was));
+        self.reply_all(out, asker.filter(|_| was), &Answer::OK);
+    }
+
     fn become_inactive(&mut self, now: Instant, out: Out<'_>, asker: Option<Asker>) {
+        self.standing.steps_down = self.config.fixes.run_after_change;
         self.state.generation = Generation::INVALID;
         self.set_recovery_mode(now, out, RecoveryMode::Active, false);
         if self.config.plants.has(Plant::KeptWhenInactive) {

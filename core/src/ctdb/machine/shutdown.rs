@@ -63,11 +63,15 @@ impl Daemon {
         if self.leaving == Some(Leaving::Moving) && self.addresses.held() == 0 {
             self.leaving = Some(Leaving::Moved);
         }
+        if let Some(handover) = &mut self.standing.handover {
+            handover.moved = self.addresses.held() == 0;
+        }
     }
 
     /// No more leading, the `shutdown` event, then out.
     pub(super) fn end(&mut self, out: Out<'_>, status: u8) {
         self.leaving = None;
+        self.standing.handover = None;
         let begun = self.state.runstate >= RunState::Setup;
         self.state.runstate = RunState::Shutdown;
         if !begun {

@@ -25,6 +25,8 @@ pub(super) struct Causes {
     majority_lost: bool,
     /// Whether this daemon was told to stop.
     pub(super) stopping: bool,
+    /// Whether its last handover as the leader was for a ban, not a stop.
+    to_be_banned: bool,
 }
 
 /// The machine and its [`Causes`] at one moment.
@@ -55,6 +57,7 @@ impl Causes {
             Notice::LeaseLost => self.majority_lost = true,
             Notice::LeaseTaken => self.majority_lost = false,
             Notice::Leaving { .. } | Notice::Stopping(_) => self.stopping = true,
+            Notice::HandingOver { ban, .. } => self.to_be_banned = *ban,
             _ => {}
         }
     }
@@ -75,6 +78,9 @@ impl Evidence for View<'_> {
         let own = machine.pnn() == Some(node);
         if own && causes.stopping {
             return Some(Obstacle::ShuttingDown);
+        }
+        if own && machine.gives_away() {
+            return Some(if causes.to_be_banned { Obstacle::Banned } else { Obstacle::Stopped });
         }
         if own && causes.majority_lost {
             return Some(Obstacle::NoQuorum);

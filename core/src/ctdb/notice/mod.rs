@@ -298,6 +298,17 @@ notices! {
         };
     /// All nodes know leases: they hold from now on.
     "leases-on" Info LeasesOn [] => "all nodes run with --quorum: split brain is ruled out from now on";
+    /// This node leads and is to be stopped or banned: its addresses move first.
+    "handing-over" Info HandingOver { held: u32, ban: bool } [held, u64::from(*ban)] =>
+        "{held} addresses, before this leader is {}", if *ban { "banned" } else { "stopped" };
+    /// An attempt to take the cluster lock has no answer yet.
+    "lock-hangs" Warn LockHangs { lock: Box<str> } [lock] =>
+        "the cluster lock {lock} does not answer, and no node can lead without it: check the file system or the \
+         helper that provides it";
+    /// The daemon was started without `--quorum`, and detects a lost host after about so many seconds.
+    "quorum-off" Warn QuorumOff { seconds: u32 } [seconds] =>
+        "without --quorum, the addresses of a lost host are down for about {seconds} s, and a partition can cause \
+         split brain";
 }
 
 /// `4.17`.

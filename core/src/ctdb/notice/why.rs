@@ -13,7 +13,7 @@ use crate::text::Problems;
 with_texts! {
     /// Where an order came from.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-    #[cfg_attr(feature = "serde", derive(serde::Serialize))]
+    #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     pub enum By {
         /// A client of ours: as a rule the tool.
         Client => "a client here";

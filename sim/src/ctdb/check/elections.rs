@@ -89,6 +89,13 @@ impl Elections {
         }
     }
 
+    /// Whether a node that followed `from` until now is a leader that was stopped or banned.
+    fn names_successor(&self, world: &World<Ctdb>, host: HostId, from: Option<Pnn>) -> bool {
+        self.cluster.config.fixes.run_after_change
+            && !is_active(world, host)
+            && node(world, host).is_some_and(|(machine, own)| from == Some(own) && !machine.is_electing())
+    }
+
     /// A node has won an election and begins its first recovery.
     fn won(&mut self, world: &World<Ctdb>, winner: HostId) -> Result<(), Violation> {
         let Some(Began { at: began, met_none }) = self.began.remove(&winner) else { return Ok(()) };
@@ -156,8 +163,9 @@ impl Checker<Ctdb> for Elections {
                 self.began.insert(*host, Began { at: world.now(), met_none: true });
             }
             // A leader that leaves names the next leader, and ends what went on.
-            News::Notice(host, Notice::LeaderChanged { to: Some(successor), .. })
-                if node_is(world, *host, |it| it.gives_away() || it.runstate() == RunState::Shutdown) =>
+            News::Notice(host, Notice::LeaderChanged { from, to: Some(successor) })
+                if node_is(world, *host, |it| it.gives_away() || it.runstate() == RunState::Shutdown)
+                    || self.names_successor(world, *host, *from) =>
             {
                 self.began.clear();
                 self.successor = host_of(world, &self.cluster, *host, *successor)

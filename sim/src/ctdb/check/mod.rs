@@ -15,6 +15,7 @@ mod databases;
 mod duplicate_addresses;
 mod elections;
 mod failure_detection;
+mod handover;
 mod leadership;
 mod leases;
 mod node_numbers;
@@ -77,6 +78,7 @@ pub(super) fn all(cluster: &Rc<Cluster>) -> Vec<Box<dyn Checker<Ctdb>>> {
         Box::new(address_repair::Repaired::new(cluster(), truth())),
         Box::new(announcements::Announced::new(truth())),
         Box::new(databases::Databases::new(cluster())),
+        Box::new(handover::Handover::new(cluster())),
     ];
     if by_lease {
         // What takeover runs promise; leases move addresses without them.

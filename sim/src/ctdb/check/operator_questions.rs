@@ -20,6 +20,9 @@ use crate::world::scripted_connection::{ConnectionState, ScriptedConnectionId};
 use crate::world::time::Moment;
 use crate::world::{News, World};
 
+/// How long a leader may delay its stop or ban.
+const HANDOVER_MAX: Duration = Duration::from_secs(5);
+
 /// The checker.
 #[derive(Debug)]
 pub(super) struct Asks {
@@ -58,7 +61,7 @@ impl Asks {
         let limit = self.cluster.tunables().event_script_timeout();
         match request.decode_data() {
             Ok(RequestData::StopNode | RequestData::SetBanState(_) | RequestData::Shutdown) => {
-                limit.times(self.cluster.public().len() as u64 + 2)
+                limit.times(self.cluster.public().len() as u64 + 2) + stretched(HANDOVER_MAX)
             }
             _ => Duration::ZERO,
         }

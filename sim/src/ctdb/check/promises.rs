@@ -26,6 +26,7 @@ pub(in crate::ctdb) const PROMISES: &[Promise] = &[
     ("one-leader", "leadership", "docs/internals/ctdb-protocol.md, Election"),
     ("lock-loss-is-known", "leadership", "docs/internals/ctdb-protocol.md, Election"),
     ("inactive-node-does-not-lead", "leadership", "docs/internals/ctdb-protocol.md, Ban and stop"),
+    ("leader-hands-over-first", "handover", "docs/internals/ctdb-protocol.md, Ban and stop"),
     ("oldest-candidate-wins", "elections", "docs/internals/ctdb-protocol.md, Election"),
     ("vnn-map-changes-in-recovery", "vnn-maps", "docs/internals/ctdb-protocol.md, Recovery"),
     ("one-vnn-map", "vnn-maps", "docs/internals/ctdb-protocol.md, Recovery"),

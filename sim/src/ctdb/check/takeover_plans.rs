@@ -203,6 +203,7 @@ impl Checker<Ctdb> for Moves {
             | Notice::TakeFailed { .. }
             | Notice::AddressesReloaded { .. }
             | Notice::Leaving { .. }
+            | Notice::HandingOver { .. }
             | Notice::TakeoverFailed { .. } => drop(self.run.take_if(|run| run.left.is_none())),
             _ => {}
         }

@@ -14,8 +14,8 @@ use super::super::super::notice::{BanCause, LockDenied, Notice};
 use super::super::super::pending_requests::{Gather, Task, Ticket};
 use super::super::super::plant::Plant;
 use super::super::super::self_messages::Heard;
-use super::super::super::types::{Capabilities, Pnn, RecoveryMode};
-use super::super::super::wire::{self, MessageData, RequestData};
+use super::super::super::types::{Capabilities, Pnn, RecoveryMode, RunState};
+use super::super::super::wire::{self, MessageData, NodeFlagChange, RequestData};
 use super::rounds::Stage;
 use super::{Access, RecoveryDaemon};
 use crate::host::{Job, LockNews};
@@ -26,6 +26,8 @@ use crate::time::Duration;
 const BROADCAST_EVERY: Duration = Duration::from_secs(1);
 /// How long the cluster lock may go unanswered.
 const LOCK_LIMIT: Duration = Duration::from_secs(120);
+/// After how long an unanswered attempt to take it is reported.
+const LOCK_SLOW: Duration = Duration::from_secs(1);
 /// How long we wait before we contradict a candidate.
 const VOTE_AFTER: Duration = Duration::from_millis(500);
 
@@ -39,6 +41,9 @@ pub(super) struct Election {
     /// An election is going on, as far as we know.
     pub(super) on: bool,
     lock: Lock,
+    /// The latest attempt to take the lock was reported as slow.
+    #[cfg_attr(feature = "serde", serde(default))]
+    slow: bool,
     /// An election has been waited for already.
     practised: bool,
     /// All nodes are being put into recovery mode before an election of ours.
@@ -69,6 +74,11 @@ impl Election {
     /// Whether the cluster lock is ours, as far as we know.
     pub(super) const fn holds_lock(&self) -> bool {
         matches!(self.lock, Lock::Held(_))
+    }
+
+    /// Whether an attempt to take the cluster lock has been unanswered for too long.
+    pub(super) const fn lock_hangs(&self) -> bool {
+        self.slow && matches!(self.lock, Lock::Trying(..))
     }
 
     /// Whether an election of ours waits for all nodes' recovery mode.
@@ -287,6 +297,18 @@ impl RecoveryDaemon {
             self.election.lock =
                 Lock::Trying(cx!(via.daemon, via.now, via.out).start(Purpose::Lock, what), attempt);
             via.daemon.timers.set(Wake::LockTry, via.now + LOCK_LIMIT);
+            via.daemon.timers.set(Wake::LockSlow, via.now + LOCK_SLOW);
+            self.election.slow = false;
+        }
+    }
+
+    /// Names the lock in the log if the attempt to take it is still unanswered.
+    pub(in super::super) fn lock_slow(&mut self, via: &mut Access<'_>) {
+        if let (Lock::Trying(..), Some(name)) =
+            (self.election.lock, via.daemon.config.cluster_lock.as_deref())
+        {
+            self.election.slow = true;
+            via.out.notice(Notice::LockHangs { lock: name.into() });
         }
     }
 
@@ -319,6 +341,7 @@ impl RecoveryDaemon {
     fn lock_answered(&mut self, via: &mut Access<'_>, job: JobId, attempt: Attempt, news: LockNews) {
         let waited = via.daemon.waited(Wake::LockTry, LOCK_LIMIT, via.now);
         via.daemon.timers.cancel(Wake::LockTry);
+        via.daemon.timers.cancel(Wake::LockSlow);
         self.election.on = false;
         self.election.lock = Lock::Free;
         if news == LockNews::Held {
@@ -354,6 +377,22 @@ impl RecoveryDaemon {
             }
         }
         self.election.lock = Lock::Free;
+    }
+
+    /// This node was stopped or banned. If it leads, it names a successor, and reports its flags so that the recovery
+    /// starts at once. An election that is under way decides by itself.
+    pub(in super::super) fn step_down(&mut self, via: &mut Access<'_>) {
+        let state = &via.daemon.state;
+        let (pnn, flags) = (state.me, state.own_flags());
+        let leads = state.is_leader() && !self.election.on && state.runstate != RunState::Shutdown;
+        let plants = via.daemon.config.plants;
+        let Some(pnn) = pnn.filter(|_| leads && flags.is_inactive() && !plants.has(Plant::LeadsInactive))
+        else {
+            return;
+        };
+        self.hand_over(via);
+        let change = RequestData::ModifyFlags(NodeFlagChange { pnn, new: flags, old: flags });
+        via.daemon.ask(via.now, via.out, &via.daemon.state.others(), &change, Task::Unread);
     }
 
     /// Another node leads from now on. With a cluster lock that is the node that takes it; without, every

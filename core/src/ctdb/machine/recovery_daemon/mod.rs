@@ -114,6 +114,11 @@ impl RecoveryDaemon {
         self.election.holds_lock()
     }
 
+    /// Whether its attempt to take the cluster lock hangs.
+    pub(super) const fn lock_hangs(&self) -> bool {
+        self.election.lock_hangs()
+    }
+
     /// Whether a recovery of its own is under way.
     pub(super) const fn is_recovering(&self) -> bool {
         matches!(self.rounds.stage, Stage::Recovery(_))

@@ -37,6 +37,7 @@ pub(super) struct NodeReplies {
 pub(super) struct HostState {
     pub(super) file: Option<ReloadRecord>,
     other_holders: Vec<OtherHolder>,
+    hanging_lock: Option<String>,
 }
 
 /// The number of the node on this host.
@@ -116,11 +117,13 @@ impl NodeReplies {
         let (report, has) = (self.report.as_ref(), |flag| self.flags.contains(flag));
         let drained = Problem::Drained { seconds_left: report.and_then(|report| report.drained_for) };
         let running = self.running;
+        let lock =
+            self.host.hanging_lock.as_ref().map(|lock| format!("the cluster lock {lock} does not answer"));
         let possible = [
             (!running, Problem::Starting),
             (
-                running && has(NodeFlags::UNHEALTHY),
-                Problem::Unhealthy { reason: report.and_then(why_unhealthy) },
+                running && has(NodeFlags::UNHEALTHY) || lock.is_some(),
+                Problem::Unhealthy { reason: lock.or_else(|| report.and_then(why_unhealthy)) },
             ),
             (has(NodeFlags::PERMANENTLY_DISABLED), drained),
             (running && has(NodeFlags::STOPPED), Problem::Stopped),

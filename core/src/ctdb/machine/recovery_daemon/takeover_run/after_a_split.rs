@@ -5,7 +5,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use super::wire::{AddrInfo, MessageData, RequestData, Text, WireAddr};
+use super::wire::{MessageData, RequestData, WireAddr};
 use super::{Access, Duration, Pnn, RecoveryDaemon, Takeover, Task};
 
 /// Longer than an election.
@@ -18,9 +18,8 @@ impl RecoveryDaemon {
             && via.daemon.config.fixes.announce_kept
             && self.rounds.served_twice.contains(&address)
         {
-            let asked =
-                AddrInfo { address: WireAddr::public(address), mask: 0, interfaces: Some(Text::from("")) };
-            via.daemon.ask(via.now, via.out, &[holder], &RequestData::SendGratuitousArp(asked), Task::Unread);
+            let request = RequestData::GetPublicIpInfo(WireAddr::public(address));
+            via.daemon.ask(via.now, via.out, &[holder], &request, Task::Announce);
         }
     }
 
