@@ -5,6 +5,8 @@
 //! bench's (`cargo xtask bench failover`).
 
 mod common;
+#[path = "hosts/stock_scripts.rs"]
+mod stock_scripts;
 
 use std::net::Ipv4Addr;
 use std::thread::sleep;
@@ -15,7 +17,7 @@ use standin_testbed::{
     usable,
 };
 
-use self::common::bed::{others, served_by_any, served_by_each, standind, unique, wait};
+use self::common::bed::{log, others, served_by_any, served_by_each, standind, unique, wait};
 
 const NODES: usize = 3;
 
@@ -33,10 +35,16 @@ impl Hosts {
     }
 
     fn of(name: &str, options: &Options) -> Option<Self> {
+        Self::prepared(name, options, |_| {})
+    }
+
+    /// `prepare` runs before the daemons start.
+    fn prepared(name: &str, options: &Options, prepare: impl FnOnce(&mut Testbed)) -> Option<Self> {
         if !test_has(usable().and_then(|()| has_ctdb())) {
             return None;
         }
-        let bed = Testbed::up(&unique(name), options).unwrap();
+        let mut bed = Testbed::up(&unique(name), options).unwrap();
+        prepare(&mut bed);
         let (client, observer) =
             (Client::start(&bed).unwrap(), Observer::allowing_split_brain(&bed).unwrap());
         bed.start_all().unwrap();
@@ -212,4 +220,77 @@ fn standind_serves_beside_a_stock_node_with_a_database() {
     assert_in_time!(hosts.bed.leader(1).unwrap() == 0, "who can recover databases leads");
     hosts.bed.power_off(0).unwrap();
     hosts.all_by(&[1, 2], 90);
+}
+
+/// A `standind` that leads two ctdbd.
+fn leading_two_ctdbd(name: &str, lock: bool, followers_may_lead: bool) -> Option<Hosts> {
+    let mut options = Options { lock, ..Options::new(NODES, &Program::Ctdbd) };
+    options.programs[0] = standind();
+    options.tunables = vec![("KeepaliveInterval".into(), 1), ("KeepaliveLimit".into(), 3)];
+    let hosts = Hosts::prepared(name, &options, |bed| {
+        bed.set_arguments(&["--recover-databases"]).unwrap();
+        for node in others(0) {
+            let conf = "printf '[cluster]\\nleader capability = false\\n' >>/etc/ctdb/ctdb.conf";
+            assert!(bed.shell(node, conf).unwrap().ok());
+        }
+    })?;
+    for node in others(0).into_iter().filter(|_| followers_may_lead) {
+        assert!(hosts.bed.tool(node, &["setleaderrole", "on"]).unwrap().ok());
+    }
+    assert_eq!(hosts.bed.leader(1).unwrap(), 0);
+    Some(hosts)
+}
+
+#[test]
+#[ignore = "slow: two clusters with ctdbd have to start"]
+fn slow_a_stopped_or_banned_leader_hands_over_to_ctdbd() {
+    for (name, lock, command) in [("stop", false, &["stop"][..]), ("ban", true, &["ban", "60"])] {
+        let Some(hosts) = leading_two_ctdbd(name, lock, true) else { return };
+        let since = Instant::now();
+        assert!(hosts.bed.tool(0, command).unwrap().ok());
+        hosts.all_by(&[1, 2], 30);
+        let silence = hosts.silence(hosts.bed.addresses(), since);
+        eprintln!("ctdb {name} of the leader: down for {silence:?}");
+        assert_in_time!(silence < Duration::from_secs(3));
+        assert_ne!(hosts.bed.leader(1).unwrap(), 0);
+        assert!(log(&hosts.bed, 0).contains("handing-over 2 addresses"), "{}", log(&hosts.bed, 0));
+        assert!(hosts.observer.twice().is_empty(), "nothing is hosted twice");
+    }
+}
+
+#[test]
+#[ignore = "slow: a cluster with ctdbd has to start, split and heal"]
+fn slow_ctdbd_announces_what_it_keeps_after_a_partition() {
+    let Some(hosts) = leading_two_ctdbd("announce", false, false) else { return };
+    hosts.bed.partition(Network::Private, &[&[], &[2]]).unwrap();
+    wait_for("both sides serve", || !hosts.observer.twice().is_empty());
+    sleep(Duration::from_secs(12));
+    let healed = Instant::now();
+    hosts.bed.heal(Network::Private).unwrap();
+    hosts.all_by(&[0, 1, 2], 60);
+    let log = std::fs::read_to_string(hosts.bed.folder(2).join("log/log.ctdb")).unwrap();
+    assert!(!log.contains("Failed to send gratuitous ARP"), "{log}");
+    assert_in_time!(hosts.silence(hosts.bed.addresses(), healed) < Duration::from_secs(5));
+}
+
+#[test]
+fn log_and_status_name_a_hanging_lock_and_the_missing_quorum() {
+    if !test_has(usable().and_then(|()| has_ctdb())) {
+        return;
+    }
+    let bed = Testbed::up(&unique("hang"), &Options::new(1, &standind())).unwrap();
+    let conf =
+        "printf '[cluster]\\ncluster lock = !/bin/sleep 600\\nleader timeout = 1\\n' >>/etc/ctdb/ctdb.conf";
+    assert!(bed.shell(0, conf).unwrap().ok());
+    bed.start(0).unwrap();
+    let status = || bed.shell(0, &format!("{} status", env!("CARGO_BIN_EXE_standin"))).unwrap().out;
+    let named = "the cluster lock !/bin/sleep 600 does not answer";
+    wait_for("the status names the lock", || status().contains(named));
+    wait_for("the log names the lock", || log(&bed, 0).contains(&format!("lock-hangs {named}")));
+    for text in [status(), log(&bed, 0)] {
+        assert!(
+            text.contains("--quorum") && text.contains("about 27 s") && text.contains("split brain"),
+            "{text}"
+        );
+    }
 }

@@ -112,7 +112,7 @@ impl Node {
         if self.runs()? {
             return Err(Error::new(format!("node {} runs {} already", self.number, self.program.name())));
         }
-        files::scripts(&self.folder().join("etc"), &self.program, &self.arguments)?;
+        files::scripts(&self.folder().join("etc"), &self.program, &self.arguments, &self.scripts)?;
         match &self.program {
             Program::Ctdbd => {
                 crate::has_ctdb()?;

@@ -38,7 +38,7 @@ pub(crate) fn write(folder: &Path, program: &Program, options: &Options) -> Resu
             io(&stock, fs::copy(&stock, etc.join(name)))?;
         }
     }
-    scripts(&etc, program, &[])?;
+    scripts(&etc, program, &[], &[])?;
     // 10.interface wants a packet filter that this kernel may not have; releasing works without.
     for name in ["iptables", "ip6tables"] {
         stub(&etc, name, "exit 0")?;
@@ -68,7 +68,7 @@ fn conf(options: &Options) -> String {
 
 /// The event scripts a program is meant to run with these arguments. By leases there is also the one that the package
 /// `ctdb` has enabled: it must not touch addresses.
-pub(crate) fn scripts(etc: &Path, program: &Program, arguments: &[String]) -> Result<()> {
+pub(crate) fn scripts(etc: &Path, program: &Program, arguments: &[String], more: &[&str]) -> Result<()> {
     let legacy = etc.join("events/legacy");
     if legacy.exists() {
         io(&legacy, fs::remove_dir_all(&legacy))?;
@@ -76,7 +76,7 @@ pub(crate) fn scripts(etc: &Path, program: &Program, arguments: &[String]) -> Re
     make_folder(&legacy)?;
     let by_leases =
         matches!(program, Program::Standind { .. }) && arguments.iter().any(|one| one == "--quorum");
-    for name in program.scripts().iter().chain(by_leases.then_some(&"10.interface")) {
+    for name in program.scripts().iter().chain(by_leases.then_some(&"10.interface")).chain(more) {
         let link = legacy.join(format!("{name}.script"));
         io(&link, symlink(format!("{SCRIPTS}/{name}.script"), &link))?;
     }

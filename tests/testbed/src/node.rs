@@ -38,6 +38,8 @@ pub(crate) struct Node {
     pub(crate) program: Program,
     /// Further arguments of a standind.
     pub(crate) arguments: Vec<String>,
+    /// Stock event scripts that are enabled in addition to those of its program.
+    pub(crate) scripts: Vec<&'static str>,
     bed: String,
     folder: PathBuf,
     /// Process 1 as the machine counts; none without power.
@@ -50,7 +52,16 @@ impl Node {
     pub(crate) fn new(bed: &str, folder: &Path, number: usize, program: Program) -> Self {
         let folder = folder.join(format!("n{number}"));
         let arguments = Vec::new();
-        Self { number, program, arguments, bed: bed.into(), folder, pid1: None, holder: None }
+        Self {
+            number,
+            program,
+            arguments,
+            scripts: Vec::new(),
+            bed: bed.into(),
+            folder,
+            pid1: None,
+            holder: None,
+        }
     }
 
     /// Finds a node that another process made.

@@ -204,6 +204,11 @@ impl Testbed {
         self.note()
     }
 
+    /// Enables one more stock event script, such as `11.natgw`, for the daemons that this value starts from now on.
+    pub fn enable_script(&mut self, name: &'static str) {
+        self.nodes.iter_mut().for_each(|node| node.scripts.push(name));
+    }
+
     /// Takes a node's power away: silence, and everything gone but its folder.
     ///
     /// # Errors
