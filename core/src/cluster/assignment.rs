@@ -1,5 +1,6 @@
 //! The leader's part: when addresses are placed again, and by which policy.
 
+use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -12,8 +13,8 @@ use super::quorum::Quorum;
 use crate::addresses::failback::Failback;
 use crate::addresses::placement::{Policy, Preference, manual_moves};
 use crate::addresses::spread::Algorithm;
-use crate::leases::Member;
 use crate::leases::message::Report;
+use crate::leases::{Leases, Member};
 use crate::time::Instant;
 
 /// The placement policy, and the inputs of the last placement.
@@ -69,6 +70,7 @@ impl Assignment {
             return;
         }
         let (mut reports, list) = (leases.reports(now), membership.list());
+        claim_kept_addresses(&mut reports, leases);
         for (member, report) in &mut reports {
             if list.get(*member).is_some_and(|entry| !entry.stays) {
                 report.offer_as_last_resort(|_, _| true);
@@ -112,6 +114,23 @@ fn has_arrived(report: &Report) -> bool {
     let (state, lists) = (NodeState::decode(report.word, None), report.lists());
     let is_standby = state.flags.is_empty() && !lists.checks.is_empty();
     report.leased && (state.witness || is_standby || !lists.offers.is_empty())
+}
+
+/// A node that has kept addresses during a lapse counts as their holder, unless another has got them since.
+fn claim_kept_addresses(reports: &mut [(Member, Report)], leases: &Leases) {
+    if !reports.iter().any(|(_, report)| report.is_resuming()) {
+        return;
+    }
+    let reported = reports.iter().map(|(member, report)| (*member, &report.lists().holds));
+    let all = reported.chain(leases.holders());
+    let mut holders: BTreeMap<IpAddr, Member> =
+        all.flat_map(|(member, held)| held.iter().map(move |address| (*address, member))).collect();
+    for (member, report) in reports.iter_mut().filter(|(_, report)| report.is_resuming()) {
+        if let Some(lists) = report.lists.as_mut().map(Arc::make_mut) {
+            let is_free = |address: &IpAddr| *holders.entry(*address).or_insert(*member) == *member;
+            lists.holds = lists.leaving.iter().copied().filter(is_free).collect();
+        }
+    }
 }
 
 /// Where both nodes of a pair hold an address after a partition, only one claim counts: the partner's if

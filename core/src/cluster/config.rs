@@ -6,6 +6,7 @@ use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::fmt;
 use core::net::IpAddr;
 use core::ops::RangeInclusive;
 
@@ -117,11 +118,13 @@ impl Config {
     /// addresses.
     #[must_use]
     pub fn lease_timing(&self, node: IpAddr, fence: Fence) -> Timing {
-        let base = match self.timing {
-            TimingProfile::Normal => Timing::NORMAL,
-            TimingProfile::Fast => Timing::FAST,
-        };
-        let timing = base.waiting_for(self.addresses.len()).with_addresses(self.addresses_of(node).len());
+        self.lease_timing_of(self.timing, node, fence)
+    }
+
+    /// The same with another value of the option `timing`.
+    pub(super) fn lease_timing_of(&self, profile: TimingProfile, node: IpAddr, fence: Fence) -> Timing {
+        let timing =
+            profile.timing().waiting_for(self.addresses.len()).with_addresses(self.addresses_of(node).len());
         match fence {
             Fence::Packets => timing.with_packet_fence(),
             Fence::Guard => timing,
@@ -175,6 +178,32 @@ pub enum TimingProfile {
     Normal,
     /// [`Timing::FAST`].
     Fast,
+    /// [`Timing::for_failover`]: the failover time to aim for.
+    Failover(Duration),
+}
+
+impl TimingProfile {
+    /// Its intervals, with the guard as the fence.
+    #[must_use]
+    pub const fn timing(self) -> Timing {
+        match self {
+            Self::Normal => Timing::NORMAL,
+            Self::Fast => Timing::FAST,
+            Self::Failover(time) => Timing::for_failover(time),
+        }
+    }
+}
+
+/// As a value of the option `timing`: `normal`, `fast`, `100ms` or `2s`.
+impl fmt::Display for TimingProfile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Normal => f.write_str("normal"),
+            Self::Fast => f.write_str("fast"),
+            Self::Failover(time) if time.0.is_multiple_of(1_000_000) => write!(f, "{}s", time.as_secs()),
+            Self::Failover(time) => write!(f, "{}ms", time.0 / 1_000),
+        }
+    }
 }
 
 /// What keeps addresses off the network after a lease has ended, even if the daemon hangs.
@@ -425,6 +454,10 @@ pub struct Startup {
     pub drain_persists: bool,
     /// What [`Job::StorePauseVersion`](super::Job::StorePauseVersion) has stored, or 0.
     pub pause_version: u64,
+    /// What [`Job::StoreGrantLimit`](super::Job::StoreGrantLimit) has stored; zero if nothing, and
+    /// [`Timing::FAILOVER_MAX`] if it cannot be read.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub grant_limit: Duration,
     /// The last holder of each address, with its number at that time, according to the stored history of moves.
     pub last_holders: BTreeMap<IpAddr, Option<(u32, IpAddr)>>,
     /// The content of the file that [`Job::WriteSerial`](super::Job::WriteSerial) writes.
@@ -447,6 +480,7 @@ impl Startup {
             drained_for: None,
             drain_persists: false,
             pause_version: 0,
+            grant_limit: Duration::ZERO,
             last_holders,
             stored_serial: Err(FileError::Missing),
             plants,

@@ -27,6 +27,7 @@ pub(super) enum Purpose {
     Routes,
     StoreDrain,
     StorePauseVersion,
+    StoreGrantLimit,
     /// Asking the network before this request forces a quorum.
     FindHolders(RequestId),
     Check(String),

@@ -110,6 +110,8 @@ pub enum Job {
     StoreDrain(bool),
     /// Store the version of the last `pause` or `resume` atomically and durably: [`Done::Written`].
     StorePauseVersion(u64),
+    /// Store atomically and durably the longest timing for which this node gives grants: [`Done::Written`].
+    StoreGrantLimit(Duration),
     /// Answer an [`Order::Request`].
     Respond(RequestId, Response),
 }

@@ -55,7 +55,7 @@ pub(super) enum Outcome {
         from: String,
         to: Placed,
     },
-    /// The address is not here, as it should be; where it was, if this node held it.
+    /// The address is not here, or is kept behind the fence, as it should be; where it was, if this node held it.
     Absent(Option<Placed>),
 }
 
@@ -70,6 +70,8 @@ pub(super) struct LocalAddresses {
     /// The interface chosen for each address that is held or being added.
     chosen: BTreeMap<IpAddr, String>,
     held: BTreeMap<IpAddr, Held>,
+    /// Addresses that were held when the lease ended, and have been neither removed nor acquired since.
+    kept: BTreeMap<IpAddr, Placed>,
     /// Addresses that a reload has removed, and that may still be in the kernel.
     retired: BTreeSet<IpAddr>,
     /// The interfaces on which each link-local address is the floating one.
@@ -206,6 +208,27 @@ impl LocalAddresses {
         Outcome::Pending
     }
 
+    /// Stops holding an address, but leaves it in the kernel.
+    pub(super) fn keep(&mut self, cx: &mut Context<'_>, address: IpAddr) -> Outcome {
+        self.stop_announcing(address);
+        let place = self.held.remove(&address).map(|held| held.place);
+        if let Some(place) = &place {
+            self.kept.insert(address, place.clone());
+            self.held_revision += 1;
+            cx.notice(Notice::AddressFenced { address });
+        }
+        Outcome::Absent(place)
+    }
+
+    pub(super) fn kept(&self) -> impl Iterator<Item = &Placed> {
+        self.kept.values()
+    }
+
+    /// Where an address is kept.
+    pub(super) fn kept_place(&self, address: IpAddr) -> Option<&Placed> {
+        self.kept.get(&address)
+    }
+
     /// Where an address belongs: where it is while that has a link, else on the least loaded interface that has one.
     fn target(&self, address: IpAddr) -> Option<Placed> {
         let config = self.configured.get(&address)?;
@@ -271,6 +294,7 @@ impl LocalAddresses {
             None => {
                 let held = Held { place: to.clone(), repair: None, is_lost: false, announcement: None };
                 self.held.insert(address, held);
+                self.kept.remove(&address);
                 cx.notice(Notice::Acquired { address, interface });
                 Outcome::Acquired(to)
             }
@@ -290,7 +314,7 @@ impl LocalAddresses {
         self.choose(address, None);
         self.config_revision += u64::from(self.retired.remove(&address) && self.retired.is_empty());
         let place = self.held.remove(&address).map(|held| held.place);
-        if place.is_some() {
+        if self.kept.remove(&address).is_some() || place.is_some() {
             self.held_revision += 1;
             cx.notice(Notice::Released { address });
         }

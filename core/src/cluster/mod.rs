@@ -14,6 +14,7 @@
 //! | `node` | the running node: routes each input to a part, then settles what follows from it |
 //! | `node/*` | what concerns several parts: lease messages, offers, the fence, commands, reloads, moves, outages, warnings, losses, snapshots, shutdown |
 //! | `quorum` `assignment` | parts: this node's leases and node list; the leader's placement |
+//! | `grant_limit` `delays` | parts: the stored limit for long timings; measured stalls and round trips |
 //! | `peers` `heartbeat` `datagram` `streams` `wire` | parts: what other nodes report, and how it travels |
 //! | `paths` `listeners` | parts: the heartbeat paths of nodes that have several addresses, and their ports |
 //! | `local` `routes` `connections` | parts: addresses on this host, and what follows them |
@@ -37,7 +38,9 @@ mod context;
 mod control;
 mod criteria;
 mod datagram;
+mod delays;
 mod drains;
+mod grant_limit;
 mod heartbeat;
 mod hooks;
 mod host;
@@ -77,6 +80,7 @@ pub use self::config::{
 };
 use self::context::{Context, Jobs};
 pub use self::control::{Maintenance, Request, RequestId, Response};
+pub use self::delays::TimingStatus;
 pub use self::heartbeat::{FlagsCause, NodeFlags, RequestOrigin};
 pub use self::host::{
     CommandEnd, Connection, Done, Fact, Job, MoveRecord, MoveStage, Order, RouteFailure, RouteSet,
@@ -99,7 +103,7 @@ use crate::leases::node_list::NodeList;
 use crate::machine::{
     AddressLease, Datagram, DatagramPath, Deadline, Depth, Input, Level, Machine, Outbox, PortId,
 };
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 
 /// The port on which the machine accepts other nodes' streams at its first address.
 pub const PEER_PORT: PortId = PortId(0);
@@ -213,6 +217,26 @@ impl Cluster {
     #[must_use]
     pub fn guarded_revision(&self) -> u64 {
         self.node().map_or(0, |node| node.local().guarded_revision())
+    }
+
+    /// How long after the end of the lease the guard must leave the addresses in the kernel, provided that the daemon lives
+    /// and the packet fence works. They keep their connections, and may be served again.
+    #[must_use]
+    pub fn keeps_addresses_for(&self) -> Duration {
+        self.leases().map_or(Duration::ZERO, Leases::keeps_for)
+    }
+
+    /// The datagrams that let the other nodes take over at once, one for each path to each. They may be sent only after this
+    /// process has ended, and none of its addresses can answer any more. Outdated ones do no harm.
+    #[must_use]
+    pub fn death_notice(&self) -> Vec<Datagram> {
+        self.node().map(Node::death_notice).unwrap_or_default()
+    }
+
+    /// Changes whenever [`death_notice`](Self::death_notice) does.
+    #[must_use]
+    pub fn death_notice_revision(&self) -> u64 {
+        self.node().map_or(0, Node::death_notice_revision)
     }
 
     /// Addresses left from an earlier lease. Another node may serve them by now, so the packet fence must keep them

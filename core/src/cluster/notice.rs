@@ -254,6 +254,13 @@ notices! {
     "metric-exhausted" Warn MetricExhausted { serial: u64 } [serial] =>
         "at serial {serial} STANDIN_METRIC no longer falls: stop all nodes, remove /var/lib/standin/serial on each, and \
          start them again";
+    /// The lease has ended, and an address stays in the kernel behind the packet fence in case it is assigned here again.
+    "address-fenced" Info AddressFenced { address: IpAddr } [address] => "{address} is fenced, and keeps its connections for now";
+    /// The guard of a node has reported that its daemon is dead and its addresses are silent.
+    "daemon-died" Warn DaemonDied { node: u32, at: IpAddr } [node] => "the daemon of node {at} has died, as its guard reports";
+    /// The file that allows long grants cannot be written.
+    "grant-limit-not-stored" Warn GrantLimitNotStored { error: FileError } [error] =>
+        "the grant limit cannot be written: {error}; retrying every second. Meanwhile the cluster uses a shorter `timing`";
 }
 
 words! {

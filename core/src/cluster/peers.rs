@@ -5,6 +5,8 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use super::delays::RoundTrip;
+use super::grant_limit::Advertised;
 use super::heartbeat::{NodeState, Trailer};
 use super::wire::Details;
 use crate::leases::Member;
@@ -72,6 +74,12 @@ pub(super) struct Peer {
     pub(super) loss: Loss,
     /// The serials of its addresses, as last reported.
     pub(super) serials: BTreeMap<IpAddr, u64>,
+    /// The grant length that it requests.
+    pub(super) requested: Duration,
+    pub(super) grant_limit: Advertised,
+    pub(super) round_trip: RoundTrip,
+    /// The last incarnation whose death notice has arrived.
+    dead: Option<u64>,
 }
 
 /// The incarnations of a peer that decide whether its loss is reported; 0 for none.
@@ -121,6 +129,9 @@ impl Peer {
         report: &Report,
         trailer: Option<Trailer>,
     ) -> Option<Update> {
+        if self.dead == Some(report.life) {
+            return None;
+        }
         // After a silence an earlier incarnation counts too: its clock may have been set back before it restarted.
         let is_same_process = self.newest.0.abs_diff(report.life) < INCARNATIONS_APART;
         if (self.up || is_same_process) && (report.life, number) <= self.newest {
@@ -168,6 +179,25 @@ impl Peer {
         let Some((heard, trailer)) = self.heard.zip(trailer) else { return false };
         let late = now.since(heard).0.saturating_sub(trailer.clock.saturating_sub(self.sent));
         late > LATE.0 && now.since(*self.late_since.get_or_insert(now)) < BURST
+    }
+
+    /// Takes in a death notice. Returns whether that is news of the incarnation that is up, which has served until now.
+    pub(super) fn died(&mut self, now: Instant, incarnation: u64) -> bool {
+        let is_news = self.dead.replace(incarnation) != Some(incarnation) && self.up && self.is_dead();
+        if is_news {
+            self.heard = Some(now);
+        }
+        is_news
+    }
+
+    /// Whether its guard has reported the death of its last known incarnation.
+    pub(super) fn is_dead(&self) -> bool {
+        self.dead == Some(self.newest.0)
+    }
+
+    /// Whether the heartbeat with this incarnation and number is the newest that was taken in.
+    pub(super) fn is_newest(&self, heartbeat: (u64, u64)) -> bool {
+        self.newest == heartbeat
     }
 
     /// The incarnation that its lists are from.

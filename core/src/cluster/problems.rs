@@ -198,6 +198,26 @@ problems! {
         } => "the cluster was paused{} {} ago: checks and failback move no addresses {}until `standin resume`",
             by.as_ref().map(|node| format!(" from node {node}")).unwrap_or_default(), rounded_up(*seconds_since),
             seconds_left.map(|left| format!("for {} more, or ", rounded_up(left))).unwrap_or_default();
+        /// A node whose timing is a duration has measured a longer stall or round trip than that tolerates.
+        "timing_too_short" TimingTooShort {
+            /// That node.
+            node: NodeName,
+            /// Whether it is a stall of the last minute, or else the round trip to another node.
+            stall: bool,
+            /// Its length.
+            measured_ms: u32,
+            /// What the timing tolerates.
+            tolerated_ms: u32,
+        } => "node {node} has measured a {} of {measured_ms} ms, and its `timing` tolerates {tolerated_ms} ms: \
+            choose a longer one, or addresses may move needlessly", if *stall { "stall" } else { "round trip" };
+        /// This node uses a shorter timing than its file has, because not all voters give such long grants.
+        "timing_pending" TimingPending {
+            /// The timing in the file.
+            configured_ms: u32,
+            /// The timing in use.
+            active_ms: u32,
+        } => "this node uses a `timing` of {active_ms} ms instead of {configured_ms} ms: every node needs this release, \
+            that timing, and a writable /var/lib/standin";
         /// A check that addresses name is up on no node.
         "check_down_everywhere" CheckDownEverywhere {
             /// The check.

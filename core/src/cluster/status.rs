@@ -10,6 +10,7 @@ use core::net::IpAddr;
 
 use super::claim_types::ClaimStatus;
 use super::config::Fence;
+use super::delays::TimingStatus;
 use super::host_name::HostName;
 pub use super::problems::{Problem, Warning};
 
@@ -46,6 +47,9 @@ pub struct Status {
     pub key: Option<KeyStatus>,
     /// How many log lines this node has dropped since it started.
     pub log_lines_dropped: u64,
+    /// What this node's timing tolerates, and what it has measured.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Option::is_none"))]
+    pub timing: Option<TimingStatus>,
 }
 
 /// One node. Of a node that is down only its identity, `witness`, `votes`, `problems` and `paths` are known.

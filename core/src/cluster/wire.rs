@@ -12,6 +12,7 @@ use core::net::{IpAddr, SocketAddr};
 use super::client_lists::{Client, ListId};
 use super::config::Fence;
 use super::control::Maintenance;
+use super::delays::Misfit;
 use super::host::Connection;
 use super::status::{CheckStatus, InterfaceStatus, OtherHolder};
 use crate::bytes::{DecodeError, Framing, Reader, Writer};
@@ -63,6 +64,7 @@ pub(super) struct Details {
     pub(super) route_problem: String,
     pub(super) failed_checks: Vec<FailedCheck>,
     pub(super) claims: Vec<ClaimFailure>,
+    pub(super) timing_misfit: Option<Misfit>,
 }
 
 /// An address whose claim fails on the reporting node.
@@ -264,8 +266,10 @@ macro_rules! numbers {
 
 records! {
     Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
-        fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks }
+        fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks,
+        timing_misfit }
     ClaimFailure { address, withheld, problem }
+    Misfit { stall, measured_ms, tolerated_ms }
     SilentPath { node, local, remote }
     FailedCheck { name, passed, down }
     CheckStatus { name, up, serves_last, failures, successes, failure; for_addresses }

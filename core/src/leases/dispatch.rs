@@ -14,6 +14,9 @@ const INCARNATION_GAP: u64 = 1_000_000;
 
 impl Leases {
     pub(super) fn receive(&mut self, now: Instant, from: Member, message: Message, out: &mut Vec<Effect>) {
+        if self.handle_death(now, from, &message, out) {
+            return;
+        }
         let was_silent = self.peers.record_contact(now, from, self.timing.lease);
         if was_silent && self.voters.one_suffices() {
             self.pair.contact_resumed(now);
@@ -149,7 +152,7 @@ impl Leases {
         }
     }
 
-    fn is_other_voter(&self, member: Member) -> bool {
+    pub(super) fn is_other_voter(&self, member: Member) -> bool {
         member != self.me && self.voters.contains(member)
     }
 }

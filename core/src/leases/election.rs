@@ -53,7 +53,8 @@ enum Role {
 struct Campaign {
     term: Term,
     round: Round,
-    started_at: Instant,
+    /// Votes count until then.
+    closes_at: Instant,
     /// The votes of other nodes, each with the voter's report.
     votes: BTreeMap<Member, Report>,
 }
@@ -195,7 +196,7 @@ impl Leases {
         if round == Round::Vote {
             self.observe_term(term);
             self.election.vacate();
-            self.election.vote_expiry = now + with_drift(VOTE_VALIDITY);
+            self.election.vote_expiry = now + with_drift(self.timing.lengthened(VOTE_VALIDITY));
         }
         let report = self.report(now);
         out.push(Effect::Send(from, Message::Vote { term, real: round == Round::Vote, report }));
@@ -253,12 +254,19 @@ impl Leases {
         let voters = self.voters().len().max(1);
         let first = if term.number == 0 { 0 } else { self.rank(term.leader) + 1 };
         let turn = (self.rank(self.me) + voters - first % voters) % voters;
+        // After a death notice the next live voter goes first: nothing else is being waited for.
+        let turn = if self.grants.is_dead(term.leader) {
+            let earlier = self.voters().iter().cycle().skip(first).take(turn);
+            earlier.filter(|voter| self.grants.is_active(leaderless_since, **voter)).count()
+        } else {
+            turn
+        };
         let turn = match successor {
             Some(successor) if successor == self.me => 0,
             Some(_) => turn + 1,
             None => turn,
         };
-        (leaderless_since + TURN.times(turn as u64)).max(retry_at).max(vote_expiry)
+        (leaderless_since + self.timing.scaled(TURN).times(turn as u64)).max(retry_at).max(vote_expiry)
     }
 
     fn campaign(&mut self, now: Instant, round: Round, out: &mut Vec<Effect>) {
@@ -266,15 +274,18 @@ impl Leases {
         let term =
             Term { number: self.term().number.saturating_add(1), leader: self.me, life: self.incarnation };
         // Two candidates that collided retry at different times.
-        let stagger =
-            Duration(VOTE_VALIDITY.0 * self.rank(self.me) as u64 / self.voters().len().max(1) as u64);
+        let validity = self.timing.lengthened(VOTE_VALIDITY);
+        let stagger = Duration(validity.0 * self.rank(self.me) as u64 / self.voters().len().max(1) as u64);
         // Other nodes notice the leader's loss a few milliseconds later, and a pre-vote binds nobody.
         let just_lost = self.election.leaderless_since.is_some_and(|since| now.since(since) < VOTE_VALIDITY);
-        let retry =
-            if round == Round::PreVote && just_lost { PRE_VOTE_RETRY } else { VOTE_VALIDITY + stagger };
+        let retry = if round == Round::PreVote && just_lost {
+            self.timing.shortened(PRE_VOTE_RETRY)
+        } else {
+            validity + stagger
+        };
         self.election.retry_at = now + retry;
         self.election.role =
-            Role::Candidate(Campaign { term, round, started_at: now, votes: BTreeMap::new() });
+            Role::Candidate(Campaign { term, round, closes_at: now + validity, votes: BTreeMap::new() });
         let real = round == Round::Vote;
         out.push(Effect::SendAll(Message::Candidate { term, real, reaches: self.reach(now) }));
         self.count_votes(now, out);
@@ -291,7 +302,7 @@ impl Leases {
         let (term, votes) = (campaign.term, core::mem::take(&mut campaign.votes));
         assert_eq!((term.leader, term.life), (self.me, self.incarnation), "a node wins only its own term");
         self.observe_term(term);
-        let mut leader = Leader::new(term);
+        let mut leader = Leader::new(term, self.lapses.can_be_undone());
         for (voter, report) in votes {
             leader.record_report(voter, &report);
             // It is newer than the voter's last heartbeat.
@@ -345,6 +356,11 @@ impl Election {
         }
     }
 
+    /// This node does not campaign before `until`.
+    pub(super) fn postpone(&mut self, until: Instant) {
+        self.retry_at = self.retry_at.max(until);
+    }
+
     /// The current term has no leader.
     pub(super) const fn vacate(&mut self) {
         self.vacant = true;
@@ -381,7 +397,7 @@ impl Election {
 impl Campaign {
     /// Whether votes still count.
     fn is_open(&self, now: Instant) -> bool {
-        now.since(self.started_at) < VOTE_VALIDITY
+        now < self.closes_at
     }
 }
 
@@ -399,7 +415,7 @@ impl Election {
         self.leaderless_since.iter_mut().for_each(|at| shift.moment(at));
         match &mut self.role {
             Role::Candidate(campaign) if campaign.is_open(shift.now) => {
-                shift.moment(&mut campaign.started_at);
+                shift.moment(&mut campaign.closes_at);
             }
             Role::Follower | Role::Candidate(_) => self.become_follower(),
             Role::Leader(leader) => leader.shift(shift),

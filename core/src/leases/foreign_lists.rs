@@ -70,7 +70,7 @@ impl Leases {
     /// Whether this node is silent because it has learnt first-hand that nodes with a foreign voter list are serving.
     #[must_use]
     pub fn defers_to_foreign_list(&self, now: Instant) -> bool {
-        self.is_quarantined(now) && self.quarantine.saw_foreign_within(now, with_drift(self.timing.longest()))
+        self.is_quarantined(now) && self.quarantine.saw_foreign_within(now, with_drift(self.longest_grant()))
     }
 
     /// Warns a node with the same list. Only recent first-hand knowledge is passed on, so warnings cannot echo.
@@ -92,6 +92,7 @@ impl Leases {
     fn yield_to_foreign_list(&mut self, now: Instant, out: &mut Vec<Effect>) {
         self.resign(out);
         self.start_incarnation(out);
+        self.holdings.release_kept(out);
         self.quarantine.restart_behind_foreign(now);
     }
 }

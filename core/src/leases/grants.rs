@@ -21,6 +21,8 @@ struct Grant {
     expiry: Instant,
     /// Until then it gets no grant, because this node has confirmed that the last one expired.
     suspended_until: Instant,
+    /// Whether the death notice of `incarnation` has arrived.
+    dead: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -73,13 +75,33 @@ impl Grants {
         // A lease that was granted under a slower timing may still be running. An external node has none.
         let earlier = if grant.external { now } else { grant.expiry };
         let expiry = earlier.max(now + with_drift(length));
-        *grant = Grant { incarnation, number, external, expiry, ..*grant };
+        *grant = Grant { incarnation, number, external, expiry, dead: false, ..*grant };
         Verdict::Granted
     }
 
     /// Sets when a node's grant expires, although its lease may last longer. Only a planted bug does this.
     pub(super) fn cut_short(&mut self, member: Member, expiry: Instant) {
         self.members.entry(member).or_default().expiry = expiry;
+    }
+
+    /// Ends a node's grant and refuses its incarnation, if that is the latest known one. Returns whether that is news.
+    pub(super) fn end_by_death(&mut self, now: Instant, member: Member, incarnation: u64) -> bool {
+        let is_alive =
+            |grant: &&mut Grant| grant.incarnation == incarnation && grant.number > 0 && !grant.dead;
+        let Some(grant) = self.members.get_mut(&member).filter(is_alive) else { return false };
+        (grant.dead, grant.expiry) = (true, grant.expiry.min(now));
+        self.revoke(member, incarnation);
+        true
+    }
+
+    /// Whether a node's latest known incarnation is known to be dead.
+    pub(super) fn is_dead(&self, member: Member) -> bool {
+        self.members.get(&member).is_some_and(|grant| grant.dead)
+    }
+
+    /// When the last of all grants expires.
+    pub(super) fn last_expiry(&self) -> Instant {
+        self.members.values().map(|grant| grant.expiry).max().unwrap_or(Instant::START)
     }
 
     /// Whether a later heartbeat of this node is known, or its incarnation was revoked.

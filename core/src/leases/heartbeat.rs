@@ -8,12 +8,10 @@ use super::lists::Digested;
 use super::members::Members;
 use super::message::{Message, Report, Term};
 use super::relative::{Count, Renumber, Shift};
-use super::timing::{EXTERNAL_GRANT, with_drift};
+use super::timing::{ALIGN_WAIT, EXTERNAL_GRANT, with_drift};
 use super::{Effect, Leases, Member, Plant};
 use crate::time::{Duration, Instant};
 
-/// How long a node delays its heartbeat for the one that it aligns with.
-const ALIGN_WAIT: Duration = Duration::from_millis(5);
 /// Simultaneous heartbeats of more nodes than this would overflow a socket buffer.
 const ALIGNED_MAX: usize = 16;
 
@@ -41,6 +39,16 @@ impl Leases {
     /// Makes the next heartbeat due now.
     pub(crate) const fn hasten_heartbeat(&mut self, now: Instant) {
         self.heartbeats.send_at(now);
+    }
+
+    /// When the next heartbeat is due.
+    pub(crate) const fn heartbeat_due(&self) -> Instant {
+        self.heartbeats.due
+    }
+
+    /// When one of the recent heartbeats was sent.
+    pub(crate) fn heartbeat_sent_at(&self, number: u64) -> Option<Instant> {
+        self.lease.sent_at(number)
     }
 
     /// This node's current report.
@@ -83,7 +91,7 @@ impl Leases {
         let Some(renewed_at) = self.lease.renewed_at(self.grants_needed(now)) else { return };
         if renewed_at >= self.heartbeats.sent_at {
             let aligns = self.others().any(|other| self.aligns_with(other) && self.is_live(now, other));
-            let wait = if aligns { ALIGN_WAIT } else { Duration::ZERO };
+            let wait = if aligns { self.timing.shortened(ALIGN_WAIT) } else { Duration::ZERO };
             self.heartbeats.due = self.heartbeats.sent_at + self.timing.heartbeat + wait;
         }
         let end = renewed_at + self.timing.lease;
@@ -92,6 +100,7 @@ impl Leases {
                 self.lease.begin(self.heartbeats.number);
                 self.external.lease_began(self.term());
                 self.holdings.cancel_fence();
+                self.lease_began(now);
                 // The leader assigns nothing until it learns of the lease.
                 self.heartbeats.due = now;
             }
@@ -129,6 +138,7 @@ impl Leases {
         }
         let hears_me = self.me.0 >= Members::MAX || report.hears.contains(self.me);
         if self.voters.one_suffices() {
+            self.pair.partner_requests = requested;
             self.resolve_pair_conflict(now, (number, &report), from_leading_partner && !hears_me, out);
         }
         if self.is_quarantined(now) {
@@ -137,11 +147,11 @@ impl Leases {
         let length = match requested {
             _ if self.plants.has(Plant::NoMargin) => self.timing.lease,
             requested if requested >= EXTERNAL_GRANT => EXTERNAL_GRANT,
-            requested if self.plants.has(Plant::OtherFenceIsIgnored) && requested > self.timing.longest() => {
+            requested if self.plants.has(Plant::OtherFenceIsIgnored) && requested > self.grant_limit() => {
                 return;
             }
             // The start-up silence would not cover such a grant. In a pair no lease depends on it.
-            requested if requested > self.timing.longest() && !self.voters.one_suffices() => {
+            requested if requested > self.grant_limit() && !self.voters.one_suffices() => {
                 if report.leased && report.reaches.contains(self.me) {
                     // A majority has such a timing, and the sender is ready to lead it.
                     self.resign(out);

@@ -27,6 +27,10 @@ pub(super) struct Holdings {
     fenced: Addresses,
     /// When the fence has surely cut those off.
     fenced_at: Instant,
+    /// When the kept addresses are released.
+    kept_until: Instant,
+    /// Whether heartbeats omit the kept addresses: the fence has cut them off, and there is no lease to serve them with.
+    kept_omitted: bool,
     /// Counts changes of `assigned` and `hosted`.
     changes: u64,
     /// The lists for heartbeats, and the value of `changes` that they reflect.
@@ -117,6 +121,8 @@ impl Holdings {
             incomplete: false,
             fenced: Addresses::new(),
             fenced_at: Instant::NEVER,
+            kept_until: Instant::NEVER,
+            kept_omitted: false,
             changes: 0,
             published: Digested::new(Lists::default()),
             published_changes: 0,
@@ -142,7 +148,7 @@ impl Holdings {
 
     /// The addresses that are held or being acquired.
     pub(super) fn serving(&self) -> impl Iterator<Item = IpAddr> {
-        self.hosted.iter().filter(|(_, state)| *state != State::Releasing).map(|(address, _)| address)
+        self.hosted.iter().filter(|(_, state)| state.is_served()).map(|(address, _)| address)
     }
 
     /// Whether any of these addresses is assigned to this node.
@@ -162,7 +168,9 @@ impl Holdings {
                 self.state(*address) != Some(State::Held) || self.unverified.contains(address)
             };
             let coming = self.assigned.iter().copied().filter(pending).collect();
-            let hosted = self.hosted.iter().map(|(address, _)| address);
+            let reported =
+                self.hosted.iter().filter(|(_, state)| *state != State::Kept || !self.kept_omitted);
+            let hosted = reported.map(|(address, _)| address);
             let leaving = hosted.filter(|address| !self.assigned.contains(address)).collect();
             let holds = self.assigned.clone();
             self.published = Digested::new(Lists { holds, coming, leaving, ..Lists::clone(self.lists()) });
@@ -192,14 +200,15 @@ impl Holdings {
         awaited
     }
 
-    /// The host has removed an address. Returns whether it has to be acquired again.
+    /// The host has removed an address. Returns whether it has to be acquired again, or kept addresses were waiting for that.
     pub(super) fn released(&mut self, address: IpAddr) -> bool {
         self.hosted.remove(address);
         self.fenced.remove(&address);
         self.changes += 1;
-        let assigned = self.assigned.contains(&address);
-        self.incomplete |= assigned;
-        assigned
+        let acquires =
+            self.assigned.contains(&address) || self.any(State::Kept) && !self.any(State::Releasing);
+        self.incomplete |= acquires;
+        acquires
     }
 
     pub(super) fn add_leftovers(&mut self, left: &[IpAddr]) {
@@ -232,6 +241,37 @@ impl Holdings {
         self.release_unassigned(out);
     }
 
+    /// The lease has lapsed: the held addresses are no longer served, but stay on the host until `until` at the latest.
+    pub(super) fn keep(&mut self, until: Instant, out: &mut Vec<Effect>) {
+        if !self.any(State::Kept) {
+            self.kept_until = until;
+        }
+        for address in self.hosted.all_in(State::Held).collect::<Vec<_>>() {
+            self.hosted.set(address, State::Kept);
+            self.changes += 1;
+            out.push(Effect::TakeOff(address));
+        }
+    }
+
+    /// When the kept addresses are released; `None` if there are none.
+    pub(super) fn kept_until(&self) -> Option<Instant> {
+        self.any(State::Kept).then_some(self.kept_until)
+    }
+
+    pub(super) fn release_kept(&mut self, out: &mut Vec<Effect>) {
+        let kept: Vec<IpAddr> = self.hosted.all_in(State::Kept).collect();
+        if self.fenced_at != Instant::NEVER {
+            self.fenced.extend(kept.iter().copied());
+        }
+        self.release(kept, out);
+    }
+
+    /// Treats the kept addresses as assigned. Only a planted bug does this.
+    pub(super) fn revive_kept(&mut self) {
+        self.assigned = self.hosted.all_in(State::Kept).collect();
+        self.incomplete = true;
+    }
+
     /// The lease has ended: the fence cuts off what is being released by this time, even if the host never reports it.
     pub(super) fn expect_fence(&mut self, at: Instant) {
         let releasing = self.hosted.iter().filter(|(_, state)| *state == State::Releasing);
@@ -241,6 +281,9 @@ impl Holdings {
     /// A new lease has reached the fence, possibly before it acted.
     pub(super) const fn cancel_fence(&mut self) {
         self.fenced_at = Instant::NEVER;
+        if core::mem::replace(&mut self.kept_omitted, false) {
+            self.changes += 1;
+        }
     }
 
     /// Counts fenced addresses as released once the fence has surely acted.
@@ -250,6 +293,7 @@ impl Holdings {
             for address in core::mem::take(&mut self.fenced) {
                 self.hosted.remove(address);
             }
+            self.kept_omitted = self.any(State::Kept);
             self.incomplete = true;
             self.changes += 1;
         }
@@ -272,12 +316,18 @@ impl Holdings {
             self.changes += 1;
         }
         self.release_unassigned(out);
+        if self.any(State::Kept) {
+            let lost = self.hosted.all_in(State::Kept).filter(|address| !self.assigned.contains(address));
+            self.release(lost.collect(), out);
+        }
     }
 
     fn acquire(&mut self, out: &mut Vec<Effect>) {
         self.incomplete = false;
+        // Kept addresses answer again only once those that were not assigned have left the host.
+        let resumes = !self.any(State::Releasing);
         for &address in &self.assigned {
-            if self.hosted.get(address).is_none() {
+            if self.hosted.get(address).is_none_or(|state| state == State::Kept && resumes) {
                 self.hosted.set(address, State::Acquiring);
                 self.changes += 1;
                 out.push(Effect::PutOn(address));
@@ -302,6 +352,8 @@ impl Holdings {
 impl Holdings {
     pub(super) fn shift(&mut self, shift: &Shift) {
         shift.moment(&mut self.fenced_at);
+        self.kept_until = self.kept_until().unwrap_or(Instant::NEVER);
+        shift.moment(&mut self.kept_until);
         // It only matters whether the published lists are out of date.
         (self.changes, self.published_changes) = (u64::from(self.changes != self.published_changes), 0);
     }

@@ -13,6 +13,15 @@ pub(super) enum State {
     Held,
     /// The host has to remove it, and has not reported that yet.
     Releasing,
+    /// The host has it from a lease that has lapsed, behind the packet fence.
+    Kept,
+}
+
+impl State {
+    /// Whether the address may answer.
+    pub(super) const fn is_served(self) -> bool {
+        matches!(self, Self::Acquiring | Self::Held)
+    }
 }
 
 /// The counts per state are cached, because thousands of addresses may change one at a time.
@@ -20,7 +29,7 @@ pub(super) enum State {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Hosted {
     all: BTreeMap<IpAddr, State>,
-    counts: [usize; 3],
+    counts: [usize; 4],
 }
 
 impl Hosted {
@@ -50,8 +59,13 @@ impl Hosted {
         self.all.iter().map(|(address, state)| (*address, *state))
     }
 
+    /// The addresses in this state.
+    pub(super) fn all_in(&self, state: State) -> impl Iterator<Item = IpAddr> {
+        self.iter().filter(move |(_, other)| *other == state).map(|(address, _)| address)
+    }
+
     pub(super) fn check(&self) {
-        let mut counts = [0; 3];
+        let mut counts = [0; 4];
         self.all.values().for_each(|state| counts[*state as usize] += 1);
         assert_eq!(counts, self.counts, "addresses are counted by their state");
     }

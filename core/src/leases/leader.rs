@@ -50,6 +50,15 @@ struct NodeRecord {
     accepted: u64,
     /// The digest of its last reported lists.
     digest: u64,
+    /// Whether `releasing` may be addresses that it has kept during a lapse, and would release at its first assignment.
+    resuming: bool,
+}
+
+impl NodeRecord {
+    /// Whether it has only kept addresses, and has been sent no others.
+    fn only_keeps(&self) -> bool {
+        self.resuming && self.may_hold.is_empty()
+    }
 }
 
 /// A running query whether all grants to a node have expired.
@@ -83,6 +92,7 @@ pub(super) struct View<'a> {
     /// If a single node is a quorum: the silence after which another counts as expired. A missing grant is not enough,
     /// since a node that still sends may still be serving.
     pub(super) timeout: Option<Duration>,
+    pub(super) timing: Timing,
     /// The nodes that the leader itself reaches.
     pub(super) reaches: Members,
     pub(super) peers: &'a Peers,
@@ -132,11 +142,15 @@ pub(super) struct Leader {
     due: Instant,
     /// No address moves, because a removed voter may still hold some.
     frozen: bool,
+    /// Whether nodes may keep addresses during a lapse.
+    undoes_lapses: bool,
+    /// `goal` was discarded, and the caller has not been asked for another yet.
+    goal_outdated: bool,
 }
 
 impl Leader {
-    pub(super) fn new(term: Term) -> Self {
-        Self { term, replan: true, ..Self::default() }
+    pub(super) fn new(term: Term, undoes_lapses: bool) -> Self {
+        Self { term, undoes_lapses, replan: true, ..Self::default() }
     }
 
     pub(super) const fn due(&self) -> Instant {
@@ -159,6 +173,11 @@ impl Leader {
     /// Assigns nothing until the caller has set a new placement.
     pub(super) fn clear_goal(&mut self) {
         self.goal = None;
+    }
+
+    /// Whether the caller has to set a new placement, because a report has voided the last.
+    pub(super) const fn take_goal_outdated(&mut self) -> bool {
+        core::mem::replace(&mut self.goal_outdated, false)
     }
 
     pub(super) const fn set_frozen(&mut self, frozen: bool) {
@@ -195,6 +214,11 @@ impl Leader {
         if same {
             return false;
         }
+        let resuming = self.undoes_lapses && report.is_resuming();
+        if resuming && !known.is_some_and(|node| node.resuming) {
+            // The placement was made without this node, and would make it release what it has kept.
+            self.goal_outdated |= self.goal.take().is_some();
+        }
         self.assignments.retain(|(member, incarnation), _| *member != from || *incarnation >= report.life);
         let lists = report.lists();
         let mut may_hold = lists.holds.clone();
@@ -210,6 +234,7 @@ impl Leader {
             releasing: lists.leaving.clone(),
             accepted,
             digest,
+            resuming,
         };
         self.nodes.insert(from, node);
         self.replan = true;
@@ -258,7 +283,7 @@ impl Leader {
     ) -> bool {
         let Some(query) = self.queries.get_mut(&of) else { return false };
         // Version 1 does not receive the validity, and uses the initial one.
-        let validity = if by_version_1 { CONFIRMATION_VALIDITY } else { query.validity };
+        let validity = if by_version_1 { CONFIRMATION_VALIDITY.min(query.validity) } else { query.validity };
         if query.number != number || now.since(query.started_at) >= validity {
             return false;
         }
@@ -297,11 +322,12 @@ impl Leader {
                     self.queries.remove(&voter);
                 } else {
                     self.query_expiry(view, voter, out);
-                    self.due = self.due.min(now + QUERY_RESEND);
+                    self.due = self.due.min(now + view.timing.shortened(QUERY_RESEND));
                 }
             }
             // A new leader may not have heard from every node yet.
-            if self.track_blocking(view, voter) && now.since(since) >= UNREACHABLE_MAX {
+            if self.track_blocking(view, voter) && now.since(since) >= view.timing.lengthened(UNREACHABLE_MAX)
+            {
                 let successor = view.better_leader(voter);
                 if successor.is_some() {
                     return successor;
@@ -327,6 +353,8 @@ impl Leader {
         let is_pair = view.timeout.is_some() && !view.plants.has(Plant::PartnerStaysExcluded);
         let blocks =
             !is_expired && if is_reachable { self.nodes.get(&voter).is_none_or(behind) } else { !is_pair };
+        // A stall that the lease would survive is no reason for an exclusion.
+        let blocked_max = BLOCKED_MAX.max(view.timing.lease);
         let blocked = self.blocked.entry(voter).or_default();
         if let Some(until) = blocked.excluded_until {
             // Sending is not enough: the node may receive everything far too late.
@@ -345,12 +373,12 @@ impl Leader {
             return false;
         }
         let waited = now.since(*blocked.since.get_or_insert(now));
-        if waited >= BLOCKED_MAX && !view.plants.has(Plant::WaitsForEver) {
+        if waited >= blocked_max && !view.plants.has(Plant::WaitsForEver) {
             blocked.excluded_until =
                 Some(now + EXCLUSION.times(1 << blocked.exclusions.min(EXCLUSION_DOUBLINGS_MAX)));
             blocked.exclusions += 1;
         }
-        !is_reachable && waited >= UNREACHABLE_MAX
+        !is_reachable && waited >= view.timing.lengthened(UNREACHABLE_MAX)
     }
 
     /// Computes the assignments if necessary, and sends those that are not acknowledged. Until all voters have reported
@@ -365,7 +393,9 @@ impl Leader {
             let mut wanted = self.plan(all_reported);
             self.check_plan(&wanted);
             for &member in view.voters {
-                self.record_assignment(view, member, wanted.remove(&member).unwrap_or_default());
+                if all_reported || !self.nodes.get(&member).is_some_and(NodeRecord::only_keeps) {
+                    self.record_assignment(view, member, wanted.remove(&member).unwrap_or_default());
+                }
             }
         }
         for &member in view.voters {
@@ -378,7 +408,8 @@ impl Leader {
     fn plan(&self, all_reported: bool) -> BTreeMap<Member, Addresses> {
         // For each address: the first node that it is assigned to, the last node that has it at all, and how many do.
         let mut holders: BTreeMap<IpAddr, (Option<Member>, Member, u32)> = BTreeMap::new();
-        for (member, node) in &self.nodes {
+        // What a node has merely kept is no reason to take an address from its holder.
+        for (member, node) in self.nodes.iter().filter(|(_, node)| all_reported || !node.only_keeps()) {
             for (address, keeps) in node
                 .may_hold
                 .iter()
@@ -448,8 +479,9 @@ impl Leader {
         if *number <= node.accepted {
             return None;
         }
-        self.due = self.due.min(view.now + ASSIGNMENT_RESEND);
-        if self.sent.get(&member).is_some_and(|sent| view.now.since(*sent) < ASSIGNMENT_RESEND) {
+        let resend = view.timing.shortened(ASSIGNMENT_RESEND);
+        self.due = self.due.min(view.now + resend);
+        if self.sent.get(&member).is_some_and(|sent| view.now.since(*sent) < resend) {
             return None;
         }
         let answers = if member == view.me { u64::MAX } else { view.grants.number(member) };
@@ -467,14 +499,15 @@ impl Leader {
             return;
         }
         let before = self.queries.get(&of).map(|query| (query.started_at, query.validity));
+        let first = view.timing.scaled(CONFIRMATION_VALIDITY);
         let due = |(started_at, validity): (Instant, Duration)| {
             now.since(started_at)
-                >= QUERY_INTERVAL + Duration((validity.0 - CONFIRMATION_VALIDITY.0) * 105 / 100)
+                >= view.timing.scaled(QUERY_INTERVAL)
+                    + Duration(validity.0.saturating_sub(first.0) * 105 / 100)
         };
         if before.is_none_or(due) {
-            let validity = before.map_or(CONFIRMATION_VALIDITY, |(_, validity)| {
-                validity.times(2).min(CONFIRMATION_VALIDITY_MAX)
-            });
+            let validity =
+                before.map_or(first, |(_, validity)| validity.times(2).min(CONFIRMATION_VALIDITY_MAX));
             *view.sequence += 1;
             let confirmed_by = BTreeSet::from([view.me]);
             let sent = Instant::START;
@@ -487,7 +520,9 @@ impl Leader {
             }
         }
         let Some(query) = self.queries.get_mut(&of) else { return };
-        if now.since(query.sent) >= QUERY_RESEND && now.since(query.started_at) < query.validity {
+        if now.since(query.sent) >= view.timing.shortened(QUERY_RESEND)
+            && now.since(query.started_at) < query.validity
+        {
             query.sent = now;
             let (number, term, validity) = (query.number, self.term, query.validity);
             let others = view.voters.iter().filter(|voter| **voter != view.me && **voter != of);

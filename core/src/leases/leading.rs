@@ -52,6 +52,7 @@ impl Leases {
             me: self.me,
             voters: self.voters.all(),
             timeout,
+            timing: self.timing,
             reaches: report.reaches,
             peers: &self.peers,
             lease: &self.lease,
@@ -60,7 +61,7 @@ impl Leases {
             plants: self.plants,
         };
         let successor = leader.poll(&mut view, out);
-        if leader.unreachable() != unreachable {
+        if leader.take_goal_outdated() || leader.unreachable() != unreachable {
             self.offers_changed += 1;
         }
         let to_me = |effect: &mut Effect| matches!(effect, Effect::Send(to, _) if *to == self.me);

@@ -162,7 +162,8 @@ pub enum Message {
         /// The node that should campaign first.
         successor: Option<Member>,
     },
-    /// Announces a revocation: a majority has confirmed that this incarnation's lease expired.
+    /// Announces a revocation: a majority has confirmed that this incarnation's lease expired. With the zero term it
+    /// is a [death notice](super::Leases::death_notice).
     Gone {
         /// The revoked node.
         of: Member,

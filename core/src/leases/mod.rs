@@ -13,7 +13,8 @@
 //!   requested time plus a drift margin, counted from *receipt*.
 //! - *Lease*: grants from a majority, counted from when the heartbeat was *sent*. It ends before any of its grants.
 //! - *Incarnation* (`life`): increases with each start and each lost lease. An expired lease is never revived: the
-//!   node releases all addresses and starts a new incarnation.
+//!   node stops serving and starts a new incarnation. It releases all addresses, or [keeps](Leases::keep_addresses)
+//!   them behind a packet fence in case they are assigned to it again.
 //! - *Assignment* (`Order`): the complete set of addresses that the leader allows one incarnation to hold.
 //! - *Expiry query* (`HasEnded`, `Ended`): the leader asks the voters whether their grants to a node have run out. If a
 //!   majority confirms, that incarnation is *revoked* (`Gone`, `Over`) and its addresses can be reassigned.
@@ -36,6 +37,7 @@
 
 mod check;
 pub(crate) mod clock_rate;
+mod death;
 mod dispatch;
 mod election;
 mod external;
@@ -44,9 +46,11 @@ mod grants;
 mod heartbeat;
 mod holdings;
 mod hosted;
+mod lapse;
 mod leader;
 mod leading;
 pub mod lists;
+mod long_grants;
 mod members;
 pub mod membership;
 pub mod message;
@@ -75,6 +79,8 @@ use self::grants::Grants;
 use self::heartbeat::Heartbeats;
 use self::holdings::Holdings;
 use self::hosted::State;
+use self::lapse::Lapses;
+use self::long_grants::Extension;
 pub use self::members::Members;
 use self::message::{Lists, Message, Report};
 use self::node_list::NodeList;
@@ -83,7 +89,7 @@ use self::pair::Pair;
 use self::peers::Peers;
 pub use self::planted::{Plant, Plants};
 use self::quarantine::Quarantine;
-use self::timing::{Timing, with_drift};
+use self::timing::{Timing, peer_silence, with_drift};
 use self::voters::Voters;
 use crate::time::{Duration, Instant};
 
@@ -134,7 +140,7 @@ pub enum Effect {
     SendAll(Message),
     /// Acquire and announce an address, then report [`Input::IsOn`].
     PutOn(IpAddr),
-    /// Release an address immediately, then report [`Input::TakenOff`].
+    /// Release an address immediately, then report [`Input::TakenOff`]; unless this node [keeps](Leases::keeps) it.
     TakeOff(IpAddr),
     /// The lease was renewed: the fence must cut off every address at this time unless it is renewed again.
     HoldUntil(Instant),
@@ -165,6 +171,8 @@ pub struct Leases {
     election: Election,
     holdings: Holdings,
     external: External,
+    lapses: Lapses,
+    extension: Extension,
     /// The last number given to an assignment or an expiry query. Never reset.
     sequence: u64,
     /// Counts changes of anything that placement depends on.
@@ -191,6 +199,8 @@ impl Leases {
             election: Election::new(),
             holdings: Holdings::new(),
             external: External::default(),
+            lapses: Lapses::default(),
+            extension: Extension::default(),
             sequence: 0,
             offers_changed: 0,
         }
@@ -233,7 +243,8 @@ impl Leases {
     /// When the next [`Input::Wake`] is due.
     #[must_use]
     pub fn next_deadline(&self) -> Instant {
-        let others = [self.lease_end(), self.campaign_deadline(), self.leader_deadline()];
+        let others =
+            [self.lease_end(), self.campaign_deadline(), self.leader_deadline(), self.holdings.kept_until()];
         others.into_iter().flatten().fold(self.heartbeats.due(), Instant::min)
     }
 
@@ -280,7 +291,7 @@ impl Leases {
     /// How long after its last heartbeat a peer with this node's timing has surely lost its lease.
     #[must_use]
     pub fn peer_timeout(&self) -> Duration {
-        with_drift(self.timing.requested())
+        with_drift(peer_silence(self.timing.requested(), self.pair.partner_requests))
     }
 
     /// The latest report of another node.
@@ -352,7 +363,7 @@ impl Leases {
     /// Whether this node should serve an address now.
     #[must_use]
     pub fn serves(&self, address: IpAddr) -> bool {
-        self.holdings.state(address).is_some_and(|state| state != State::Releasing)
+        self.holdings.state(address).is_some_and(State::is_served)
     }
 
     /// The addresses that this node should serve now.
@@ -417,14 +428,9 @@ impl Leases {
     /// Ends the lease if it has expired.
     fn poll_lease(&mut self, now: Instant, out: &mut Vec<Effect>) {
         if self.lease.is_held() && !self.has_lease(now) {
-            self.lease.lose();
-            self.release_all(out);
-            if !self.plants.has(Plant::LeaseRevives) {
-                self.start_incarnation(out);
-            }
-            self.election.step_down();
-            self.holdings.expect_fence(now + self.timing.fence);
+            self.lapse(now, out);
         }
+        self.poll_kept(now, out);
         self.holdings.poll_fence(now);
     }
 

@@ -57,8 +57,14 @@ impl OwnLease {
 
     /// Records a grant. It counts from when the heartbeat was sent, not from when the grant arrived.
     pub(super) fn granted(&mut self, from: Member, number: u64) {
-        let Some(&(_, at)) = self.sent.iter().rfind(|(sent, _)| *sent == number) else { return };
-        self.count_grant(from, at);
+        if let Some(at) = self.sent_at(number) {
+            self.count_grant(from, at);
+        }
+    }
+
+    /// When a recent heartbeat was sent.
+    pub(super) fn sent_at(&self, number: u64) -> Option<Instant> {
+        self.sent.iter().rfind(|(sent, _)| *sent == number).map(|(_, at)| *at)
     }
 
     /// Counts a voter's grant from `at`, unless it has given a later one.

@@ -6,7 +6,7 @@ use core::net::IpAddr;
 use super::message::{Addresses, Report};
 use super::relative::Shift;
 use super::{Effect, Leases, Member, Plant};
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 
 /// What a node of a pair knows of its contact with the other.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -18,6 +18,8 @@ pub(super) struct Pair {
     resumed_at: Option<Instant>,
     /// While both nodes hold some addresses: those that the partner has held since before they lost each other.
     senior: Addresses,
+    /// The grant length in the partner's last heartbeat.
+    pub(super) partner_requests: Duration,
 }
 
 impl Leases {

@@ -61,6 +61,11 @@ impl Peers {
         self.contacts.get(&of)?.heard_at.map(|at| now.since(at))
     }
 
+    /// A node counts as never heard, so that no timeout waits for it.
+    pub(super) fn forget_contact(&mut self, member: Member) {
+        self.contacts.entry(member).or_default().heard_at = None;
+    }
+
     /// The number now belongs to another node, or to none.
     pub(super) fn forget(&mut self, member: Member) {
         self.contacts.remove(&member);

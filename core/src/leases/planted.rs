@@ -14,7 +14,7 @@ plants! {
     LivingMajority "majority-of-the-living",
     /// A node skips its start-up silence.
     NewcomerSpeaks "newcomer-speaks",
-    /// A late grant revives an expired lease.
+    /// A late grant revives an expired lease. Kept addresses answer again without a new assignment.
     LeaseRevives "lease-revives",
     /// A node keeps granting to a node whose expiry it has confirmed.
     VoucherAnswers "voucher-answers",
@@ -130,4 +130,8 @@ plants! {
     ForcedListIsIgnored "forced-list-is-ignored",
     /// A quorum is forced although another host answers for an address.
     ForceIgnoresHolders "force-ignores-holders",
+    /// The guard sends the death notice before it has silenced the addresses.
+    NoticeBeforeFence "notice-before-fence",
+    /// A node that restarts with a shorter timing does not wait out the long grants that it has given.
+    LongGrantsAreForgotten "long-grants-are-forgotten",
 }

@@ -16,11 +16,30 @@ pub(super) struct Quarantine {
     defer_until: Instant,
     /// When this node last learnt first-hand that nodes with a foreign list are serving.
     foreign_seen_at: Option<Instant>,
+    /// How much longer than usual the silence lasts, because of [long grants](super::long_grants).
+    extension: Duration,
+    /// The same for the next silence.
+    next_extension: Duration,
 }
 
 impl Quarantine {
     pub(super) const fn new(now: Instant) -> Self {
-        Self { started_at: now, counts_from: now, defer_until: Instant::START, foreign_seen_at: None }
+        Self {
+            started_at: now,
+            counts_from: now,
+            defer_until: Instant::START,
+            foreign_seen_at: None,
+            extension: Duration::ZERO,
+            next_extension: Duration::ZERO,
+        }
+    }
+
+    /// Lengthens the silence unless it is over, and sets the length of later ones.
+    pub(super) fn extend(&mut self, now: Instant, timing: &Timing, extension: Duration) {
+        self.next_extension = extension;
+        if self.is_starting(now, timing) {
+            self.extension = self.extension.max(extension);
+        }
     }
 
     /// Whether this node has to be silent.
@@ -36,6 +55,9 @@ impl Quarantine {
     /// Starts the silence again.
     pub(super) const fn restart(&mut self, now: Instant) {
         (self.started_at, self.counts_from) = (now, now);
+        if self.next_extension.0 > self.extension.0 {
+            self.extension = self.next_extension;
+        }
     }
 
     /// Starts the silence again, after losing a conflict with a foreign list.
@@ -55,13 +77,14 @@ impl Quarantine {
         }
     }
 
-    /// The nodes that serve use this node's list: drops every extension.
+    /// The nodes that serve use this node's list: drops what foreign lists have added to the silence.
     pub(super) const fn stop_deferring(&mut self) {
-        *self = Self::new(self.started_at);
+        (self.counts_from, self.defer_until, self.foreign_seen_at) = (self.started_at, Instant::START, None);
     }
 
-    fn is_starting(&self, now: Instant, timing: &Timing) -> bool {
-        now < self.counts_from + with_drift(timing.longest())
+    /// Whether the start-up silence lasts.
+    pub(super) fn is_starting(&self, now: Instant, timing: &Timing) -> bool {
+        now < self.counts_from + with_drift(timing.longest() + self.extension)
     }
 
     /// For the model checker: see [`relative`](super::relative).

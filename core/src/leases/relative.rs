@@ -80,7 +80,7 @@ impl Leases {
     /// silence or one second, so all earlier times are equivalent.
     #[must_use]
     pub fn normalized(&self, now: Instant) -> Self {
-        let memory = with_drift(self.timing.longest().max(MEMORY));
+        let memory = with_drift(self.longest_grant().max(MEMORY));
         let shift = Shift { now, memory, lease: self.timing.lease };
         let mut node = self.clone();
         node.election.shift(&shift, self.heartbeats.sent_at());

@@ -25,6 +25,12 @@ pub(super) const CONFIRMATION_VALIDITY: Duration = Duration::from_millis(100);
 /// The limit for that validity, which doubles on slow networks.
 pub(super) const CONFIRMATION_VALIDITY_MAX: Duration = Duration::from_millis(800);
 
+/// How long a node delays its heartbeat for the one that it aligns with.
+pub(super) const ALIGN_WAIT: Duration = Duration::from_millis(5);
+
+/// The longest failover time whose grants fit into [`LONGEST`] with any fence.
+pub(crate) const FAILOVER_WITHIN_LONGEST: Duration = Duration::from_millis(560);
+
 /// A node's intervals. Nodes may differ: each heartbeat carries the grant length that its sender needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -42,7 +48,7 @@ pub struct Timing {
 }
 
 impl Timing {
-    /// For hosts that are sometimes busy: survives stalls of 150 ms.
+    /// For hosts that are sometimes busy: survives stalls of 260 ms.
     pub const NORMAL: Self = Self {
         heartbeat: Duration::from_millis(100),
         retry: Duration::from_millis(15),
@@ -50,7 +56,7 @@ impl Timing {
         fence: Duration::from_millis(200),
         many: Duration::ZERO,
     };
-    /// For quiet hosts on a local network: survives stalls of 50 ms.
+    /// For quiet hosts on a local network: survives stalls of 150 ms.
     pub const FAST: Self = Self {
         heartbeat: Duration::from_millis(50),
         retry: Duration::from_millis(15),
@@ -58,6 +64,27 @@ impl Timing {
         fence: Duration::from_millis(80),
         many: Duration::ZERO,
     };
+
+    /// The shortest time for [`for_failover`](Self::for_failover).
+    pub const FAILOVER_MIN: Duration = Duration::from_millis(30);
+    /// The longest time for [`for_failover`](Self::for_failover).
+    pub const FAILOVER_MAX: Duration = Duration::from_secs(5);
+
+    /// The timing whose [grant](Self::grant) lasts `failover` [with the packet fence](Self::with_packet_fence). Like the
+    /// constants, it has the guard's fence time. `failover` is clamped to the supported range.
+    #[must_use]
+    pub const fn for_failover(failover: Duration) -> Self {
+        let grant = clamp(failover.0, Self::FAILOVER_MIN.0, Self::FAILOVER_MAX.0);
+        // The inverse of `with_drift` and `with_packet_fence`.
+        let lease = Duration(((grant - 1_000) * 100 / 103 - 5_000) * 100 / 109);
+        // Peers with any timing rely on ten heartbeats a second.
+        let heartbeat = Duration(clamp(lease.0 / 4, 0, Self::NORMAL.heartbeat.0));
+        let quick = clamp(heartbeat.0 / 3, 2_000, Self::NORMAL.retry.0);
+        let retry = Duration(clamp(lease.0 / 25, quick, heartbeat.0));
+        let guard = if lease.0 <= Self::FAST.lease.0 { Self::FAST.fence } else { Self::NORMAL.fence };
+        let timing = Self { heartbeat, retry, lease, fence: guard, many: Duration::ZERO };
+        Self { fence: Duration(clamp(timing.with_packet_fence().fence.0, guard.0, u64::MAX)), ..timing }
+    }
 
     /// This timing with address lifetimes as the last fence: grants also cover [`KERNEL_FENCE`].
     #[must_use]
@@ -68,7 +95,7 @@ impl Timing {
     /// This timing with a packet filter as the fence: grants cover the lag of the kernel's clock while a time daemon
     /// slews it (chrony: up to 8.3 %).
     #[must_use]
-    pub fn with_packet_fence(self) -> Self {
+    pub const fn with_packet_fence(self) -> Self {
         Self { fence: Duration(self.lease.0 * 9 / 100 + 5_000), ..self }
     }
 
@@ -92,7 +119,8 @@ impl Timing {
         self.fence >= KERNEL_FENCE
     }
 
-    /// The longest grant that any node of such a cluster may request.
+    /// The longest grant that any node of such a cluster may request, unless the nodes have
+    /// [agreed on longer ones](super::Leases::extend_grants).
     #[must_use]
     pub fn longest(&self) -> Duration {
         let kernel = if self.has_kernel_fence() { KERNEL_FENCE } else { Duration::ZERO };
@@ -104,6 +132,73 @@ impl Timing {
     pub fn requested(&self) -> Duration {
         self.lease + self.fence
     }
+
+    /// How long the other nodes wait after this node's last heartbeat before they take its addresses over.
+    #[must_use]
+    pub fn grant(&self) -> Duration {
+        with_drift(self.requested())
+    }
+
+    /// The longest stall of a node or of the network that costs no lease, whenever it begins.
+    #[must_use]
+    pub fn tolerated_stall(&self) -> Duration {
+        Duration(self.lease.0.saturating_sub((self.heartbeat + self.shortened(ALIGN_WAIT) + self.retry).0))
+    }
+
+    /// The longest round trip between nodes with which leases are renewed and elections succeed.
+    #[must_use]
+    pub fn tolerated_round_trip(&self) -> Duration {
+        Duration(self.lengthened(VOTE_VALIDITY).0 * 9 / 10).min(self.tolerated_stall())
+    }
+
+    /// The highest random packet loss in each direction that costs a node less than one lease a day, even if only one
+    /// peer is left to grant it.
+    #[must_use]
+    pub fn tolerated_loss_percent(&self) -> u32 {
+        let attempts = (self.tolerated_stall().0 / self.retry.0.max(1) + 1).min(1_000);
+        let renewals = Duration::from_secs(86_400).0 as f64 / self.heartbeat.0.max(1) as f64;
+        let lapses = |percent: u32| {
+            let passes = f64::from(100 - percent) / 100.0;
+            (0..attempts).fold(renewals, |all, _| all * (1.0 - passes * passes))
+        };
+        (1..100).take_while(|percent| lapses(*percent) < 1.0).last().unwrap_or(0)
+    }
+
+    /// A delay of the protocol, in proportion for leases that are shorter than [`FAST`](Self::FAST)'s.
+    pub(super) fn shortened(&self, delay: Duration) -> Duration {
+        if self.lease >= Self::FAST.lease {
+            delay
+        } else {
+            Duration(delay.0 * self.lease.0 / Self::FAST.lease.0)
+        }
+    }
+
+    /// A timeout that must outlast a round trip, in proportion for leases that are longer than
+    /// [`NORMAL`](Self::NORMAL)'s, up to four times.
+    pub(super) fn lengthened(&self, timeout: Duration) -> Duration {
+        let normal = Self::NORMAL.lease.0;
+        Duration(timeout.0 * self.lease.0.clamp(normal, normal * 4) / normal)
+    }
+
+    /// A time that is both [shortened](Self::shortened) and [lengthened](Self::lengthened).
+    pub(super) fn scaled(&self, span: Duration) -> Duration {
+        self.shortened(self.lengthened(span))
+    }
+}
+
+/// [`Ord::clamp`] for constant functions.
+const fn clamp(value: u64, least: u64, most: u64) -> u64 {
+    match value {
+        _ if value < least => least,
+        _ if value > most => most,
+        _ => value,
+    }
+}
+
+/// How long a peer that requests such grants may be silent, for a node whose own limit is `own`. A node with a very short
+/// timing must not expect heartbeats more often than its peer sends them.
+pub(crate) fn peer_silence(own: Duration, requested: Duration) -> Duration {
+    own.max(requested.min(Timing::FAST.lease))
 }
 
 /// Adds the margin for two clocks that each drift by up to 1 %: 3 % and 1 ms.
@@ -123,6 +218,28 @@ mod tests {
             (Duration::from_millis(95), Duration::from_millis(1_095))
         );
         assert!(!timing.has_kernel_fence());
+    }
+
+    #[test]
+    fn a_failover_time_is_the_grant_with_the_packet_fence() {
+        for millis in 30..=5_000 {
+            let failover = Duration::from_millis(millis);
+            let (guard, timing) =
+                (Timing::for_failover(failover), Timing::for_failover(failover).with_packet_fence());
+            assert!((failover.0 - 5..=failover.0).contains(&timing.grant().0), "{timing:?}");
+            assert!(timing.tolerated_stall() > timing.heartbeat.times(2), "{timing:?}");
+            assert!(guard.fence >= timing.fence && !guard.has_kernel_fence(), "{guard:?}");
+            assert!(failover > FAILOVER_WITHIN_LONGEST || guard.requested() <= LONGEST, "{guard:?}");
+        }
+    }
+
+    #[test]
+    fn the_named_timings_keep_their_delays() {
+        for timing in [Timing::NORMAL, Timing::FAST] {
+            assert_eq!(timing.scaled(VOTE_VALIDITY), VOTE_VALIDITY);
+        }
+        assert_eq!(Timing::NORMAL.tolerated_stall(), Duration::from_millis(260));
+        assert!(Timing::FAST.tolerated_loss_percent() < Timing::NORMAL.tolerated_loss_percent());
     }
 
     #[test]

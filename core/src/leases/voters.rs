@@ -82,6 +82,7 @@ impl Leases {
         if renumbered {
             self.resign(out);
             self.start_incarnation(out);
+            self.holdings.release_kept(out);
             (self.me, self.peers, self.grants) = (me, Peers::default(), Grants::default());
             self.election.forget_terms();
             self.quarantine.restart(now);
@@ -94,7 +95,7 @@ impl Leases {
 
     /// Whether all leases granted by an earlier set of voters have expired.
     pub(super) fn voters_are_settled(&self, now: Instant) -> bool {
-        self.voters.active_since.is_some_and(|at| now >= at + with_drift(self.timing.longest()))
+        self.voters.active_since.is_some_and(|at| now >= at + with_drift(self.longest_grant()))
     }
 
     /// Whether a removed voter may still have a lease.

@@ -33,6 +33,8 @@ pub(super) const NODE_LIST: &str = "nodes";
 /// The mark of a persistent drain, which is empty if there is none, and the version of the last pause.
 pub(super) const DRAINED: &str = "drained";
 const PAUSE_VERSION: &str = "pause-version";
+/// The longest timing for which the daemon may have given grants.
+const GRANT_LIMIT: &str = "grant-limit";
 /// The stored serial, on the world's disk.
 pub(super) const SERIAL: &str = "serial";
 /// The exit status of a daemon whose file has an error.
@@ -254,6 +256,8 @@ impl Translator<Cluster> for Layout {
         startup.drain_persists = has_stored_drain(disk);
         let version = disk.read(PAUSE_VERSION).ok().and_then(|bytes| bytes.try_into().ok());
         startup.pause_version = version.map_or(0, u64::from_le_bytes);
+        let limit = disk.read(GRANT_LIMIT).ok().and_then(|bytes| bytes.try_into().ok());
+        startup.grant_limit = Duration(limit.map_or(0, u64::from_le_bytes));
         startup.last_holders.clone_from(&files.last_holders);
         startup.stored_serial = disk.read(SERIAL).map(<[u8]>::to_vec);
         Cluster::new(startup)
@@ -267,6 +271,9 @@ impl Translator<Cluster> for Layout {
             }
             Job::StorePauseVersion(version) => {
                 Some(DiskJob::Replace(PAUSE_VERSION.to_owned(), version.to_le_bytes().to_vec()))
+            }
+            Job::StoreGrantLimit(limit) => {
+                Some(DiskJob::Replace(GRANT_LIMIT.to_owned(), limit.0.to_le_bytes().to_vec()))
             }
             Job::WriteSerial(text) => Some(DiskJob::Replace(SERIAL.to_owned(), text.clone().into_bytes())),
             Job::WriteNodeList(text) => {

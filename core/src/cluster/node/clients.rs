@@ -14,6 +14,7 @@ use crate::cluster::host::{Connection, Job};
 use crate::cluster::local::Outcome;
 use crate::cluster::resets::{Clearance, ConnectionCounts};
 use crate::cluster::wire::Message;
+use crate::host::Placed;
 use crate::leases::{Member, Plant};
 use crate::time::Duration;
 
@@ -42,11 +43,20 @@ impl Node {
         }
     }
 
-    /// Tracks the connections of an address while it is here, and resets the earlier ones when it has arrived.
-    pub(super) fn after_reconcile(&mut self, cx: &mut Context<'_>, address: IpAddr, outcome: &Outcome) {
+    /// Tracks the connections of an address while it is here, and resets the earlier ones when it has arrived. `was_kept`
+    /// is where it has been kept during a lapse, with its connections.
+    pub(super) fn after_reconcile(
+        &mut self,
+        cx: &mut Context<'_>,
+        address: IpAddr,
+        outcome: &Outcome,
+        was_kept: Option<&Placed>,
+    ) {
         match outcome {
-            Outcome::Pending | Outcome::Absent(None) => {}
-            Outcome::Absent(Some(place)) => {
+            Outcome::Pending => {}
+            Outcome::Absent(_) if self.local.kept_place(address).is_some() => {}
+            Outcome::Absent(place) => {
+                let Some(place) = place.as_ref().or(was_kept) else { return };
                 self.unwatch(cx, address);
                 self.resets.released(cx, place);
                 if self.local.configured(address).is_none() {
@@ -54,6 +64,11 @@ impl Node {
                 }
             }
             Outcome::Present | Outcome::Repaired { .. } => self.watch(cx, address),
+            Outcome::Acquired(_) if was_kept.is_some() => {
+                self.watch(cx, address);
+                // Another node may have served it meanwhile.
+                self.resets.start(cx.now, address, &[]);
+            }
             Outcome::Acquired(_) => {
                 // This node has no connection yet: the registered ones were the previous holder's.
                 let connections = self.connections.take(address);
@@ -84,7 +99,9 @@ impl Node {
     /// Follows a reload. If that has enabled resets, reconciling begins the watches.
     pub(super) fn reconfigure_resets(&mut self, cx: &mut Context<'_>) {
         if !self.config.reset_clients {
-            for address in self.local.held().map(|place| place.address).collect::<Vec<_>>() {
+            for address in
+                self.local.held().chain(self.local.kept()).map(|place| place.address).collect::<Vec<_>>()
+            {
                 if let Some(list) = self.unwatch(cx, address) {
                     self.forget_everywhere(cx, list);
                 }

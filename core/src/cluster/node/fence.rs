@@ -7,6 +7,11 @@ use crate::cluster::config::Fence;
 use crate::cluster::context::Context;
 use crate::cluster::notice::Notice;
 use crate::leases::Plant;
+use crate::time::Duration;
+
+/// How long after the end of a lease its addresses stay behind the packet fence. Meanwhile programs on this host reach them
+/// here, and not on their new holder.
+const KEEP_FOR: Duration = Duration::from_secs(3);
 
 impl Node {
     /// Relies on the packet fence while the host reports it as effective, and on the guard otherwise.
@@ -37,12 +42,12 @@ impl Node {
         matches!(self.fence.1, None | Some(Fence::Packets))
     }
 
-    /// Requests the grants that the configuration and the fence call for.
-    pub(super) fn follow_timing(&mut self, cx: &Context<'_>) {
-        let timing = self.config.lease_timing(self.endpoint.ip(), self.fence.0);
-        if core::mem::replace(&mut self.timing, timing) != timing {
-            self.quorum.leases.set_timing(cx.now, timing);
-        }
+    /// Lets the leases keep addresses during a lapse while the packet fence can be relied on to silence them.
+    pub(super) fn follow_keeping(&mut self) {
+        let is_fenced = self.fence.0 == Fence::Packets && self.host.fence_failure.is_none();
+        let keeps = is_fenced && !self.shutdown.has_begun() && !self.quorum.membership.is_removed();
+        let span = if keeps { KEEP_FOR } else { Duration::ZERO };
+        self.quorum.leases.keep_addresses(span, &mut self.quorum.effects);
     }
 
     pub(super) fn announcement_dropped(&mut self, cx: &mut Context<'_>, address: IpAddr) {

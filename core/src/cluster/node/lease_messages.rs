@@ -93,6 +93,7 @@ impl Node {
             let founded = self.quorum.membership.advertisement().founded;
             let mut trailer = self.own.state().trailer(now, founded).to_vec();
             self.pausing.advertise(now, &mut trailer);
+            self.pace.limit.advertised().put(&mut trailer);
             datagram::finish(&mut bytes, &trailer);
         } else if let Some(field) = self.stop_field(message) {
             datagram::finish(&mut bytes, &field);
@@ -117,7 +118,7 @@ impl Node {
         }
     }
 
-    const fn socket_of(&self, node: IpAddr) -> SocketAddr {
+    pub(super) const fn socket_of(&self, node: IpAddr) -> SocketAddr {
         SocketAddr::new(node, self.endpoint.port())
     }
 
@@ -217,14 +218,19 @@ impl Node {
         if peer != Some(said.from) || said.voters != self.quorum.list_name {
             return self.other_list_message(cx, from, &said);
         }
-        let heartbeat = if let Message::Heartbeat { number, report, .. } = &said.message {
-            Some((*number, report.clone()))
+        if let Some((of, incarnation)) = said.message.as_death_notice() {
+            self.quorum.input(cx.now, Input::Heard(said.from, said.message));
+            return self.death_notice_received(cx, of, incarnation);
+        }
+        let heartbeat = if let Message::Heartbeat { number, asks, report, .. } = &said.message {
+            Some((*number, *asks, report.clone()))
         } else {
             None
         };
         if let Message::Answer { number, life, .. } = said.message
             && life == self.quorum.leases.incarnation()
         {
+            self.measure_round_trip(cx.now, from, number);
             self.serials.answered(said.from, number, counter, &self.quorum.leases);
         }
         self.stop_field_received(&said.message, fields);
@@ -233,12 +239,15 @@ impl Node {
         if let Some((of, incarnation)) = revoked {
             self.revocation_seen(cx, of, incarnation);
         }
-        if let Some((number, mut report)) = heartbeat {
+        if let Some((number, requested, mut report)) = heartbeat {
             self.pause_heard(cx, from, Trailer::tagged(fields));
             // The leases may have the sender's lists from another message.
             let known = self.quorum.leases.report_of(said.from).filter(|known| known.digest == report.digest);
             report.lists = report.lists.or_else(|| known?.lists.clone());
             self.heartbeat_received(cx, from, number, &report, trailer);
+            if self.peers.get(from).is_some_and(|peer| peer.is_newest((report.life, number))) {
+                self.timing_heard(cx, from, requested, Trailer::tagged(fields));
+            }
         }
     }
 

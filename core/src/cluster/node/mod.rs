@@ -5,6 +5,7 @@ mod address_checks;
 mod claims;
 mod clients;
 mod commands;
+mod death;
 mod fence;
 mod force;
 mod lease_messages;
@@ -25,6 +26,7 @@ mod shutdown;
 mod snapshot;
 mod stalls;
 mod stored_drain;
+mod timing;
 mod view;
 mod warnings;
 
@@ -43,6 +45,7 @@ use self::reload::Reloads;
 use self::shutdown::Shutdown;
 use self::stalls::WriteWatch;
 use self::stored_drain::StoredDrain;
+use self::timing::Pace;
 use self::warnings::Deferred;
 use super::Cluster;
 use super::assignment::Assignment;
@@ -119,6 +122,7 @@ pub(super) struct Node {
     /// The fence in use, and the option `fence` at the start.
     fence: (Fence, Option<Fence>),
     timing: Timing,
+    pace: Pace,
     plants: Plants,
     host: HostFacts,
     clock: Clock,
@@ -126,6 +130,8 @@ pub(super) struct Node {
     assignment: Assignment,
     peers: Peers,
     paths: Paths,
+    /// Grows whenever the list of nodes or the paths to them may have changed.
+    paths_revision: u64,
     listeners: Listeners,
     streams: Streams,
     local: LocalAddresses,
@@ -179,12 +185,14 @@ impl Node {
         let quorum = Quorum::new(now, joining)?;
         let (serial_file, voters) =
             (SerialFile::open(cx, &startup.stored_serial), quorum.leases.voters().len());
+        let forgets = startup.plants.has(leases::Plant::LongGrantsAreForgotten);
         let mut node = Self {
             endpoint,
             configured_port: config.port,
             config: config.clone(),
             fence: (fence, config.fence),
             timing,
+            pace: Pace::new(if forgets { Duration::ZERO } else { startup.grant_limit }, config.timing),
             plants: startup.plants,
             host,
             clock: Clock {
@@ -199,6 +207,7 @@ impl Node {
             assignment: Assignment::default(),
             peers: Peers::default(),
             paths: Paths::default(),
+            paths_revision: 0,
             listeners,
             streams: Streams::new(startup.port, incarnation),
             local,
@@ -232,6 +241,7 @@ impl Node {
         cx.notice(Notice::Listening { node: node.quorum.me.0, address: own });
         node.start_drained(cx, startup);
         node.follow_packet_fence(cx);
+        node.follow_timing(cx);
         node.apply_config(cx);
         // What an earlier run has left must go before this node reports that it has nothing.
         let left: Vec<IpAddr> =
@@ -252,6 +262,8 @@ impl Node {
         if self.shutdown.has_exited() {
             return None;
         }
+        let due = self.quorum.leases.heartbeat_due().max(self.clock.last_input);
+        self.pace.stalls.record(cx.now, cx.now.since(due));
         if cx.now.since(core::mem::replace(&mut self.clock.last_input, cx.now))
             > self.timing.heartbeat.times(2)
         {
@@ -328,6 +340,10 @@ impl Node {
             }
             (Purpose::StoreDrain, Done::Written(result)) => self.drain_stored(cx, result),
             (Purpose::StorePauseVersion, Done::Written(result)) => self.pause_version_stored(cx, result),
+            (Purpose::StoreGrantLimit, Done::Written(result)) => {
+                self.pace.limit.written(cx, result);
+                self.follow_timing(cx);
+            }
             (Purpose::Routes, Done::Routes(failures)) => self.routes_finished(cx, &failures),
             (Purpose::Hook(address), Done::Command(end, output)) => {
                 self.hooks.finished(cx, address, end.failure(&output));
@@ -362,6 +378,7 @@ impl Node {
         {
             self.clock.last_housekeeping = cx.now;
             self.poll_peers(cx);
+            self.poll_timing(cx);
             self.poll_commands(cx);
             self.poll_reload(cx);
             self.poll_forcing(cx);
@@ -378,6 +395,7 @@ impl Node {
             let before = self.progress();
             // The lease is checked against the clock before any address is added or announced.
             self.quorum.poll(cx.now);
+            self.follow_keeping();
             if self.quorum.poll_membership(cx, &self.config.nodes) {
                 self.deferred.nodes_wait(cx.now);
             }
@@ -415,7 +433,9 @@ impl Node {
                 Effect::Send(to, message) => self.send_lease(cx, &message, |_, peer| peer.member == to),
                 Effect::SendAll(message) => {
                     self.send_lease(cx, &message, |_, _| true);
-                    if let leases::message::Message::Gone { of, life, .. } = message {
+                    if let leases::message::Message::Gone { of, life, .. } = message
+                        && message.as_death_notice().is_none()
+                    {
                         self.revocation_seen(cx, of, life);
                     } else if let leases::message::Message::Heartbeat { number, .. } = message {
                         self.serials.heartbeat_sent(number);
@@ -467,12 +487,17 @@ impl Node {
     fn reconcile(&mut self, cx: &mut Context<'_>) {
         while let Some(address) = self.local.next_marked() {
             self.before_reconcile(cx, address);
-            let outcome = self.local.reconcile(cx, address, self.is_assigned(address));
+            let was_kept = self.local.kept_place(address).cloned();
+            let outcome = match self.quorum.leases.keeps(address) && self.local.configured(address).is_some()
+            {
+                true => self.local.keep(cx, address),
+                false => self.local.reconcile(cx, address, self.is_assigned(address)),
+            };
             if self.local.has_several_links(address) {
                 self.routes.mark();
             }
             self.follow_claim(cx, address, &outcome);
-            self.after_reconcile(cx, address, &outcome);
+            self.after_reconcile(cx, address, &outcome, was_kept.as_ref());
             if !self.blocked.is_empty() && !self.is_unwanted(address) {
                 self.blocked.remove(&address);
             }

@@ -230,6 +230,7 @@ impl Node {
             unannounced: self.local.unannounced().collect(),
             silent_paths: self.silent_paths(),
             claims: self.claims.failures(),
+            timing_misfit: self.pace.misfit,
             unrouted: self.routes.withheld().map(|(address, _)| address).collect(),
             route_problem: self.routes.withheld().next().map(|(_, why)| why.into()).unwrap_or_default(),
         }
@@ -299,7 +300,7 @@ impl Node {
 
     /// A node grants no leases for a while after its start. Once that is over, the next node may be restarted.
     pub(super) fn poll_ready(&mut self, now: Instant) {
-        let silence = self.timing.longest();
+        let silence = self.quorum.leases.longest_grant();
         let grants =
             self.own.leased_since.is_some_and(|since| now.since(since) > silence + Duration(silence.0 / 20));
         let healthy = !self.own.state.flags.contains(NodeFlags::UNHEALTHY);

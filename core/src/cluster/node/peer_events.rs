@@ -11,6 +11,7 @@ use crate::cluster::streams::Event;
 use crate::cluster::wire::Message;
 use crate::leases::Plant;
 use crate::leases::message::{Lists, Report};
+use crate::leases::timing::peer_silence;
 use crate::time::{Duration, Instant};
 
 impl Node {
@@ -47,6 +48,7 @@ impl Node {
     }
 
     pub(super) fn update_streams(&mut self, cx: &mut Context<'_>) {
+        self.paths_revision += 1;
         let ends = |peer| {
             let additional = self.paths.additional_to(peer).iter().map(|path| (path.local, path.remote));
             (peer, [(self.endpoint.ip(), peer)].into_iter().chain(additional).collect())
@@ -117,8 +119,9 @@ impl Node {
         let (mut lost, mut exclusions_changed) = (Vec::new(), false);
         self.clock.peer_timeout = Instant::NEVER;
         for (at, peer) in self.peers.iter_mut() {
+            let timeout = peer_silence(timeout, peer.requested);
             match peer.heard.filter(|_| peer.up).map(|heard| (heard + timeout).max(self.clock.grace_ends)) {
-                Some(deadline) if now >= deadline => {
+                Some(deadline) if now >= deadline || peer.is_dead() => {
                     lost.push((at, peer.member, peer.has_stopped(), peer.lose()));
                 }
                 Some(deadline) => self.clock.peer_timeout = self.clock.peer_timeout.min(deadline),

@@ -14,6 +14,7 @@ use crate::cluster::control::Maintenance;
 use crate::cluster::heartbeat::{NodeFlags, NodeState};
 use crate::cluster::status::{AddressStatus, NodeName, NodeStatus, Problem, Status, Warning};
 use crate::leases::Member;
+use crate::leases::timing::peer_silence;
 use crate::time::Instant;
 
 impl Node {
@@ -61,8 +62,10 @@ impl Node {
             configured_port: self.configured_port,
             key: self.host.key.clone(),
             log_lines_dropped: self.host.log_lines_dropped,
+            timing: Some(self.timing_status()),
         };
         status.warnings = self.warnings(&status, &views);
+        status.warnings.extend(self.timing_warnings(&views));
         status.warnings.extend(self.pause_warning(now, &status));
         self.add_forced_quorum(now, &mut status);
         self.add_paths(
@@ -156,7 +159,11 @@ impl Node {
             None if member == self.quorum.me => self.own_view(),
             None => return Some(Obstacle::Removed),
             Some((_, peer))
-                if !peer.state.stopping && peer.heard.is_none_or(|at| now.since(at) >= self.timing.lease) =>
+                if !peer.state.stopping
+                    && (peer.is_dead()
+                        || peer.heard.is_none_or(|at| {
+                            now.since(at) >= peer_silence(self.timing.lease, peer.requested)
+                        })) =>
             {
                 return Some(Obstacle::Lost { heard: peer.heard });
             }

@@ -243,7 +243,12 @@ impl Embedded {
             (cluster::Job::WriteNodeList(_), None) | (cluster::Job::WriteSerial(_), _) => {
                 return turn.answer(id, cluster::Done::Written(Ok(())));
             }
-            (cluster::Job::StoreDrain(_) | cluster::Job::StorePauseVersion(_), _) => {
+            (
+                cluster::Job::StoreDrain(_)
+                | cluster::Job::StorePauseVersion(_)
+                | cluster::Job::StoreGrantLimit(_),
+                _,
+            ) => {
                 return turn.answer(id, cluster::Done::Written(Err(FileError::Denied)));
             }
             // The driver has chosen the timing for the fence that it has set up.

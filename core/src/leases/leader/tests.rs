@@ -9,7 +9,7 @@ use crate::leases::message::Lists;
 fn a_node_that_lost_assigned_addresses_is_assigned_them_again() {
     let (me, other) = (Member(0), Member(1));
     let address = IpAddr::from([10, 0, 0, 1]);
-    let mut leader = Leader::new(Term { number: 1, leader: me, life: 1 });
+    let mut leader = Leader::new(Term { number: 1, leader: me, life: 1 }, false);
     let (mut grants, peers, mut sequence) = (Grants::default(), Peers::default(), 0);
     grants.request(Instant::START, other, (1, 1), Duration::from_secs(1), true);
     let mut assignments = |order: u64, holds: &[IpAddr]| {
@@ -24,6 +24,7 @@ fn a_node_that_lost_assigned_addresses_is_assigned_them_again() {
             now: Instant::START,
             me,
             voters: &[me, other],
+            timing: Timing::NORMAL,
             timeout: None,
             reaches: Members::default(),
             peers: &peers,
