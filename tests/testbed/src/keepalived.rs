@@ -11,18 +11,22 @@ pub(crate) const FILE: &str = "keepalived.conf";
 pub(crate) const CONFIGURATION: &str = "/etc/ctdb/keepalived.conf";
 /// Where a node has this file in its `etc`, keepalived goes by it.
 pub(crate) const GIVEN: &str = "keepalived.given";
+/// The highest priority, and the step to the next.
+const PRIORITIES: (usize, usize) = (200, 1);
 
 impl Testbed {
-    /// From its next start every keepalived has real-time scheduling and locked memory, as `standind` has by default.
+    /// From its next start every keepalived has real-time scheduling and locked memory, as `standind` has by default,
+    /// and the priorities are far apart: with short intervals, two backups would otherwise take over together.
     ///
     /// # Errors
     ///
     /// A file cannot be read or written.
     pub fn prioritise_keepalived(&self, advert_ms: u32) -> Result<()> {
         (0..self.len()).try_for_each(|node| {
-            let file = self.write_keepalived_file(node, advert_ms)?;
-            let text = files::read(&file)? + "global_defs {\n  vrrp_rt_priority 1\n  vrrp_no_swap\n}\n";
-            files::put(&file.with_file_name(GIVEN), &text)
+            let etc = self.folder(node).join("etc");
+            let addresses = files::read(&etc.join("public_addresses"))?;
+            let text = configuration(node, self.len(), &addresses, advert_ms, (250, 200 / self.len()));
+            files::put(&etc.join(GIVEN), &(text + "global_defs {\n  vrrp_rt_priority 1\n  vrrp_no_swap\n}\n"))
         })
     }
 }
@@ -34,17 +38,23 @@ pub(crate) fn configure(etc: &Path, node: usize, advert_ms: u32) -> Result<()> {
     }
     let nodes = files::read(&etc.join("nodes"))?.lines().count();
     let addresses = files::read(&etc.join("public_addresses"))?;
-    files::put(&etc.join(FILE), &configuration(node, nodes, &addresses, advert_ms))
+    files::put(&etc.join(FILE), &configuration(node, nodes, &addresses, advert_ms, PRIORITIES))
 }
 
-fn configuration(node: usize, nodes: usize, addresses: &str, advert_ms: u32) -> String {
+fn configuration(
+    node: usize,
+    nodes: usize,
+    addresses: &str,
+    advert_ms: u32,
+    (highest, step): (usize, usize),
+) -> String {
     let (private, public) = (Network::Private.interface(), Network::Public.interface());
     // Version 2, the default, counts in whole seconds.
     let version = if advert_ms.is_multiple_of(1_000) { 2 } else { 3 };
     let mut text = format!("global_defs {{\n  router_id n{node}\n  vrrp_version {version}\n}}\n");
     for (at, line) in addresses.lines().enumerate() {
         let address = line.split_whitespace().next().unwrap_or_default();
-        let priority = 200 - (node + nodes - preferred(at, nodes)) % nodes;
+        let priority = highest - (node + nodes - preferred(at, nodes)) % nodes * step;
         text += &format!(
             "vrrp_instance address{at} {{\n  interface {private}\n  state BACKUP\n  virtual_router_id {}\n  \
              priority {priority}\n  advert_int {}\n  virtual_ipaddress {{\n    {address} dev {public}\n  }}\n}}\n",
@@ -72,12 +82,12 @@ mod tests {
     #[test]
     fn each_node_prefers_its_share() {
         let addresses = "10.78.1.1/16 eth1\n10.78.1.2/16 eth1\n";
-        let text = configuration(1, 3, addresses, 100);
+        let text = configuration(1, 3, addresses, 100, PRIORITIES);
         assert!(text.contains("vrrp_version 3") && text.contains("advert_int 0.1\n"), "{text}");
         let priorities: Vec<&str> = text.lines().filter(|line| line.contains("priority")).collect();
         assert_eq!(priorities, ["  priority 199", "  priority 200"]);
         let all = [Ipv4Addr::new(10, 78, 1, 1), Ipv4Addr::new(10, 78, 1, 2)];
         assert_eq!(share(1, 3, &all), [all[1]]);
-        assert!(configuration(1, 3, addresses, 1_000).contains("advert_int 1\n"));
+        assert!(configuration(1, 3, addresses, 1_000, PRIORITIES).contains("advert_int 1\n"));
     }
 }
