@@ -1,9 +1,10 @@
 //! Keeps the guard, the packet fence and the kernel's address lifetimes in step with the machine's lease.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use standin_core::cluster::{Cluster, Fact, Fence};
-use standin_core::time::Instant;
+use standin_core::machine::{Datagram, Machine as _};
+use standin_core::time::{Duration, Instant};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::spawn_local;
 
@@ -27,6 +28,8 @@ pub(super) struct Fencing {
     revision: Option<u64>,
     scopes: LinkScopes,
     lease_end: Option<Instant>,
+    /// What the guard knows: whether other nodes count on the packet fence, and how long addresses stay behind it.
+    reliance: (bool, Duration),
     /// Last, so that it outlives the packet fence.
     owner: Option<Owner>,
 }
@@ -35,7 +38,18 @@ impl Fencing {
     pub(super) fn new(net: Net, clock: Clock, guard: Guard, owner: Option<Owner>) -> Self {
         let (guard, lifetimes) = (Some(GuardSupervisor::new(guard)), Lifetimes::new(net.clone(), clock));
         let scopes = LinkScopes::default();
-        Self { net, clock, guard, packets: None, lifetimes, revision: None, scopes, lease_end: None, owner }
+        Self {
+            net,
+            clock,
+            guard,
+            packets: None,
+            lifetimes,
+            revision: None,
+            scopes,
+            lease_end: None,
+            reliance: (false, Duration::ZERO),
+            owner,
+        }
     }
 
     /// Attaches the packet fence, closed. Later verdicts on it go to `facts`.
@@ -76,10 +90,14 @@ impl Fencing {
             packets.set(cluster.lease_end(), &self.scopes.apply(cluster.blocked_addresses().iter().copied()));
             packets.fence.rely(cluster.fence() == Some(Fence::Packets));
         }
+        self.instruct_guard(cluster);
         let end = cluster.lease_end()?;
         let before = self.lease_end.replace(end);
         let renewed = before != Some(end);
-        if let Some(guard) = &mut self.guard {
+        // A guard that keeps addresses reads renewals from the packet fence, and is not woken for them.
+        if let Some(guard) =
+            self.guard.as_mut().filter(|_| before.is_none() || self.reliance.1 == Duration::ZERO)
+        {
             guard.follow_lease(self.clock, end, renewed);
         }
         if renewed && cluster.fence() == Some(Fence::Kernel) {
@@ -87,6 +105,33 @@ impl Fencing {
             self.lifetimes.renew(end, || self.scopes.apply(cluster.assigned_addresses()), held);
         }
         before.filter(|_| renewed)
+    }
+
+    /// Tells the guard of the packet fence while other nodes count on it.
+    fn instruct_guard(&mut self, cluster: &Cluster) {
+        let fence = self.packets.as_ref().and_then(|packets| packets.fence.handle());
+        let fence = fence.filter(|_| cluster.fence() == Some(Fence::Packets));
+        let end = cluster.lease_end().or(self.lease_end);
+        let keep = fence.and(end).map_or(Duration::ZERO, |_| cluster.keeps_addresses_for());
+        let reliance = (fence.is_some(), keep);
+        if std::mem::replace(&mut self.reliance, reliance) != reliance
+            && let Some(guard) = &mut self.guard
+        {
+            // First, or the guard might act on the end of a lease that has been renewed since.
+            end.into_iter().for_each(|end| guard.follow_lease(self.clock, end, true));
+            guard.instruct(|told| (told.fence, told.keep) = (fence, keep.as_micros()));
+        }
+    }
+
+    /// Gives the guard the datagrams to send if this process dies. It must know all addresses by then.
+    pub(super) fn set_death_notice(&self, cluster: &Cluster, datagrams: Vec<Datagram>) {
+        let Some(guard) = &self.guard else { return };
+        let with_source = |Datagram { peer, bytes }| {
+            let main = cluster.datagrams_at()?;
+            let path = cluster.datagram_paths().iter().find(|path| path.remote == peer.ip());
+            Some((peer, (path.map_or(main, |path| SocketAddr::new(path.local, main.port())), bytes)))
+        };
+        guard.instruct(|told| told.notice = datagrams.into_iter().filter_map(with_source).collect());
     }
 
     /// The daemon exits. The guard removes any address that is left.

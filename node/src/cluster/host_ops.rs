@@ -73,6 +73,8 @@ pub(super) struct Work {
     routes: Option<RouteWorker>,
     /// The revision of the status that the control server knows of.
     status_revision: u64,
+    /// The revision of the death notice that the guard has.
+    death_notice_revision: Option<u64>,
     /// The number of dropped log lines that the machine knows of.
     log_lines_dropped: u64,
     claims: ClaimRunner,
@@ -313,6 +315,11 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
         let cluster = machine.as_ref();
         if let Some(before) = self.fencing.follow(cluster) {
             self.views.metrics.renewed(before);
+        }
+        let revision = cluster.death_notice_revision();
+        let has_new_sessions = self.key.take_session_change();
+        if self.work.death_notice_revision.replace(revision) != Some(revision) || has_new_sessions {
+            self.fencing.set_death_notice(cluster, self.key.seal_in_advance(machine, cluster.death_notice()));
         }
         self.work.claims.follow_lease(cluster.lease_end().map(|end| self.clock.boot_time(end)));
         if let Some(peers) = self.key.take_change() {

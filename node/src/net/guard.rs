@@ -7,6 +7,12 @@
 //! the kernel has them. It also closes their TCP connections, so that servers free the locks of
 //! clients that have moved on.
 //!
+//! A dead daemon's peers need not wait for its lease to expire. The daemon prepares a death notice, and the guard sends
+//! it once it has read back a closed packet fence, or has removed all addresses.
+//!
+//! The guard also removes the addresses of a daemon that lives, but has not renewed its lease. Behind an intact packet
+//! fence they may stay a little longer, since the daemon may get them back with their connections.
+//!
 //! The guard has a session of its own and blocks every signal. Only SIGKILL ends it: a service
 //! manager that kills a whole control group outright leaves no process that could release anything. (systemd
 //! sends SIGTERM first and gives the guard more time than it needs.) A third of a megabyte is its
@@ -38,6 +44,8 @@ use standin_core::host::Placed;
 
 #[doc(hidden)]
 pub use crate::compat::guard::*;
+use crate::net::guard_instructions::Instructions;
+use crate::net::packet_fence::FenceView;
 use crate::net::tcp_kill::kill_connections;
 use crate::net::tcp_sockets::LocalEnd;
 use crate::net::{Kernel, drop_everywhere, routes};
@@ -60,6 +68,10 @@ const SECOND_LOOK: Duration = Duration::from_millis(500);
 /// Without a lease the guard looks this often whether an address is there again, in microseconds.
 const LEASELESS_LOOK: u64 = 50_000;
 
+/// The death notice is sent so many more times, at this interval, in case it is lost.
+const NOTICE_REPEATS: u32 = 3;
+const NOTICE_INTERVAL: Duration = Duration::from_millis(3);
+
 /// Seconds the daemon waits for its guard: to be there, and to make room for a message.
 const PATIENCE: i64 = 2;
 
@@ -73,6 +85,7 @@ pub struct Guard {
     socket: OwnedFd,
     child: Child,
     known: BTreeSet<IpAddr>,
+    instructions: Instructions,
     waits_for_exit: bool,
     /// For the former `hold` and `known` alone.
     pub(crate) placed: BTreeSet<Placed>,
@@ -105,8 +118,14 @@ impl Guard {
             .stdin(Stdio::from(theirs))
             .stdout(Stdio::null())
             .spawn()?;
-        let mut guard =
-            Self { socket, child, known: BTreeSet::new(), waits_for_exit: true, placed: BTreeSet::new() };
+        let mut guard = Self {
+            socket,
+            child,
+            known: BTreeSet::new(),
+            instructions: Instructions::default(),
+            waits_for_exit: true,
+            placed: BTreeSet::new(),
+        };
         let mut answer = [0; READY.len()];
         let said = recv(guard.socket.as_raw_fd(), &mut answer, MsgFlags::empty());
         if said.is_err() || answer != READY {
@@ -146,6 +165,15 @@ impl Guard {
     /// As [`hold_addresses`](Self::hold_addresses), but at once: a daemon that waited would lose its lease.
     pub fn hold_until(&mut self, end: u64) -> io::Result<()> {
         self.say(format!("={end}\n").as_bytes(), MsgFlags::MSG_DONTWAIT)
+    }
+
+    /// Sends what has changed since the last call. Fails as [`hold_addresses`](Self::hold_addresses) does.
+    pub(super) fn instruct(&mut self, instructions: &Instructions) -> io::Result<()> {
+        for message in instructions.changes_since(&self.instructions) {
+            self.say(&[b"!", &message[..]].concat(), MsgFlags::empty())?;
+        }
+        self.instructions.clone_from(instructions);
+        Ok(())
     }
 
     /// Dismisses the guard: it ends and touches nothing. Waits for that, at most two seconds.
@@ -188,7 +216,9 @@ impl Guard {
     }
 
     /// Has it release what is held, as if the daemon had died, without waiting for it.
-    pub fn dispatch(self) {
+    pub fn dispatch(mut self) {
+        // This process lives, so its death must not be announced. A guard that cannot be told that is killed.
+        let _ = self.instruct(&Instructions::default());
         let _ = shutdown(self.socket.as_raw_fd(), Shutdown::Both);
     }
 
@@ -270,14 +300,22 @@ fn guard(socket: BorrowedFd<'_>) -> io::Result<()> {
 
     let mut held = BTreeSet::new();
     let mut lease: Option<u64> = None;
+    let (mut instructions, mut fence) = (Instructions::default(), None);
+    // While the fence tells the lease's end: when it is read next, and since when it is closed.
+    let (mut next_reading, mut closed_since) = (0, None);
     let mut message = vec![0; MESSAGE_BYTES];
-    loop {
+    let is_dead = loop {
         realtime::resume_realtime();
+        let keeping = fence.as_ref().filter(|_| instructions.keep > 0);
+        let deadline = if keeping.is_some() { Some(next_reading) } else { lease };
         // All that was said is read first: a later end may be waiting.
-        if let Some(end) = lease {
-            let left = end.saturating_sub(steady_now());
-            if !hears_within(socket, milliseconds(left))? {
-                if left == 0 {
+        if let Some(end) = deadline {
+            let now = steady_now();
+            if !hears_within(socket, milliseconds(end.saturating_sub(now)))? {
+                if let Some(fence) = keeping {
+                    let wait = check_fence(&mut kernel, &held, fence, instructions.keep, &mut closed_since);
+                    next_reading = steady_now().saturating_add(wait);
+                } else if now >= end {
                     release(&mut kernel, &held);
                     lease = Some(steady_now() + LEASELESS_LOOK);
                 }
@@ -285,20 +323,45 @@ fn guard(socket: BorrowedFd<'_>) -> io::Result<()> {
             }
         }
         // While there is a lease its end is not waited past: what there was to read may have been a signal.
-        let flags = if lease.is_some() { MsgFlags::MSG_DONTWAIT } else { MsgFlags::empty() };
+        let flags = if deadline.is_some() { MsgFlags::MSG_DONTWAIT } else { MsgFlags::empty() };
         let length = match recv(socket.as_raw_fd(), &mut message, flags) {
             Err(Errno::EINTR | Errno::EAGAIN) => continue,
-            // Closed; an error of the socket's is no better.
-            Ok(0) | Err(_) => break,
+            Ok(0) => break true,
+            // The daemon cannot be heard any more, but it may live.
+            Err(_) => break false,
             Ok(length) => length,
         };
         match &message[..length] {
             FAREWELL => return Ok(()),
             [b'=', end @ ..] => lease = String::from_utf8_lossy(end).trim().parse().ok(),
+            [b'!', changes @ ..] => {
+                let before = (instructions.fence, instructions.keep);
+                instructions.apply(changes)?;
+                if before != (instructions.fence, instructions.keep) {
+                    // Without the fence the last known end of the lease counts, so addresses go early, not late.
+                    fence = instructions.fence.and_then(|handle| {
+                        let complain =
+                            |error: &io::Error| report(format!("cannot read the packet fence: {error}"));
+                        FenceView::open(handle).inspect_err(complain).ok()
+                    });
+                    (next_reading, closed_since) = (0, None);
+                }
+            }
             changes => apply_changes(&mut held, &String::from_utf8_lossy(changes)),
         }
+    };
+    let is_fenced = is_dead
+        && fence.is_some_and(|fence| fence.close() && fence.covers(&mut kernel, &held).unwrap_or(false));
+    if is_fenced {
+        instructions.send_notice();
     }
-    release(&mut kernel, &held);
+    let is_released = release(&mut kernel, &held);
+    if is_dead && (is_fenced || is_released) {
+        for _ in 0..NOTICE_REPEATS {
+            instructions.send_notice();
+            sleep(NOTICE_INTERVAL);
+        }
+    }
     // On a thread, since many connections would delay the second look until a new daemon serves.
     let ends = local_ends(&held);
     let closing = thread::Builder::new().spawn(move || ends.is_empty() || kill_connections(&ends).is_ok());
@@ -333,14 +396,41 @@ fn hears_within(socket: BorrowedFd<'_>, milliseconds: u16) -> io::Result<bool> {
     }
 }
 
-fn release(kernel: &mut Kernel, held: &BTreeSet<IpAddr>) {
-    let problem = match drop_everywhere(kernel, held) {
-        Ok(0) => return,
-        Ok(failed) => format!("{NAME}: {failed} addresses could not be released\n"),
-        Err(error) => format!("{NAME}: addresses could not be released: {error}\n"),
-    };
+/// Removes the addresses if the fence has been closed for `keep`, or is closed and does not cover them. Returns the time
+/// until the next check. All times are in microseconds.
+fn check_fence(
+    kernel: &mut Kernel,
+    held: &BTreeSet<IpAddr>,
+    fence: &FenceView,
+    keep: u64,
+    closed_since: &mut Option<u64>,
+) -> u64 {
+    if let Ok(left @ 1..) = fence.time_left() {
+        *closed_since = None;
+        return left.max(LEASELESS_LOOK);
+    }
+    let now = steady_now();
+    if now.saturating_sub(*closed_since.get_or_insert(now)) >= keep
+        || !fence.covers(kernel, held).unwrap_or(false)
+    {
+        release(kernel, held);
+    }
+    LEASELESS_LOOK
+}
+
+/// True if none of the addresses is left.
+fn release(kernel: &mut Kernel, held: &BTreeSet<IpAddr>) -> bool {
+    match drop_everywhere(kernel, held) {
+        Ok(0) => return true,
+        Ok(failed) => report(format!("{failed} addresses could not be released")),
+        Err(error) => report(format!("addresses could not be released: {error}")),
+    }
+    false
+}
+
+fn report(problem: impl std::fmt::Display) {
     // The next attempt must not wait for the log's reader.
-    log::stderr::write_within(Duration::from_millis(20), problem);
+    log::stderr::write_within(Duration::from_millis(20), format!("{NAME}: {problem}\n"));
 }
 
 /// What a guard is told: one change a line, `+10.0.0.1` or `-10.0.0.1`.

@@ -16,6 +16,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::net::addresses::{drop_everywhere, has_any};
 use crate::net::guard::Guard;
+use crate::net::guard_instructions::Instructions;
 use crate::net::kernel_state::Kernel;
 use crate::os::blocking;
 use crate::runtime::clock::Clock;
@@ -54,6 +55,14 @@ impl GuardSupervisor {
         let mut current = self.current.borrow_mut();
         current.public.clone_from(&public);
         current.tell(|guard| guard.hold_addresses(&public));
+    }
+
+    /// Changes the guard's instructions.
+    pub(crate) fn instruct(&self, change: impl FnOnce(&mut Instructions)) {
+        let mut current = self.current.borrow_mut();
+        change(&mut current.instructions);
+        let instructions = current.instructions.clone();
+        current.tell(|guard| guard.instruct(&instructions));
     }
 
     /// Tells the guard when the lease ends. Each message wakes the guard, so renewals that it can do without until the
@@ -100,6 +109,7 @@ struct Current {
     public: Vec<IpAddr>,
     /// When they are to go, by the steady clock.
     until: Option<u64>,
+    instructions: Instructions,
     /// When the last restart was.
     restarted: Option<Instant>,
     /// Wakes the task that restarts it, when the guard has not responded.
@@ -125,10 +135,11 @@ impl Current {
     /// Uses a new guard, and tells it what has changed while it was starting.
     fn adopt(&mut self, guard: Guard) {
         self.guard = Some(guard);
-        let (public, until) = (self.public.clone(), self.until);
+        let (public, until, instructions) = (self.public.clone(), self.until, self.instructions.clone());
         self.tell(|guard| {
             guard.limit_waits(SEND_TIMEOUT)?;
             guard.hold_addresses(&public)?;
+            guard.instruct(&instructions)?;
             until.map_or(Ok(()), |until| guard.hold_until(until))
         });
     }

@@ -6,7 +6,7 @@
 //! `tickle_thread` (their clients reset), `duplicate_address` (who else has an address of
 //! ours), `holder_search` (who has one that is not), `packet_fence` (what the kernel lets pass), [`routes`] (what comes with an address),
 //! `uplinks` and `link_layers` (interfaces that clients cannot reach), `link_scope` (link-local addresses),
-//! `guard` (the process that removes addresses when the daemon dies), `fence` (which of the two a host uses).
+//! `guard` (the process that removes addresses when the daemon dies) and `guard_instructions`, `fence` (which of the two a host uses).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -33,6 +33,7 @@ mod duplicate_address;
 pub mod fence;
 #[doc(hidden)]
 pub mod guard;
+pub(crate) mod guard_instructions;
 pub(crate) mod guard_supervisor;
 mod holder_search;
 mod kernel_state;

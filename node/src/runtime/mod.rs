@@ -31,7 +31,7 @@ pub(crate) mod mutex;
 #[cfg(any(feature = "tokio", madsim))]
 pub(crate) mod pace;
 #[cfg(feature = "tokio")]
-mod priority;
+pub(crate) mod priority;
 #[cfg(any(feature = "tokio", madsim))]
 pub mod streams;
 #[cfg(any(feature = "tokio", madsim))]

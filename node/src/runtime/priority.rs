@@ -10,7 +10,7 @@ const CS6: u32 = 48 << 2;
 const PRIORITY: u32 = 6;
 
 /// Marks what a socket with this local address sends. If the kernel refuses, it is sent unmarked.
-pub(super) fn prioritise(socket: &SockRef<'_>, local: IpAddr) {
+pub(crate) fn prioritise(socket: &SockRef<'_>, local: IpAddr) {
     let marked = if local.is_ipv4() { socket.set_tos_v4(CS6) } else { socket.set_tclass_v6(CS6) };
     // Second, because setting the type of service sets a priority too.
     if let Err(error) = marked.and(socket.set_priority(PRIORITY)) {

@@ -7,7 +7,7 @@ use nix::errno::Errno;
 
 use super::super::netlink::Netlink;
 use super::Maps;
-use super::bpf::{self, Program, TCX_PROGRAMS_MAX};
+use super::bpf::{self, Map, Program, TCX_PROGRAMS_MAX};
 use super::cls_bpf::{self, HANDLE};
 use super::program::{self, Direction};
 
@@ -15,7 +15,7 @@ use super::program::{self, Direction};
 pub(super) const LOOPBACK: u32 = 1;
 
 /// How programs get to see an interface's packets.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(super) enum Hook {
     /// Needs no qdisc, and runs before all filters. Linux 6.6.
     Tcx,
@@ -72,6 +72,23 @@ impl Programs {
             ])
         };
         Ok(Self { hook, copies: [load(Direction::In)?, load(Direction::Out)?] })
+    }
+
+    /// The kernel's numbers for them.
+    pub(super) fn ids(&self) -> [[u32; 2]; 2] {
+        self.copies.each_ref().map(|copies| copies.each_ref().map(|program| program.id))
+    }
+
+    /// Those that another process has loaded.
+    pub(super) fn by_ids(hook: Hook, [ingress, egress]: [[u32; 2]; 2]) -> Result<Self, Errno> {
+        let open =
+            |[first, second]: [u32; 2]| Ok::<_, Errno>([Program::by_id(first)?, Program::by_id(second)?]);
+        Ok(Self { hook, copies: [open(ingress)?, open(egress)?] })
+    }
+
+    /// The map with the deadline.
+    pub(super) fn state_map(&self) -> Result<Map<4, 16>, Errno> {
+        self.copies[0][0].maps()?.pop().ok_or(Errno::ENOENT)
     }
 
     /// Whether both programs are attached, and run before all others.

@@ -2,7 +2,8 @@
 //! each renewal of its lease. No process has to act when the lease ends.
 //!
 //! Reading order: `program` (which packets it drops), `bpf` and `cls_bpf` (how the kernel gets it), `attach` (how one
-//! interface does), `interfaces` (which do), `monitor` (when that is checked), `owner` (which daemon may do all this).
+//! interface does), `interfaces` (which do), `monitor` (when that is checked), `owner` (which daemon may do all this),
+//! `view` (what the guard process sees of it).
 
 use std::collections::BTreeSet;
 use std::io;
@@ -22,6 +23,7 @@ pub(crate) use self::interfaces::FencedInterfaces;
 use self::interfaces::{Interface, Scope, check_kind};
 use self::monitor::Monitor;
 pub(crate) use self::owner::Owner;
+pub(crate) use self::view::{FenceHandle, FenceView};
 use super::addresses::drop_everywhere;
 use super::kernel_state::Kernel;
 use super::netlink::Netlink;
@@ -35,6 +37,7 @@ mod interfaces;
 mod monitor;
 mod owner;
 mod program;
+mod view;
 
 /// Public addresses that it has room for.
 const ADDRESSES_MAX: u32 = 1 << 16;
@@ -67,6 +70,7 @@ pub(crate) struct PacketFence {
     deadline: u64,
     /// How far that clock is ahead of this process's boot time, in nanoseconds: a time namespace shifts only the latter.
     clock_offset: i64,
+    handle: Option<FenceHandle>,
     interfaces: Arc<FencedInterfaces>,
     reloads: mpsc::Sender<BTreeSet<String>>,
 }
@@ -91,11 +95,13 @@ impl PacketFence {
 
     fn start_with(hook: Hook, configured: &BTreeSet<String>) -> io::Result<Started> {
         let (maps, programs, clock_offset) = load(hook)?;
+        let handle = FenceHandle { hook, programs: programs.ids(), clock_offset };
+        let handle = FenceView::open(handle).is_ok().then_some(handle);
         let ((reports, mut verdicts), (reloads, reloaded)) = (unbounded_channel(), mpsc::channel());
         let interfaces = Arc::new(FencedInterfaces::new(programs, configured.clone(), reports));
         let (maps, known, marked) = (Arc::new(maps), BTreeSet::new(), BTreeSet::new());
         // Dropped, it leaves no interface with it.
-        let fence = Self { maps, known, marked, deadline: 0, clock_offset, interfaces, reloads };
+        let fence = Self { maps, known, marked, deadline: 0, clock_offset, handle, interfaces, reloads };
         let monitor = Monitor::start(fence.interfaces(), Arc::clone(&fence.maps), reloaded)?;
         let verdict = std::iter::from_fn(|| verdicts.try_recv().ok()).last().unwrap_or(Ok(()));
         thread::Builder::new().name("packet-fence".into()).spawn(|| monitor.run())?;
@@ -135,6 +141,11 @@ impl PacketFence {
         }
         self.known = all;
         Ok(())
+    }
+
+    /// For the guard process. None if a security module or the like would keep it from opening the fence.
+    pub(crate) const fn handle(&self) -> Option<FenceHandle> {
+        self.handle
     }
 
     /// For the thread that puts addresses on.

@@ -51,6 +51,23 @@ impl KeyGuard {
         out
     }
 
+    /// The same for datagrams that another process may send at any later time, as this one's last. They have to be sealed
+    /// again after each [session change](Self::take_session_change).
+    pub(crate) fn seal_in_advance(
+        &mut self,
+        machine: &impl Machine,
+        datagrams: Vec<Datagram>,
+    ) -> Vec<Datagram> {
+        self.follow(machine);
+        let (keys, Some(sessions)) = (self.key.get(), &mut self.datagrams) else { return Vec::new() };
+        datagrams.into_iter().filter_map(|datagram| sessions.seal_in_advance(&keys, datagram)).collect()
+    }
+
+    /// Whether a session for sending has begun or ended since the last call.
+    pub(crate) fn take_session_change(&mut self) -> bool {
+        self.datagrams.as_mut().is_some_and(SealedDatagrams::take_session_change)
+    }
+
     /// What the sender of a datagram to a machine meant, if that is a node.
     pub(crate) fn open(
         &mut self,

@@ -14,6 +14,9 @@
 //!
 //! These addresses are the nodes' identities, whichever path a datagram takes. So two nodes have one session and one replay
 //! window for all their paths, and what was recorded on one path counts on no other.
+//!
+//! A death notice is sealed long before it is sent. Its counter is from 2^63 upwards, so it is ahead of the replay window
+//! whenever it arrives, and no nonce is used twice. Receiving it ends the session.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -35,6 +38,9 @@ const TAG: usize = 16;
 const ASK: u8 = 1;
 const TELL: u8 = 2;
 const DATA: u8 = 3;
+
+/// The first counter of datagrams that are sealed in advance. No others get that far.
+const IN_ADVANCE: u64 = 1 << 63;
 
 /// Datagrams that wait for a session; heartbeats that are older are not worth it.
 const HELD_MAX: usize = 8;
@@ -67,6 +73,8 @@ pub struct SealedDatagrams {
     /// By identity.
     peers: BTreeMap<IpAddr, Peer>,
     paths: Vec<DatagramPath>,
+    /// An outgoing session has begun or ended.
+    session_changed: bool,
 }
 
 #[derive(Debug, Default)]
@@ -93,6 +101,8 @@ struct Outgoing {
     life: Random,
     ticket: u64,
     counter: u64,
+    /// The counter and the plain bytes of what was last sealed in advance.
+    in_advance: (u64, Vec<u8>),
 }
 
 #[derive(Debug)]
@@ -180,7 +190,14 @@ pub struct Opened {
 impl SealedDatagrams {
     /// Of a node with this address, which has heard of no other yet.
     pub fn new(own: IpAddr) -> Self {
-        Self { own, life: random(), ticket: 0, peers: BTreeMap::new(), paths: Vec::new() }
+        Self {
+            own,
+            life: random(),
+            ticket: 0,
+            peers: BTreeMap::new(),
+            paths: Vec::new(),
+            session_changed: true,
+        }
     }
 
     pub(crate) const fn own(&self) -> IpAddr {
@@ -201,7 +218,7 @@ impl SealedDatagrams {
 
     /// Other keys count. What came by those that are gone counts no more, and all nodes are asked anew.
     pub fn follow(&mut self, keys: &Keys) {
-        self.life = random();
+        (self.life, self.session_changed) = (random(), true);
         for peer in self.peers.values_mut() {
             peer.incoming = peer.incoming.take().filter(|session| keys.find(session.label).is_some());
             peer.outgoing = peer.outgoing.take().filter(|session| keys.find(session.label).is_some());
@@ -243,6 +260,23 @@ impl SealedDatagrams {
         }
     }
 
+    /// What travels for a datagram that is sent at any later time, as the last of its session. None without a session.
+    pub(crate) fn seal_in_advance(&mut self, keys: &Keys, datagram: Datagram) -> Option<Datagram> {
+        let node = self.node_at(datagram.peer);
+        let Some(session) = self.peers.get_mut(&node).and_then(|peer| peer.outgoing.as_mut()) else {
+            return keys.allow(None).then_some(datagram);
+        };
+        // The same bytes keep their counter, so that the result does not change.
+        if session.in_advance.1 != datagram.bytes {
+            session.in_advance = (session.in_advance.0 + 1, datagram.bytes.clone());
+        }
+        Some(Datagram { peer: datagram.peer, bytes: session.seal_with(session.in_advance.0, datagram.bytes) })
+    }
+
+    pub(crate) fn take_session_change(&mut self) -> bool {
+        std::mem::take(&mut self.session_changed)
+    }
+
     /// Takes what came. What is to be answered at once goes to `out`.
     pub fn open(&mut self, now: Instant, keys: &Keys, datagram: Datagram, out: &mut Vec<Datagram>) -> Opened {
         let (from, node) = (datagram.peer, self.node_at(datagram.peer));
@@ -280,7 +314,7 @@ impl SealedDatagrams {
             && peer.heard.is_none_or(|heard| now.duration_since(heard) >= PLAIN_AFTER)
         {
             // The peer may have had a key until now.
-            peer.outgoing = None;
+            self.session_changed |= peer.outgoing.take().is_some();
             has = Some(Has::None);
         }
         Opened { bytes: Some(datagram.bytes), has }
@@ -346,11 +380,13 @@ impl SealedDatagrams {
             life: *life,
             ticket,
             counter: 0,
+            in_advance: (IN_ADVANCE, Vec::new()),
         };
         let held = std::mem::take(&mut peer.held).into_iter();
         let held = held.filter(|(at, _)| now.duration_since(*at) < SILENT);
         out.extend(held.map(|(_, Datagram { peer, bytes })| Datagram { peer, bytes: session.seal(bytes) }));
         peer.outgoing = Some(session);
+        self.session_changed = true;
         Some(())
     }
 
@@ -398,9 +434,12 @@ impl SealedDatagrams {
 }
 
 impl Outgoing {
-    fn seal(&mut self, mut bytes: Vec<u8>) -> Vec<u8> {
-        let counter = self.counter;
+    fn seal(&mut self, bytes: Vec<u8>) -> Vec<u8> {
         self.counter += 1;
+        self.seal_with(self.counter - 1, bytes)
+    }
+
+    fn seal_with(&self, counter: u64, mut bytes: Vec<u8>) -> Vec<u8> {
         let mut all = Vec::with_capacity(HEADER + 16 + bytes.len() + TAG);
         for part in [&MAGIC[..], &self.label, &[DATA], &self.ticket.to_be_bytes(), &counter.to_be_bytes()] {
             all.extend_from_slice(part);

@@ -255,3 +255,32 @@ fn two_paths_share_one_session_and_one_replay_window() {
     );
     assert_eq!(arrives(Datagram { peer: address(0), ..data[0].clone() }), Some(b"beat".to_vec()));
 }
+
+#[test]
+fn what_is_sealed_in_advance_counts_once_however_late_and_only_in_its_session() {
+    let mut network = Network::new(&[1]);
+    let seal = |network: &mut Network, text: &str| {
+        let (node, keys) = &mut network.nodes[0];
+        let sealed = node.seal_in_advance(keys, Datagram { peer: address(1), bytes: text.into() });
+        (node.take_session_change(), sealed.map(|datagram| datagram.bytes))
+    };
+    assert_eq!(seal(&mut network, "0 to 1: first").1, None, "nothing travels in the clear");
+    network.beats(2);
+    let (_, first) = seal(&mut network, "0 to 1: first");
+    assert_eq!(seal(&mut network, "0 to 1: first"), (false, first.clone()));
+    let (first, other) = (first.unwrap(), seal(&mut network, "0 to 1: other").1.unwrap());
+    assert_ne!(first[..HEADER + 16], other[..HEADER + 16], "a nonce is used twice");
+
+    network.restart(1);
+    network.beats(2);
+    assert_eq!(network.arrive((0, 1), other).bytes, None);
+    let (has_changed, last) = seal(&mut network, "0 to 1: last");
+    assert!(has_changed);
+    network.beats(100);
+    assert!(network.arrive((0, 1), last.clone().unwrap()).bytes.is_some());
+    assert_eq!(network.arrive((0, 1), last.unwrap()).bytes, None);
+
+    network.restart(0);
+    network.beats(2);
+    assert_eq!(network.beat(), 6, "the next daemon is heard");
+}

@@ -1,0 +1,77 @@
+//! The daemon's packet fence as its guard process sees it. The guard can read and close it, but never opens it.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::net::IpAddr;
+
+use nix::errno::Errno;
+use nix::time::ClockId;
+use serde::{Deserialize, Serialize};
+
+use super::super::kernel_state::Kernel;
+use super::super::link_scope::is_among;
+use super::attach::{Hook, Programs};
+use super::bpf::Map;
+use super::interfaces::{Interface, Scope};
+use crate::runtime::clock;
+
+/// How another process finds a fence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FenceHandle {
+    pub(super) hook: Hook,
+    /// The kernel's numbers of its programs.
+    pub(super) programs: [[u32; 2]; 2],
+    /// How far the kernel's clock is ahead of boot time, in nanoseconds.
+    pub(super) clock_offset: i64,
+}
+
+/// A fence that another process has attached.
+#[derive(Debug)]
+pub(crate) struct FenceView {
+    programs: Programs,
+    state: Map<4, 16>,
+    clock_offset: i64,
+}
+
+impl FenceView {
+    pub(crate) fn open(FenceHandle { hook, programs, clock_offset }: FenceHandle) -> io::Result<Self> {
+        let programs = Programs::by_ids(hook, programs)?;
+        Ok(Self { state: programs.state_map()?, programs, clock_offset })
+    }
+
+    /// For how many more microseconds it lets packets pass.
+    pub(crate) fn time_left(&self) -> Result<u64, Errno> {
+        let deadline = self.deadline()?.saturating_add_signed(-self.clock_offset) / 1_000;
+        Ok(deadline.saturating_sub(clock::read(ClockId::CLOCK_BOOTTIME)))
+    }
+
+    /// Closes it. True if the kernel then has it closed.
+    pub(crate) fn close(&self) -> bool {
+        self.state.set(&[0; 4], &[0; 16]).and_then(|()| self.deadline()) == Ok(0)
+    }
+
+    fn deadline(&self) -> Result<u64, Errno> {
+        let state = self.state.get(&[0; 4])?;
+        Ok(u64::from_ne_bytes(std::array::from_fn(|at| state[at])))
+    }
+
+    /// Whether it runs first on all interfaces that need it for those of these addresses that the host has.
+    pub(crate) fn covers(&self, kernel: &mut Kernel, addresses: &BTreeSet<IpAddr>) -> io::Result<bool> {
+        kernel.refresh()?;
+        let present = kernel.state.addresses.keys().filter(|key| is_among(addresses, key.0, key.1));
+        let holding: BTreeSet<u32> = present.map(|key| key.0).collect();
+        if holding.is_empty() {
+            return Ok(true);
+        }
+        let all = Interface::all(&mut kernel.netlink)?;
+        let configured = holding.iter().filter_map(|index| Some(all.get(index)?.link.name.clone())).collect();
+        let mut scope = Scope { configured, ..Scope::default() };
+        all.values().for_each(|interface| scope.learn(interface));
+        for interface in all.values().filter(|interface| scope.includes(interface, self.programs.hook)) {
+            if !self.programs.run_first(&mut kernel.netlink, interface.link.index)? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
