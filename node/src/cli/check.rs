@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::cli::other_programs::{self, OtherProgram};
 use crate::cluster::host::{Host, Role};
 use crate::cluster::sources::Sources;
-use crate::cluster::{self, ClusterFile};
+use crate::cluster::{self, ClusterFile, Tolerance};
 use crate::config::words::joined;
 use crate::net::fence::Fence;
 use crate::os::realtime::may_change_addresses;
@@ -34,6 +34,8 @@ pub(crate) struct Findings {
     pub(crate) warnings: Vec<String>,
     /// What would keep addresses without a lease off the network here.
     pub(crate) fence: Option<FenceHere>,
+    /// What the option `timing` means with that fence.
+    pub(crate) timing: Option<Tolerance>,
     /// The file with the cluster's key.
     pub(crate) key: Option<PathBuf>,
     /// The files that were read from `standin.d`.
@@ -44,6 +46,8 @@ pub(crate) struct Findings {
 
 #[derive(Debug, Serialize)]
 pub(crate) struct FenceHere {
+    #[serde(skip)]
+    fence: Fence,
     /// As the option `fence` has it.
     uses: &'static str,
     /// Why it is not `packets`, if that was wanted.
@@ -56,23 +60,35 @@ impl Findings {
         let fragments = file.fragments.values().map(|path| path.display().to_string()).collect();
         Self { warnings: file.warnings(), key: file.key_file.clone(), fragments, ..Self::default() }
     }
+
+    /// Adds what the timing means with the fence that was found.
+    fn with_timing(mut self, file: &ClusterFile) -> Self {
+        let tolerance = file.tolerance(self.fence.as_ref().map(|here| here.fence));
+        self.warnings.extend(file.timing_warnings(&tolerance));
+        Self { timing: Some(tolerance), ..self }
+    }
 }
 
 /// Looks at the file, then at the host.
 pub(crate) fn check(file: Option<&Path>, no_host: bool, socket: Option<&Path>, as_json: bool) -> Outcome {
     let path = file.unwrap_or(Path::new(cluster::PATH));
     let findings = match cluster::read_with_sources(path) {
-        Ok((file, _)) if no_host => Findings::of(&file),
-        Ok((file, sources)) => on_this_host(path, &file, &sources, running(socket).as_ref()),
+        Ok((file, _)) if no_host => Findings::of(&file).with_timing(&file),
+        Ok((file, sources)) => {
+            on_this_host(path, &file, &sources, running(socket).as_ref()).with_timing(&file)
+        }
         Err(why) => Findings { wrong: why.lines().map(str::to_owned).collect(), ..Findings::default() },
     };
-    let Findings { wrong, warnings, fence, key, fragments, node_name } = &findings;
+    let Findings { wrong, warnings, fence, timing, key, fragments, node_name } = &findings;
     let right = wrong.is_empty();
     if as_json {
         let file = path.display().to_string();
         let mut object = json!({ "file": file, "right": right, "wrong": wrong, "warnings": warnings,
             "fence": fence, "key": key,
         });
+        if let Some(timing) = timing {
+            object["timing"] = json!(timing);
+        }
         if !fragments.is_empty() {
             object["fragments"] = json!(fragments);
         }
@@ -86,10 +102,11 @@ pub(crate) fn check(file: Option<&Path>, no_host: bool, socket: Option<&Path>, a
         if right {
             fragments.iter().for_each(|path| table::say(format_args!("includes: {path}")));
             node_name.iter().for_each(|name| table::say(format_args!("this node: {name}")));
-            if let Some(FenceHere { uses, why }) = fence {
+            if let Some(FenceHere { uses, why, .. }) = fence {
                 let why = why.as_ref().map(|why| format!("; packets cannot be dropped: {why}"));
                 table::say(format_args!("fence: {uses}{}", why.unwrap_or_default()));
             }
+            timing.iter().for_each(|timing| table::say(format_args!("timing: {timing}")));
             match key {
                 Some(key) => table::say(format_args!("key: {}", key.display())),
                 None => table::say(format_args!("key: {}", key::NONE)),
@@ -190,7 +207,7 @@ fn fence_here(file: &ClusterFile, host: &Host, running: Option<&Status>) -> Fenc
         (Fence::Packets, _) if fallback.is_some() => (Fence::Guard, fallback),
         found => found,
     };
-    FenceHere { uses: fence.name(), why }
+    FenceHere { fence, uses: fence.name(), why }
 }
 
 /// An address had better have an interface with a link. A missing interface is misspelt, or another host's.

@@ -10,7 +10,7 @@ use standin_core::ctdb::files::public_addresses::{PublicAddress, PublicAddresses
 use standin_core::ctdb::files::{ctdb_conf, nodes::Nodes, tunables};
 use standin_core::text::decode;
 
-use crate::cluster::{Address, Check, ClusterFile, Commands, IfDown, Profile};
+use crate::cluster::{Address, Check, ClusterFile, Commands, IfDown};
 use crate::config::words::joined;
 use crate::runtime::jobs::files::{parsed, parsed_if_there, read_if_there, tunables_files};
 
@@ -117,7 +117,13 @@ impl Rehearsal {
             nodes.iter().filter_map(|node| file.nodes.iter().position(|known| known == node)).collect()
         };
         new.set_cables(file, cables);
-        new.set("timing", if file.timing == Profile::Fast { "fast" } else { "normal" });
+        let tolerance = file.tolerance(None);
+        new.set("timing", &tolerance.name);
+        new.assume(format!(
+            "nothing exceeds what the timing `{}` tolerates: {}",
+            tolerance.name,
+            tolerance.limits()
+        ));
         new.set("return-home", file.return_home);
         new.set("return-home-after", file.return_home_after);
         match file.fence {
@@ -420,7 +426,7 @@ mod tests {
         let file = "nodes = [['10.0.0.1', '192.0.2.1'], ['10.0.0.2', '192.0.2.2'], '10.0.0.3']\nfence = 'guard'\n\
                     [[address]]\naddress = '192.0.2.10/24'\ninterface = 'eth0'\n";
         let Rehearsal { head, assumed, .. } = Rehearsal::of(&cluster::parse(file).unwrap());
-        assert!(head.contains("set second-path 0,1\n") && assumed.len() == 2, "{head}{assumed:?}");
+        assert!(head.contains("set second-path 0,1\n") && assumed.len() == 3, "{head}{assumed:?}");
     }
 
     #[test]

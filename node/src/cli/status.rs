@@ -33,6 +33,10 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
             object["paused"] = pause::is_paused(status).into();
             object["pause"] = pause::to_json(status);
         }
+        if let Some(timing) = &status.timing {
+            object["timing"] = json!(timing);
+            object["timing"]["fits"] = timing.fits().into();
+        }
         if status.log_lines_dropped > 0 {
             object["log_lines_dropped"] = status.log_lines_dropped.into();
         }
@@ -58,6 +62,7 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
             table::say(force_quorum::REMEDY);
         }
         print_fences(status);
+        print_timing(status);
         status.warnings.iter().for_each(|warning| table::say(format_args!("Problem: {warning}.")));
         nodes::print_risks(status);
         key::advice(status).iter().for_each(table::say);
@@ -182,6 +187,23 @@ fn print_fences(status: &Status) {
         } else if let Some(other) = node.fence.filter(|fence| *fence != own) {
             table::say(format_args!("Fence of node {}: {}.", node.name(), other.name()));
         }
+    }
+}
+
+/// A timing that is given as a duration has a warning instead.
+fn print_timing(status: &Status) {
+    let is_own = |warning: &Warning| matches!(warning, Warning::TimingTooShort { node, .. } if node.number == status.this_node);
+    if let Some(timing) = status.timing.as_ref().filter(|timing| !timing.fits())
+        && !status.warnings.iter().any(is_own)
+    {
+        table::say(format_args!(
+            "This node has lately stalled for {} ms, and its longest round trip is {} ms, but its `timing` \
+             tolerates {} ms and {} ms. If that recurs, choose a longer one.",
+            timing.longest_stall_ms,
+            timing.round_trip_ms,
+            timing.tolerated_stall_ms,
+            timing.tolerated_round_trip_ms
+        ));
     }
 }
 

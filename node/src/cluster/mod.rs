@@ -4,6 +4,7 @@
 //! |---|---|
 //! | this file, `options`, `option_values`, `ip_words`, `link_sections`, `reader` | the file: its content, options, template and parser |
 //! | `sources`, `address_ranges`, `names` | the files in `standin.d`; ranges of addresses; names of nodes in messages and hooks |
+//! | `timing` | the option `timing`, and what its values tolerate |
 //! | `address_checks` | the checks and scores of single addresses in the file |
 //! | [`host`], `late_network`, `network_warnings` | what the file means on this host |
 //! | [`start`] | from the command line to a running driver |
@@ -44,6 +45,7 @@ mod sections;
 pub(crate) mod sources;
 pub mod start;
 mod status_access;
+mod timing;
 mod views;
 
 use std::collections::BTreeMap;
@@ -51,10 +53,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
 use standin_core::address_syntax::PublicAddress;
-use standin_core::cluster::{
-    self as machine, AddressConfig, CheckConfig, Config, HostName, Probe, TimingProfile,
-};
-use standin_core::leases::timing::Timing;
+use standin_core::cluster::{self as machine, AddressConfig, CheckConfig, Config, HostName, Probe};
 use standin_core::time::Duration;
 
 use crate::net::fence::Fence;
@@ -67,6 +66,8 @@ pub(crate) use self::options::man_page;
 pub use self::options::template;
 pub(crate) use self::reader::read_with_sources;
 pub use self::reader::{parse, read};
+pub use self::timing::Profile;
+pub(crate) use self::timing::Tolerance;
 #[doc(hidden)]
 pub use crate::compat::cluster_file::base;
 
@@ -139,18 +140,6 @@ pub struct ClusterFile {
     pub claims: BTreeMap<IpAddr, machine::ProgramProbe>,
     /// The options of `[claims]`.
     pub claim_options: machine::ClaimOptions,
-}
-
-/// How soon a silent node counts as lost.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
-pub enum Profile {
-    /// Within a second.
-    #[default]
-    #[value(help = None)]
-    Normal,
-    /// In half that time, on quiet hosts.
-    #[value(help = None)]
-    Fast,
 }
 
 /// An address that the cluster serves.
@@ -245,17 +234,6 @@ pub(crate) fn effective_port(configured: Option<u16>) -> u16 {
     configured.or_else(service_port).unwrap_or(machine::PORT)
 }
 
-impl Profile {
-    /// Its intervals.
-    #[must_use]
-    pub const fn timing(self) -> Timing {
-        match self {
-            Self::Normal => Timing::NORMAL,
-            Self::Fast => Timing::FAST,
-        }
-    }
-}
-
 impl Address {
     /// Whether anything comes along with it.
     #[must_use]
@@ -312,15 +290,8 @@ impl ClusterFile {
         config.additional_addresses.clone_from(&self.additional_addresses);
         config.names.clone_from(&self.names);
         config.witnesses.clone_from(&self.witnesses);
-        config.timing = match self.timing {
-            Profile::Normal => TimingProfile::Normal,
-            Profile::Fast => TimingProfile::Fast,
-        };
-        config.fence = self.fence.map(|fence| match fence {
-            Fence::Packets => machine::Fence::Packets,
-            Fence::Guard => machine::Fence::Guard,
-            Fence::Kernel => machine::Fence::Kernel,
-        });
+        config.timing = self.timing.to_config();
+        config.fence = self.fence.map(timing::fence_to_config);
         config.addresses = link_sections::merged(&self.addresses);
         (config.return_home, config.return_home_after) = (self.return_home, self.return_home_after);
         config.reset_clients = self.reset_clients;

@@ -68,6 +68,7 @@ pub(super) fn snapshot(
         claims: Vec::new(),
         lease_left: machine.leases_in_force().map(|_| left()),
         fence: fencing.map(Fencing::state),
+        timing: None,
         problems: BTreeMap::new(),
     };
     snapshot.problems = problems(&snapshot, other_holders);

@@ -22,6 +22,7 @@ mod options;
 mod resets;
 mod samba;
 mod stalls;
+mod timing;
 mod transcript;
 mod upgrade;
 

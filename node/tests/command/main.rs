@@ -247,7 +247,12 @@ fn a_file_is_checked_and_planned_before_it_is_read() {
             "version": 1, "file": file, "right": true, "wrong": [], "warnings": [],
             "fence": { "uses": "packets", "why": null }, "key": null,
         });
-        assert_eq!(cluster.json(0, &check), right);
+        let mut checked = cluster.json(0, &check);
+        let timing = checked.as_object_mut().unwrap().remove("timing").unwrap();
+        assert_eq!(
+            (checked, &timing["name"], &timing["failover_ms"]),
+            (right, &json!("normal"), &json!(433))
+        );
         std::fs::write(&file, text.replace("\"lo\"", "\"eth7\"")).unwrap();
         let said = cluster.standin(0, &check);
         assert_eq!(said.status, 78);

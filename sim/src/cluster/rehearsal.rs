@@ -1,6 +1,7 @@
 //! What a rehearsal needs to know of a cluster: all of it comes from the typed configuration.
 
-use standin_core::cluster::{Fence, TimingProfile};
+use standin_core::cluster::Fence;
+use standin_core::leases::timing::Timing;
 use standin_core::time::Duration;
 
 use super::{ClusterKit, provider, rehearsed_checks};
@@ -17,7 +18,8 @@ impl Rehearsable for ClusterKit {
         let (layout, config) = (&self.layout, &*self.layout.files[0]);
         let monitor = config.checks.iter().find(|check| leases_only::is_monitor(&config.checks, &check.name));
         let mut suggestions = Vec::new();
-        if config.timing != TimingProfile::Fast {
+        let timing = config.lease_timing(layout.hosts[0], Fence::Guard);
+        if timing.lease > Timing::FAST.lease {
             suggestions.push(Suggestion::fast_timing("timing"));
         }
         if layout.one_cable {
@@ -40,6 +42,8 @@ impl Rehearsable for ClusterKit {
         }
         suggestions.extend(rehearsed_checks::suggestions(config));
         let settles = if config.fence == Some(Fence::Kernel) { 15_000 } else { 6_000 };
+        // A long timing also lengthens the silence of a node that starts, and each election.
+        let settles = settles + 4 * millis(timing.lease).saturating_sub(millis(Timing::NORMAL.lease));
         let claimed: Vec<_> = provider::claimed(config).collect();
         let call = layout.provider_latency.unwrap_or(provider::CALL.1).min(config.claims.timeout);
         let claims = (!claimed.is_empty()).then(|| Claims {
@@ -49,7 +53,7 @@ impl Rehearsable for ClusterKit {
         // `release`, `take` and `verify`, and once more if the first undoes the second.
         let settles = settles + claims.as_ref().map_or(0, |claims| 5 * claims.round);
         let home = if config.return_home { millis(config.return_home_after).min(AT * 1_000) } else { 0 };
-        let heartbeat = millis(config.lease_timing(layout.hosts[0], Fence::Guard).heartbeat);
+        let heartbeat = millis(timing.heartbeat);
         let monitor_every = Some(monitor.map_or(1_000, |check| millis(check.every)));
         let is_witness = |host: &u32| config.witnesses.contains(&layout.hosts[*host as usize]);
         Profile {

@@ -59,17 +59,15 @@ pub(super) const CLUSTER: &[Spec] = &[
         .says(&["Members of this group may run `standin status` and the other read-only commands."])
         .read(|value, parsed| name(value).map(|name| parsed.file.status_group = Some(name))),
     Spec::new("timing")
-        .takes("\"normal\" or \"fast\"")
+        .takes("\"normal\", \"fast\", or a time from \"30ms\" to \"5s\"")
         .default("\"normal\"")
         .says(&[
-            "How quickly the addresses of a failed node fail over:",
-            "  normal  within a second; tolerates hosts that occasionally stall for 150 ms",
-            "  fast    in half that time; requires one local network, and hosts that never stall for 50 ms",
+            "How quickly the addresses of a failed node fail over. `standin check` shows what each value tolerates.",
+            "  normal  within half a second; for most clusters",
+            "  fast    in a quarter of a second; for lightly loaded hosts on one local network",
+            "  a time  short ones need the packet fence; long ones are for distant sites, or virtual machines that pause",
         ])
-        .read(|value, parsed| {
-            let profiles = [("normal", Profile::Normal), ("fast", Profile::Fast)];
-            value.one_of(&profiles).map(|profile| parsed.file.timing = profile)
-        }),
+        .read(|value, parsed| Profile::read(value).map(|profile| parsed.file.timing = profile)),
     Spec::new("fence")
         .takes("\"packets\", \"guard\" or \"kernel\"")
         .unset("packets where the kernel can, else guard", "\"packets\"")

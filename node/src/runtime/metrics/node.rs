@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use standin_core::cluster::{ConnectionCounts, MoveRecord};
+use standin_core::cluster::{ConnectionCounts, MoveRecord, TimingStatus};
 use standin_core::time::{Duration, Instant};
 
 use super::claims::{self, CallCounts, ClaimCalls};
@@ -15,8 +15,7 @@ use crate::runtime::clock::Clock;
 /// The least that was left of a lease is that of this time at least, and of twice as much at most.
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// Upper bounds of the delays that are counted, in microseconds. A host may stand still for 50 ms with the timing `fast`,
-/// and for 150 ms with `normal`.
+/// Upper bounds of the delays that are counted, in microseconds.
 const BOUNDS: [u64; 6] = [1_000, 10_000, 50_000, 150_000, 500_000, 2_000_000];
 
 /// The states in which a node serves no address, as their label has them.
@@ -105,6 +104,8 @@ pub(crate) struct Snapshot {
     pub(crate) lease_left: Option<Duration>,
     /// The fence that this node relies on, and why that is not the packet fence; none without leases.
     pub(crate) fence: Option<(&'static str, Option<String>)>,
+    /// None by CTDB's rules.
+    pub(crate) timing: Option<TimingStatus>,
     /// How many problems of each kind `standin status` shows.
     pub(crate) problems: BTreeMap<&'static str, usize>,
 }
@@ -281,12 +282,31 @@ impl State for NodeState {
             let help = "How often the packet fence was found displaced or removed, and was attached again.";
             page.family("standin_fence_repairs_total", "counter", help).sample(&[], self.fence_repairs);
         }
+        self.snapshot.timing.iter().for_each(|timing| write_timing(page, timing));
         if let Some(counts) = &self.connections {
             write_outages(page, &self.moves);
             write_connections(page, counts);
         }
         self.delays.write(page);
     }
+}
+
+fn write_timing(page: &mut Page, timing: &TimingStatus) {
+    let mut write = |name, help, stall: u32, round_trip: u32| {
+        let mut family = page.family(name, "gauge", help);
+        family.sample(&[("kind", "stall")], f64::from(stall) / 1e3);
+        family.sample(&[("kind", "round_trip")], f64::from(round_trip) / 1e3);
+    };
+    let help =
+        "This node's longest stall during the last minute, and its round trip to the most distant node.";
+    write("standin_timing_measured_seconds", help, timing.longest_stall_ms, timing.round_trip_ms);
+    let help = "The stall and the round trip that this node's timing tolerates.";
+    write(
+        "standin_timing_tolerated_seconds",
+        help,
+        timing.tolerated_stall_ms,
+        timing.tolerated_round_trip_ms,
+    );
 }
 
 fn write_outages(page: &mut Page, causes: &BTreeMap<&'static str, Counts>) {
@@ -389,6 +409,7 @@ mod tests {
             claims: Vec::new(),
             lease_left: None,
             fence: None,
+            timing: None,
             problems: BTreeMap::new(),
         };
         let state = NodeState {
