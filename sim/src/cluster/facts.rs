@@ -76,7 +76,9 @@ const PROBLEMS: [Named<NodeProblem>; 10] = [
     (|it| matches!(it, NodeProblem::FewerAddresses), "fewer-addresses"),
 ];
 
-const WARNINGS: [Named<Warning>; 14] = [
+const WARNINGS: [Named<Warning>; 16] = [
+    (|it| matches!(it, Warning::TimingTooShort { .. }), "timing-too-short"),
+    (|it| matches!(it, Warning::TimingPending { .. }), "timing-pending"),
     (|it| matches!(it, Warning::Paused { .. }), "paused"),
     (|it| matches!(it, Warning::ClaimFailing { .. }), "claim-failing"),
     (|it| matches!(it, Warning::QuorumForced { .. }), "quorum-forced"),

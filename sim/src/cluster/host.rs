@@ -11,8 +11,8 @@ use standin_core::cluster::{
 };
 use standin_core::host;
 use standin_core::leases::node_list::NodeList;
-use standin_core::leases::node_list_file;
-use standin_core::machine::JobId;
+use standin_core::leases::{Plant, node_list_file};
+use standin_core::machine::{Datagram, JobId};
 use standin_core::time::Duration;
 
 use super::clients::{self, Clients};
@@ -415,6 +415,14 @@ impl HostModel<Cluster> for Layout {
 
     fn guard_delay(&self, machine: &Cluster) -> Duration {
         machine.config().lease_timing(machine.address(), Fence::Guard).fence
+    }
+
+    fn keeps_addresses_for(&self, machine: &Cluster) -> Duration {
+        machine.keeps_addresses_for()
+    }
+
+    fn death_notice(&self, machine: &Cluster) -> (Vec<Datagram>, bool) {
+        (machine.death_notice(), self.plants.has(Plant::NoticeBeforeFence))
     }
 }
 

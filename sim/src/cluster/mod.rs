@@ -131,6 +131,9 @@ impl Kit for ClusterKit {
         (Plant::ClaimsAreUnbounded.name(), 500),
         (Plant::ForcedListIsIgnored.name(), 500),
         (Plant::ForceIgnoresHolders.name(), 2_000),
+        (Plant::LeaseRevives.name(), 200),
+        (Plant::NoticeBeforeFence.name(), 2_000),
+        (Plant::LongGrantsAreForgotten.name(), 2_000),
     ];
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {
@@ -199,7 +202,9 @@ impl Kit for ClusterKit {
             .map(|check| check.timeout + check.every.times(u64::from(check.up_after) + 1));
         let base = Duration::from_secs(if config.fence == Some(Fence::Kernel) { 30 } else { 13 });
         let failback = if config.return_home { config.return_home_after } else { Duration::ZERO };
-        base + Duration::from_secs(2).times(self.layout.hosts.len() as u64)
+        let long = settings::long_timing(config);
+        base + long.times(4)
+            + (Duration::from_secs(2) + long.times(2)).times(self.layout.hosts.len() as u64)
             + recoveries.max().unwrap_or_default()
             + failback
             + provider::recovery_time(config)

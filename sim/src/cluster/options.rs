@@ -10,6 +10,7 @@ use standin_core::cluster::{
     TimingProfile,
 };
 use standin_core::leases::lists::digest;
+use standin_core::leases::timing::Timing;
 use standin_core::text::parse_duration;
 use standin_core::time::Duration;
 
@@ -25,7 +26,7 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
         "`all`, `none`, or the hosts that have an address on the clients' network in `nodes`: `n0,n1`",
     ),
     ("port", "a number from 1 to 65535"),
-    ("timing", "`normal` or `fast`"),
+    ("timing", "`normal`, `fast`, or a time from 30ms to 5s"),
     ("fence", "`packets`, `guard`, `kernel` or `auto`"),
     (
         "vips",
@@ -102,9 +103,10 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
             config.additional_addresses = hosts.into_iter().map(entry).collect();
         }
         "port" => config.port = Some(number(value, 1..=65_535)? as u16),
+        "timing" if value == "normal" => config.timing = TimingProfile::Normal,
+        "timing" if value == "fast" => config.timing = TimingProfile::Fast,
         "timing" => {
-            let fast = choice(value, "normal", "fast")?;
-            config.timing = if fast { TimingProfile::Fast } else { TimingProfile::Normal };
+            config.timing = TimingProfile::Failover(time(value, Timing::FAILOVER_MIN..=Timing::FAILOVER_MAX)?)
         }
         "fence" if value == "auto" => config.fence = None,
         "fence" => config.fence = Some(FENCES.into_iter().find(|(_, name)| *name == value)?.0),

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use standin_core::cluster::Config;
+use standin_core::leases::timing::Timing;
 use standin_core::leases::{Plant, Plants};
 use standin_core::text::parse_duration;
 use standin_core::time::Duration;
@@ -165,4 +166,10 @@ impl Layout {
         let all = files.into_iter().flat_map(|file| &file.addresses).map(|one| one.address);
         all.filter(|address| seen.insert(*address)).collect()
     }
+}
+
+/// By how much a file's `timing` may lengthen a failover or a start-up silence: its duration, if that is longer than `normal`.
+pub(super) fn long_timing(config: &Config) -> Duration {
+    let grant = config.timing.timing().with_packet_fence().grant();
+    if config.timing.timing().lease > Timing::NORMAL.lease { grant } else { Duration::ZERO }
 }

@@ -36,7 +36,33 @@ pub(super) struct InFlight {
     datagram: Datagram,
 }
 
+/// The socket from which a daemon sends to `to`.
+pub(super) fn source_for(machine: &impl Machine, to: SocketAddr) -> Option<SocketAddr> {
+    let mut socket = machine.datagrams_at()?;
+    if let Some(path) = machine.datagram_paths().iter().find(|path| path.remote == to.ip()) {
+        socket.set_ip(path.local);
+    }
+    Some(socket)
+}
+
 impl<M: Machine> World<M> {
+    /// The guard of a host without a daemon sends a datagram, `late` from now.
+    pub(super) fn send_from_guard(
+        &mut self,
+        host: HostId,
+        (from, datagram): &(SocketAddr, Datagram),
+        late: Duration,
+    ) {
+        let there = &mut self.hosts[host.index()];
+        there.guard.socket = Some(*from);
+        if there.datagram_fault == Some(DatagramFault::Twice) {
+            let later = self.datagrams.span(late, Duration::from_secs(1));
+            self.send_datagram(host, datagram.peer, datagram.bytes.clone(), " (a late copy)", later);
+        }
+        self.send_datagram(host, datagram.peer, datagram.bytes.clone(), " (from the guard)", late);
+        self.hosts[host.index()].guard.socket = None;
+    }
+
     /// Sends what the host's daemon has asked for, each by the way there is now.
     pub(super) fn send_datagrams(&mut self, host: HostId) {
         for Datagram { peer: to, mut bytes } in self.outbox.take_datagrams() {
@@ -107,11 +133,11 @@ impl<M: Machine> World<M> {
         const NO_HOST: &str = "no host has that address";
         const NO_LINK: &str = "the sender has no link";
         const NO_SOCKET: &str = "the sender has no socket";
-        let machine = self.host(host).machine().ok_or(NO_SOCKET)?;
-        let mut socket = machine.datagrams_at().ok_or(NO_SOCKET)?;
-        if let Some(path) = machine.datagram_paths().iter().find(|path| path.remote == to.ip()) {
-            socket.set_ip(path.local);
-        }
+        let sender = self.host(host);
+        let socket = sender
+            .machine()
+            .map_or(sender.guard.socket, |machine| source_for(machine, to))
+            .ok_or(NO_SOCKET)?;
         let far = self.home(to.ip()).ok_or(NO_HOST)?;
         let net = self.hosts[far.index()].kernel.net_of(to.ip()).ok_or(NO_HOST)?;
         let here = &self.hosts[host.index()];

@@ -207,6 +207,7 @@ impl<M: Machine> World<M> {
                 self.schedule.push(at, Event::Wake { host, life, serial });
             }
         }
+        self.follow_keeping(host);
         if let Some(lease) = lease {
             self.tell_guard(host, born, lease);
         }

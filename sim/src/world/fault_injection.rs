@@ -31,10 +31,10 @@ impl<M: Machine> World<M> {
         match fault {
             Fault::PowerOff(who) => self.each(*who, Self::power_off),
             Fault::PowerOn(who) => self.each(*who, Self::power_on),
-            Fault::Crash(who) => self.each_awake(*who, Self::end_process),
+            Fault::Crash(who) => self.each_awake(*who, Self::crash),
             Fault::Start(who) => self.each_awake(*who, Self::start),
             Fault::Restart(who) => self.each_awake(*who, |world, host| {
-                world.end_process(host);
+                world.crash(host);
                 world.start(host);
             }),
             Fault::Hang(who) | Fault::Pause(who) => self.pace(*who, Pace::Stopped),

@@ -1,14 +1,23 @@
 //! The guard of a host: a process beside the daemon that takes public addresses off when their lease has
-//! ended, whether the daemon lives, hangs or is dead.
+//! ended, whether the daemon lives, hangs or is dead. With a host model it leaves them behind a packet fence for a while, and
+//! acts at once when the daemon dies, which it then tells the peers.
 
-use standin_core::machine::{AddressLease, Machine};
+use std::net::SocketAddr;
+
+use standin_core::machine::{AddressLease, Datagram, Machine};
 use standin_core::time::{Duration, Instant};
 
+use super::datagrams::source_for;
 use super::ids::HostId;
 use super::{Event, World};
 
+/// How long a guard may take to notice its daemon's death and silence the addresses.
+const DEATH_DELAY: Duration = Duration::from_millis(5);
+/// When it sends each copy of the death notice.
+const NOTICE_COPIES: [Duration; 3] = [Duration::ZERO, Duration::from_millis(3), Duration::from_millis(6)];
+
 /// What a host's guard was told. Without a lease it has nothing to do.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Guard {
     /// Whether the host has a guard.
     runs: bool,
@@ -22,6 +31,12 @@ pub(super) struct Guard {
     due: bool,
     /// The process was killed: only the kernel still acts at the lease's end.
     killed: bool,
+    /// How long after the lease's end addresses may stay behind the packet fence.
+    keeps: Duration,
+    /// The death notice that is to be sent once the addresses are silent, each datagram with its source.
+    notice: Vec<(SocketAddr, Datagram)>,
+    /// The source of the datagram that it is sending.
+    pub(super) socket: Option<SocketAddr>,
 }
 
 impl<M: Machine> World<M> {
@@ -51,6 +66,52 @@ impl<M: Machine> World<M> {
             (guard.end, guard.fence) = (Some(end), lease.fence);
             if is_shortened || !guard.due {
                 self.schedule_guard(host);
+            }
+        }
+    }
+
+    /// The daemon tells the guard how long addresses may be kept, with or without a lease.
+    #[inline]
+    pub(super) fn follow_keeping(&mut self, host: HostId) {
+        let there = &mut self.hosts[host.index()];
+        let (Some(model), Some(process)) = (&self.model, &there.process) else { return };
+        let keeps = model.keeps_addresses_for(&process.machine);
+        if std::mem::replace(&mut there.guard.keeps, keeps) > keeps {
+            self.guard_sees(host);
+        }
+    }
+
+    /// Kills a host's daemon.
+    pub(super) fn crash(&mut self, host: HostId) {
+        let there = &self.hosts[host.index()];
+        let told =
+            self.model.as_ref().zip(there.machine()).filter(|_| there.guard.runs && !there.guard.killed);
+        let notice = told.map(|(model, machine)| {
+            let (datagrams, is_early) = model.death_notice(machine);
+            let with_source = |one: Datagram| Some((source_for(machine, one.peer)?, one));
+            (datagrams.into_iter().filter_map(with_source).collect(), is_early)
+        });
+        self.end_process(host);
+        let Some((notice, is_early)) = notice else { return };
+        let there = &mut self.hosts[host.index()];
+        (there.guard.notice, there.guard.keeps) = (notice, Duration::ZERO);
+        if is_early {
+            self.send_death_notice(host);
+        }
+        let there = &mut self.hosts[host.index()];
+        let now = there.clock.read(self.now);
+        // What was due at the end of the lease is not put off.
+        if there.guard.due && there.guard.end.is_some_and(|end| end <= now + DEATH_DELAY) {
+            return;
+        }
+        (there.guard.end, there.guard.fence) = (Some(now), DEATH_DELAY);
+        self.schedule_guard(host);
+    }
+
+    fn send_death_notice(&mut self, host: HostId) {
+        for datagram in std::mem::take(&mut self.hosts[host.index()].guard.notice) {
+            for late in NOTICE_COPIES {
+                self.send_from_guard(host, &datagram, late);
             }
         }
     }
@@ -106,8 +167,13 @@ impl<M: Machine> World<M> {
         if there.clock.read(self.now) < end {
             return self.schedule_guard(host);
         }
-        if !there.guard.killed {
+        let kept_until = end + there.guard.keeps;
+        if there.has_packet_fence() && there.clock.read(self.now) < kept_until {
+            // Not `due`: whatever happens before then schedules an earlier look.
+            self.schedule.push(there.clock.when(kept_until), Event::Guard { host, serial });
+        } else if !there.guard.killed {
             self.guard_takes_off(host);
+            self.send_death_notice(host);
         }
         // The daemon may have got a new lease meanwhile.
         if self.is_lease_over(host) {
@@ -118,9 +184,11 @@ impl<M: Machine> World<M> {
     /// A daemon starts: the guard of the former one has ended, and has taken off what was left.
     pub(super) fn replace_guard(&mut self, host: HostId) {
         let guard = &mut self.hosts[host.index()].guard;
-        let former = std::mem::replace(guard, Guard { serial: guard.serial + 1, ..Guard::default() });
+        let notice = if guard.killed { Vec::new() } else { std::mem::take(&mut guard.notice) };
+        let former = std::mem::replace(guard, Guard { serial: guard.serial + 1, notice, ..Guard::default() });
         if former.runs {
             self.guard_takes_off(host);
+            self.send_death_notice(host);
         }
         self.detach_packet_fence(host);
         // With a host model each daemon chooses its fence.

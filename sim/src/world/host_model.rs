@@ -8,7 +8,7 @@ use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use standin_core::machine::{JobId, Machine};
+use standin_core::machine::{Datagram, JobId, Machine};
 use standin_core::time::Duration;
 
 use super::disk::Disk;
@@ -38,6 +38,12 @@ pub(crate) trait HostModel<M: Machine>: Debug {
 
     /// How late a machine's guard may remove addresses.
     fn guard_delay(&self, machine: &M) -> Duration;
+
+    /// How long after the end of the lease the guard leaves addresses behind a packet fence that works.
+    fn keeps_addresses_for(&self, machine: &M) -> Duration;
+
+    /// What the guard sends when this machine's process has died, and whether a planted bug makes it do so first.
+    fn death_notice(&self, machine: &M) -> (Vec<Datagram>, bool);
 }
 
 /// What keeps addresses off the network after their lease has ended. There is always a guard process.

@@ -66,6 +66,7 @@ impl<M: Machine> World<M> {
         let differs = std::mem::replace(&mut self.hosts[host.index()].fence_defeated, defeated) != defeated;
         if differs {
             self.packet_fence_changed(host);
+            self.guard_sees(host);
         }
         differs
     }

@@ -254,7 +254,7 @@ impl Rule for Claims {
                     Tenure { life: world.host(host).lives, began: now, since: now, ..Tenure::default() };
                 self.tenures.insert((host, address), tenure);
             }
-            Notice::Released { address } => {
+            Notice::Released { address } | Notice::AddressFenced { address } => {
                 self.tenures.remove(&(host, address));
                 self.check_takes(host, Some(address))?;
             }

@@ -9,11 +9,13 @@ mod announced;
 mod claims;
 mod clients;
 mod clocks;
+mod deaths;
 mod downtime;
 mod eligibility;
 mod forced;
 mod history;
 mod host_set;
+mod lapses;
 mod losses;
 mod maintenance;
 mod membership;
@@ -61,6 +63,9 @@ pub(super) const PROMISES: &[Promise] = &[
     ("lease-is-kept", "stability", "docs/guides/change-nodes.md, What happens during a change"),
     ("served-until-exit", "stability", "docs/reference/leases.md, Guarantees"),
     ("address-stays", "stability", "docs/reference/configuration.md, All options"),
+    ("stall-removes-nothing", "lapses", "docs/reference/leases.md, Guarantees"),
+    ("fenced-address-goes", "lapses", "docs/reference/leases.md, Guarantees"),
+    ("death-ends-lease", "deaths", "docs/reference/leases.md, Guarantees"),
     ("group-on-one-node", "placement", "docs/reference/configuration.md, All options"),
     ("preferred-node-serves", "placement", "docs/reference/configuration.md, All options"),
     ("ineligible-node-is-idle", "placement", "docs/guides/health-checks.md, Watch a process"),
@@ -151,6 +156,8 @@ pub(super) fn all(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<Cluster>>> {
         RuleChecker::<clients::ClientsAreReset>::boxed(&observer, false),
         RuleChecker::<claims::Claims>::boxed(&observer, false),
         RuleChecker::<forced::Refusals>::boxed(&observer, false),
+        RuleChecker::<lapses::Lapses>::boxed(&observer, false),
+        RuleChecker::<deaths::Deaths>::boxed(&observer, false),
     ]
 }
 

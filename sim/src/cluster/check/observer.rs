@@ -8,7 +8,7 @@ use standin_core::leases::timing::KERNEL_FENCE;
 use standin_core::time::Duration;
 
 use super::super::host;
-use super::super::settings::Layout;
+use super::super::settings::{Layout, long_timing};
 use super::eligibility::Eligibility;
 use super::forced::Forced;
 use super::host_set::HostSet;
@@ -92,6 +92,8 @@ pub(super) struct Hosts {
     pub(super) disturbed: Moment,
     /// All running daemons are reliable, and their links clear.
     pub(super) are_well: bool,
+    /// The longest [long timing](long_timing) that any daemon has loaded.
+    pub(super) long_timing: Duration,
 }
 
 impl Hosts {
@@ -129,7 +131,7 @@ impl Hosts {
     /// The time in which the cluster gets over a fault.
     pub(super) fn reaction(&self) -> Duration {
         let is_slow = self.all.iter().any(|host| host.has_kernel_fence);
-        if is_slow { REACTION + KERNEL_FENCE.times(2) } else { REACTION }
+        REACTION + (self.long_timing + if is_slow { KERNEL_FENCE } else { Duration::ZERO }).times(2)
     }
 }
 
@@ -323,6 +325,7 @@ impl Observer {
     fn load(&mut self, world: &World<Cluster>, host: HostId) {
         let (now, active) = (world.now(), host::active_config(world, host));
         let nodes = self.set_of(&active.nodes);
+        self.hosts.long_timing = self.hosts.long_timing.max(long_timing(active));
         // Equal files are shared, so that they can be compared by their pointers.
         let known = self.hosts.all.iter().map(|it| &it.file).find(|file| ***file == *active).cloned();
         let (file, it) =

@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use standin_core::cluster::{Cluster, Fence};
+use standin_core::leases::timing::Timing;
 use standin_core::time::Duration;
 
 use super::super::host;
@@ -54,7 +55,10 @@ impl HostState {
             self.knows_of_defeat |= before(now, FENCE_CHECK).is_some_and(|from| {
                 self.fence_defeated.was(true, from) && it.daemon.was(Daemon::Running, from)
             });
-            let running_lease = it.file.lease_timing(seen.layout.address(host), Fence::Guard).requested();
+            // It may be from an earlier file.
+            let longest = Timing::NORMAL.requested() + seen.hosts.long_timing;
+            let running_lease =
+                it.file.lease_timing(seen.layout.address(host), Fence::Guard).requested().max(longest);
             self.trusts_defeated_fence.update(now, is_defeated && !self.knows_of_defeat, running_lease);
         }
     }
@@ -70,16 +74,17 @@ pub(super) struct OneHolder {
 impl OneHolder {
     fn update_exceptions(&mut self, seen: &Observer, world: &World<Cluster>) {
         let (now, count) = (world.now(), seen.layout.hosts.len());
+        let aftermath = CLOCK_AFTERMATH + seen.hosts.long_timing;
         self.hosts.resize(count, HostState::default());
         for (host, state) in world.members().zip(&mut self.hosts) {
             let there = world.host(host);
             let has_jumped =
                 std::mem::replace(&mut state.clock_jumps, there.clock.jumps()) != there.clock.jumps();
             if has_jumped {
-                state.wrong_clock.update(now, true, CLOCK_AFTERMATH);
+                state.wrong_clock.update(now, true, aftermath);
             }
             let drifts = there.powered && there.clock.drift_ppm().unsigned_abs() > DRIFT_MAX;
-            state.wrong_clock.update(now, drifts, CLOCK_AFTERMATH);
+            state.wrong_clock.update(now, drifts, aftermath);
 
             let sleeps = there.suspended.is_some() && !there.has_packet_fence();
             let unguarded = world.is_guard_killed(host) && !there.has_kernel_fencing() && !there.brisk();

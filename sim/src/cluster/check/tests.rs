@@ -56,6 +56,9 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
         ("tentative-address-is-fatal", "network/own_address_is_still_tentative", "start-waits-for-address"),
         ("incarnation-is-reused", "failover/incarnation_is_not_reused", split),
         ("partner-stays-excluded", "pairs/partner_returns_before_its_lease_expires", out),
+        ("lease-revives", "lapses/stalled_node_stays_fenced", split),
+        ("notice-before-fence", "deaths/killed_daemons_fail_over_at_once", split),
+        ("long-grants-are-forgotten", "timing/restart_waits_out_long_grants", split),
         ("failed-fence-is-trusted", "fences/defeated_fence_falls_back_on_the_guard", split),
         (
             "unannounced-address-is-kept",

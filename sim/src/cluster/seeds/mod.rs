@@ -19,6 +19,7 @@ mod settings;
 mod stalls;
 #[cfg(test)]
 mod tests;
+mod timings;
 
 use std::ops::Range;
 
@@ -53,7 +54,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 46] = [
+const SEQUENCES: [Sequence; 50] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -148,6 +149,10 @@ const SEQUENCES: [Sequence; 46] = [
     sequence("change-claims", |it| when(it.has_claims(), 10), claims::change_claims),
     // Drawn apart from the others, as the first of a run.
     sequence(force::NAME, |_| 0, force::force_quorum),
+    sequence(timings::STALL, |_| 0, timings::short_stalls),
+    sequence(timings::KILL, |_| 0, timings::kill_daemons),
+    sequence(timings::SHORT, |_| 0, timings::short_timing),
+    sequence(timings::LONG, |_| 0, timings::long_timing),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];
@@ -170,6 +175,9 @@ pub(super) fn draw_sequences(
 ) -> Vec<Step<Action>> {
     let mut script = Script::new(layout, time.start);
     force::draw(&mut script, rng.clone().bits(), wanted);
+    if script.steps.is_empty() {
+        timings::draw(&mut script, rng.clone().bits(), wanted);
+    }
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));
         let mut left = rng.below(weights.clone().sum());

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use standin_core::cluster::TimingProfile;
 use standin_core::rng::Rng;
 
 use super::super::options::{HOOKS, OPTIONS};
@@ -95,6 +96,11 @@ const STAGES: [&[Row]; 5] = [
             let values: &[&str] =
                 if it.layout.vips().len() > 40 { &["4", "16", "64"] } else { &["1", "2", "4"] };
             claims::option(rng, &it.layout.files[0], values)
+        }),
+        // Shorter and longer ones would cost too much for a whole run: sequences use them for a while.
+        ("timing", 3, |rng, it| {
+            let is_free = it.layout.files[0].timing == TimingProfile::Normal;
+            is_free.then(|| pick(rng, &["200ms", "350ms", "500ms", "600ms", "1s"]).to_owned())
         }),
     ],
 ];

@@ -42,6 +42,10 @@ pub(crate) enum Action {
     },
     Pause(usize, u32),
     Restart(usize, u32),
+    /// The same, and the guard sends a death notice.
+    Die(usize, u32),
+    /// Nothing passes between any nodes for a while.
+    Blackout(u32),
     PowerOff(usize),
     /// The leader stops leading.
     Resign,
@@ -69,6 +73,8 @@ impl Search {
             Action::Break { .. }
             | Action::Pause(..)
             | Action::Restart(..)
+            | Action::Die(..)
+            | Action::Blackout(_)
             | Action::PowerOff(_)
             | Action::Resign
             | Action::Move(_) => {
@@ -95,6 +101,16 @@ impl Search {
                 cluster.kill(setting, node);
                 cluster.after(span, node, Event::Starts);
             }
+            Action::Die(node, span) => {
+                cluster.kill_with_notice(setting, node);
+                cluster.after(span, node, Event::Starts);
+            }
+            Action::Blackout(span) => {
+                for (from, to) in [(0, 1), (1, 0), (0, 2), (2, 0), (1, 2), (2, 1)] {
+                    cluster.nodes[to].deaf_to.insert(from);
+                    cluster.after(span, to, Event::Mended(from));
+                }
+            }
             Action::PowerOff(node) => cluster.power_off(setting, node),
             Action::Resign => cluster.resign(setting),
             Action::Move(to) => cluster.wish = Some(to),
@@ -102,7 +118,21 @@ impl Search {
         State { cluster, left }
     }
 
+    /// The faults after which a lapse may be undone, or a death is proved.
+    fn fenced_faults(&self, cluster: &Cluster, actions: &mut Vec<Action>) {
+        for &span in self.failing {
+            actions.push(Action::Blackout(span));
+            for (at, node) in cluster.nodes.iter().enumerate().filter(|(_, node)| node.part.is_some()) {
+                actions.push(Action::Die(at, span));
+                actions.extend((!node.paused).then_some(Action::Pause(at, span)));
+            }
+        }
+    }
+
     fn faults(&self, cluster: &Cluster, actions: &mut Vec<Action>) {
+        if self.setting.keeps.is_some() {
+            return self.fenced_faults(cluster, actions);
+        }
         if cluster.leader().is_some() {
             actions.push(Action::Resign);
         }

@@ -8,7 +8,7 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use standin_core::leases::message::Message;
 use standin_core::leases::timing::Timing;
-use standin_core::leases::{Config, Effect, Input, Leases, Member, Plants};
+use standin_core::leases::{Config, Effect, Input, Leases, Member, Plant, Plants};
 use standin_core::time::{Duration, Instant};
 
 /// What all states of a search share.
@@ -19,6 +19,8 @@ pub(crate) struct Setting {
     /// How much faster each clock runs, in microseconds per millisecond.
     pub(crate) rates: [i64; 3],
     pub(crate) addresses: u8,
+    /// For how long nodes keep addresses behind a packet fence during a lapse. With that their guards also send death notices.
+    pub(crate) keeps: Option<Duration>,
 }
 
 /// How long a host may take to take an address off, in milliseconds.
@@ -47,6 +49,7 @@ pub(crate) struct Node {
     /// None while no daemon runs.
     pub(crate) part: Option<Leases>,
     pub(crate) clock: Instant,
+    /// The addresses that answer.
     on: BTreeSet<IpAddr>,
     /// When the guard has taken all off at the latest.
     pub(crate) guard: Option<Instant>,
@@ -187,7 +190,8 @@ impl Cluster {
                     pairs: false,
                     plants: setting.plants,
                 };
-                host.part = Some(Leases::new(config, host.clock));
+                let part = host.part.insert(Leases::new(config, host.clock));
+                setting.keeps.into_iter().for_each(|span| part.keep_addresses(span, &mut Vec::new()));
                 self.give(setting, node, Input::Wake);
             }
         }
@@ -202,6 +206,20 @@ impl Cluster {
             *to != node || !matches!(event, Event::TakenOff(_) | Event::GoesOn | Event::Buried)
         });
         self.after((setting.timing.fence.0 / 1_000) as u32 - 1, node, Event::Buried);
+    }
+
+    /// A daemon dies. Its guard silences the addresses, and then tells the others.
+    pub(crate) fn kill_with_notice(&mut self, setting: &Setting, node: usize) {
+        let Some(message) = self.nodes[node].part.as_ref().map(Leases::death_notice) else { return };
+        self.kill(setting, node);
+        let sent = if setting.plants.has(Plant::NoticeBeforeFence) {
+            0
+        } else {
+            (setting.timing.fence.0 / 1_000) as u32
+        };
+        for to in (0..self.nodes.len()).filter(|to| *to != node) {
+            self.after(sent + 1, to, Event::Arrives { from: node, message: message.clone() });
+        }
     }
 
     /// A host is gone for good, and all that it had on.
@@ -249,11 +267,16 @@ impl Cluster {
                     self.twice |= self.nodes.iter().filter(|node| node.on.contains(&address)).count() > 1;
                     self.give(setting, node, Input::IsOn(address));
                 }
+                // It answers until the fence closes.
+                Effect::TakeOff(address)
+                    if self.nodes[node].part.as_ref().is_some_and(|it| it.keeps(address)) => {}
                 Effect::TakeOff(address) => self.after(TAKES_OFF, node, Event::TakenOff(address)),
                 // Only a node that changes its list of nodes says these.
                 Effect::Tell(..) | Effect::Keep(_) => {}
                 Effect::HoldUntil(end) => {
-                    let guard = &mut self.nodes[node].guard;
+                    // The fence does not open for what is kept.
+                    let Node { part, on, guard, .. } = &mut self.nodes[node];
+                    on.retain(|address| !part.as_ref().is_some_and(|it| it.keeps(*address)));
                     *guard = (*guard).max(Some(end + setting.timing.fence));
                 }
             }
@@ -279,6 +302,12 @@ fn choose(setting: &Setting, part: &Leases, wish: Option<usize>, now: Instant) -
     let mut goal = BTreeMap::new();
     for address in addresses(setting) {
         let held = part.holders().find(|(_, has)| has.contains(&address)).map(|(member, _)| member);
+        let has_kept = |member: &Member| match part.report_of(*member) {
+            Some(report) => report.leased && report.order == 0 && report.lists().leaving.contains(&address),
+            None => false,
+        };
+        let kept = part.voters().iter().copied().find(has_kept).filter(|_| setting.keeps.is_some());
+        let held = held.or(kept);
         let load = |node: &Member| (goal.values().filter(|at| *at == node).count(), *node);
         let fewest = part.voters().iter().copied().filter(hears).min_by_key(load);
         if let Some(to) = wish.take().filter(hears).or(held.filter(hears)).or(fewest) {

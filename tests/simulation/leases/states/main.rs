@@ -20,6 +20,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use standin_core::leases::timing::Timing;
 use standin_core::leases::{Plant, Plants};
+use standin_core::time::Duration;
 use stateright::{Checker, HasDiscoveries, Model};
 
 use self::actions::{Action, Budget, Search, State};
@@ -28,12 +29,20 @@ use self::cluster::{Cluster, Setting};
 /// Nodes and ways fail for less than a lease and for more.
 fn search(faults: u8, astray: u8, plants: Plants) -> Search {
     Search {
-        setting: Setting { timing: Timing::NORMAL, plants, rates: [0; 3], addresses: 2 },
+        setting: Setting { timing: Timing::NORMAL, plants, rates: [0; 3], addresses: 2, keeps: None },
         budget: Budget { faults, astray },
         held: &[30, 450],
         failing: &[150, 800],
         soon: 2_000,
     }
+}
+
+/// With packet fences: nodes keep addresses during a lapse, and guards send death notices. Faults last about as long as a lease,
+/// or longer than a grant. Either way addresses are still kept.
+fn fenced_search(faults: u8, astray: u8, plants: Plants) -> Search {
+    let plain = search(faults, astray, plants);
+    let (timing, keeps) = (Timing::NORMAL.with_packet_fence(), Some(Duration::from_millis(600)));
+    Search { setting: Setting { timing, keeps, ..plain.setting }, failing: &[390, 800], ..plain }
 }
 
 /// Searches until the first violation or the last state. Returns the number of states, and the violation.
@@ -72,6 +81,26 @@ fn no_two_messages_astray_give_an_address_two_hosts_or_none_for_long() {
     let (states, wrong) = look(&search(0, 2, Plants::default()));
     assert_eq!(wrong, None);
     assert!(states > 50_000, "only {states} states");
+}
+
+#[test]
+fn no_undone_lapse_or_death_notice_gives_an_address_two_hosts_or_none_for_long() {
+    let (states, wrong) = look(&fenced_search(1, 0, Plants::default()));
+    assert_eq!(wrong, None);
+    assert!(states > 2_000, "only {states} states");
+    for plant in [Plant::LeaseRevives, Plant::NoticeBeforeFence] {
+        let (states, wrong) = look(&Search { soon: u32::MAX, ..fenced_search(1, 0, Plants::with(plant)) });
+        let wrong = wrong.unwrap_or_default();
+        assert!(wrong.contains("two hosts"), "{} is not found in {states} states: {wrong}", plant.name());
+    }
+}
+
+#[test]
+#[ignore = "slow: searches for minutes"]
+fn slow_no_undone_lapse_or_death_notice_with_a_message_astray_gives_an_address_two_hosts() {
+    let (states, wrong) = look(&Search { soon: 5_000, ..fenced_search(1, 1, Plants::default()) });
+    assert_eq!(wrong, None);
+    println!("all {states} states were searched");
 }
 
 #[test]
