@@ -18,7 +18,7 @@ pub use crate::compat::campaign::*;
 use crate::kit::{Kit, WrongSetting};
 use crate::outcome::{Outcome, Verdict};
 use crate::plan::aim::Aim;
-use crate::plan::{Generator, Overrides, Plan, dense, expand};
+use crate::plan::{Generator, Overrides, Plan, dense, episodes, expand};
 use crate::run::{Run, play, play_aimed};
 use crate::trace::diff::first_difference;
 use crate::world::Counts;
@@ -37,9 +37,19 @@ pub fn prepare<K: Kit>(seed: u64, overrides: &Overrides) -> Result<(K, Plan<K::A
 }
 
 /// What a seed draws without running: its kit, its plan, and the faults that wait for their moment.
-type Drawn<K> = (K, Plan<<K as Kit>::Action>, Vec<Aim>);
+pub(crate) type Drawn<K> = (K, Plan<<K as Kit>::Action>, Vec<Aim>);
 
 fn draw<K: Kit>(seed: u64, overrides: &Overrides) -> Result<Drawn<K>, WrongSetting> {
+    draw_as::<K>(seed, overrides, overrides.dense || K::ALWAYS_DENSE)
+}
+
+/// Draws a dense or a sparse seed, whichever the kit runs by default.
+pub(crate) fn draw_as<K: Kit>(
+    seed: u64,
+    overrides: &Overrides,
+    is_dense: bool,
+) -> Result<Drawn<K>, WrongSetting> {
+    let overrides = &if is_dense { episodes::with_cluster::<K>(seed, overrides) } else { overrides.clone() };
     // The setup comes first and alone, because only a kit made for it knows how to undo its actions.
     let calm = Overrides { families: Some(Vec::new()), ..overrides.clone() };
     let mut generator = Generator {
@@ -54,7 +64,11 @@ fn draw<K: Kit>(seed: u64, overrides: &Overrides) -> Result<Drawn<K>, WrongSetti
     };
     let setup = expand::<K::Action>(seed, &calm, &generator, |_| None).setup;
     let kit = K::new(&setup)?;
-    if overrides.dense || K::ALWAYS_DENSE {
+    if is_dense && let Some(failover) = kit.failover_time() {
+        let (plan, aims) = episodes::expand(&kit, setup, overrides, failover);
+        return Ok((kit, plan, aims));
+    }
+    if is_dense {
         let (plan, aims) = dense::expand(&kit, setup, overrides);
         return Ok((kit, plan, aims));
     }

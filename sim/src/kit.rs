@@ -66,6 +66,10 @@ pub trait Kit: Sized {
     const ALWAYS_DENSE: bool = false;
     /// For how long a dense seed has faults, at least and at most. They begin after a quarter of the shorter time.
     const DENSE_LENGTH: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(240));
+    /// With a [`failover_time`](Self::failover_time): how often an episode has each of these families. Others have weight 1.
+    const EPISODE_WEIGHTS: &'static [(&'static str, u64)] = &[];
+    /// With a [`failover_time`](Self::failover_time): the families that write data. Each episode begins with these.
+    const WORKLOAD: &'static [&'static str] = &[];
     /// The families of [`draw_sequences`](Self::draw_sequences).
     const SEQUENCES: &'static [&'static str] = &[];
     /// When the protocol permits split brain, as sentences for reports; none if it never does, or has no such notion.
@@ -145,6 +149,17 @@ pub trait Kit: Sized {
     /// [`SEQUENCES`](Self::SEQUENCES). They begin within `time`, and the run lasts until their last step.
     fn draw_sequences(&self, rng: &mut Rng, wanted: &[&str], time: Range<Moment>) -> Vec<Step<Self::Action>> {
         Vec::new()
+    }
+
+    /// About how long it takes to detect a lost host and replace it. If it is known, dense seeds are a series of *episodes* at
+    /// that pace, each with a few faults and the recovery from them.
+    fn failover_time(&self) -> Option<Duration> {
+        None
+    }
+
+    /// For a dense seed: a size and settings that replace what the seed draws, such as few hosts and short timeouts.
+    fn draw_dense_cluster(rng: &mut Rng) -> Configured {
+        Configured::default()
     }
 
     /// How many of the hosts are nodes at the beginning.

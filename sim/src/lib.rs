@@ -8,7 +8,7 @@
 //! | [`plan`] | expands a seed into a cluster, settings and faults |
 //! | [`run`], [`trace`], [`outcome`] | one run of a plan, its trace and hash, its verdict; `explanation` adds what reports say about it |
 //! | [`scenario`] | a plan written by hand |
-//! | [`campaign`], [`shrink`] | many seeds; reducing a failure to the faults that it needs |
+//! | [`campaign`], [`shrink`] | many seeds; reducing a failure to the faults that it needs; `reruns` tests its causes, and `cutoff` ends a run early |
 //! | [`snapshots`], [`branches`] | any moment of a run; when a failure became certain, and the nearest run that passes |
 //! | [`recording`], [`page`] | a run's states and faults over time; the HTML page that shows them; `picture` draws them as SVG |
 //! | [`cli`] | a command line for any protocol |
@@ -30,6 +30,7 @@ pub mod cluster;
 mod compat;
 #[cfg(feature = "protocols")]
 pub mod ctdb;
+mod cutoff;
 mod explanation;
 #[cfg(feature = "protocols")]
 pub mod gossip;
@@ -49,6 +50,7 @@ pub mod recording;
 #[cfg(feature = "protocols")]
 pub mod rehearsal;
 pub mod replayed;
+mod reruns;
 pub mod run;
 pub mod scenario;
 pub mod shrink;

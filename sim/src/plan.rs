@@ -3,6 +3,7 @@
 
 pub(crate) mod aim;
 pub(crate) mod dense;
+pub(crate) mod episodes;
 pub(crate) mod fault_families;
 
 use std::fmt::{self, Debug, Display};

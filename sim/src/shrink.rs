@@ -1,19 +1,34 @@
-//! Cuts a failing plan down to the steps, hosts and settings that its failure needs.
+//! Reduces a failing plan to the steps, hosts and settings that its failure needs.
 //!
-//! What is tried is run: a smaller plan counts if it fails in the same way, which is to say by the
-//! same checker or with the same panic. So what is left need not be the cause, but it is a cause.
+//! Every candidate is run, and is kept if it fails in the same way: by the same checker, or with the same panic. `aim` moves
+//! faults whose timing matters, `scenario` applies all this to a scenario file, and `causes` says which of the remaining
+//! steps are causes.
 
+mod aim;
+pub(crate) mod causes;
+pub(crate) mod scenario;
+
+use std::collections::BTreeSet;
+use std::hash::BuildHasher;
+
+use rustc_hash::FxBuildHasher;
 use standin_core::time::Duration;
 
 use crate::campaign::run_plan;
+use crate::cutoff::Cutoff;
 use crate::kit::{Kit, WrongSetting};
 use crate::outcome::{Outcome, Verdict};
 use crate::plan::{Plan, StepAction};
+use crate::reruns::{Play, new_run, play_plan};
 use crate::scenario::parse::parse;
 use crate::world::time::Moment;
 
 /// Waiting that is worth a run to spare.
 const LEAST_WAIT: Duration = Duration::from_secs(5);
+/// After so many runs, the smallest plan so far is the result.
+const RUNS_MAX: u32 = 3_000;
+/// Up to so many steps, trying to drop each by itself is cheap.
+const FEW_STEPS: usize = 8;
 
 /// A plan that fails, with little in it that could be left out.
 #[derive(Clone, Debug)]
@@ -34,7 +49,8 @@ pub fn shrink<K: Kit>(
     plan: Plan<K::Action>,
     told: impl FnMut(&Plan<K::Action>),
 ) -> Result<Option<Shrunk<K::Action>>, WrongSetting> {
-    shrink_by::<K>(plan, |plan| run_plan::<K>(plan, false), told)
+    let first = run_plan::<K>(&plan, false)?;
+    Ok(shrink_with::<K>(plan, first, &play_plan::<K>, told))
 }
 
 /// [`shrink`], with what runs a plan: once, or twice to compare.
@@ -47,57 +63,96 @@ pub fn shrink_by<K: Kit>(
     told: impl FnMut(&Plan<K::Action>),
 ) -> Result<Option<Shrunk<K::Action>>, WrongSetting> {
     let first = run(&plan)?;
-    if first.verdict == Verdict::Passed {
-        return Ok(None);
-    }
-    let signature = first.verdict.signature();
-    let ended = Moment(first.simulated.0);
-    let mut cut = Shrinker::<K, _> { signature, verdict: first.verdict, plan, ended, run, runs: 1, told };
-    while cut.pass() {}
-    let Shrinker { plan, verdict, runs, .. } = cut;
-    Ok(Some(Shrunk { plan, verdict, runs }))
+    Ok(shrink_with::<K>(plan, first, &|_, plan| run(plan).ok(), told))
 }
 
-/// The smallest plan so far.
-struct Shrinker<K: Kit, T> {
+/// Shrinks a plan whose outcome under `play` is `first`.
+pub(crate) fn shrink_with<K: Kit>(
     plan: Plan<K::Action>,
-    signature: String,
-    verdict: Verdict,
-    /// When its run stopped.
-    ended: Moment,
-    run: fn(&Plan<K::Action>) -> Result<Outcome, WrongSetting>,
-    runs: u32,
-    told: T,
+    first: Outcome,
+    play: Play<'_, K>,
+    mut told: impl FnMut(&Plan<K::Action>),
+) -> Option<Shrunk<K::Action>> {
+    if first.verdict == Verdict::Passed {
+        return None;
+    }
+    let mut shrinker =
+        Shrinker::<K> { plan, outcome: first, play, runs: 1, tried: BTreeSet::new(), told: &mut told };
+    while shrinker.pass() {}
+    shrinker.round_times();
+    let Shrinker { plan, outcome, runs, .. } = shrinker;
+    Some(Shrunk { plan, verdict: outcome.verdict, runs })
 }
 
-impl<K: Kit, T: FnMut(&Plan<K::Action>)> Shrinker<K, T> {
-    /// Tries every reduction once; whether one was possible.
+struct Shrinker<'s, K: Kit> {
+    /// The smallest plan so far.
+    plan: Plan<K::Action>,
+    outcome: Outcome,
+    play: Play<'s, K>,
+    runs: u32,
+    /// Hashes of the plans that were run.
+    tried: BTreeSet<u64>,
+    told: &'s mut dyn FnMut(&Plan<K::Action>),
+}
+
+impl<K: Kit> Shrinker<'_, K> {
+    /// Tries every reduction once, the cheap ones first; whether one was possible.
     fn pass(&mut self) -> bool {
         let sooner = self.heal_sooner();
-        let less = self.drop_steps() | self.take_steps_apart();
-        let plainer = self.drop_settings();
-        let fewer = self.drop_hosts();
+        let coarse = self.drop_steps(self.plan.steps.len() / FEW_STEPS);
+        // Dropping steps one by one from a long run is slow, and rarely works if the timing matters.
+        if self.plan.steps.len() > FEW_STEPS && self.timing_matters() && self.isolate(12, 3) {
+            return true;
+        }
+        let less = self.drop_steps(1) | self.heal_instead_of_last_step() | self.take_steps_apart();
+        let plainer = self.drop_settings() | self.drop_hosts();
         let shorter = self.wait_less();
-        // Last, for the reader's sake alone: it takes nothing away.
-        sooner | less | plainer | fewer | shorter || self.round_times()
+        sooner | coarse | less | plainer | shorter || self.aim()
     }
 
     /// Keeps a smaller plan if it fails as the first did.
     fn take(&mut self, plan: Plan<K::Action>) -> bool {
-        self.runs += 1;
-        let Ok(outcome) = (self.run)(&plan) else { return false };
-        let same = outcome.verdict.signature() == self.signature;
-        if same {
-            (self.plan, self.verdict) = (plan, outcome.verdict);
-            self.ended = Moment(outcome.simulated.0);
-            (self.told)(&self.plan);
+        if self.runs >= RUNS_MAX || !self.tried.insert(FxBuildHasher.hash_one(plan.to_string())) {
+            return false;
         }
-        same
+        let Some(outcome) = self.failure(&plan, None) else { return false };
+        (self.plan, self.outcome) = (plan, outcome);
+        (self.told)(&self.plan);
+        true
+    }
+
+    /// The outcome of a plan or of one of its reruns, if it fails as the first did.
+    fn failure(&mut self, plan: &Plan<K::Action>, rerun: Option<(Moment, u64)>) -> Option<Outcome> {
+        let mut run = new_run::<K>(plan, rerun)?;
+        // Waiting for the cluster to settle is most of a short run. Other settings may take longer to fail.
+        let ended = self.ended();
+        if plan.setup == self.plan.setup && ended < self.plan.heal_at + run.kit.settles_within() {
+            Cutoff::at(&mut run, ended.max(plan.heal_at) + Duration(ended.0 / 4) + LEAST_WAIT);
+        }
+        let outcome = (self.play)(run, plan)?;
+        self.runs += 1;
+        (outcome.verdict.signature() == self.outcome.verdict.signature()).then_some(outcome)
+    }
+
+    /// When the run of the smallest plan stopped.
+    const fn ended(&self) -> Moment {
+        Moment(self.outcome.simulated.0)
+    }
+
+    /// Whether the failure goes away with other delays.
+    fn timing_matters(&mut self) -> bool {
+        let plan = self.plan.clone();
+        (0..3).any(|number| self.failure(&plan, Some((Moment::START, number))).is_none())
     }
 
     /// Heals right after the last step, or a little later. What the run did not get to goes with it.
     fn heal_sooner(&mut self) -> bool {
-        let ended = self.ended;
+        // A failure may be found long after it happened.
+        let (ended, failed_at) = (self.ended(), self.outcome.failed_at);
+        failed_at.is_some_and(|at| at < ended && self.heal_after(at)) || self.heal_after(ended)
+    }
+
+    fn heal_after(&mut self, ended: Moment) -> bool {
         let mut plan = self.plan.clone();
         plan.steps.retain(|step| step.at <= ended);
         let last = plan.steps.last().map_or(Moment::START, |step| step.at);
@@ -107,11 +162,11 @@ impl<K: Kit, T: FnMut(&Plan<K::Action>)> Shrinker<K, T> {
         })
     }
 
-    /// Leaves out steps: the half of them first, in the end each by itself.
-    fn drop_steps(&mut self) -> bool {
+    /// Leaves out runs of steps: half of them first, in the end `narrowest` at a time.
+    fn drop_steps(&mut self, narrowest: usize) -> bool {
         let before = self.plan.steps.len();
         let mut width = before.div_ceil(2);
-        while width > 0 {
+        while width >= narrowest.max(1) {
             let mut at = 0;
             while at < self.plan.steps.len() {
                 let mut less = self.plan.clone();
@@ -120,9 +175,15 @@ impl<K: Kit, T: FnMut(&Plan<K::Action>)> Shrinker<K, T> {
                     at += width;
                 }
             }
-            width /= 2;
+            width = (width / 2).min(self.plan.steps.len().div_ceil(2));
         }
         self.plan.steps.len() < before
+    }
+
+    /// The last step often only undoes a fault, which healing does too.
+    fn heal_instead_of_last_step(&mut self) -> bool {
+        let mut less = self.plan.clone();
+        less.steps.pop().is_some_and(|last| self.take(Plan { heal_at: last.at, ..less }))
     }
 
     /// Has a step do less: one thing of several, to one host of all.
@@ -143,11 +204,8 @@ impl<K: Kit, T: FnMut(&Plan<K::Action>)> Shrinker<K, T> {
     /// What a step's words still mean with some left out.
     fn smaller_actions(&self, at: usize) -> Vec<StepAction<K::Action>> {
         let nodes = self.plan.setup.nodes;
-        let deed = |text: String| {
-            let story = parse::<K>(&format!("nodes {nodes}\nat 0s {text}")).ok()?;
-            Some(story.steps.into_iter().next()?.deed)
-        };
-        smaller_texts(&self.plan.steps[at].deed.to_string(), nodes).into_iter().filter_map(deed).collect()
+        let texts = smaller_texts(&self.plan.steps[at].deed.to_string(), nodes);
+        texts.iter().filter_map(|text| action::<K>(text, nodes)).collect()
     }
 
     fn drop_settings(&mut self) -> bool {
@@ -197,8 +255,7 @@ impl<K: Kit, T: FnMut(&Plan<K::Action>)> Shrinker<K, T> {
     }
 
     /// Rounds times to full seconds, or tenths, where that makes no difference.
-    fn round_times(&mut self) -> bool {
-        let before: Vec<Moment> = self.plan.steps.iter().map(|step| step.at).collect();
+    fn round_times(&mut self) {
         for unit in [10_000_000, 1_000_000, 100_000, 1_000] {
             for at in 0..self.plan.steps.len() {
                 let exact = self.plan.steps[at].at;
@@ -211,8 +268,13 @@ impl<K: Kit, T: FnMut(&Plan<K::Action>)> Shrinker<K, T> {
                 }
             }
         }
-        self.plan.steps.iter().map(|step| step.at).ne(before)
     }
+}
+
+/// Reads the words of a step.
+fn action<K: Kit>(text: &str, nodes: u32) -> Option<StepAction<K::Action>> {
+    let scenario = parse::<K>(&format!("nodes {nodes}\nat 0s {text}")).ok()?;
+    Some(scenario.steps.into_iter().next()?.deed)
 }
 
 /// `stop n0 and stop n1` without one of them; `crash all` with one host; `n0 n1 | n2` without one.
@@ -243,77 +305,4 @@ fn smaller_texts(text: &str, nodes: u32) -> Vec<String> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::campaign::{Difference, prepare};
-    use crate::ctdb::CtdbKit;
-    use crate::plan::{Overrides, Step};
-    use crate::scenario::run::play;
-    use crate::world::fault::{Fault, Target};
-
-    fn plan(seed: u64, plant: Option<&str>) -> Plan<<CtdbKit as Kit>::Action> {
-        let overrides = Overrides { plant: plant.map(str::to_owned), ..Overrides::default() };
-        prepare::<CtdbKit>(seed, &overrides).unwrap_or_else(|wrong| panic!("{}", wrong.what)).1
-    }
-
-    #[test]
-    fn shrinking_leaves_out_what_the_failure_does_not_need() {
-        let whole = plan(1, Some("limit-one-more"));
-        let mut told = Vec::new();
-        let Shrunk { plan, verdict, runs } =
-            shrink::<CtdbKit>(whole.clone(), |plan| told.push(plan.steps.len())).unwrap().expect("it fails");
-        assert!(whole.steps.len() > 100, "there is something to leave out");
-        let [step] = &plan.steps[..] else { panic!("one silence is enough: {plan}") };
-        assert!(matches!(step.deed, StepAction::Fault(Fault::Hang(_))), "{plan}");
-        assert!(told.is_sorted_by(|one, next| one >= next) && (runs as usize) > told.len());
-
-        let read = parse::<CtdbKit>(&plan.to_string()).unwrap_or_else(|why| panic!("{why:?}: {plan}"));
-        let kit = CtdbKit::new(&read.setup).unwrap_or_else(|wrong| panic!("{}", wrong.what));
-        let again = play(kit, &read, false);
-        assert_eq!(again.outcome.verdict, verdict, "the scenario fails as the plan did");
-    }
-
-    #[test]
-    fn steps_do_less() {
-        assert_eq!(
-            smaller_texts("stop n0 and stop n1 and ping n0 n1", 2),
-            ["stop n1 and ping n0 n1", "stop n0 and ping n0 n1", "stop n0 and stop n1",]
-        );
-        assert_eq!(smaller_texts("pause all", 2), ["pause n0", "pause n1"]);
-        assert_eq!(
-            smaller_texts("cut private n0 n1 | n2", 3),
-            ["cut private n1 | n2", "cut private n0 | n2", "cut private n0 n1 |",]
-        );
-        assert_eq!(smaller_texts("pause n1", 2), [""; 0]);
-    }
-
-    #[test]
-    fn a_plan_that_does_not_repeat_is_shrunk_too() {
-        let run = |plan: &Plan<_>| {
-            let outcome = run_plan::<CtdbKit>(plan, false)?;
-            let pauses = |step: &Step<_>| matches!(step.deed, StepAction::Fault(Fault::Pause(_)));
-            if !plan.steps.iter().any(pauses) {
-                return Ok(outcome);
-            }
-            let what = "the traces differ".to_owned();
-            Ok(Difference { first: Box::new(outcome), what }.into_outcome())
-        };
-        let mut whole = plan(42, None);
-        let at = whole.steps[9].at;
-        let deed = StepAction::Fault(Fault::Pause(Target::All));
-        whole.steps.truncate(9);
-        whole.steps.push(Step { at, deed, family: None });
-        let Shrunk { plan, verdict, .. } =
-            shrink_by::<CtdbKit>(whole, run, |_| {}).unwrap().expect("it fails");
-        assert_eq!(verdict.signature(), "safety: determinism");
-        assert!(
-            matches!(&plan.steps[..], [Step { deed: StepAction::Fault(Fault::Pause(Target::One(_))), .. }]),
-            "{plan}"
-        );
-    }
-
-    #[test]
-    fn a_passing_plan_is_not_shrunk() {
-        assert!(shrink::<CtdbKit>(plan(42, None), |_| panic!("nothing gets smaller")).unwrap().is_none());
-    }
-}
+mod tests;

@@ -59,7 +59,7 @@ fn profile(args: &[OsString]) -> &'static str {
         )
     };
     let seeds = value("--seeds").map(|seeds| seeds.replace('_', "").parse().unwrap_or(0));
-    let much = ["--hours", "--nodes", "--shrink", "--check-determinism", "accept", "check", "merge"];
+    let much = ["--hours", "--nodes", "--shrink", "--check-determinism", "accept", "check", "merge", "bench"];
     let folder = args.iter().any(|arg| Path::new(&**arg).is_dir());
     match seeds {
         Some(LONG_CAMPAIGN..) => "sim-lto",
@@ -121,7 +121,7 @@ fn prepared(root: &Path, simulator: &Path, args: impl Iterator<Item = OsString>)
 
 /// The commit that the simulator has just been built from, with `-dirty` if files were changed since. Said
 /// when it starts: said to the compiler, it would build everything anew with each commit.
-fn commit(root: &Path) -> Option<String> {
+pub(crate) fn commit(root: &Path) -> Option<String> {
     let mut git = Command::new("git");
     git.args(["describe", "--always", "--dirty", "--abbrev=40", "--exclude=*"]).current_dir(root);
     let said = git.output().ok().filter(|said| said.status.success())?;
@@ -154,6 +154,7 @@ mod tests {
             ("run src", "sim"),
             ("--seed=42 --hours=24", "sim"),
             ("check", "sim"),
+            ("bench --cap 2", "sim"),
             ("merge part1.json part2.json", "sim"),
             ("--seeds 500", "sim"),
             ("--seeds=19_999", "sim"),

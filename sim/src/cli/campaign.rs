@@ -9,6 +9,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use standin_core::time::Duration;
 
 use super::campaign_file::{CampaignFile, ClusterSize, ProtocolResult, Runs, Seeds, turn};
+use super::checkpoint::Checkpoints;
 use super::checks::{self, Check};
 use super::option_values::Part;
 use super::options::Sim;
@@ -63,6 +64,15 @@ impl Participant {
     }
 }
 
+/// What one protocol's seeds have shown so far.
+#[derive(Clone, Default)]
+struct Tally {
+    totals: Totals,
+    /// Trace hashes, of a shard only.
+    hashes: Vec<u64>,
+    sizes: Vec<ClusterSize>,
+}
+
 /// Runs a campaign; the answer is the worst failure's exit status. Several protocols take turns, seed by
 /// seed: of two the first has the odd ones.
 pub(super) fn run(
@@ -78,7 +88,27 @@ pub(super) fn run(
         })?,
         None => campaign,
     };
-    let json = args.json.as_deref().map(AtomicFile::begin).transpose()?;
+    let mut tallies = vec![Tally::default(); participants.len()];
+    let file_of = |tallies: &[Tally]| {
+        let results =
+            participants.iter().zip(tallies).map(|(participant, Tally { totals, hashes, sizes })| {
+                let Participant { name: protocol, checks, overrides, .. } = participant;
+                let runs = Runs { program, args, protocol, checks, overrides };
+                let result = ProtocolResult::new(
+                    &runs,
+                    ours.from,
+                    totals,
+                    args.shard.is_some().then_some(&hashes[..]),
+                );
+                ProtocolResult { sizes: sizes.clone(), ..result }
+            });
+        CampaignFile::new(campaign, args.shard, results.collect())
+    };
+    let mut checkpoints = match args.json.as_deref().filter(|_| args.shard.is_some()) {
+        Some(path) => Checkpoints::open(path, &file_of(&tallies))?,
+        None => None,
+    };
+    let json = args.json.as_deref().filter(|_| checkpoints.is_none()).map(AtomicFile::begin).transpose()?;
     let cores = thread::available_parallelism().map_or(1, NonZero::get);
     let jobs = args.jobs.map_or(cores, |jobs| jobs as usize);
     let paint = Paint::stdout();
@@ -88,6 +118,11 @@ pub(super) fn run(
     }
     let names: Vec<_> = participants.iter().map(|participant| participant.name).collect();
     print(&header(paint, &names, ours, &crowd));
+    let done = checkpoints.as_ref().map_or(0, Checkpoints::resumed_after);
+    if done > 0 {
+        print(&format!("resuming after {} of {}\n", grouped(done), report::seeds(ours.seeds)));
+    }
+    let left = Seeds { from: ours.from.saturating_add(done), seeds: ours.seeds - done };
 
     let runs: Vec<_> = participants.iter().map(|it| (it.run, it.size, it.overrides.clone())).collect();
     let run = move |seed: u64| {
@@ -97,27 +132,28 @@ pub(super) fn run(
     };
     let watch = Stopwatch::start();
     let until = args.minutes.as_ref().map(|minutes| Wall::from_micros(minutes.span.as_micros()));
-    let mut totals = vec![Totals::new(); participants.len()];
-    let mut hashes = vec![Vec::new(); participants.len()];
-    let mut sizes = vec![Vec::new(); participants.len()];
     let mut wrong = None;
-    let mut progress = Progress::new(ours.seeds, watch);
-    let interrupted = run_seeds(ours, jobs, until, run, |(at, ended)| match ended {
+    let mut progress = Progress::new(left.seeds, watch);
+    let interrupted = run_seeds(left, jobs, until, run, |(at, ended)| match ended {
         Ok((outcome, nodes)) => {
-            ClusterSize { nodes, seeds: 1 }.add_to(&mut sizes[at]);
-            let before = totals[at].failures.len();
+            let Tally { totals, hashes, sizes } = &mut tallies[at];
+            ClusterSize { nodes, seeds: 1 }.add_to(sizes);
+            let before = totals.failures.len();
             if args.shard.is_some() {
-                hashes[at].push(outcome.hash);
+                hashes.push(outcome.hash);
             }
-            totals[at].add(outcome);
-            if let [known @ .., new] = &totals[at].failures[..]
+            totals.add(outcome);
+            if let [known @ .., new] = &totals.failures[..]
                 && known.len() == before
                 && known.iter().all(|failure| failure.signature != new.signature)
             {
                 progress.tell(&format!("seed {} failed: {}: {}", new.seed, new.signature, new.what));
             }
-            progress.show(&totals);
-            args.plant.is_none() || totals[at].failures.is_empty()
+            progress.show(&tallies);
+            if let Some(checkpoints) = &mut checkpoints {
+                checkpoints.poll(|| file_of(&tallies));
+            }
+            args.plant.is_none() || tallies[at].totals.failures.is_empty()
         }
         Err(refused) => {
             wrong = Some(refused);
@@ -128,30 +164,26 @@ pub(super) fn run(
     if let Some(wrong) = wrong {
         return Err(wrong.into());
     }
-    let results = participants.iter().zip(&totals).zip(&hashes).map(|((participant, totals), hashes)| {
-        let Participant { name: protocol, checks, overrides, .. } = participant;
-        let runs = Runs { program, args, protocol, checks, overrides };
-        ProtocolResult::new(&runs, ours.from, totals, args.shard.is_some().then_some(&hashes[..]))
-    });
-    let results = results.zip(sizes).map(|(result, sizes)| ProtocolResult { sizes, ..result });
-    let mut file = CampaignFile::new(campaign, args.shard, results.collect());
-    let ran = file.ran();
-    file.interrupted = interrupted && ran < ours.seeds;
-    if let Some(json) = json {
+    let mut file = file_of(&tallies);
+    if let Some(checkpoints) = &checkpoints {
+        file = checkpoints.with_earlier(file);
+    }
+    file.interrupted = interrupted && file.ran() < ours.seeds;
+    if let Some(checkpoints) = &checkpoints {
+        checkpoints.save(&file)?;
+    } else if let Some(json) = json {
         json.finish(|out| file.write(out))?;
     }
     let report = Report { program, paint, file: &file, verbose: args.verbose };
     for (participant, result) in participants.iter().zip(&file.protocols) {
-        let took = time_taken(args, result, &watch, participants.len() == 1);
+        let took = time_taken(args, result, &watch, participants.len() == 1 && done == 0);
         print(&report.protocol(result, &took));
         if let Some(plant) = &args.plant {
             print(&found(plant, participant, result));
         }
     }
-    if args.plant.is_none() {
-        print(&stopped_after(ran, ours.seeds));
-    }
-    print(&report.total());
+    // The search for a planted bug is meant to stop early.
+    print(&report.total(if args.plant.is_some() { file.ran() } else { ours.seeds }));
     Ok(file.exit_status())
 }
 
@@ -184,15 +216,6 @@ pub(super) fn header(paint: Paint, protocols: &[&str], seeds: Seeds, how: &str) 
     format!("{}, {how}\n", paint.bold(&what))
 }
 
-/// That a campaign has run fewer seeds than it was to; nothing if it has run them all.
-pub(super) fn stopped_after(ran: u64, seeds: u64) -> String {
-    if ran < seeds {
-        format!("stopped after {} of {}\n", grouped(ran), report::seeds(seeds))
-    } else {
-        String::new()
-    }
-}
-
 /// How far a campaign is: a bar on a terminal, else a line now and then.
 struct Progress {
     bar: Option<ProgressBar>,
@@ -215,12 +238,12 @@ impl Progress {
         Self { bar, seeds, watch, next_line: BETWEEN_LINES }
     }
 
-    fn show(&mut self, totals: &[Totals]) {
+    fn show(&mut self, tallies: &[Tally]) {
         let wall = self.watch.wall();
-        let runs: u64 = totals.iter().map(|totals| totals.runs).sum();
+        let runs: u64 = tallies.iter().map(|tally| tally.totals.runs).sum();
         let said = || {
-            let events = totals.iter().map(|totals| totals.counts.events).sum();
-            let failed: usize = totals.iter().map(|totals| totals.failures.len()).sum();
+            let events = tallies.iter().map(|tally| tally.totals.counts.events).sum();
+            let failed: usize = tallies.iter().map(|tally| tally.totals.failures.len()).sum();
             format!("{failed} failed  {} events/s", grouped(rate(events, wall.as_nanos())))
         };
         match &self.bar {
@@ -309,15 +332,26 @@ impl Report<'_> {
         }
         text += &section(paint, "totals", &facts(&[&totals, more].concat()));
         text += &section(paint, "split brain", &paragraph(self.exceptions(result).unwrap_or_default()));
-        text + &format!("\ncampaign hash {}\n{}\n", result.hash, self.verdict(std::slice::from_ref(result)))
+        text += &format!("\ncampaign hash {}\n", result.hash);
+        if self.file.protocols.len() > 1 {
+            text += &format!("{}\n", self.verdict(std::slice::from_ref(result)));
+        }
+        text
     }
 
-    /// The verdict on the seeds of all protocols; nothing if there is only one.
-    pub(super) fn total(&self) -> String {
-        match &self.file.protocols[..] {
-            [_] => String::new(),
-            all => format!("\n{}\n{}\n", self.paint.bold("== all protocols"), self.verdict(all)),
+    /// The end of the report, whose last line is the verdict on all seeds. There were to be `planned` of them.
+    pub(super) fn total(&self, planned: u64) -> String {
+        let (all, ran) = (&self.file.protocols, self.file.ran());
+        let mut text = if all.len() > 1 {
+            format!("\n{}\n", self.paint.bold("== all protocols"))
+        } else {
+            String::new()
+        };
+        text += &self.verdict(all);
+        if ran < planned {
+            text += &format!(" (stopped after {} of {})", grouped(ran), report::seeds(planned));
         }
+        text + "\n"
     }
 
     /// When a protocol permits split brain.

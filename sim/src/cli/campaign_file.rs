@@ -2,8 +2,12 @@
 //! every field.
 
 use std::collections::BTreeMap;
+use std::hash::BuildHasher;
 use std::io::{self, Write};
+use std::sync::LazyLock;
+use std::{env, fs};
 
+use rustc_hash::FxBuildHasher;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use standin_core::time::Duration;
@@ -26,6 +30,9 @@ pub(super) struct CampaignFile {
     pub(super) format: u32,
     pub(super) version: String,
     pub(super) commit: Option<String>,
+    /// A hash of the executable; earlier releases wrote none.
+    #[serde(default)]
+    pub(super) program: Option<String>,
     pub(super) campaign: Seeds,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) part: Option<Part>,
@@ -226,18 +233,30 @@ fn options(overrides: &Overrides, check_determinism: bool) -> Value {
     })
 }
 
+/// How `commit` begins if it is not known. The hash of the program follows.
+pub(super) const UNKNOWN_COMMIT: &str = "unknown-";
+
+/// A hash of the running executable, which covers a user's protocol as well as this library.
+static PROGRAM: LazyLock<Option<String>> = LazyLock::new(|| {
+    // Linux still has the running file there after it was replaced.
+    let bytes = fs::read("/proc/self/exe").or_else(|_| fs::read(env::current_exe()?)).ok()?;
+    Some(format!("{:016x}", FxBuildHasher.hash_one(bytes)))
+});
+
 /// The commit this program was built from, if `STANDIN_COMMIT` named it at the build or the start: `cargo xtask`
 /// sets that.
 fn commit() -> Option<String> {
     let built = option_env!("STANDIN_COMMIT").map(str::to_owned);
-    built.or_else(|| std::env::var("STANDIN_COMMIT").ok()).filter(|commit| !commit.is_empty())
+    let named = built.or_else(|| env::var("STANDIN_COMMIT").ok()).filter(|commit| !commit.is_empty());
+    named.or_else(|| PROGRAM.as_ref().map(|program| format!("{UNKNOWN_COMMIT}{program}")))
 }
 
 impl CampaignFile {
     /// Of this program's runs.
     pub(super) fn new(campaign: Seeds, part: Option<Part>, protocols: Vec<ProtocolResult>) -> Self {
         let version = env!("CARGO_PKG_VERSION").to_owned();
-        Self { format: FORMAT, version, commit: commit(), campaign, part, interrupted: false, protocols }
+        let (commit, program) = (commit(), PROGRAM.clone());
+        Self { format: FORMAT, version, commit, program, campaign, part, interrupted: false, protocols }
     }
 
     /// How many seeds were run.

@@ -8,8 +8,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use standin_core::text::decode;
 
-use super::campaign::{Report, header, stopped_after};
-use super::campaign_file::{CampaignFile, FORMAT, ProtocolResult, Seeds, turn};
+use super::campaign::{Report, header};
+use super::campaign_file::{CampaignFile, FORMAT, MergeData, ProtocolResult, Seeds, UNKNOWN_COMMIT, turn};
 use super::option_values::Part;
 use super::output_file::AtomicFile;
 use super::report::Paint;
@@ -25,6 +25,9 @@ pub(crate) struct Merge {
     /// Write the totals and every failure as one JSON object.
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
+    /// Accept shards of different executables, such as builds of the same source for different processors.
+    #[arg(long)]
+    any_build: bool,
     /// Also print measured times, and the counts of checks, faults and events.
     #[arg(long, short)]
     verbose: bool,
@@ -36,6 +39,9 @@ pub(super) fn run(program: Program<'_>, args: &Merge) -> Result<u8, Refusal> {
     for file in &args.files {
         let text = fs::read(file).map_err(|why| Refusal::file(file, &why.to_string()))?;
         parts.push(PartFile::read(&file.display().to_string(), decode(&text).as_bytes())?);
+    }
+    if args.any_build {
+        parts.iter_mut().for_each(|part| part.file.program = None);
     }
     let count = parts.len();
     let whole = merge(parts)?;
@@ -49,14 +55,13 @@ pub(super) fn run(program: Program<'_>, args: &Merge) -> Result<u8, Refusal> {
     for protocol in &whole.protocols {
         print(&report.protocol(protocol, &[]));
     }
-    print(&stopped_after(whole.ran(), whole.campaign.seeds));
-    print(&report.total());
+    print(&report.total(whole.campaign.seeds));
     Ok(whole.exit_status())
 }
 
 /// A part, and the name of its file.
 #[derive(Clone, Debug)]
-struct PartFile {
+pub(super) struct PartFile {
     name: String,
     part: Part,
     file: CampaignFile,
@@ -127,21 +132,62 @@ impl PartFile {
         Ok(Self { name: name.to_owned(), part, file, runs })
     }
 
-    /// What parts of one campaign have in common.
-    fn common(&self) -> Value {
-        let CampaignFile { version, commit, campaign, protocols, .. } = &self.file;
-        let protocols: Vec<_> = protocols
-            .iter()
-            .map(|protocol| json!({ "protocol": protocol.protocol, "options": protocol.options }))
-            .collect();
-        json!({
-            "version": version,
-            "commit": commit,
-            "campaign": campaign,
-            "part": { "of": self.part.of },
-            "protocols": protocols,
-        })
+    /// Reads a file that the shard which `later` describes may continue.
+    pub(super) fn resumable(name: &str, text: &[u8], later: &CampaignFile) -> Result<Self, Refusal> {
+        let earlier = Self::read(name, text)?;
+        let number = |file: &CampaignFile| json!(file.part.map(|part| part.number));
+        let places = [
+            ("", common(&earlier.file), common(later)),
+            ("part.number", number(&earlier.file), number(later)),
+        ];
+        match places.iter().find_map(|(place, there, here)| difference(place, there, here)) {
+            Some((place, there, here)) => Err(refuse(name, &format!("`{place}` is {there}, but {here} now"))),
+            None => Ok(earlier),
+        }
     }
+
+    /// How many seeds it has.
+    pub(super) fn ran(&self) -> u64 {
+        self.file.ran()
+    }
+
+    /// This part, followed by the results of its next seeds.
+    pub(super) fn continued(&self, later: CampaignFile) -> CampaignFile {
+        let share = self.file.campaign.part(self.part).expect("it was checked when it was read");
+        let both = self.file.protocols.iter().zip(&later.protocols).enumerate();
+        let protocols = both.map(|(place, (earlier, next))| {
+            let (results, mut joined) = ([earlier, next], join(&[earlier, next]));
+            let hashes: String =
+                results.iter().flat_map(|it| &it.merge).map(|it| it.hashes.as_str()).collect();
+            let seeds =
+                (share.from..=share.last()).filter(|&seed| turn(seed, later.protocols.len()) == place);
+            joined.hash = hash_of([&seeds.zip(trace_hashes(&hashes).unwrap_or_default()).collect()]);
+            let samples = samples(&results).into_iter();
+            let samples_us =
+                samples.map(|(what, counted)| (what.to_owned(), counted.into_iter().collect())).collect();
+            joined.merge = Some(MergeData { hashes, check_order: joined.check_order.clone(), samples_us });
+            joined
+        });
+        let protocols = protocols.collect();
+        CampaignFile { protocols, ..later }
+    }
+}
+
+/// What parts of one campaign have in common.
+fn common(file: &CampaignFile) -> Value {
+    let CampaignFile { version, commit, program, campaign, part, protocols, .. } = file;
+    let protocols: Vec<_> = protocols
+        .iter()
+        .map(|protocol| json!({ "protocol": protocol.protocol, "options": protocol.options }))
+        .collect();
+    json!({
+        "version": version,
+        "commit": commit.as_ref().filter(|commit| !commit.starts_with(UNKNOWN_COMMIT)),
+        "program": program,
+        "campaign": campaign,
+        "part": { "of": part.map(|part| part.of) },
+        "protocols": protocols,
+    })
 }
 
 /// Trace hashes, 16 digits each.
@@ -178,12 +224,14 @@ fn merge(mut parts: Vec<PartFile>) -> Result<CampaignFile, Refusal> {
     let Some(first) = parts.first() else {
         return Err(Refusal::usage(format!("there is no file\n  {A_PART}")));
     };
-    let common = first.common();
+    let expected = common(&first.file);
     for other in &parts {
-        if let Some((place, here, there)) = difference("", &other.common(), &common) {
+        if let Some((place, here, there)) = difference("", &common(&other.file), &expected) {
+            let hint =
+                if place == "program" { "; for builds of the same source, pass --any-build" } else { "" };
             let why = format!(
                 "`{place}` is {here}, but {there} in {}\n  expected parts of one campaign: the same program, \
-                 seeds and options",
+                 seeds and options{hint}",
                 first.name
             );
             return Err(refuse(&other.name, &why));
@@ -206,7 +254,8 @@ fn merge(mut parts: Vec<PartFile>) -> Result<CampaignFile, Refusal> {
         let said = format!("parts are missing: {shown}{more}\n  expected all {of}, found {}", parts.len());
         return Err(Refusal { status: BAD_FILE, said });
     }
-    let CampaignFile { format, version, commit, campaign, ref protocols, .. } = parts[0].file.clone();
+    let CampaignFile { format, version, commit, program, campaign, ref protocols, .. } =
+        parts[0].file.clone();
     let joined = |place: usize| {
         let results: Vec<_> = parts.iter().map(|part| &part.file.protocols[place]).collect();
         let hash = hash_of(parts.iter().map(|part| &part.runs[place]));
@@ -214,7 +263,7 @@ fn merge(mut parts: Vec<PartFile>) -> Result<CampaignFile, Refusal> {
     };
     let protocols = (0..protocols.len()).map(joined).collect();
     let interrupted = parts.iter().any(|part| part.file.interrupted);
-    Ok(CampaignFile { format, version, commit, campaign, part: None, interrupted, protocols })
+    Ok(CampaignFile { format, version, commit, program, campaign, part: None, interrupted, protocols })
 }
 
 /// One protocol's results in a row, added up.
@@ -249,17 +298,22 @@ fn join(results: &[&ProtocolResult]) -> ProtocolResult {
     all
 }
 
-/// The percentiles of all samples: number, least and most exactly, the others as reports show them.
-fn figures(results: &[&ProtocolResult]) -> BTreeMap<String, Percentiles> {
+/// How often each sample of each figure was taken.
+fn samples<'a>(results: &[&'a ProtocolResult]) -> BTreeMap<&'a str, BTreeMap<u64, u64>> {
     let mut samples: BTreeMap<&str, BTreeMap<u64, u64>> = BTreeMap::new();
-    for (what, counted) in results.iter().flat_map(|result| &result.merge).flat_map(|it| &it.samples_us) {
+    for (what, counted) in results.iter().flat_map(|&result| &result.merge).flat_map(|it| &it.samples_us) {
         add_up(samples.entry(what).or_default(), counted.iter().copied());
     }
+    samples
+}
+
+/// The percentiles of all samples: number, least and most exactly, the others as reports show them.
+fn figures(results: &[&ProtocolResult]) -> BTreeMap<String, Percentiles> {
     let exact = |what: &str| {
         let parts = results.iter().filter_map(|result| result.figures_us.get(what));
         Some((parts.clone().map(|it| it.min).min()?, parts.map(|it| it.max).max()?))
     };
-    let merged = samples.into_iter().filter_map(|(what, counted)| {
+    let merged = samples(results).into_iter().filter_map(|(what, counted)| {
         let rounded = Percentiles::of_counted(&counted)?;
         let (min, max) = exact(what).filter(|(min, max)| min <= max)?;
         let [median, p99] = [rounded.median, rounded.p99].map(|it| it.clamp(min, max));

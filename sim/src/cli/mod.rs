@@ -1,7 +1,8 @@
 //! The command line of a simulator: [`main`] is all that a program for your own protocol needs.
 //!
 //! Reading order: [`program`] (what is typed, and for which protocols), `options` (what can be asked for),
-//! `sim` (whose work it is), `single_run` (a seed), [`campaign`] (many seeds), `merge` (its parts), `scenario`. [`report`],
+//! `sim` (whose work it is), `single_run` (a seed), [`campaign`] (many seeds), `merge` and `checkpoint` (its
+//! parts), `plant_bench` (how soon bugs are found), `scenario`, `shrink`. [`report`],
 //! [`option_values`], [`output_file`] and [`wall_clock`] serve them, and the commands that a program has
 //! besides.
 
@@ -16,15 +17,18 @@ use crate::scenario::command::REFUSED;
 
 pub mod campaign;
 mod campaign_file;
+mod checkpoint;
 mod checks;
 mod lead_up;
 mod merge;
 pub mod option_values;
 mod options;
 pub mod output_file;
+mod plant_bench;
 pub mod program;
 pub mod report;
 mod scenario;
+mod shrink;
 mod sim;
 mod single_run;
 #[cfg(test)]

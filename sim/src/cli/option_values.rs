@@ -55,6 +55,11 @@ pub fn minutes(text: &str) -> Result<Span, String> {
     decimal(text, MINUTE, MINUTES_MAX)
 }
 
+/// Seconds, perhaps with a fraction: more than none, up to a day.
+pub(super) fn seconds(text: &str) -> Result<Span, String> {
+    decimal(text, 1_000_000, 86_400)
+}
+
 /// A decimal number of units, rounded down to the microsecond. Never a float: the same text is
 /// the same span everywhere.
 fn decimal(text: &str, unit: u64, most: u64) -> Result<Span, String> {

@@ -8,16 +8,18 @@ use super::merge::Merge;
 use super::option_values::{
     Choice, Faults, Part, Span, faults, hours, minutes, part, setting, small, whole, within,
 };
+use super::plant_bench::PlantBench;
 use super::trace_view::TraceView;
 use super::{BAD_FILE, EXIT_STATUS, Program, Refusal};
 use crate::kit::{ConfigFile, Configured, Kit};
 use crate::plan::aim::Trigger;
 use crate::plan::{NODES_MAX, Overrides, general_names};
 
-/// What is done with what `sim` has written.
+/// The subcommands of `sim`.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub(crate) enum Verb {
     Merge(Merge),
+    Bench(PlantBench),
 }
 
 /// Run one seed, or a campaign of many.
@@ -74,8 +76,8 @@ pub struct Sim {
     #[arg(long, value_name = "FAULTS", value_parser = faults, help_heading = "Faults",
           allow_hyphen_values = true)]
     pub(crate) faults: Option<Faults>,
-    /// Short runs with many faults, some of them right after an event or during a write to a disk. A seed
-    /// keeps its cluster and gets different faults. Some protocols always run dense seeds.
+    /// Short runs with many faults, some of them right after an event or during a write to a disk. A protocol
+    /// may also choose smaller clusters and shorter timeouts. Some protocols always run dense seeds.
     #[arg(long, help_heading = "Faults")]
     pub(crate) dense: bool,
     /// Also print the settings, all measured times, and the counts of checks, faults and events.
@@ -86,7 +88,7 @@ pub struct Sim {
           help_heading = "Output")]
     pub(crate) plan: bool,
     /// Reduce a failing seed to the faults, hosts and settings that the failure needs, and print them as
-    /// a scenario. This takes hundreds to thousands of runs.
+    /// a scenario, with the causes that hold across reruns. This takes up to 3000 runs, usually about 100.
     #[arg(long, conflicts_with_all = ["seeds", "plan", "trace", "trace_json"],
           help_heading = "Output")]
     pub(crate) shrink: bool,
@@ -122,6 +124,7 @@ pub struct Sim {
     #[arg(long, value_name = "M", value_parser = minutes, requires = "seeds", help_heading = "Campaigns")]
     pub(crate) minutes: Option<Span>,
     /// Run shard I of N of the campaign, for example one per machine; `sim merge` combines the results.
+    /// Progress is saved in the --json file, and the same command resumes an interrupted shard.
     #[arg(long, value_name = "I/N", value_parser = part, requires_all = ["seeds", "json"],
           conflicts_with = "plant", help_heading = "Campaigns")]
     pub(crate) shard: Option<Part>,
@@ -166,6 +169,7 @@ Examples:
   PROGRAM sim --seeds 1_000 --tuned           with tunables common in production
   PROGRAM sim --seeds 1_000 --dense           short runs with many faults
   PROGRAM sim --seeds 200 --plant NAME        is the planted bug found?
+  PROGRAM sim bench                           how soon is each planted bug found?
 
 With --plant a campaign stops at the first seed that fails.";
 

@@ -8,6 +8,7 @@ use clap::{ArgMatches, Command, Parser};
 
 use super::campaign::Participant;
 use super::checks::{self, Check};
+use super::plant_bench::{self, Search};
 use super::scenario::{self, Closely};
 use super::{EXIT_STATUS, Refusal, Scenario, Sim, USAGE, options, sim};
 use crate::check::Promise;
@@ -167,6 +168,7 @@ pub struct Protocol {
     pub(super) plants: &'static [(&'static str, u64)],
     pub(super) split_brain: Option<&'static str>,
     pub(super) participant: fn(&Sim) -> Result<Participant, Refusal>,
+    pub(super) search: Search,
 }
 
 impl Protocol {
@@ -184,6 +186,7 @@ impl Protocol {
             plants: K::PLANTS,
             split_brain: K::SPLIT_BRAIN,
             participant: Participant::of::<K>,
+            search: plant_bench::search::<K>,
         }
     }
 }

@@ -9,7 +9,7 @@ use clap::ValueEnum as _;
 use super::options::quoted;
 use super::output_file::AtomicFile;
 use super::trace_view::{TraceView, Traced};
-use super::{BAD_FILE, Program, Refusal, print};
+use super::{BAD_FILE, Program, Refusal, print, shrink};
 use crate::kit::Kit;
 use crate::page;
 use crate::run::Run;
@@ -90,6 +90,10 @@ pub(super) struct Closely {
     /// has every input and effect.
     #[arg(long, value_name = "PAGE", conflicts_with = "state", help_heading = "Output")]
     html: Option<PathBuf>,
+    /// Reduce a failing scenario to the steps, hosts and settings that the failure needs, and print them as a scenario.
+    #[arg(long, conflicts_with_all = ["trace", "trace_from", "only", "hide", "state", "html"],
+          help_heading = "Output")]
+    shrink: bool,
 }
 
 const TRACE: &str = "With `inputs`, the trace also has each input of a daemon and each effect it requested";
@@ -103,7 +107,7 @@ fn traced(text: &str) -> Result<Traced, String> {
 impl Closely {
     /// The option that asks for more than many scenarios can show; none, if none does.
     fn option(&self) -> Option<&'static str> {
-        let Self { view, html, .. } = self;
+        let Self { view, html, shrink, .. } = self;
         let given = [
             ("--trace", view.trace.is_some()),
             ("--trace-from", view.trace_from.is_some()),
@@ -111,6 +115,7 @@ impl Closely {
             ("--hide", !view.hide.is_empty()),
             ("--state", !view.state.is_empty()),
             ("--html", html.is_some()),
+            ("--shrink", *shrink),
         ];
         given.into_iter().find_map(|(option, given)| given.then_some(option))
     }
@@ -190,6 +195,9 @@ pub(super) fn closely<K: Kit>(
         status: BAD_FILE,
         said: problems.render(&name, text).trim_end().to_owned(),
     })?;
+    if asked.shrink {
+        return Ok(shrink::scenario(program, &name, kit, &scenario));
+    }
     let (setup, view) = (&scenario.setup, &asked.view);
     view.check::<K>(setup.nodes)?;
     if !view.state.is_empty() {

@@ -2,13 +2,17 @@
 
 use super::campaign::Participant;
 use super::options::{Sim, Verb, families};
-use super::{Program, Protocol, Refusal, campaign, checks, merge, print, single_run, wall_clock};
+use super::{
+    Program, Protocol, Refusal, campaign, checks, merge, plant_bench, print, single_run, wall_clock,
+};
 use crate::kit::Kit;
 
 /// Does what `sim` was asked for.
 pub(super) fn run(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
-    if let Some(Verb::Merge(args)) = &args.verb {
-        return merge::run(program, args);
+    match &args.verb {
+        Some(Verb::Merge(args)) => return merge::run(program, args),
+        Some(Verb::Bench(args)) => return plant_bench::run(program, args),
+        None => {}
     }
     let replacement = program.replacement(args.protocol.as_deref(), &args.settings).map(str::to_owned);
     let mut args = args.clone();

@@ -12,7 +12,7 @@ use super::report::{
     rate, section, spinner, tally,
 };
 use super::trace_view::Traced;
-use super::{Program, Refusal, campaign, lead_up, print, wall_clock};
+use super::{Program, Refusal, campaign, lead_up, print, shrink, wall_clock};
 use crate::campaign::{prepare, run_twice};
 use crate::explanation::{Explanation, SplitBrain};
 use crate::kit::Kit;
@@ -20,7 +20,6 @@ use crate::outcome::{Outcome, Verdict};
 use crate::page;
 use crate::plan::{Overrides, Plan};
 use crate::run::{Run, play_in};
-use crate::shrink::{Shrunk, shrink, shrink_by};
 use crate::snapshots::Snapshots;
 use crate::trace::Line;
 
@@ -41,7 +40,7 @@ pub(super) fn run<K: Kit>(
         return Ok(0);
     }
     if args.shrink {
-        return shrunk::<K>(program, args, plan);
+        return shrink::seed::<K>(program, args, plan);
     }
     args.view.check::<K>(plan.setup.nodes)?;
     if args.check_determinism && args.view.trace == Some(Traced::Inputs) {
@@ -94,40 +93,10 @@ pub(super) fn run<K: Kit>(
     Ok(status)
 }
 
-fn as_scenario<K: Kit>(program: Program<'_>, plan: &Plan<K::Action>) -> String {
+pub(super) fn as_scenario<K: Kit>(program: Program<'_>, plan: &Plan<K::Action>) -> String {
     let protocol =
         if program.is_default(K::NAME) { String::new() } else { format!("protocol {}\n", K::NAME) };
     format!("{protocol}{plan}")
-}
-
-/// What of a plan its failure needs, as a scenario whose title says how it fails.
-fn shrunk<K: Kit>(program: Program<'_>, args: &Sim, plan: Plan<K::Action>) -> Result<u8, Refusal> {
-    let (seed, steps) = (plan.setup.seed, plan.steps.len());
-    let spinner = spinner(format!("seed {seed}: {steps} steps"));
-    let told = |plan: &Plan<K::Action>| {
-        spinner.set_message(format!("seed {seed}: {} of {steps} steps are left", plan.steps.len()));
-    };
-    let smaller = if args.check_determinism {
-        shrink_by::<K>(plan, run_twice::<K>, told)
-    } else {
-        shrink::<K>(plan, told)
-    };
-    spinner.finish_and_clear();
-    let Some(Shrunk { plan, verdict, runs }) = smaller? else {
-        eprintln!("seed {seed} passes: there is nothing to shrink");
-        return Ok(0);
-    };
-    let mut text = String::new();
-    for line in format!("{}: {}", verdict.signature(), verdict.what()).lines() {
-        text += &format!("# {line}\n");
-    }
-    let left = plan.steps.len();
-    text += &format!(
-        "#\n# {left} of {steps} steps are left after {runs} runs of\n# {}\n",
-        args.again(program, seed)
-    );
-    print(&(text + &as_scenario::<K>(program, &plan)));
-    Ok(verdict.exit_status())
 }
 
 /// The cluster and the faults that the seed has drawn.

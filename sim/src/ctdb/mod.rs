@@ -3,12 +3,13 @@
 //! `settings` says what the cluster is like, `public_addresses` what it serves; `build` wires the hosts and
 //! boots machines from what their disks hold. `verbs` is what can be done and expected, `read`
 //! reads it, `act` does it in the words of `tool`, and `facts` sees whether it is so; `families`
-//! is what a seed may draw; `check` is what must hold; `figures` are held against those of a real
+//! and `dense` are what a seed may draw; `check` is what must hold; `figures` are held against those of a real
 //! cluster. `interface_script` is CTDB's own; `problem` is what `allocate` is asked.
 
 mod act;
 mod build;
 pub mod check;
+mod dense;
 pub mod facts;
 mod families;
 pub mod figures;
@@ -82,6 +83,8 @@ impl Kit for CtdbKit {
     const FACTS: &'static [&'static str] = facts::FACTS;
     const EVENTS: &'static [&'static str] = standin_core::ctdb::EVENTS;
     const TUNING: Tuning = families::TUNING;
+    const EPISODE_WEIGHTS: &'static [(&'static str, u64)] = dense::WEIGHTS;
+    const WORKLOAD: &'static [&'static str] = &["records"];
     const PROMISES: &'static [Promise] = check::PROMISES;
     const CHECKED_SETTINGS: &'static [(&'static str, &'static str)] = &[("quorum", "1")];
     const SPLIT_BRAIN: Option<&'static str> = Some(
@@ -192,6 +195,15 @@ impl Kit for CtdbKit {
 
     fn draw_dependent_settings(rng: &mut Rng, setup: &Setup) -> Vec<(String, String)> {
         families::draw_quorum(rng, setup)
+    }
+
+    fn draw_dense_cluster(rng: &mut Rng) -> Configured {
+        dense::draw_cluster(rng)
+    }
+
+    fn failover_time(&self) -> Option<Duration> {
+        let by_timeouts = self.cluster.silence_max() + self.cluster.config.leader_timeout;
+        Some(if self.cluster.config.quorum.is_some() { Duration::from_secs(2) } else { by_timeouts })
     }
 
     /// All that may have to happen one after the other, each as late as it may:

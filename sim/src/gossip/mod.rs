@@ -3,12 +3,13 @@
 //! `settings` lists what can be set of a cluster; `cluster_setup` wires the hosts, writes their
 //! state files and boots machines from them. `verbs` lists the actions, `facts` the expectations;
 //! `parse` reads both from a scenario. `perform` carries an action out with the requests of
-//! `client_requests`, and `operator_log` records it for the checkers. `fault_families` lists what a
+//! `client_requests`, and `operator_log` records it for the checkers. `fault_families` and `dense` list what a
 //! seed may draw. `check` holds the promises that every run is checked against.
 
 pub mod check;
 mod client_requests;
 mod cluster_setup;
+mod dense;
 pub mod facts;
 mod fault_families;
 mod operator_log;
@@ -31,7 +32,7 @@ pub use self::cluster_setup::Cluster;
 use self::facts::Fact;
 use self::verbs::Action;
 use crate::check::{Checker, Promise};
-use crate::kit::{ColumnMeaning, Duty, Kit, WrongSetting};
+use crate::kit::{ColumnMeaning, Configured, Duty, Kit, WrongSetting};
 use crate::plan::{Family, Setup, Tuning};
 use crate::world::World;
 use crate::world::ids::HostId;
@@ -52,6 +53,8 @@ impl Kit for GossipKit {
     const FACTS: &'static [&'static str] = facts::FACTS;
     const SIZES: [u32; 8] = [3, 6, 6, 6, 7, 8, 9, 12];
     const TUNING: Tuning = fault_families::TUNING;
+    const EPISODE_WEIGHTS: &'static [(&'static str, u64)] = dense::WEIGHTS;
+    const WORKLOAD: &'static [&'static str] = &["write"];
     const PROMISES: &'static [Promise] = check::PROMISES;
     const SPLIT_BRAIN: Option<&'static str> = Some(
         "Redis Cluster permits split brain: a master that is cut off accepts writes until its node timeout, and \
@@ -142,6 +145,15 @@ impl Kit for GossipKit {
 
     fn draw_settings(rng: &mut Rng) -> Vec<(String, String)> {
         fault_families::draw_settings(rng)
+    }
+
+    fn draw_dense_cluster(rng: &mut Rng) -> Configured {
+        dense::draw_cluster(rng)
+    }
+
+    /// Up to one and a half node timeouts until a master is suspected, and a second until its replica stands for election.
+    fn failover_time(&self) -> Option<Duration> {
+        Some(Duration(self.cluster.config.node_timeout.0 * 3 / 2) + Duration::from_secs(1))
     }
 
     /// All that may have to happen one after the other, each as late as it may: no node comes back

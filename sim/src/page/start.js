@@ -39,12 +39,12 @@ function addHeading() {
   const row = (name, what) => what && told.append(make('dt', {}, name), make('dd', {}, what));
   row('What failed', withHostNames(failure.what));
   row('When', make('a', { href: linkAround(failure.at, failure.at) }, moment(failure.at, 6)));
-  if (run.certain) {
+  if (run.certain && run.certain[1] < failure.at) {
     const [avoidable, certain] = run.certain;
     const before = avoidable === null ? '' : ` At ${moment(avoidable, 2)} it could still be avoided.`;
-    row('Certain from', make('span', {}, make('a', { href: link(...run.focus) }, moment(certain, 2)),
-      `: every branch tried from there fails, with all faults healed and other delays.${before}`));
-    marks.append(make('div', { class: 'certain', 'data-at': certain }, make('span', {}, 'certain from here')));
+    row('Hard to avoid from', make('span', {}, make('a', { href: link(...run.focus) }, moment(certain, 2)),
+      `: all 24 reruns from there fail, with all faults healed and other delays. The harm itself may come later.${before}`));
+    marks.append(make('div', { class: 'certain', 'data-at': certain }, make('span', {}, 'all reruns fail from here')));
   }
   row('Passes', run.passing?.title);
   row('Invariant', failure.expected);

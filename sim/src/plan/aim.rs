@@ -38,6 +38,8 @@ pub(crate) struct Aim {
     longest: Duration,
     /// The world's families that the protocol does not meet.
     spared: &'static [&'static str],
+    /// Whether all hosts may lose power after an event too, and not only during a write.
+    has_blackouts: bool,
 }
 
 /// A fault whose moment has come.
@@ -55,7 +57,12 @@ impl Aim {
         longest: Duration,
         spared: &'static [&'static str],
     ) -> Self {
-        Self { from, trigger, kinds: rng.bits() & rng.bits(), rng, longest, spared }
+        Self { from, trigger, kinds: rng.bits() & rng.bits(), rng, longest, spared, has_blackouts: false }
+    }
+
+    pub(super) const fn with_blackouts(mut self, has_blackouts: bool) -> Self {
+        self.has_blackouts = has_blackouts;
+        self
     }
 
     pub(crate) const fn waits_for(&self, kind: usize) -> bool {
@@ -86,6 +93,9 @@ impl Aim {
         ];
         if write.is_some() {
             all.extend([("disk", Fault::DiskFull(who)), ("blackout", Fault::PowerOff(Target::All))]);
+        }
+        if self.has_blackouts {
+            all.push(("blackout", Fault::PowerOff(Target::All)));
         }
         if let Some(other) = rng.index(others.len()).map(|at| others[at]) {
             let cut = |ways| Fault::Cut(Net::Private, ways);

@@ -88,7 +88,9 @@ pub(crate) fn expand<K: Kit>(kit: &K, setup: Setup, overrides: &Overrides) -> (P
             from
         };
         while at < until {
-            aims.push(Aim::new(Rng::new(rng.bits(), stream), at, trigger, lasts_most, K::SPARED));
+            let aim = Aim::new(Rng::new(rng.bits(), stream), at, trigger, lasts_most, K::SPARED);
+            // A blackout would undo what sequences have set up.
+            aims.push(aim.with_blackouts(K::SEQUENCES.is_empty()));
             at += SHORTEST + milliseconds_below(&mut rng, apart);
         }
     }

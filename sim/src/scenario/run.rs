@@ -14,7 +14,7 @@ use crate::world::ids::HostId;
 use crate::world::time::Moment;
 
 /// What broken expectations are grouped by.
-const CHECKER: &str = "expect";
+pub(crate) const CHECKER: &str = "expect";
 
 /// An expectation that came true.
 #[derive(Clone, Debug, PartialEq, Eq)]

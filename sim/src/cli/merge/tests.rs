@@ -139,7 +139,20 @@ fn a_part_that_ended_early_counts_as_far_as_it_went() {
     let part = |number, ran| file(campaign, &["ctdb", "gossip"], Some(Part { number, of: 2 }), ran);
     let merged = merged(&[written(&part(1, 3)), written(&part(2, 0))]).unwrap();
     assert_eq!(report(&merged), report(&file(campaign, &["ctdb", "gossip"], None, 3)));
-    assert_eq!(stopped_after(merged.ran(), merged.campaign.seeds), "stopped after 3 of 20 seeds\n");
+    let total = Report { program: PROGRAM, paint: Paint::PLAIN, file: &merged, verbose: false }.total(20);
+    assert!(total.ends_with(" of 3 seeds (stopped after 3 of 20 seeds)\n"), "{total}");
+}
+
+#[test]
+fn parts_of_earlier_releases_merge_with_each_other() {
+    let mut old = parts(Seeds { from: 1, seeds: 9 }, 2);
+    for text in &mut old {
+        let mut part: Value = serde_json::from_slice(text).unwrap();
+        part.as_object_mut().unwrap().remove("program").expect("a part names its program");
+        part["commit"] = Value::Null;
+        *text = part.to_string().into_bytes();
+    }
+    assert_eq!(merged(&old).unwrap().ran(), 9);
 }
 
 #[test]
@@ -160,7 +173,8 @@ fn what_is_no_whole_campaign_is_refused_with_its_cause() {
         (vec![written(&file(campaign, &["ctdb"], None, 9))], "0.json: this is not a shard"),
         (vec![good[0][..999].to_vec()], "0.json: the file is cut short"),
         (vec![b"[]".to_vec()], "0.json: "),
-        (changed("\"commit\":null", "\"commit\":\"f00\"").into(), "`commit` is \"f00\", but null in 0.json"),
+        (changed("\"commit\":\"", "\"commit\":\"f00").into(), "1.json: `commit` is \"f00"),
+        (changed("\"program\":\"", "\"program\":\"f00").into(), "1.json: `program` is \"f00"),
         (changed("\"tuned\":false", "\"tuned\":true").into(), "options.tuned` is true, but false in 0.json"),
         (changed("\"format\":1", "\"format\":2").into(), "1.json: format is 2; this program reads 1"),
         (changed("\"hashes\":\"", "\"hashes\":\"0123456789abcdef").into(), "1.json: the file is damaged"),
