@@ -2,6 +2,8 @@
 
 #[path = "reports/rehearsal.rs"]
 mod rehearsal;
+#[path = "reports/shards.rs"]
+mod shards;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -89,6 +91,16 @@ fn settings_and_counts_need_verbose() {
 fn a_campaign_ends_with_the_total_of_all_protocols() {
     let report = output("sim --seeds 6 --nodes 3 --faults none --hours 0.003 --jobs 1");
     assert!(report.ends_with("== all protocols\nPASSED, SPLIT BRAIN POSSIBLE  6 of 6 seeds\n"), "{report}");
+}
+
+#[test]
+fn the_benchmark_finds_a_planted_bug_with_both_strategies() {
+    let file = temporary("bench.json");
+    let report =
+        output(&format!("sim bench --plant one-direction-enough --attempts 1 --cap 600 --json {file}"));
+    assert!(report.contains("\n  one-direction-enough  "), "{report}");
+    let row = &serde_json::from_str::<serde_json::Value>(&take(&file)).unwrap()["rows"][0];
+    assert!(row["sparse_s"].is_f64() && row["dense_s"].is_f64(), "{row}");
 }
 
 #[test]

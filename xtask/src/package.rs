@@ -111,8 +111,15 @@ fn programs(root: &Path, debug: bool) -> Result<Vec<PathBuf>, String> {
     Ok(vec![
         build::program(root, "standin-node", "standind", "release")?,
         build::program(root, "standin-node", "standin", "release")?,
-        // The simulator keeps its assertions: they are what it finds bugs with.
-        build::simulator(root, "sim")?,
+        // The simulator keeps its assertions: they are what it finds bugs with. Its campaigns name the commit.
+        build::with(
+            root,
+            "standin-sim",
+            &["--profile=sim", "--package=standin-sim", "--bin=standin-sim"],
+            |cargo| {
+                cargo.envs(crate::simulator::commit(root).map(|commit| ("STANDIN_COMMIT", commit)));
+            },
+        )?,
     ])
 }
 
