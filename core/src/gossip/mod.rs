@@ -3,7 +3,7 @@
 //!
 //! | layer | modules |
 //! |---|---|
-//! | types and formats | [`types`], [`slots`], [`wire`] (the cluster bus; packets are read without copying), [`resp`] (the client protocol), [`nodes_conf`] (the state file), [`config`], [`notice`], `plant` |
+//! | types and formats | [`types`], [`slots`], [`wire`] (the cluster bus; packets are read without copying), [`resp`] (the client protocol), [`nodes_conf`] (the state file), [`config`], [`data_nodes`], [`notice`], `plant` |
 //! | state | [`table`] (known nodes and slot owners; simulated nodes share one dictionary of names), `bus_links`, `hash_index` (used by both), `traffic` |
 //! | stateless decisions | [`rules`] (whether to vote for a replica, whether the cluster is up), `commands/redirection` (which node has a key) |
 //! | the machine | [`machine`] for the bus, `commands` for clients |
@@ -11,6 +11,7 @@
 pub(crate) mod bus_links;
 pub(crate) mod commands;
 pub mod config;
+pub mod data_nodes;
 mod hash_index;
 pub mod machine;
 pub mod nodes_conf;

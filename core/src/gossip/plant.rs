@@ -46,4 +46,8 @@ plants! {
     WinnerForgets "winner-forgets",
     /// The quorum shrinks when voters lose their slots, and their votes still count.
     FormerVotersCount "former-voters-count",
+    /// A witness sends nothing while its state cannot be saved.
+    WitnessWaitsForDisk "witness-waits-for-disk",
+    /// A witness without a slot reports that its vote counts.
+    VoteAlwaysCounts "vote-always-counts",
 }

@@ -204,8 +204,10 @@ fn is_ctdbd() -> bool {
 
 /// A member of a Redis Cluster, in the foreground.
 fn begin_gossip(file: &Path, form: Form) -> Result<u8, StartupError> {
-    let settings = gossip::settings::read(file).map_err(StartupError::config)?;
+    let (settings, data_nodes) = gossip::settings::read_all(file).map_err(StartupError::config)?;
     let state = StateFile::take(&settings.state_file()).map_err(StartupError::config)?;
     let _volume = log::begin(log::To::terminal(form), form, Level::Info);
-    daemon::in_runtime(async { gossip::serve(file, settings, state).await.map_err(system("cannot start")) })
+    daemon::in_runtime(async {
+        gossip::serve_with(file, settings, data_nodes, state).await.map_err(system("cannot start"))
+    })
 }

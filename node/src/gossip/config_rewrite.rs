@@ -5,20 +5,20 @@
 //! it is read anew, and one that a daemon could not start from is not touched, nor is a value
 //! written that none would read.
 
-use std::fs::{self, Permissions};
+use std::fs::{self, File, Metadata};
+use std::io::{self, Write as _};
 use std::ops::Range;
-use std::os::fd::AsFd as _;
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
-use standin_core::host::FileError;
 use tokio::sync::Mutex;
 use toml::de::DeTable;
 
 use super::options::{self, Spec};
 use super::settings;
 use crate::config::toml_options::DefaultValue;
+use crate::os::blocking::on_file;
 use crate::runtime::jobs::files;
 
 /// The daemon's file.
@@ -42,30 +42,45 @@ impl ConfigRewriter {
         let mut said = self.said.lock().await;
         let changed: Vec<_> = told.iter().filter(|option| !said.contains(option)).cloned().collect();
         // A link stays one.
-        let file = fs::canonicalize(&self.file).map_err(|error| reason(&error))?;
+        let found = on_file(&self.file, |file| Ok((fs::canonicalize(file)?, fs::metadata(file)?))).await;
+        let (file, before) = found.flatten().map_err(|error| reason(&error))?;
         let bytes = files::read(&file).await.map_err(|error| error.to_string())?;
         let text = String::from_utf8(bytes).map_err(|_| "the file is not valid text".to_owned())?;
         // Names in it are below the folder it was asked for in, wherever a link leads.
         let folder = self.file.parent().filter(|folder| !folder.as_os_str().is_empty());
-        let new = rewrite(&text, folder.unwrap_or(Path::new(".")), &changed)?;
+        // Parsing looks at the state directory and reads the certificates, which can block.
+        let old = text.clone();
+        let new = on_file(folder.unwrap_or(Path::new(".")), move |folder| rewrite(&old, folder, &changed));
+        let new = new.await.map_err(|error| reason(&error))??;
         if new == text {
             *said = told.to_vec();
             return Ok(());
         }
-        let before = fs::metadata(&file).map_err(|error| reason(&error))?;
-        let as_before = |made: &tokio::fs::File| {
-            let made = fs::File::from(made.as_fd().try_clone_to_owned()?);
-            // Without the right to change the owner, the file stays the daemon's.
-            let _ = fchown(&made, None, Some(before.gid()));
-            let _ = fchown(&made, Some(before.uid()), None);
-            made.set_permissions(Permissions::from_mode(before.mode() & 0o7777))
-        };
-        let written = files::replace(&file, new.as_bytes(), as_before, drop).await;
-        written.map_err(|error: FileError| error.to_string())?;
+        let write =
+            move |file: &Path| replace(file, &new, &before).map_err(|error| files::told(file, &error));
+        on_file(&file, write).await.map_err(|error| reason(&error))?.map_err(|error| error.to_string())?;
         *said = told.to_vec();
         tracing::info!(file = %file.display(), "CONFIG REWRITE: brought up to date");
         Ok(())
     }
+}
+
+/// Replaces the file durably, and keeps its owner and mode. Blocks.
+fn replace(file: &Path, text: &str, before: &Metadata) -> io::Result<()> {
+    let aside = file.with_added_extension("standind-new");
+    let write = || {
+        // It may hold a password, so no one else may open it before it has the old mode.
+        let mut new = File::options().write(true).create(true).truncate(true).mode(0o600).open(&aside)?;
+        // Without the right to change the owner, the file stays the daemon's.
+        let _ = fchown(&new, None, Some(before.gid()));
+        let _ = fchown(&new, Some(before.uid()), None);
+        new.set_permissions(before.permissions())?;
+        new.write_all(text.as_bytes())?;
+        new.sync_all()?;
+        fs::rename(&aside, file)?;
+        File::open(file.parent().unwrap_or(file))?.sync_all()
+    };
+    write().inspect_err(|_| drop(fs::remove_file(&aside)))
 }
 
 /// The text with these options in it.
@@ -121,7 +136,7 @@ fn rewrite(text: &str, folder: &Path, told: &[(String, String)]) -> Result<Strin
 }
 
 /// As the system says it.
-fn reason(error: &std::io::Error) -> String {
+fn reason(error: &io::Error) -> String {
     let errno = error.raw_os_error().map(Errno::from_raw);
     errno.map_or_else(|| error.to_string(), |errno| errno.desc().into())
 }

@@ -1,5 +1,6 @@
 //! What a witness tells in metrics.
 
+use standin_core::gossip::notice::VoteProblem;
 use standin_core::gossip::types::NodeFlags;
 use standin_core::gossip::{Gossip, Notice};
 
@@ -17,6 +18,9 @@ pub(super) struct WitnessMetrics {
 /// The copy.
 struct WitnessState {
     is_served: bool,
+    vote_counts: bool,
+    /// The kinds of the current problems.
+    problems: Vec<&'static str>,
     votes: [u64; 2],
     /// Each other node by its address, whether there is a connection with it, and whether it failed.
     nodes: Vec<(String, bool, bool)>,
@@ -40,7 +44,13 @@ impl WitnessMetrics {
                 let name = format!("{}:{}", node.address.ip?, node.address.port);
                 Some((name, machine.is_connected_to(node), node.flags.contains(NodeFlags::FAIL)))
             });
-            WitnessState { is_served: machine.state().is_ok(), votes: self.votes, nodes: nodes.collect() }
+            WitnessState {
+                is_served: machine.state().is_ok(),
+                vote_counts: machine.vote_counts(),
+                problems: machine.vote_problems().map(|problem| problem.kind()).collect(),
+                votes: self.votes,
+                nodes: nodes.collect(),
+            }
         });
     }
 }
@@ -49,6 +59,11 @@ impl State for WitnessState {
     fn write(&self, page: &mut Page) {
         let help = "Whether the cluster is served, as this node sees it.";
         page.gauge("standin_witness_cluster_served", help, u8::from(self.is_served));
+        let help = "Whether this node's vote would count in an election.";
+        page.gauge("standin_witness_vote_counts", help, u8::from(self.vote_counts));
+        let help = "Whether this witness has a problem. INFO and the log give the remedy.";
+        let problems = VoteProblem::KINDS.iter().map(|kind| (kind, self.problems.contains(kind)));
+        page.flags("standin_witness_problem", help, "kind", problems);
         let help = "Vote requests from replicas, by this node's answer.";
         let mut family = page.family("standin_witness_votes_total", "counter", help);
         for (answer, count) in ["given", "refused"].iter().zip(self.votes) {

@@ -21,6 +21,7 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use standin_core::gossip::data_nodes::DataNodes;
 use standin_core::gossip::{BUS, CLIENTS, Config, Gossip, Notice, Order, TLS_CLIENTS};
 use standin_core::host::{AddressError, Done, Fact, FileError, Job, LockNews, ScriptEnd};
 use standin_core::machine::{Endpoint, JobId, Level, Noticed as _, PortId};
@@ -179,6 +180,17 @@ const CLIENTS_PATIENCE: std::time::Duration = std::time::Duration::from_secs(300
 /// # Errors
 /// If the system has no signals or no random numbers for us.
 pub async fn serve(file: &Path, settings: Settings, state: StateFile) -> io::Result<u8> {
+    let data_nodes = settings::read_all(file).map(|(_, data_nodes)| data_nodes).unwrap_or_default();
+    serve_with(file, settings, data_nodes, state).await
+}
+
+/// As [`serve`], with all that was read from `file`.
+pub(crate) async fn serve_with(
+    file: &Path,
+    settings: Settings,
+    data_nodes: DataNodes,
+    state: StateFile,
+) -> io::Result<u8> {
     let (tell, news) = unbounded_channel();
     let (observed, facts) = unbounded_channel();
     watch_ourselves(observed);
@@ -190,7 +202,8 @@ pub async fn serve(file: &Path, settings: Settings, state: StateFile) -> io::Res
     let hands = GossipHostOps::new(state, file.into(), &settings.config, tell)
         .secured(secrets, settings.config.is_tls_cluster());
     let hands = GossipHostOps { metrics: WitnessMetrics::new(metrics), ..hands };
-    let machine = Gossip::new(Config { has_file: true, ..settings.config }, seed()?);
+    let machine =
+        Gossip::new(Config { has_file: true, ..settings.config }, seed()?).with_data_nodes(data_nodes);
     Ok(as_task(Driver::new(machine, hands, Clock::start(), facts, news).run()).await)
 }
 

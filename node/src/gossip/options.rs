@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 use standin_core::gossip::Config;
 use standin_core::gossip::config::{Preferred, Role, Server};
+use standin_core::gossip::data_nodes::{AddressRange, DataNodes};
 use standin_core::gossip::password::{PASSWORD_MAX, Password};
 use standin_core::text::nearest;
 use standin_core::time::Duration;
@@ -20,6 +21,7 @@ use crate::runtime::metrics;
 #[derive(Clone, Debug)]
 pub(super) struct ParsedOptions {
     pub(super) config: Config,
+    pub(super) data_nodes: DataNodes,
     /// The port itself says where the bus is, unless this does.
     pub(super) bus_port: Option<u16>,
     pub(super) stands: bool,
@@ -162,11 +164,48 @@ pub(super) const CHOICES: &[Spec] = &[
         .takes("text of 1 to 512 bytes")
         .unset("no password", "\"a long random text\"")
         .says(&[
-            "The password that redis-cli --cluster logs in with, under any user name. Other users of",
-            "the data nodes may log in too, read-only. With a password, let only this daemon and its",
-            "operators read this file. There is no masterauth: this node replicates no master.",
+            "The password that redis-cli --cluster logs in with, under any user name. With a password, let",
+            "only this daemon and its operators read this file. There is no masterauth: this node",
+            "replicates no master.",
         ])
         .read(password),
+    Spec::new("data-nodes")
+        .takes("a list of IP addresses, addresses with a client port, or networks")
+        .unset(
+            "none; but every member with tls-cluster, and this host if bind is a loopback address",
+            "[\"10.0.0.1\", \"10.0.0.2:6379\", \"10.0.1.0/24\"]",
+        )
+        .says(&[
+            "The Redis nodes that may be sent passwords, replicas included. This node asks them whether",
+            "their users may log in here and with which permissions, and for their node timeout.",
+        ])
+        .read(|value, parsed| {
+            let range = |item: &Value<'_>| {
+                let range = AddressRange::parse(item.text().map_err(|invalid| invalid.at(item))?);
+                range.ok_or_else(|| item.wrong("is not an IP address or network").at(item))
+            };
+            parsed.data_nodes.trusted = value.items().iter().map(range).collect::<Result<_, _>>()?;
+            if parsed.data_nodes.trusted.is_empty() {
+                Err(InvalidValue::says("the list is empty"))
+            } else {
+                Ok(())
+            }
+        }),
+    Spec::new("data-node-user")
+        .takes("a user name")
+        .default("\"default\"")
+        .says(&[
+            "The user that this node logs in as at those nodes, with requirepass as its password. It needs",
+            "the permissions +acl|dryrun +config|get +cluster|slots.",
+        ])
+        .read(|value, parsed| {
+            let name = value.text()?;
+            if name.is_empty() || name.contains([' ', '\0']) {
+                return Err(value.wrong("is not a user name"));
+            }
+            parsed.data_nodes.user = name.into();
+            Ok(())
+        }),
     Spec::new("tls-cluster")
         .redis("tls-cluster")
         .takes(YES_NO)
@@ -225,9 +264,10 @@ pub(super) const CHOICES: &[Spec] = &[
     Spec::new("node-timeout")
         .redis("cluster-node-timeout")
         .takes("a duration from \"100ms\" to \"1h\": \"15s\", \"1.5s\", \"2m30s\"")
-        .default("\"15s\"")
+        .unset("that of the masters, and 15s until it is known", "\"15s\"")
         .says(&["How long a node may be silent before it is suspected. The same on all nodes."])
         .read(|value, parsed| {
+            parsed.data_nodes.adopts_timeout = false;
             duration(value, TIMEOUT_MIN..=HOUR).map(|time| parsed.config.node_timeout = time)
         }),
     Spec::new("dir")

@@ -2,11 +2,13 @@
 //! in its line.
 
 use std::fs;
+use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use standin_core::gossip::Config;
 use standin_core::gossip::config::{BUS_ABOVE, PORT, Role, TlsPort};
+use standin_core::gossip::data_nodes::DataNodes;
 use standin_core::text::{Problem, Problems, decode};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
@@ -42,9 +44,20 @@ impl Settings {
 /// # Errors
 /// Everything that keeps a daemon from starting, for a person to read.
 pub fn read(file: &Path) -> Result<Settings, String> {
+    read_all(file).map(|(settings, _)| settings)
+}
+
+/// As [`read`], with the options that [`Settings`] has no fields for.
+pub(crate) fn read_all(file: &Path) -> Result<(Settings, DataNodes), String> {
     let shown = file.display().to_string();
-    let bytes = fs::read(file)
-        .map_err(|error| format!("{shown}: {error}\n`standind --gossip-template` prints a template"))?;
+    let bytes = fs::read(file).map_err(|error| {
+        let hint = if error.kind() == ErrorKind::PermissionDenied {
+            "the service needs the group standin-witness and mode 640 on this file, and on its TLS files"
+        } else {
+            "`standind --gossip-template` prints a template"
+        };
+        format!("{shown}: {error}\n{hint}")
+    })?;
     let folder = match file.parent() {
         Some(folder) if !folder.as_os_str().is_empty() => folder,
         _ => Path::new("."),
@@ -64,11 +77,11 @@ pub fn read(file: &Path) -> Result<Settings, String> {
 /// # Errors
 /// All that is wrong with it, in the order of its lines.
 pub fn parse(text: &str, folder: &Path) -> Result<Settings, Problems> {
-    parse_with(text, folder, PathBuf::new())
+    parse_with(text, folder, PathBuf::new()).map(|(settings, _)| settings)
 }
 
 /// As [`parse`], with another default of `dir`.
-fn parse_with(text: &str, folder: &Path, dir: PathBuf) -> Result<Settings, Problems> {
+fn parse_with(text: &str, folder: &Path, dir: PathBuf) -> Result<(Settings, DataNodes), Problems> {
     let (table, errors) = DeTable::parse_recoverable(text);
     let mut found: Vec<Problem> = errors.iter().map(|error| misspelt(text, error)).collect();
     let torn: Vec<usize> = found.iter().map(|problem| problem.line).collect();
@@ -77,8 +90,11 @@ fn parse_with(text: &str, folder: &Path, dir: PathBuf) -> Result<Settings, Probl
         adopts_endpoint: true,
         ..Config::new(IpAddr::from([0, 0, 0, 0]), PORT)
     };
+    let mut data_nodes = DataNodes::default();
+    data_nodes.adopts_timeout = true;
     let mut parsed = ParsedOptions {
         config,
+        data_nodes,
         bus_port: None,
         stands: false,
         dir,
@@ -119,9 +135,9 @@ fn masked(text: &str) -> String {
     masked
 }
 
-fn finish(parsed: ParsedOptions, folder: &Path) -> Settings {
+fn finish(parsed: ParsedOptions, folder: &Path) -> (Settings, DataNodes) {
     let files = files(&parsed.tls, folder);
-    let ParsedOptions { mut config, bus_port, stands, dir, tls, metrics } = parsed;
+    let ParsedOptions { mut config, data_nodes, bus_port, stands, dir, tls, metrics } = parsed;
     config.tls =
         tls.port.map(|port| TlsPort { port, announce_port: tls.announce_port, cluster: tls.cluster });
     let (_, below) = below_bus(&config, &tls);
@@ -129,7 +145,7 @@ fn finish(parsed: ParsedOptions, folder: &Path) -> Settings {
     if let Role::Replica { stands: it } = &mut config.role {
         *it = stands;
     }
-    Settings { config, dir: folder.join(dir), tls: files, metrics }
+    (Settings { config, dir: folder.join(dir), tls: files, metrics }, data_nodes)
 }
 
 /// The files of TLS, if they are named.

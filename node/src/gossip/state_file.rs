@@ -14,6 +14,7 @@ use nix::fcntl::Flock;
 use standin_core::host::FileError;
 use tokio::sync::Mutex;
 
+use crate::os::blocking::on_file;
 use crate::os::lockfile::{self, LockError};
 use crate::runtime::jobs::files;
 
@@ -84,7 +85,12 @@ impl StateFile {
         let lock = |file: &tokio::fs::File| {
             lockfile::lock(file.as_fd().try_clone_to_owned()?.into()).map_err(io::Error::from)
         };
-        files::replace(&self.path, content, lock, |new| *held = new).await
+        let mut old = None;
+        let keep = |new| old = Some(std::mem::replace(&mut *held, new));
+        let written = files::replace(&self.path, content, lock, keep).await;
+        // Closing the old file frees its blocks, which waits for the disk.
+        let _ = on_file(&self.path, move |_| drop(old)).await;
+        written
     }
 }
 

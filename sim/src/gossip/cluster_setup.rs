@@ -5,6 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::rc::Rc;
 
 use standin_core::gossip::config::Role;
+use standin_core::gossip::data_nodes::DataNodes;
 use standin_core::gossip::types::NodeId;
 use standin_core::gossip::{Config, Gossip, Names};
 use standin_core::time::Duration;
@@ -36,6 +37,8 @@ pub struct Cluster {
     pub(super) fresh: bool,
     /// Hosts that never stand for election.
     pub(super) no_failover: Vec<u32>,
+    /// How witnesses get their node timeout.
+    pub(super) witness_timeout: WitnessTimeout,
     /// What operators and clients did.
     pub(super) operator_log: RefCell<OperatorLog>,
 }
@@ -51,6 +54,16 @@ pub(super) enum InitialRole {
     Witness(u16),
     /// A master without slots.
     Spare,
+}
+
+/// The node timeout in a witness's configuration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum WitnessTimeout {
+    /// That of the other nodes.
+    Same,
+    /// None: it starts with the default, and asks the masters.
+    Adopted,
+    Fixed(Duration),
 }
 
 /// The state file.
@@ -162,8 +175,15 @@ impl Boot<Gossip> for Cluster {
         config.no_failover = self.no_failover.contains(&host.0);
         if matches!(self.place(host), InitialRole::Witness(_)) {
             config.role = Role::Witness;
+            config.node_timeout = match self.witness_timeout {
+                WitnessTimeout::Same => config.node_timeout,
+                WitnessTimeout::Adopted => Config::new(config.listen, config.port).node_timeout,
+                WitnessTimeout::Fixed(timeout) => timeout,
+            };
         }
-        let mut machine = Gossip::among(config, seed, self.dictionary.clone());
+        let mut data_nodes = DataNodes::default();
+        data_nodes.adopts_timeout = self.witness_timeout == WitnessTimeout::Adopted;
+        let mut machine = Gossip::among(config, seed, self.dictionary.clone()).with_data_nodes(data_nodes);
         // A host that has lost its state file has lost its disk.
         if let Ok(data) = disk.read(STATE).and(disk.read(DATA)) {
             machine.load_data(data);

@@ -79,6 +79,10 @@ pub(super) fn draw_settings(rng: &mut Rng) -> Vec<(String, String)> {
         (rng.chance(250_000), "validity-factor", "0".into()),
         (true, "repl-ping", rng.between(1, 10).to_string()),
     ]));
+    // From a copy, so that later draws stay as they were.
+    let timeout = ["same", "adopted", "adopted", "15000"][rng.clone().below(4) as usize];
+    let has_witness = settings.iter().any(|(name, _)| name == "witnesses");
+    settings.extend(settings_on([(has_witness && timeout != "same", "witness-timeout", timeout.into())]));
     settings
 }
 

@@ -92,6 +92,8 @@ impl Kit for GossipKit {
         (Plant::LossClearsAll.name(), 100),
         (Plant::WinnerForgets.name(), 200),
         (Plant::FormerVotersCount.name(), 5_000),
+        (Plant::WitnessWaitsForDisk.name(), 2_000),
+        (Plant::VoteAlwaysCounts.name(), 2_000),
     ];
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {

@@ -8,7 +8,7 @@ use standin_core::gossip::{Config, Names};
 use standin_core::rng::Rng;
 use standin_core::time::Duration;
 
-use super::cluster_setup::{Cluster, InitialRole};
+use super::cluster_setup::{Cluster, InitialRole, WitnessTimeout};
 use crate::kit::WrongSetting;
 use crate::kit_helpers::{choice, number, numbers, switch};
 use crate::plan::Setup;
@@ -20,6 +20,7 @@ pub(super) const SETTINGS: &[(&str, &str)] = &[
     ("replicas", "the number of replicas a master, 0 to 100; hosts beyond that are masters without slots"),
     ("witnesses", "the number of witnesses of each cluster, 0 to 9: the last hosts, with a slot each"),
     ("node-timeout", "milliseconds, 100 to 600000"),
+    ("witness-timeout", "the witnesses' node timeout: same, adopted, or milliseconds, 100 to 600000"),
     ("persistence", "none, rdb or aof: what a node has of its keys after a restart"),
     ("start", "formed or fresh"),
     ("names", "host or random: what the names of a formed cluster's nodes begin with"),
@@ -63,6 +64,7 @@ impl Default for Cluster {
             names,
             fresh: false,
             no_failover,
+            witness_timeout: WitnessTimeout::Same,
             operator_log,
         }
     }
@@ -106,6 +108,13 @@ impl Cluster {
             "witnesses" => shape.witnesses = number(value, 0..=9)?,
             "node-timeout" => {
                 config.node_timeout = Duration::from_millis(number(value, 100..=600_000)?.into());
+            }
+            "witness-timeout" => {
+                self.witness_timeout = match value {
+                    "same" => WitnessTimeout::Same,
+                    "adopted" => WitnessTimeout::Adopted,
+                    _ => WitnessTimeout::Fixed(Duration::from_millis(number(value, 100..=600_000)?.into())),
+                }
             }
             "persistence" => {
                 config.persistence = match value {

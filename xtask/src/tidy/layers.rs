@@ -39,6 +39,7 @@ const SHARED: &[&str] = &[
 const WORDS: &[&str] = &[
     "gossip::table",
     "gossip::config",
+    "gossip::data_nodes",
     "gossip::plant",
     "gossip::notice",
     "gossip::types",

@@ -62,11 +62,15 @@ fn getuser(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     Ok(())
 }
 
-/// `ACL DELUSER name …`
-fn deluser(_: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+/// `ACL DELUSER name …`: disconnects these guests. It deletes no user, since none is stored here.
+fn deluser(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     if call.words[2..].iter().any(|name| name == USER.as_bytes()) {
         return refuse("The 'default' user cannot be removed");
     }
+    let names = &call.words[2..];
+    machine.revoke(call.out, |client| {
+        client.login.forwarded.as_ref().is_some_and(|it| names.contains(&it.user))
+    });
     call.integer(0)
 }
 

@@ -37,19 +37,24 @@ const NO_ACL_FILE: Canned = Error(
      SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis configuration file set) in \
      order to store users in the Redis configuration.",
 );
+const NO_USERS: Canned = Error(
+    "ERR A standin node stores no users: it applies those of the masters. To change its own password, use \
+     CONFIG SET requirepass.",
+);
 
+/// A success here must be true of a node without keys: there is nothing to save, purge or reset.
+///
 /// A row whose name has a `|` belongs to that family.
 pub(super) static CANNED: &[CommandSpec] = &[
     says("acl|help", 2, N, Help),
     says("acl|load", 2, A, NO_ACL_FILE),
     says("acl|save", 2, A, NO_ACL_FILE),
-    // The nodes with data decide which users may log in.
-    says("acl|setuser", -3, A, OK),
+    says("acl|setuser", -3, A, NO_USERS),
     says("bgrewriteaof", 1, A, Status("Background append only file rewriting started")),
     says("bgsave", -1, A, Saved("Background saving started")),
     says("client|capa", -3, N, OK),
     says("client|help", 2, N, Help),
-    says("client|import-source", 3, N, OK),
+    says("client|import-source", 3, N, Error("ERR Server is not in import mode")),
     says("cluster|cancelslotmigrations", 2, A, Error("ERR No migrations ongoing")),
     says("cluster|getslotmigrations", 2, A, EmptyList),
     says("cluster|help", 2, N, Lines(include_str!("cluster_help.txt"))),
@@ -57,7 +62,6 @@ pub(super) static CANNED: &[CommandSpec] = &[
     says("command|help", 2, N, Help),
     says("commandlog|help", 2, N, Help),
     says("config|help", 2, N, Help),
-    says("config|resetstat", 2, A, OK),
     says("function|help", 2, N, Help),
     says("function|kill", 2, N, NOT_BUSY),
     says("latency|doctor", 2, A, Text("Latency is not monitored: this node stores no keys.\n")),

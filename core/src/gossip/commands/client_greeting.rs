@@ -99,10 +99,11 @@ pub(super) fn quit(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
 pub(super) fn reset(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     machine.discard(call.link);
     machine.clients.unsubscribe_all(call.link);
+    let rights = machine.anonymous_rights();
     if let Some(client) = machine.clients.all.get_mut(&call.link) {
         client.resp = Resp::Two;
         client.name.clear();
-        client.login = Login::new(machine.config.password.is_none());
+        client.login = Login::new(rights);
         client.database = 0;
         client.readonly = false;
         client.asking = false;

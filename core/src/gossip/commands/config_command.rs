@@ -1,6 +1,7 @@
 //! CONFIG: the options that Redis lets an operator see and change at run time.
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -15,13 +16,15 @@ use super::CLIENTS_MAX;
 use super::command_spec::{CommandSpec, Flags};
 use super::command_table::{A, admin, sub};
 use super::glob_pattern::{PATTERN_MAX, glob};
-use super::login::{Rights, refuse_guest};
+use super::login::refuse_guest;
 use super::request::{Outcome, Request, SYNTAX_ERROR, refuse, shown};
+use super::statistics::Statistics;
 use crate::machine::{JobId, Outbox};
 use crate::time::{Duration, Instant};
 
 pub(super) static CONFIG: &[CommandSpec] = &[
     admin("config|get", -3, get),
+    admin("config|resetstat", 2, resetstat),
     // Its answer comes later, which a transaction's cannot.
     CommandSpec { flags: A.union(Flags::NO_MULTI), ..sub("config|rewrite", 2, rewrite) },
     admin("config|set", -4, set),
@@ -63,6 +66,7 @@ fn yes(on: bool) -> String {
     String::from(if on { "yes" } else { "no" })
 }
 
+const NODE_TIMEOUT: &str = "cluster-node-timeout";
 const INT_MAX: u64 = i32::MAX as u64;
 const PORT_MAX: u64 = u16::MAX as u64;
 
@@ -74,7 +78,7 @@ fn unless_zero(port: u64) -> Option<u16> {
 /// Of Redis' options those that mean something here, and a few that clients look for.
 static SETTINGS: &[Setting] = &[
     Setting {
-        name: "cluster-node-timeout",
+        name: NODE_TIMEOUT,
         tell: |config| (config.node_timeout.0 / 1_000).to_string(),
         change: Change::Number(0, i64::MAX as u64, |config, millis| {
             config.node_timeout = Duration(millis.saturating_mul(1_000));
@@ -208,7 +212,7 @@ const FORMER: [(&str, &str); 4] = [
 ];
 
 /// What Redis 7.0 lets an operator change about keys: how they are stored, copied, watched and tidied.
-/// Without keys it is as good as done, and a tool that sets it on all nodes goes on to the next.
+/// Clients set these on all masters. Here they apply to no key, and are only kept for CONFIG GET.
 /// Not the options that guard a node, or say which clients may connect to it.
 const MOOT: &str = "\
     active-defrag-cycle-max active-defrag-cycle-min active-defrag-ignore-bytes active-defrag-max-scan-fields \
@@ -231,6 +235,20 @@ const MOOT: &str = "\
     slave-serve-stale-data slowlog-log-slower-than slowlog-max-len stop-writes-on-bgsave-error \
     stream-node-max-bytes stream-node-max-entries tracking-table-max-keys zset-max-listpack-entries \
     zset-max-listpack-value zset-max-ziplist-entries zset-max-ziplist-value";
+
+/// Bytes of a value of one of those.
+const MOOT_VALUE_MAX: usize = 1 << 10;
+
+/// The values that were set for options in [`MOOT`].
+#[derive(Clone, Default)]
+pub(super) struct KeyOptions(BTreeMap<&'static str, String>);
+
+/// Without the values: `masterauth` is a password.
+impl core::fmt::Debug for KeyOptions {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        f.debug_set().entries(self.0.keys()).finish()
+    }
+}
 
 fn hostname(word: &[u8]) -> Result<Option<Box<str>>, &'static str> {
     if word.len() >= 256 {
@@ -266,16 +284,24 @@ fn get(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     if patterns.iter().any(|pattern| pattern.len() > PATTERN_MAX) {
         return refuse("too long a pattern");
     }
+    let changed = &machine.clients.key_options.0;
     let names = SETTINGS.iter().map(|setting| setting.name).chain(FORMER.map(|(former, _)| former));
+    let names = names.filter(|name| !changed.contains_key(name)).chain(changed.keys().copied());
     let config = Config {
         preferred_endpoint: machine.preferred_endpoint(),
         adopts_endpoint: false,
         ..machine.config.clone()
     };
     let told: Vec<(&str, String)> = names
-        .filter(|name| *name != "requirepass" || machine.rights(call) == Rights::Operator)
+        .filter(|name| {
+            !matches!(*name, "requirepass" | "masterauth" | "primaryauth") || machine.is_operator(call)
+        })
         .filter(|name| patterns.iter().any(|pattern| matches(pattern, name.as_bytes())))
-        .filter_map(|name| Some((name, (find(name.as_bytes())?.tell)(&config))))
+        .filter_map(|name| {
+            let value =
+                changed.get(name).cloned().or_else(|| Some((find(name.as_bytes())?.tell)(&config)))?;
+            Some((name, value))
+        })
         .collect();
     let mut reply = call.reply();
     reply.map(told.len());
@@ -297,16 +323,24 @@ fn set(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
         return refuse(SYNTAX_ERROR);
     }
     let mut config = machine.config.clone();
+    let mut key_options = machine.clients.key_options.clone();
     let mut seen: Vec<&str> = Vec::new();
     for pair in call.words[2..].chunks(2) {
         let name = shown(&pair[0]);
-        if !machine.keeps_data() && MOOT.split(' ').any(|moot| is(&pair[0], moot)) {
+        if let Some(moot) = MOOT.split(' ').find(|moot| is(&pair[0], moot) && !machine.keeps_data()) {
+            if pair[1].len() > MOOT_VALUE_MAX {
+                return refuse(format!(
+                    "CONFIG SET failed (possibly related to argument '{name}') - argument must have at most \
+                     {MOOT_VALUE_MAX} bytes"
+                ));
+            }
+            key_options.0.insert(moot, String::from_utf8_lossy(&pair[1]).into_owned());
             continue;
         }
         let Some(setting) = find(&pair[0]) else {
             return refuse(format!("Unknown option or number of arguments for CONFIG SET - '{name}'"));
         };
-        if machine.rights(call) != Rights::Operator {
+        if !machine.is_operator(call) {
             return refuse_guest("config|set");
         }
         let changed = if seen.contains(&setting.name) {
@@ -319,7 +353,18 @@ fn set(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
         }
         seen.push(setting.name);
     }
+    if seen.contains(&NODE_TIMEOUT) {
+        machine.timeout_was_set();
+    }
+    machine.clients.key_options = key_options;
     machine.reconfigure(config);
+    call.ok()
+}
+
+fn resetstat(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    let clients = &mut machine.clients;
+    clients.statistics = Statistics { accepted_before: clients.accepted, ..Statistics::default() };
+    (clients.refused, clients.requests) = (0, 0);
     call.ok()
 }
 
@@ -349,7 +394,9 @@ fn rewrite(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     if !machine.config.has_file {
         return refuse("The server is running without a config file");
     }
-    let job = machine.keep_settings(call.out, machine.config.changeable());
+    let mut settings = machine.config.changeable();
+    settings.retain(|(name, _)| name != NODE_TIMEOUT || !machine.data_nodes.adopts_timeout);
+    let job = machine.keep_settings(call.out, settings);
     machine.clients.wait_for(call.link, job);
     Ok(())
 }

@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt::Write as _;
 
-use super::super::config::Server;
+use super::super::config::{Role, Server};
 use super::super::machine::Gossip;
 use super::super::resp::is;
 use super::CLIENTS_MAX;
@@ -28,7 +28,7 @@ const SECTIONS: [Section; 11] = [
     ("CPU", processor, ""),
     ("Commandstats", commands, ""),
     ("Errorstats", errors, ""),
-    ("Cluster", |_, _, _| (), "cluster_enabled:1"),
+    ("Cluster", vote, "cluster_enabled:1"),
     ("Keyspace", keyspace, ""),
 ];
 
@@ -110,6 +110,22 @@ fn server(machine: &Gossip, call: &Request<'_>, text: &mut String) {
     line!(text, "server_time_usec:{}", machine.wall.millis(call.now) * 1_000);
     line!(text, "uptime_in_seconds:{uptime}");
     line!(text, "uptime_in_days:{}", uptime / 86_400);
+}
+
+/// Whether a witness's vote counts, and each problem with its remedy.
+fn vote(machine: &Gossip, _: &Request<'_>, text: &mut String) {
+    if machine.config.role != Role::Witness {
+        return;
+    }
+    line!(text, "standin_vote_counts:{}", u8::from(machine.vote_counts()));
+    for problem in machine.vote_problems() {
+        // Client libraries take a value with `:` or `=` apart.
+        let remedy = format!("{problem}").replace(':', " ");
+        line!(text, "standin_problem_{}:{remedy}", problem.kind().replace('-', "_"));
+    }
+    let masters =
+        machine.masters_timeout().map_or_else(|| "unknown".into(), |it| format!("{}", it.0 / 1_000));
+    line!(text, "standin_masters_node_timeout:{masters}");
 }
 
 fn persistence(machine: &Gossip, _: &Request<'_>, text: &mut String) {
@@ -208,7 +224,8 @@ fn processor(machine: &Gossip, _: &Request<'_>, text: &mut String) {
 
 fn stats(machine: &Gossip, _: &Request<'_>, text: &mut String) {
     let traffic = machine.traffic();
-    line!(text, "total_connections_received:{}", machine.clients.accepted);
+    let accepted = machine.clients.accepted - machine.clients.statistics.accepted_before;
+    line!(text, "total_connections_received:{accepted}");
     line!(text, "total_commands_processed:{}", machine.clients.requests);
     line!(text, "total_net_input_bytes:{}", machine.clients.statistics.bytes_in);
     line!(text, "total_net_output_bytes:{}", machine.clients.statistics.bytes_out);

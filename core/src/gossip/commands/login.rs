@@ -1,7 +1,8 @@
 //! Which clients may log in, and what each may do then.
 //!
 //! The file's password makes an operator, under any user name. Other names and passwords are tried at nodes
-//! with data: a client that one of them accepts is a guest, and cannot change the cluster or this node.
+//! with data: a client that one of them accepts is a guest. It has the `permissions` that it has there, but
+//! cannot change the cluster or this node.
 
 use alloc::format;
 use alloc::string::String;
@@ -24,10 +25,23 @@ pub(super) enum Verdict {
     NoAnswer,
 }
 
-/// What a client may do.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// A user's name and password.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Credentials {
+    pub(super) user: Vec<u8>,
+    pub(super) password: Vec<u8>,
+}
+
+impl core::fmt::Debug for Credentials {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        f.debug_struct("Credentials").field("user", &shown(&self.user)).finish_non_exhaustive()
+    }
+}
+
+/// What a client may do, from least to most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) enum Rights {
+pub(in super::super) enum Rights {
     None,
     Guest,
     Operator,
@@ -39,14 +53,21 @@ pub(super) enum Rights {
 pub(super) struct Login {
     pub(super) rights: Rights,
     user: Option<String>,
+    /// What a guest logged in with: it is checked again and again.
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(super) forwarded: Option<Credentials>,
     /// Whether another node accepts what the postponed request says.
     pub(super) verdict: Option<Verdict>,
 }
 
 impl Login {
-    /// A client that has said nothing yet, at a node that is open to all or has a password.
-    pub(super) const fn new(is_open: bool) -> Self {
-        Self { rights: if is_open { Rights::Operator } else { Rights::None }, user: None, verdict: None }
+    /// A client that has not logged in.
+    pub(super) const fn new(rights: Rights) -> Self {
+        Self { rights, user: None, forwarded: None, verdict: None }
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.forwarded.as_ref().map_or(0, |login| login.user.len() + login.password.len())
     }
 
     pub(super) fn user(&self) -> &str {
@@ -81,23 +102,42 @@ fn credentials<'a>(command: &str, words: &'a [Vec<u8>]) -> Option<(&'a [u8], &'a
 /// A client that is refused keeps the rights that it had.
 pub(super) fn log_in(machine: &mut Gossip, call: &Request<'_>, user: &[u8], password: &[u8]) -> Outcome {
     let (is_open, by_file) = (machine.config.password.is_none(), machine.file_admits(call, user, password));
+    let anonymous = machine.anonymous_rights();
     let Some(login) = machine.clients.all.get_mut(&call.link).map(|it| &mut it.login) else { return Ok(()) };
     let verdict = login.verdict.take();
     if verdict != Some(Verdict::Accepted) && !by_file {
         let names_no_user = call.words.len() == 2;
         return refuse_with_code(if verdict == Some(Verdict::NoAnswer) {
             "TRYAGAIN This standin node reaches no master that could check the login."
-        } else if is_open && names_no_user {
+        } else if anonymous != Rights::None && names_no_user {
             "ERR AUTH <password> called without any password configured for the default user. Are you sure \
              your configuration is correct?"
         } else {
             "WRONGPASS invalid username-password pair or user is disabled."
         });
     }
-    login.rights = if by_file || is_open { Rights::Operator } else { Rights::Guest };
+    login.forwarded = (!by_file).then(|| Credentials { user: user.into(), password: password.into() });
+    login.rights = match (by_file, is_open) {
+        (false, _) => Rights::Guest,
+        (true, false) => Rights::Operator,
+        (true, true) => anonymous,
+    };
     // The user's name stands between blanks in CLIENT LIST.
     login.user = Some(shown(user).replace(|letter: char| letter <= ' ', "_"));
+    if by_file && login.rights == Rights::Guest {
+        machine.clients.unsubscribe_all(call.link);
+    }
     Ok(())
+}
+
+/// As in Redis, these commands are open to all.
+pub(super) fn needs_no_login(row: &CommandSpec) -> bool {
+    matches!(row.name, "auth" | "hello" | "quit" | "reset")
+}
+
+/// Whether a command changes what the state file holds.
+pub(super) fn changes_cluster(row: &CommandSpec) -> bool {
+    row.name.starts_with("cluster|") && needs_operator(row)
 }
 
 /// Whether a command changes the cluster, this node or other clients.
@@ -105,7 +145,7 @@ fn needs_operator(row: &CommandSpec) -> bool {
     match row.name.split_once('|') {
         Some(("cluster", "count-failure-reports" | "flushslot" | "replicas" | "slaves")) => false,
         Some(("cluster", _)) => row.flags.contains(Flags::ADMIN) && row.canned.is_none(),
-        Some(("client", "kill" | "pause" | "unpause") | ("config", "rewrite")) => true,
+        Some(("client", "kill" | "pause" | "unpause") | ("config", "rewrite") | ("acl", "deluser")) => true,
         _ => false,
     }
 }
@@ -118,21 +158,42 @@ pub(super) fn refuse_guest(command: &str) -> Outcome {
 impl Gossip {
     /// Without a password it is as in Redis: any will do for the user `default`, if that is named.
     fn file_admits(&self, call: &Request<'_>, user: &[u8], password: &[u8]) -> bool {
-        self.config.password.as_ref().map_or(user == b"default" && call.words.len() > 2, |it| it.is(password))
+        match &self.config.password {
+            Some(own) => own.is(password),
+            None => user == b"default" && call.words.len() > 2 && self.anonymous_rights() != Rights::None,
+        }
     }
 
-    pub(super) fn rights(&self, call: &Request<'_>) -> Rights {
+    /// What a client may do before it logs in.
+    pub(in super::super) fn anonymous_rights(&self) -> Rights {
+        match self.config.password {
+            Some(_) => Rights::None,
+            None => self.questions.anonymous.unwrap_or(Rights::Operator),
+        }
+    }
+
+    /// Whether a client may change this node. Where everyone may, a guest may too, as far as its permissions go.
+    pub(super) fn is_operator(&self, call: &Request<'_>) -> bool {
+        self.rights(call).max(self.anonymous_rights()) == Rights::Operator
+    }
+
+    fn rights(&self, call: &Request<'_>) -> Rights {
         self.clients.all.get(&call.link).map_or(Rights::None, |client| client.login.rights)
     }
 
     /// Refuses a command that this client may not ask for.
     pub(super) fn check_rights(&self, call: &Request<'_>, row: &CommandSpec) -> Outcome {
         match self.rights(call) {
-            Rights::None if !matches!(row.name, "auth" | "hello" | "quit" | "reset") => {
+            Rights::None if !needs_no_login(row) => {
                 let because = if row.is_exec() { "EXECABORT Transaction discarded because of: " } else { "" };
-                refuse_with_code(format!("{because}NOAUTH Authentication required."))
+                let hint = if self.config.password.is_some() {
+                    ""
+                } else {
+                    " This standin node needs `requirepass`."
+                };
+                refuse_with_code(format!("{because}NOAUTH Authentication required.{hint}"))
             }
-            Rights::Guest if needs_operator(row) => refuse_guest(row.name),
+            Rights::Guest if needs_operator(row) && !self.is_operator(call) => refuse_guest(row.name),
             Rights::None | Rights::Guest | Rights::Operator => Ok(()),
         }
     }
@@ -145,11 +206,10 @@ impl Gossip {
         if login.0.len() + login.1.len() > CREDENTIALS_MAX || !client.plain && !self.config.is_tls_cluster() {
             return false;
         }
-        let verdict = client.login.verdict;
-        if verdict == Some(Verdict::Accepted) || self.file_admits(call, login.0, login.1) {
-            self.ask_if_due(call.now, call.out, Some(login));
+        if client.login.verdict.is_some() || self.file_admits(call, login.0, login.1) {
             return false;
         }
-        verdict.is_none() && self.try_login(call.now, call.out, call.link, login)
+        let login = Credentials { user: login.0.into(), password: login.1.into() };
+        self.try_login(call.now, call.out, call.link, &login)
     }
 }

@@ -7,8 +7,8 @@
 //! manual failover holds its write, while an operator has it wait, while the settings it wants kept
 //! are being written, and once it was told more than [`SPENT_MAX`] in one go.
 //!
-//! Each file handles one family of commands. `canned` has the fixed replies, `login` decides who may run what, and
-//! `peer_questions` queries data nodes for information that the bus does not carry.
+//! Each file handles one family of commands. `canned` has the fixed replies, `login` and `permissions` decide
+//! who may run what, and `peer_questions` queries data nodes for information that the bus does not carry.
 
 mod acl;
 mod canned;
@@ -32,6 +32,7 @@ mod key_commands;
 mod login;
 mod newer_commands;
 mod peer_questions;
+mod permissions;
 mod pubsub;
 mod redirection;
 mod register_commands;
@@ -51,6 +52,7 @@ use self::client_tracking::Tracking;
 use self::command_spec::{CommandSpec, Flags};
 use self::login::{Login, Rights};
 pub(super) use self::peer_questions::PeerQuestions;
+use self::permissions::Permissions;
 use self::pubsub::Subscriptions;
 use self::replica_commands::Replica;
 use self::request::{Outcome, Refusal, Request, refuse, refuse_with_code, shown};
@@ -74,8 +76,7 @@ const KEPT_MAX: usize = 64 << 20;
 const KEPT_EACH: usize = 4 << 10;
 
 /// What clients are told where Redis would have ended.
-const CANNOT_SAVE: &str = "MISCONF The state file cannot be written: this node takes no part in the \
-                           cluster until it can. Its log says why.";
+const CANNOT_SAVE: &str = "MISCONF The state file cannot be written. This node's log says why.";
 
 /// A client.
 #[derive(Clone, Debug)]
@@ -109,6 +110,9 @@ pub(super) struct Client {
     postponed: Option<Postponed>,
     /// The job whose end is its answer.
     awaits: Option<JobId>,
+    /// A reply that waits for the save with this number.
+    #[cfg_attr(feature = "serde", serde(default))]
+    unsaved_reply: Option<(u64, Vec<u8>)>,
     subscriptions: Subscriptions,
     /// Whether it wants answers.
     answers: ReplyMode,
@@ -136,6 +140,8 @@ impl Client {
             + queued
             + watched
             + self.name.len()
+            + self.login.bytes()
+            + self.unsaved_reply.as_ref().map_or(0, |(_, reply)| reply.len())
             + self.library.iter().map(Vec::len).sum::<usize>()
             + followed
     }
@@ -169,6 +175,11 @@ pub(super) struct Clients {
     requests: u64,
     #[cfg_attr(feature = "serde", serde(skip))]
     statistics: Statistics,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    permissions: Permissions,
+    /// Options about keys that CONFIG SET has changed. One of them is a password.
+    #[cfg_attr(feature = "serde", serde(skip))]
+    key_options: config_command::KeyOptions,
     /// When a client last asked for a save.
     #[cfg_attr(feature = "serde", serde(default))]
     saved: Instant,
@@ -181,7 +192,7 @@ impl Clients {
         now: Instant,
         link: LinkId,
         (from, local): (&Endpoint, &Endpoint),
-        is_open: bool,
+        rights: Rights,
         plain: bool,
     ) -> bool {
         if self.all.len() >= CLIENTS_MAX {
@@ -194,7 +205,7 @@ impl Clients {
             requests: Requests::new(),
             resp: Resp::Two,
             name: Vec::new(),
-            login: Login::new(is_open),
+            login: Login::new(rights),
             library: Default::default(),
             activity: Activity { since: now, last: now, ..Activity::default() },
             plain,
@@ -207,6 +218,7 @@ impl Clients {
             watched: Vec::new(),
             postponed: None,
             awaits: None,
+            unsaved_reply: None,
             subscriptions: Subscriptions::default(),
             answers: ReplyMode::default(),
             tracking: None,
@@ -223,6 +235,7 @@ impl Clients {
         let Some(client) = self.all.remove(&link) else { return false };
         self.kept -= client.kept;
         self.waiting.remove(&link);
+        self.permissions.waiting.remove(&link);
         true
     }
 
@@ -286,13 +299,15 @@ impl Gossip {
     /// Serves what a client asked, as far as it may be served now.
     fn serve_requests(&mut self, now: Instant, out: &mut Outbox<Self>, link: LinkId) {
         self.clients.waiting.remove(&link);
+        self.clients.permissions.waiting.remove(&link);
         let waits = loop {
             let away = self.must_turn_away(link);
             if self.is_saving() && !away || self.clients.spent > SPENT_MAX {
                 break true;
             }
+            self.send_saved_reply(link);
             let Some(client) = self.clients.all.get_mut(&link) else { return };
-            if client.awaits.is_some() {
+            if client.awaits.is_some() || client.unsaved_reply.is_some() {
                 break true;
             }
             client.requests.strange(client.login.rights == Rights::None);
@@ -325,12 +340,21 @@ impl Gossip {
         let kept = client.weigh();
         clients.kept = clients.kept - client.kept + kept;
         client.kept = kept;
-        if waits && !self.questions.queued.contains(&link) {
+        if waits && !self.questions.queued.contains(&link) && !clients.permissions.waiting.contains(&link) {
             // The client may have no request left: the next look finds that out.
             clients.waiting.insert(link);
         }
         if kept > UNREAD_MAX || clients.kept > KEPT_MAX && kept > KEPT_EACH {
             self.give_up(out, link);
+        }
+    }
+
+    fn send_saved_reply(&mut self, link: LinkId) {
+        let held = self.clients.all.get(&link).and_then(|client| client.unsaved_reply.as_ref());
+        if held.is_some_and(|&(save, _)| self.is_saved(save))
+            && let Some((_, reply)) = self.clients.all.get_mut(&link).and_then(|it| it.unsaved_reply.take())
+        {
+            self.answer(link, reply);
         }
     }
 
@@ -381,6 +405,8 @@ impl Gossip {
         link: LinkId,
         words: Vec<Vec<u8>>,
     ) -> Option<Postponed> {
+        // A save that is due already is not this request's.
+        self.save_in_background();
         let client = self.clients.all.get(&link)?;
         let resp = client.resp;
         let queues = client.transaction.is_some();
@@ -412,7 +438,10 @@ impl Gossip {
             }
         }
         if self.wants_answer(link) {
-            self.answer(link, bytes);
+            match self.save_in_background().zip(self.clients.all.get_mut(&link)) {
+                Some((save, client)) => client.unsaved_reply = Some((save, bytes)),
+                None => self.answer(link, bytes),
+            }
         }
         if self.clients.leaving.take() == Some(link) {
             self.end_client(link);
@@ -440,6 +469,18 @@ impl Gossip {
                 self.discard(call.link);
             }
             return refuse_with_code(error);
+        }
+        match self.awaits_permission(call, row) {
+            Ok(false) => {}
+            Ok(true) => return Ok(Admission::Postponed { writes: false }),
+            Err(Refusal(why)) if row.is_exec() => {
+                self.discard(call.link);
+                return refuse_with_code(format!("EXECABORT Transaction discarded because of: {why}"));
+            }
+            Err(refusal) => return Err(refusal),
+        }
+        if self.save_has_failed() && !self.keeps_data() && login::changes_cluster(row) {
+            return refuse_with_code(CANNOT_SAVE);
         }
         if self.only_listens(call.link) && !row.flags.contains(Flags::WHILE_LISTENING) {
             let name = row.name;

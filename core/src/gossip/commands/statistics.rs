@@ -41,6 +41,8 @@ pub(super) struct Statistics {
     pub(super) errors: BTreeMap<String, u64>,
     pub(super) bytes_in: usize,
     pub(super) bytes_out: usize,
+    /// Clients that had connected before CONFIG RESETSTAT.
+    pub(super) accepted_before: u64,
 }
 
 impl Statistics {

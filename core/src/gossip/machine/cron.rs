@@ -38,6 +38,7 @@ impl Gossip {
             self.prune_links(now, out);
             if !self.keeps_data() {
                 self.check_reachability(now, out);
+                self.check_vote(now, out);
             }
         }
         let suspected = self.mark_silent_nodes(now, out, &due);

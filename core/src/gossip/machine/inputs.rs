@@ -73,7 +73,7 @@ impl Gossip {
             return self.data_bytes(now, out, link, bytes);
         }
         if self.links.get(link).is_none() {
-            self.question_bytes(out, link, bytes);
+            self.question_bytes(now, out, link, bytes);
             return self.client_bytes(now, out, link, bytes);
         }
         self.traffic.bytes_received += bytes.len() as u64;
@@ -99,9 +99,9 @@ impl Gossip {
                 self.accept(now, out, link, (&from, &local));
             }
             LinkInput::Accepted { port: port @ (CLIENTS | TLS_CLIENTS), from, local, .. } => {
-                let is_open = self.config.password.is_none();
+                let rights = self.anonymous_rights();
                 let plain = port == CLIENTS;
-                if !self.clients.accepted(now, link, (&from, &local), is_open, plain) {
+                if !self.clients.accepted(now, link, (&from, &local), rights, plain) {
                     self.refuse_client(out, link);
                 }
             }
@@ -115,7 +115,7 @@ impl Gossip {
             return self.lose_master(out);
         }
         if self.questions.is_link(link) {
-            return self.question_ended(link);
+            return self.question_ended(now, out, link);
         }
         self.drop_unsent(link);
         if self.clients.closed(link) {
@@ -130,7 +130,12 @@ impl Gossip {
     fn job_done(&mut self, now: Instant, out: Out<'_>, job: JobId, done: Done) {
         match done {
             Done::Read(read) => self.state_read(now, out, job, read.as_deref()),
-            Done::Wrote(wrote) => self.saved(now, out, job, wrote),
+            Done::Wrote(wrote) => {
+                if self.saved(now, out, job, wrote) {
+                    self.broadcast_pong(now);
+                }
+                self.send_saved_votes(now, out);
+            }
             Done::Kept(kept) => self.settings_kept(now, out, job, kept),
             // No other job was begun.
             Done::Scripts(_) | Done::Script(_) | Done::Address(_) | Done::Announced | Done::Lock(_) => {}

@@ -15,6 +15,7 @@
 //! | `roles.rs` `slot_ownership.rs` | masters and their replicas; slots, epochs and UPDATE |
 //! | `failure_reports.rs` `received_gossip.rs` | failure reports, setting and clearing FAIL; gossip about third nodes |
 //! | `failover.rs` `votes.rs` `replica_migration.rs` | a replica replaces its master; this node's vote; replicas that move to another master |
+//! | `vote_status.rs` | whether a witness's vote counts |
 //! | `unknown_features.rs` `receive.rs` | what later Redis versions send; handling one packet, in Redis' order |
 //! | `cron.rs` | ten times a second: connect, ping and mark silent nodes as PFAIL, visiting only nodes with work due |
 //! | `admin.rs` `inspection.rs` | operators' changes; read-only access for traces and checkers |
@@ -50,6 +51,7 @@ mod send;
 mod slot_ownership;
 mod startup;
 mod unknown_features;
+mod vote_status;
 mod votes;
 mod wall_clock;
 
@@ -74,6 +76,7 @@ use self::wall_clock::WallClock;
 use super::bus_links::BusLinks;
 use super::commands::{Clients, PeerQuestions};
 use super::config::Config;
+use super::data_nodes::DataNodes;
 use super::table::{Address, Ix, Names, Node, Table, When};
 use super::traffic::Traffic;
 use super::types::{Epoch, NodeFlags, NodeId};
@@ -99,6 +102,11 @@ use crate::timers::{Timer, Timers};
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Gossip {
     pub(super) config: Config,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) data_nodes: DataNodes,
+    /// Whether the masters are asked for their settings even if `config` adopts none.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) surveys: bool,
     pub(super) table: Table,
     pub(super) current_epoch: Epoch,
     pub(super) last_vote: Epoch,
@@ -114,6 +122,11 @@ pub struct Gossip {
     reachability: reachability::Reachability,
     #[cfg_attr(feature = "serde", serde(default))]
     data_file: data_files::DataFile,
+    #[cfg_attr(feature = "serde", serde(default))]
+    vote_status: vote_status::VoteStatus,
+    /// Votes that wait until they are on disk.
+    #[cfg_attr(feature = "serde", serde(default))]
+    unsaved_votes: Vec<votes::UnsavedVote>,
     pub(super) traffic: Traffic,
     /// What this input leaves to be done before it ends.
     todo: Todo,
@@ -177,7 +190,7 @@ bitflags::bitflags! {
         const ELECTION = 2;
         /// Save the state within a second.
         const SAVE = 4;
-        /// Save the state before anything more is said.
+        /// Save the state at once, and before anything that depends on it is sent.
         const SYNC = 8;
         /// Take the next step of a manual failover.
         const MANUAL = 16;
@@ -257,6 +270,10 @@ impl Gossip {
             questions: PeerQuestions::default(),
             reachability: reachability::Reachability::default(),
             data_file: data_files::DataFile::default(),
+            vote_status: vote_status::VoteStatus::default(),
+            unsaved_votes: Vec::new(),
+            data_nodes: DataNodes::default(),
+            surveys: false,
             traffic: Traffic::default(),
             todo: Todo::empty(),
             state_writer: StateWriter::default(),
@@ -289,5 +306,11 @@ impl Gossip {
             over: false,
             config,
         }
+    }
+
+    /// The same node, which queries the nodes with data in this way.
+    #[must_use]
+    pub fn with_data_nodes(self, data_nodes: DataNodes) -> Self {
+        Self { data_nodes, surveys: true, ..self }
     }
 }

@@ -88,9 +88,10 @@ impl Gossip {
             }
             (Body::AuthRequest, Some(by)) => self.receive_vote_request(now, out, by, &packet),
             (Body::AuthAck, Some(by)) => self.receive_vote(out, by, packet.current_epoch),
-            (Body::Update { config_epoch, id, slots }, _) => {
-                self.receive_update(out, self.table.find(&id?)?, config_epoch, slots);
-            }
+            (Body::Update { config_epoch, id, slots }, _) => match self.table.find(&id?) {
+                Some(owner) => self.receive_update(out, owner, config_epoch, slots),
+                None => self.claimed_by_stranger(now, slots),
+            },
             (Body::MfStart, Some(by)) => self.receive_mfstart(now, out, link, by),
             // Modules live in real nodes only.
             (Body::Module { .. }, _) => {}
@@ -164,6 +165,8 @@ impl Gossip {
             self.learn_own_address(now, out, way.link, kind);
             if kind == Kind::Meet && sender.is_none() {
                 self.receive_meet(now, out, way.link, packet);
+            } else if sender.is_none() {
+                self.pinged_by_stranger();
             }
             let greets = self.is_sparing() && entries.is_empty();
             let pong = match greets {

@@ -18,7 +18,7 @@ impl Gossip {
     /// The header of a message, with room for so many bytes behind it.
     pub(in super::super) fn begin(&self, kind: Kind, flags: u8, room: usize) -> Vec<u8> {
         let me = self.table.me();
-        let claim = self.table.get(self.speaks_for());
+        let (config_epoch, slots) = self.advertised_claim(self.speaks_for());
         let replica_of = me.master.map(|master| self.table.get(master).id);
         let paused = if self.manual.pauses() { PAUSED } else { 0 };
         let header = Header {
@@ -27,7 +27,7 @@ impl Gossip {
             plain_port: self.config.announced_plain_port(),
             bus_port: self.config.announced_bus_port(),
             current_epoch: self.current_epoch,
-            config_epoch: claim.epoch,
+            config_epoch,
             offset: self.offset(),
             sender: me.id,
             replica_of,
@@ -37,7 +37,7 @@ impl Gossip {
             mflags: [flags | paused, 0, 0],
         };
         let mut out = Vec::with_capacity(wire::HEADER + room);
-        wire::begin(&mut out, &header, claim.slots());
+        wire::begin(&mut out, &header, &slots);
         out
     }
 
@@ -130,12 +130,12 @@ impl Gossip {
     /// Tells a node which other one owns the slots that it claims.
     pub(super) fn send_update(&mut self, to: Ix, about: Ix) {
         let mut bytes = self.begin(Kind::Update, 0, wire::HEADER);
-        let owner = self.table.get(about);
-        let mut slots = owner.slots().clone();
+        let (epoch, slots) = self.advertised_claim(about);
+        let mut slots = slots.into_owned();
         for slot in self.table.unclaimed.iter() {
             slots.remove(slot);
         }
-        wire::push_update(&mut bytes, owner.epoch, owner.id, &slots);
+        wire::push_update(&mut bytes, epoch, self.table.get(about).id, &slots);
         self.send_to(to, Kind::Update, bytes);
     }
 

@@ -74,6 +74,7 @@ impl Gossip {
                         return self.refuse(out, StartRefusal::OtherRole { role, was });
                     }
                     self.load_state(now, out, &state);
+                    self.claim_was_loaded();
                 }
                 Err(problems) => {
                     let first = problems.iter().next();

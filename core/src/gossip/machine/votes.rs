@@ -1,13 +1,27 @@
 //! Whether a replica gets this node's vote.
 
+use alloc::vec::Vec;
+
 use super::super::notice::{NoVote, Notice};
 use super::super::plant::Plant;
 use super::super::rules::{self, Ballot};
 use super::super::table::Ix;
-use super::super::types::{Epoch, NodeFlags};
+use super::super::types::{Epoch, NodeFlags, NodeId};
 use super::super::wire::{Kind, Packet};
 use super::{Gossip, Out, Todo};
 use crate::time::Instant;
+
+/// A vote of a node that goes on talking while it saves.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct UnsavedVote {
+    /// The number of the first save that has it.
+    save: u64,
+    to: NodeId,
+    epoch: Epoch,
+    /// Made when the vote was decided: with a later epoch in its header, it would count in a later election.
+    packet: Vec<u8>,
+}
 
 impl Gossip {
     /// A replica asks for our vote.
@@ -42,22 +56,48 @@ impl Gossip {
             }
             return;
         }
+        if self.save_has_failed() && !self.waits_for_disk() {
+            return out.notice(Notice::VoteRefused { to, why: NoVote::CannotSave });
+        }
         self.last_vote = self.current_epoch;
         if let Some(at) = master {
             self.table.get_mut(at).voted = Some(now);
         }
-        out.notice(Notice::VoteGranted { to, epoch: self.current_epoch });
         if !plants.has(Plant::VoteNotPersisted) {
             self.todo |= Todo::SYNC;
         }
-        let node = self.table.get(by);
+        let (epoch, packet) = (self.current_epoch, self.begin(Kind::AuthAck, 0, 0));
+        match self.save_in_background() {
+            Some(save) => self.unsaved_votes.push(UnsavedVote { save, to, epoch, packet }),
+            None => self.send_vote(now, out, by, epoch, packet),
+        }
+    }
+
+    /// A save has ended: sends the votes that are on disk now, and withholds all if it failed.
+    pub(super) fn send_saved_votes(&mut self, now: Instant, out: Out<'_>) {
+        for vote in core::mem::take(&mut self.unsaved_votes) {
+            let Some(at) = self.table.find(&vote.to).filter(|_| !self.over) else { continue };
+            if self.is_saved(vote.save) {
+                self.send_vote(now, out, at, vote.epoch, vote.packet);
+            } else if self.save_has_failed() {
+                out.notice(Notice::VoteRefused { to: vote.to, why: NoVote::CannotSave });
+            } else {
+                self.unsaved_votes.push(vote);
+            }
+        }
+    }
+
+    fn send_vote(&mut self, now: Instant, out: Out<'_>, at: Ix, epoch: Epoch, packet: Vec<u8>) {
+        let node = self.table.get(at);
+        let to = node.id;
+        out.notice(Notice::VoteGranted { to, epoch });
         match node.inbound.filter(|_| !self.keeps_data() && !self.reaches(now, node)) {
             // Never on both links: Redis counts votes, not voters.
             Some(link) => {
                 out.notice(Notice::VoteDetoured { to });
-                self.send(link, Kind::AuthAck, self.begin(Kind::AuthAck, 0, 0));
+                self.send(link, Kind::AuthAck, packet);
             }
-            None => self.send_bare(by, Kind::AuthAck),
+            None => self.send_to(at, Kind::AuthAck, packet),
         }
     }
 }

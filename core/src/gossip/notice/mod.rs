@@ -2,8 +2,9 @@
 //!
 //! A row of the table is a notice: its name and level, its variant, in brackets what of it goes into the hash of a
 //! trace, and its text, where names are cut to eight characters. A row's place is its kind's number, which is hashed
-//! too. `why` has the causes, and `words` says how each type is hashed.
+//! too. `why` and `vote_problem` have the causes, and `words` says how each type is hashed.
 
+mod vote_problem;
 mod why;
 mod words;
 
@@ -11,6 +12,7 @@ use alloc::format;
 use alloc::string::String;
 use core::net::{IpAddr, SocketAddr};
 
+pub use self::vote_problem::VoteProblem;
 pub use self::why::{
     ClusterState, EpochCause, FailoverMode, FollowCause, ForgetCause, NoElectionCause, NoVote, PacketProblem,
     PreviousRole, StartRefusal, UnknownFeature,
@@ -138,9 +140,9 @@ notices! {
         [replica] => "holds writes for {replica:.8} to take over";
     /// A manual failover was not done in time.
     "manual-expired" Warn ManualExpired [] => "manual failover not done in time";
-    /// The state file could not be written; nothing leaves until it can.
+    /// The state file could not be written.
     "save-failed" Warn SaveFailed { error: FileError }
-        [error] => "cannot save its state: {error}; is silent until it can";
+        [error] => "cannot save its state: {error}; it does not vote until it can";
     /// The state file can be written again.
     "save-recovered" Info SaveRecovered [] => "saves its state again";
     /// A stream on the bus cannot be read; it is closed.
@@ -190,13 +192,34 @@ notices! {
     /// Other nodes have hostnames, and this one has none.
     "hostname-missing" Warn HostnameMissing [] =>
         "other nodes have hostnames: set `announce-hostname`. Until then an IPv4 address stands in for it";
-    /// Other nodes want a login, and this one is open to all.
+    /// Other nodes restrict clients without a login, and this one has no password.
     "password-missing" Warn PasswordMissing [] =>
-        "other nodes want a login, and any client may change the cluster through this one: set `requirepass`";
+        "the masters restrict clients without a login, so this node does too: set `requirepass` and restart it";
     /// This witness owns more slots than the one that it votes with.
     "slots-without-keys" Warn SlotsWithoutKeys { slots: u32 } [slots] =>
         "owns {slots} slots and stores no keys, so writes to them fail: move all but one to other \
          masters with `redis-cli --cluster reshard`";
+    /// Something is wrong with this witness.
+    "vote-problem" Warn VoteAtRisk { problem: VoteProblem } [problem] =>
+        "{}{problem}", if problem.costs_the_vote() { "this witness's vote does not count: " } else { "" };
+    /// The problems that were logged are over.
+    "vote-counts" Info VoteCounts [] => "this witness's vote counts, and it has no problems";
+    /// The masters' node timeout is used from now on.
+    "timeout-adopted" Info TimeoutAdopted { timeout: Duration }
+        [timeout] => "adopts the masters' node timeout of {timeout}";
+    /// A node has not connected since the handshake.
+    "meet-repeated" Debug MeetRepeated { id: NodeId } [id] => "{id:.8} has never connected: sends MEET again";
+    /// No master may be sent passwords. The address is that of one of them.
+    "data-nodes-missing" Warn DataNodesMissing { master: SocketAddr } [master] =>
+        "cannot check logins or the node timeout, because no master may be sent passwords: list your Redis \
+         nodes, such as {}, in `data-nodes`", master.ip();
+    /// A master refuses this node's own login, or its queries.
+    "query-refused" Warn QueryRefused { master: SocketAddr } [master] =>
+        "{master} refuses this node's queries, so its users may be refused pub/sub here: `data-node-user` must \
+         have the password `requirepass` there, and be allowed ACL DRYRUN, CONFIG GET and CLUSTER SLOTS";
+    /// Clients were disconnected because their login or permissions are no longer confirmed.
+    "access-revoked" Info AccessRevoked { clients: u32 } [clients] =>
+        "disconnected {clients} clients whose login or permissions the masters no longer confirm";
 }
 
 /// The address behind these words, or nothing.

@@ -111,6 +111,8 @@ with_texts! {
         TooSoon => "another of that master's replicas had it just now";
         /// The candidate claims a slot that another node owns by a later epoch.
         StaleSlots => "it claims a slot owned by a later epoch";
+        /// The vote could not be written to the state file.
+        CannotSave => "the state file cannot be written";
     }
 
     /// Why we replicate a master.

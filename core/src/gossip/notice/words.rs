@@ -6,7 +6,7 @@ use super::super::config::Role;
 use super::super::types::{Epoch, NodeId};
 use super::{
     ClusterState, EpochCause, FailoverMode, FollowCause, ForgetCause, NoElectionCause, NoVote, PacketProblem,
-    PreviousRole, StartRefusal, UnknownFeature,
+    PreviousRole, StartRefusal, UnknownFeature, VoteProblem,
 };
 use crate::host::FileError;
 use crate::kinds::words;
@@ -46,6 +46,7 @@ words! {
         PacketProblem::OwnMaster => [4],
         PacketProblem::Type(number) => [0x100 | u64::from(number)],
     };
+    problem: VoteProblem => [VoteProblem::KINDS.iter().take_while(|kind| **kind != problem.kind()).count() as u64];
     feature: UnknownFeature => match *feature {
         UnknownFeature::Packet(kind) => [kind.into()],
         UnknownFeature::Extension(kind) => [1 << 16 | u64::from(kind)],

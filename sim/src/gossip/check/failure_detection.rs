@@ -125,7 +125,7 @@ impl FailureDetection {
         let Some((machine, now)) = daemon(world, host) else { return };
         let Some(at) = machine.table().find(&id) else { return };
         let Some(&since) = self.failed.get(&(host, id)) else { return };
-        let patience: Duration = self.cluster.config.node_timeout.times(2);
+        let patience: Duration = machine.config().node_timeout.times(2);
         let plain = self.suspicion.is_plain(world, host);
         if plain && machine.table().get(at).is_owner() && now.since(since) + JUST <= patience {
             self.early = Some((world.now(), host, id));

@@ -136,7 +136,7 @@ impl Checker<Gossip> for Membership {
         };
         let Some((machine, now)) = daemon(world, host) else { return Ok(()) };
         self.looked += 1;
-        let limit = self.cluster.config.handshake_timeout() + Duration::from_secs(1);
+        let limit = machine.config().handshake_timeout() + Duration::from_secs(1);
         let late =
             machine.table().iter().any(|(_, node)| node.in_handshake() && now.since(node.since) > limit);
         if !late || !world.host(host).caught_up() {

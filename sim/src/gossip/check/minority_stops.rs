@@ -165,7 +165,9 @@ impl Checker<Gossip> for MinorityStops {
                 | Notice::SlotsEdited { .. }
                 | Notice::RoleChanged { .. },
             ) if self.deaf.contains_key(host) => self.survey(world, *host),
-            News::Started(host) | News::Exited(host, _) => self.forget(*host),
+            News::Started(host)
+            | News::Exited(host, _)
+            | News::Notice(host, Notice::TimeoutAdopted { .. }) => self.forget(*host),
             _ => {}
         }
         Ok(())
@@ -191,7 +193,10 @@ impl Checker<Gossip> for MinorityStops {
             };
             self.looked += 1;
             self.again.insert(host, now + Duration(bound.0 / 2));
-            let serves = up(world, host).is_some_and(|machine| machine.state() == ClusterState::Ok);
+            // A witness with a longer node timeout takes longer.
+            let is_bound =
+                |machine: &&Gossip| machine.config().node_timeout <= self.cluster.config.node_timeout;
+            let serves = up(world, host).filter(is_bound).is_some_and(|it| it.state() == ClusterState::Ok);
             if serves && world.host(host).caught_up() {
                 let what = format!(
                     "{host} has heard of no majority of the owners of slots since {since}, and serves"

@@ -3,7 +3,7 @@
 //! Elections: `votes`, `election_wins`, `config_epochs`. PFAIL and FAIL: `failure_detection`. Slots:
 //! `slot_ownership`, `slot_updates`. Which nodes serve, and which may be known: `minority_stops`, `membership`.
 //! After the heal: `convergence`. Data: `replica_data`, `acknowledged_writes`, `slot_availability`.
-//! `observation` is how checkers look at a node, `promises` the names of all.
+//! Witnesses: `witness`. `observation` is how checkers look at a node, `promises` the names of all.
 
 #![expect(clippy::wildcard_enum_match_arm, reason = "a checker looks at what concerns it")]
 
@@ -22,6 +22,7 @@ mod slot_availability;
 mod slot_ownership;
 mod slot_updates;
 mod votes;
+mod witness;
 
 use std::rc::Rc;
 
@@ -61,6 +62,7 @@ pub(super) fn all(cluster: &Rc<Cluster>) -> Vec<Box<dyn Checker<Gossip>>> {
         Box::new(replica_data::ReplicaData::new(names())),
         Box::new(acknowledged_writes::AcknowledgedWrites::new(cluster())),
         Box::new(slot_availability::SlotAvailability::new(cluster())),
+        Box::new(witness::Witnesses::new(cluster())),
     ];
     all.extend(lost_writes::all(&cluster()));
     all

@@ -43,4 +43,6 @@ pub(in crate::gossip) const PROMISES: &[Promise] = &[
     ),
     ("acknowledged-write-is-kept", "acknowledged-writes", "docs/reference/simulator.md, What is checked"),
     ("slot-loss-needs-a-failover", "acknowledged-writes", "docs/reference/simulator.md, What is checked"),
+    ("witness-answers-pings", "witnesses", "docs/internals/redis-cluster-protocol.md, State file"),
+    ("vote-status-is-true", "witnesses", "docs/reference/redis-mode.md, Whether the vote counts"),
 ];

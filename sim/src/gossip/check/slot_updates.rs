@@ -62,7 +62,8 @@ impl SlotUpdates {
         let links = has_link(teller, stale) && has_link(stale, teller);
         // A node hears of owners it knows, if their epoch is news to it.
         let news = known(stale, &owner.id).is_some_and(|owner| owner.epoch <= claim);
-        teller.id() != name && touch && calm && !mute && links && news
+        let is_same = teller.config().node_timeout == stale.config().node_timeout;
+        teller.id() != name && touch && calm && !mute && links && news && is_same
     }
 }
 
