@@ -28,7 +28,7 @@ fn command_answer_waits_until_the_state_is_saved() {
 }
 
 #[test]
-fn a_disk_that_is_full_silences_the_node_until_there_is_room() {
+fn a_full_disk_holds_back_the_reply_to_a_change_until_there_is_room() {
     let mut node = TestNode::new(config(), None);
     node.pass(Duration::from_secs(3));
     node.saving = Some(Vec::new());
@@ -38,7 +38,9 @@ fn a_disk_that_is_full_silences_the_node_until_there_is_room() {
     node.input(Input::Job(job, Done::Wrote(Err(FileError::Full))));
     assert!(node.noticed(|notice| matches!(notice, Notice::SaveFailed { error: FileError::Full })));
     assert!(node.said(client).is_empty());
-    assert_eq!(node.command(client, "PING"), "", "nothing leaves");
+    assert_eq!(node.command(client, "PING"), "", "replies keep their order");
+    let other = node.client();
+    assert_eq!(node.command(other, "PING"), "+PONG\r\n");
     node.saving = None;
     node.pass(Duration::from_secs(1));
     assert_eq!(String::from_utf8(node.said(client).concat()).unwrap(), "+OK\r\n+PONG\r\n");

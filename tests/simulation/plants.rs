@@ -53,7 +53,7 @@ fn every_planted_bug_is_found_within_its_seeds() {
 
 #[test]
 fn every_bug_planted_in_gossip_is_found_within_its_seeds() {
-    assert_eq!(GossipKit::PLANTS.len(), 20);
+    assert_eq!(GossipKit::PLANTS.len(), 22);
     every_plant_is_found::<GossipKit>();
 }
 

@@ -176,6 +176,9 @@ fn toml(choice: &Spec, value: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::fs::Permissions;
+    use std::os::unix::fs::PermissionsExt as _;
+
     use super::*;
 
     fn told(changed: &[(&str, &str)]) -> Vec<(String, String)> {
@@ -237,7 +240,7 @@ mod tests {
         let text = options::template();
         assert_eq!(written(&text, &[]).unwrap(), text);
         let changed = written(&text, &[("cluster-node-timeout", "30000")]).unwrap();
-        assert_eq!(changed, text.replace("\nnode-timeout = \"15s\"", "\nnode-timeout = \"30s\""));
+        assert_eq!(changed, format!("{text}node-timeout = \"30s\"\n"));
     }
 
     #[test]

@@ -19,4 +19,6 @@ mod standind_cluster;
 mod startup_shutdown;
 mod tls;
 mod two_sites;
+mod witness_access;
+mod witness_status;
 mod witness_votes;

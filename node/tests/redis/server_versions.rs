@@ -13,6 +13,8 @@ use standin_testbed::{Error, assert_in_time, test_has};
 use super::client::{text, values};
 use super::cluster::{Cluster, NODE_TIMEOUT, able};
 use super::tls::member_over_tls;
+use super::witness_access::acls_apply;
+use super::witness_status::regains_its_vote;
 
 /// What the manual calls each story, in its order, and what it says of servers without it.
 const STORIES: &[(&str, &str, &str)] = &[
@@ -34,6 +36,12 @@ const STORIES: &[(&str, &str, &str)] = &[
     ),
     ("forgotten_nodes_stay_away", "`CLUSTER FORGET`: the node does not come back", "**no**"),
     ("names_are_known", "adopts the cluster's hostnames, users and version", "**no**"),
+    ("acls_apply", "applies the masters' ACLs, and disconnects deleted users", "not tried"),
+    (
+        "regains_its_vote",
+        "reports a closed bus port and a lost state file, and regains its vote",
+        "not tried",
+    ),
     ("commands_are_known", "redirects clients to the right node for every command", ""),
     ("client_addresses", "redirects clients to client-only addresses (`cluster-announce-client-ipv4`)", "–"),
     ("databases", "several databases (`cluster-databases`)", "–"),
@@ -59,6 +67,7 @@ macro_rules! servers {
 
 servers! {
     redis_7_0 "redis-server" "Redis 7.0":
+        acls_apply regains_its_vote
         joins_and_moves_slots its_vote_decides all_start_again all_find_each_other_again forgotten_nodes_stay_away names_are_known
         commands_are_known member_over_tls;
     redis_7_4 "redis-7.4" "Redis 7.4":
@@ -68,6 +77,7 @@ servers! {
         joins_and_moves_slots its_vote_decides all_start_again all_find_each_other_again forgotten_nodes_stay_away
         names_are_known commands_are_known client_addresses;
     valkey_9_1 "valkey-9.1" "Valkey 9.1":
+        acls_apply regains_its_vote
         joins_and_moves_slots its_vote_decides all_start_again all_find_each_other_again forgotten_nodes_stay_away
         names_are_known commands_are_known client_addresses databases atomic_migration;
 }
@@ -92,7 +102,7 @@ fn folder() -> PathBuf {
 
 /// Adds a witness by the tool, and gives it the first slot of the second master.
 fn joined(cluster: &mut Cluster, all: &mut Vec<usize>) -> usize {
-    let witness = cluster.add_standin(all, "");
+    let witness = cluster.add_standin(all, "data-nodes = \"10.0.0.0/24\"");
     cluster.reshard(1, witness, 1);
     cluster.wait_checked(&[0, witness]);
     witness

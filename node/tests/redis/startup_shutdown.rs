@@ -138,21 +138,21 @@ fn a_log_can_be_json() {
 }
 
 #[test]
-fn a_state_that_cannot_be_saved_silences_a_node_until_it_can() {
+fn a_change_is_not_confirmed_until_it_is_saved() {
     let Some(mut cluster) = Cluster::new("full") else { return };
     let at = cluster.standin("dir = \"state\"");
     let state = cluster.dir(at).join("state");
     let aside = cluster.dir(at).join("aside");
     let id = cluster.id(at);
     fs::rename(&state, &aside).expect("it is ours");
-    // A promise that is not durable is not made: nothing is said after it.
+    // A promise that is not durable is not made, and further changes are refused.
     let address = cluster.address(at);
     let promised = std::thread::spawn(move || super::client::ask(&address, "CLUSTER BUMPEPOCH"));
     cluster.wait("it is told", |it| it.log(at).contains("save-failed"));
     assert_eq!(promised.join().expect("it waits in vain"), None);
-    assert!(cluster.ask(at, "PING").is_some_and(|said| said.starts_with("-MISCONF")));
+    assert!(cluster.ask(at, "CLUSTER ADDSLOTS 1").is_some_and(|said| said.starts_with("-MISCONF")));
+    assert_eq!(cluster.ask(at, "PING").as_deref(), Some("PONG"));
     fs::rename(&aside, &state).expect("it is ours");
-    cluster.wait("it speaks again", |it| it.ask(at, "PING").as_deref() == Some("PONG"));
     cluster.wait("it is logged", |it| it.log(at).contains("save-recovered"));
     let saved = fs::read_to_string(state.join("nodes.conf")).expect("it is saved");
     assert!(saved.contains(&id) && saved.contains("currentEpoch 1"), "{saved}");

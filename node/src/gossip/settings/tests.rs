@@ -53,7 +53,7 @@ fn every_example_of_the_template_is_taken() {
         .filter(|line| !line.starts_with("dir") && !line.contains("tls-"))
         .map(|line| format!("{line}\n"))
         .collect();
-    assert_eq!(text.lines().count(), 10, "{text}");
+    assert_eq!(text.lines().count(), 12, "{text}");
     let settings = parse(&text, &folder).unwrap();
     assert_eq!(settings.config.announce_ip, "192.0.2.10".parse().ok());
     assert_eq!(settings.config.announced_port(), 6379);

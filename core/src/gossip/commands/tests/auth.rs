@@ -1,6 +1,7 @@
 //! Passwords: what a Redis 7.0.15 with `requirepass pw` answers, asked in this order.
 
 use alloc::format;
+use alloc::string::String;
 
 use super::super::super::config::Config;
 use super::super::super::password::Password;
@@ -136,34 +137,91 @@ fn without_a_password_none_is_wrong_for_the_default_user() {
 const WELCOME: &str = "*4\r\n$6\r\nserver\r\n$6\r\nvalkey\r\n$7\r\nversion\r\n$5\r\n8.1.8\r\n";
 
 /// The other node answers the latest question, which is returned.
-fn judge(server: &mut TestServer, answer: &str) -> alloc::string::String {
+fn judge(server: &mut TestServer, answer: &str) -> String {
     let link = server.questions.pop().unwrap();
     server.input(Input::Link(link, LinkInput::Opened { local: Endpoint::Tcp((HOME, 1).into()) }));
     server.send(link, answer.as_bytes());
     server.told(link)
 }
 
-#[test]
-fn a_user_of_the_nodes_with_data_logs_in_and_changes_nothing() {
+/// A node beside one master, with a guest, and the connection on which its permissions are checked.
+fn with_guest() -> (TestServer, LinkId, LinkId) {
     let mut server = server();
-    server.node.config.adopts_version = true;
+    server.other(0, 100);
+    let guest = server.client();
+    server.send(guest, b"AUTH app yes\r\nPING\r\n");
+    judge(&mut server, WELCOME);
+    let master = server.questions[0];
+    let asked = judge(&mut server, &format!("{WELCOME}+OK\r\n+OK\r\n"));
+    assert!(asked.ends_with("DRYRUN\r\n$3\r\napp\r\n$4\r\nping\r\n"), "{asked}");
+    assert_eq!(server.told(guest), "+OK\r\n+PONG\r\n");
+    (server, guest, master)
+}
+
+/// The reply to a request for which the master gives these verdicts.
+fn judged((server, guest, master): &mut (TestServer, LinkId, LinkId), line: &str, verdicts: &str) -> String {
+    server.send(*guest, format!("{line}\r\n").as_bytes());
+    if !server.told(*master).is_empty() {
+        server.send(*master, format!("{WELCOME}+OK\r\n{verdicts}\r\n").as_bytes());
+    }
+    server.told(*guest)
+}
+
+#[test]
+fn a_user_of_the_nodes_with_data_logs_in() {
+    let mut server = server();
     server.other(0, 100);
     let link = server.client();
-    assert_eq!(server.ask(link, "AUTH app no\r\nAUTH app yes\r\nACL WHOAMI"), "");
+    assert_eq!(server.ask(link, "AUTH app no\r\nAUTH app yes"), "");
     assert!(judge(&mut server, "-WRONGPASS\r\n").ends_with("app\r\n$2\r\nno\r\n"));
     assert!(judge(&mut server, WELCOME).ends_with("app\r\n$3\r\nyes\r\n"));
-    assert_eq!(server.told(link), format!("{WRONG}\r\n+OK\r\n$3\r\napp\r\n"));
-    assert!(server.ask(link, "INFO server").contains("valkey_version:8.1.8"));
+    assert_eq!(server.told(link), format!("{WRONG}\r\n+OK\r\n"));
+    server.node.config.adopts_version = true;
+    server.expect_parts(link, "HELLO", &["valkey", "8.1.8"]);
     server.send(link, b"AUTH any\r\n");
     assert!(
         judge(&mut server, &format!("-ERR no password is set\r\n{WELCOME}")).starts_with("*2\r\n$4\r\nAUTH")
     );
     assert!(server.told(link).starts_with(WRONG), "an open node vouches for no password");
-    for line in ["CLUSTER RESET", "CLUSTER ADDSLOTS 200", "CONFIG SET requirepass x", "CLIENT PAUSE 1"] {
-        assert!(server.ask(link, line).starts_with("-NOPERM"), "{line}");
+}
+
+#[test]
+fn a_guest_has_the_permissions_that_the_master_confirms() {
+    let mut guest = with_guest();
+    for (line, verdicts, reply) in [
+        ("ACL WHOAMI", "+OK", "$3\r\napp"),
+        ("CLUSTER RESET", "+OK", "-NOPERM"),
+        ("CLIENT PAUSE 1", "+OK", "-NOPERM"),
+        ("CONFIG SET requirepass x", "+OK", "-NOPERM"),
+        ("CONFIG SET maxmemory 1 masterauth x", "+OK", "+OK"),
+        ("CONFIG GET require* master* maxmemory", "+OK", "*2\r\n$9\r\nmaxmemory\r\n$1\r\n1\r\n"),
+        ("DBSIZE", "$2\r\nno", "-NOPERM"),
+        ("SUBSCRIBE a b", "+OK\r\n$2\r\nno", "-NOPERM"),
+        ("PUBLISH a x", "-NOPERM", "-NOPERM this standin node cannot check"),
+        ("CLUSTER MYID", "-NOPERM", "$40"),
+    ] {
+        let told = judged(&mut guest, line, verdicts);
+        assert!(told.starts_with(reply), "{line}: {told}");
     }
-    server
-        .expect(link, &[("CONFIG GET require*", "*0"), ("CONFIG SET maxmemory 1", "+OK"), ("DBSIZE", ":0")]);
+    assert!(!format!("{:?}", guest.0.node.clients).contains("121, 101, 115"), "the password is hidden");
+}
+
+#[test]
+fn a_transaction_is_checked_again_when_it_runs() {
+    let mut guest = with_guest();
+    assert_eq!(judged(&mut guest, "MULTI", "+OK"), "+OK\r\n");
+    assert_eq!(judged(&mut guest, "PUBLISH a x", "+OK"), "+QUEUED\r\n");
+    guest.0.wait(Duration::from_secs(4));
+    assert!(judged(&mut guest, "EXEC", "+OK\r\n$2\r\nno").starts_with("-EXECABORT"));
+}
+
+#[test]
+fn a_subscriber_is_disconnected_within_ten_seconds_if_no_master_answers() {
+    let mut guest = with_guest();
+    assert!(judged(&mut guest, "SUBSCRIBE a", "+OK").ends_with(":1\r\n"));
+    let (mut server, guest, _) = guest;
+    server.wait(Duration::from_secs(10));
+    assert!(server.ended.iter().any(|&(link, _)| link == guest));
 }
 
 #[test]

@@ -46,7 +46,7 @@ fn clients_wait_while_the_state_is_saved() {
 
 #[test]
 fn waiting_clients_have_a_buffer_limit() {
-    let mut server = TestServer::new(Role::Witness);
+    let mut server = TestServer::new(Role::Register);
     let (one, two) = (server.client(), server.client());
     server.slow_disk = true;
     server.expect(one, &[("CLUSTER BUMPEPOCH", "")]);
