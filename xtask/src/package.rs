@@ -37,12 +37,13 @@ const PROGRAMS: [(&str, &str); 3] =
     [("standind", "usr/sbin"), ("standin", "usr/bin"), ("standin-sim", "usr/bin")];
 
 /// The texts beside this file, where they go, and their mode.
-const TEXTS: [(&str, &str, u32); 8] = [
+const TEXTS: [(&str, &str, u32); 9] = [
     ("standin.service", "usr/lib/systemd/system", 0o644),
     ("standin-ctdb.service", "usr/lib/systemd/system", 0o644),
     ("standin-witness.service", "usr/lib/systemd/system", 0o644),
     ("ctdb-node-lost", "usr/lib/standin", 0o755),
     ("claim-aws", "usr/lib/standin", 0o755),
+    ("witness-files", "usr/lib/standin", 0o755),
     ("postinst", "DEBIAN", 0o755),
     ("prerm", "DEBIAN", 0o755),
     ("postrm", "DEBIAN", 0o755),
@@ -216,7 +217,8 @@ fn control(version: &str, architecture: &str, tree: &Path) -> io::Result<String>
     let size = size_of(tree)? / 1024;
     Ok(format!(
         "Package: standin\nVersion: {version}\nArchitecture: {architecture}\nMaintainer: {MAINTAINER}\n\
-         Installed-Size: {size}\nDepends: libc6 (>= {libc})\nSuggests: awscli, ctdb, iproute2\nSection: net\n\
+         Installed-Size: {size}\nDepends: libc6 (>= {libc}), passwd\nSuggests: awscli, ctdb, iproute2\n\
+         Section: net\n\
          Priority: optional\nDescription: virtual IP failover without split brain\n \
          Standin keeps floating IP addresses available when hosts fail. Nodes agree\n \
          by majority which of them serves each address, and fail over within a\n \
