@@ -248,7 +248,7 @@ fn slow_a_stopped_or_banned_leader_hands_over_to_ctdbd() {
         let Some(hosts) = leading_two_ctdbd(name, lock, true) else { return };
         let since = Instant::now();
         assert!(hosts.bed.tool(0, command).unwrap().ok());
-        hosts.all_by(&[1, 2], 30);
+        served_by_each(&hosts.client, &[1, 2], Duration::from_secs(30));
         let silence = hosts.silence(hosts.bed.addresses(), since);
         eprintln!("ctdb {name} of the leader: down for {silence:?}");
         assert_in_time!(silence < Duration::from_secs(3));
