@@ -76,9 +76,14 @@ impl Election {
         matches!(self.lock, Lock::Held(_))
     }
 
+    /// Whether an attempt to take the cluster lock is under way.
+    pub(super) const fn wants_lock(&self) -> bool {
+        matches!(self.lock, Lock::Trying(..))
+    }
+
     /// Whether an attempt to take the cluster lock has been unanswered for too long.
     pub(super) const fn lock_hangs(&self) -> bool {
-        self.slow && matches!(self.lock, Lock::Trying(..))
+        self.slow && self.wants_lock()
     }
 
     /// Whether an election of ours waits for all nodes' recovery mode.

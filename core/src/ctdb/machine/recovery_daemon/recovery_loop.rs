@@ -12,7 +12,7 @@ use super::super::super::notice::{BanCause, Credit, FlagsCause, Notice, Recovery
 use super::super::super::pending_requests::{Gather, Task, Ticket};
 use super::super::super::recovery_triggers::{self, Active, Due, Seen};
 use super::super::super::self_messages::Heard;
-use super::super::super::types::{Capabilities, NodeFlags, Pnn, RecoveryMode};
+use super::super::super::types::{Capabilities, NodeFlags, Pnn, RecoveryMode, SrvId};
 use super::super::super::wire::{NodeFlagChange, NodeMap, ReplyData, RequestData, SrvIdMessage, VnnMap};
 use super::rounds::Stage;
 use super::takeover_run::{Over, Then};
@@ -285,15 +285,19 @@ impl RecoveryDaemon {
         }
     }
 
-    /// A takeover run is asked for; only the leader acts.
+    /// A takeover run is asked for; only the leader acts. A node that may be about to get the cluster lock keeps the
+    /// request: `ctdb stop` sends one just as the stopped leader releases the lock, and would repeat it only after 10 s.
     pub(super) fn takeover_wanted(&mut self, via: &mut Access<'_>, asked: SrvIdMessage) {
-        if !via.daemon.state.is_leader() {
-            return;
-        }
-        via.out.notice(Notice::TakeoverRequested { by: asked.pnn });
-        if self.rounds.runs_wanted.len() < RUNS_MAX && !self.rounds.runs_wanted.contains(&asked) {
+        let leads = via.daemon.state.is_leader();
+        let may_lead =
+            via.daemon.config.fixes.run_after_change && self.election.wants_lock() && asked.srvid != SrvId(0);
+        let is_new = self.rounds.runs_wanted.len() < RUNS_MAX && !self.rounds.runs_wanted.contains(&asked);
+        if is_new && (leads || may_lead) {
             self.rounds.runs_wanted.push(asked);
         }
-        self.prompt(via);
+        if leads {
+            via.out.notice(Notice::TakeoverRequested { by: asked.pnn });
+            self.prompt(via);
+        }
     }
 }
