@@ -16,6 +16,8 @@ pub(super) enum Situation {
     CleanStop,
     /// The leader's daemon is stopped in the same way.
     StopLeader,
+    /// `ctdb stop` on the leader.
+    CtdbStop,
     /// All nodes are restarted, each once all are healthy.
     Rolling,
     /// The same, and each comes back with ctdbd; then each with what it ran before.
@@ -49,7 +51,7 @@ pub(super) enum Situation {
 
 impl Situation {
     fn hits_leader(self) -> bool {
-        matches!(self, Self::StopLeader | Self::PowerLeader | Self::PartLeader)
+        matches!(self, Self::StopLeader | Self::CtdbStop | Self::PowerLeader | Self::PartLeader)
     }
 
     /// Whether the situation can happen to this program: keepalived has no leader.
@@ -266,6 +268,7 @@ fn inject(
     match situation {
         Situation::CleanStop | Situation::StopLeader | Situation::Kill9 if undo => bed.start(node),
         Situation::CleanStop | Situation::StopLeader => bed.stop(node),
+        Situation::CtdbStop => bed.tool(node, &[if undo { "continue" } else { "stop" }]).map(drop),
         Situation::Kill9 => bed.kill(node),
         Situation::Power | Situation::PowerLeader if undo => {
             bed.power_on(node).and_then(|()| bed.start(node))
