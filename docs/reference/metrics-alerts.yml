@@ -108,7 +108,7 @@ groups:
           summary: "A host of {{ $labels.job }} runs, but cannot join: {{ $labels.kind }}"
           description: "Its cluster key, its `nodes` or its release differ from the others'. `standin status` names the host and the remedy."
       - alert: StandinConfigurationDiffers
-        expr: max by (job, kind) (standin_problem{kind=~"config_differs|fewer_addresses|nodes_pending|not_voting|key_missing"}) > 0
+        expr: max by (job, kind) (standin_problem{kind=~"config_differs|fewer_addresses|nodes_pending|not_voting|key_missing|timing_pending"}) > 0
         for: 10m
         labels:
           severity: warning
@@ -132,7 +132,7 @@ groups:
           summary: "The configuration on {{ $labels.instance }} was changed and not reloaded"
           description: "Its next start would use the changed files. Run `standin check` and `standin reload` there, or undo the edit."
       - alert: StandinHostDegraded
-        expr: max by (job, kind) (standin_problem{kind=~"no_answer|starting|shutting_down|udp_blocked|group_split|node_list_not_stored|announcements_dropped|routes_failed|interface_unreachable|fence_fallback"}) > 0
+        expr: max by (job, kind) (standin_problem{kind=~"no_answer|starting|shutting_down|udp_blocked|group_split|node_list_not_stored|announcements_dropped|routes_failed|interface_unreachable|fence_fallback|timing_too_short"}) > 0
         for: 5m
         labels:
           severity: warning

@@ -58,7 +58,7 @@ fn every_bug_planted_in_gossip_is_found_within_its_seeds() {
 }
 
 /// For each bug that is planted in a cluster, a seed that finds it. `sim --protocol cluster --seeds 2000 --plant NAME` names one.
-const CLUSTER_SEEDS: [(&str, u64); 51] = [
+const CLUSTER_SEEDS: [(&str, u64); 54] = [
     ("lease-without-margin", 4),
     ("majority-of-the-living", 18),
     ("gives-unheard", 3),
@@ -109,6 +109,9 @@ const CLUSTER_SEEDS: [(&str, u64); 51] = [
     ("claim-is-verified-once", 3),
     ("refused-claim-is-kept", 39),
     ("claims-are-unbounded", 7),
+    ("lease-revives", 1),
+    ("notice-before-fence", 1),
+    ("long-grants-are-forgotten", 1),
     ("forced-list-is-ignored", 19),
 ];
 
