@@ -112,6 +112,8 @@ pub(super) fn millis(span: Duration) -> u32 {
 
 #[cfg(test)]
 mod tests {
+    use alloc::vec::Vec;
+
     use super::*;
 
     #[test]

@@ -59,7 +59,7 @@ notices! {
     /// This node has a lease.
     "lease-taken" Info LeaseAcquired [] => "this node has a lease";
     /// This node's lease has ended.
-    "lease-lost" Warn LeaseLost [] => "quorum lost, no majority of nodes is reachable: releasing all addresses";
+    "lease-lost" Warn LeaseLost [] => "quorum lost, no majority of nodes is reachable: this node stops serving";
     /// This node has been elected.
     "leases-led" Info Elected [] => "this node now assigns the addresses";
     /// A majority confirms that the lease of a node has ended.

@@ -208,20 +208,25 @@ trait Field: Sized {
 }
 
 /// Encodes each struct as its fields in this order, after their length. Fields that a later release has appended are
-/// skipped. A field after `;` is not sent.
+/// skipped. A field after `+` is one that earlier releases lack. A field after `;` is not sent.
 macro_rules! records {
-    ($($name:ident { $($field:ident),* $(; $unsent:ident)? })*) => {$(
+    ($($name:ident { $($field:ident),* $(+ $later:ident)* $(; $unsent:ident)? })*) => {$(
         impl Field for $name {
             fn put(&self, out: &mut Writer<'_>) {
                 let start = out.position();
                 out.u32_le(0);
                 $(self.$field.put(out);)*
+                $(self.$later.put(out);)*
                 out.patch_count_le(start, out.position() - start - 4);
             }
 
             fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
                 let from = &mut Reader::new(from.counted_le()?);
-                Ok(Self { $($field: Field::take(from)?,)* $($unsent: Default::default())? })
+                Ok(Self {
+                    $($field: Field::take(from)?,)*
+                    $($later: if from.is_empty() { Default::default() } else { Field::take(from)? },)*
+                    $($unsent: Default::default())?
+                })
             }
         }
     )*};
@@ -266,8 +271,8 @@ macro_rules! numbers {
 
 records! {
     Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
-        fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks,
-        timing_misfit }
+        fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks
+        + timing_misfit }
     ClaimFailure { address, withheld, problem }
     Misfit { stall, measured_ms, tolerated_ms }
     SilentPath { node, local, remote }
@@ -439,6 +444,7 @@ mod tests {
             route_problem: text(),
             failed_checks: [FailedCheck { name: text(), passed: 1, down: 2 }].into(),
             claims: [ClaimFailure { address, withheld: true, problem: text() }].into(),
+            timing_misfit: Some(Misfit { stall: true, measured_ms: 40, tolerated_ms: 13 }),
         };
         let end = SocketAddr::new(address, 445);
         let (list, client) =
@@ -473,6 +479,17 @@ mod tests {
             assert_eq!(Message::decode(&[&bytes[..], &[9, 9]].concat()), Ok(Some(message)));
         }
         assert_eq!(Message::decode(b"STDN\x09\0\0\0\xf0"), Ok(None));
+    }
+
+    #[test]
+    fn details_of_an_earlier_release_end_before_the_timing() {
+        let message = Message::Details { details: Details::default().into() };
+        let mut bytes = frame(&message);
+        bytes.pop();
+        // The lengths of the frame and of the record.
+        bytes[4] -= 1;
+        bytes[Frames::HEAD + 1] -= 1;
+        assert_eq!(Message::decode(&bytes), Ok(Some(message)));
     }
 
     #[test]

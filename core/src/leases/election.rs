@@ -148,6 +148,11 @@ impl Leases {
         self.campaign(now, Round::PreVote, out);
     }
 
+    /// The turns to campaign begin no earlier than `until`.
+    pub(super) fn postpone_campaign(&mut self, until: Instant) {
+        self.election.retry_at = self.campaigns_at(until);
+    }
+
     /// This node's turn to campaign, if it is still ahead.
     pub(super) fn campaign_deadline(&self) -> Option<Instant> {
         let at = self.campaigns_at(self.election.leaderless_since?);
@@ -354,11 +359,6 @@ impl Election {
         if matches!(self.role, Role::Leader(_)) {
             self.become_follower();
         }
-    }
-
-    /// This node does not campaign before `until`.
-    pub(super) fn postpone(&mut self, until: Instant) {
-        self.retry_at = self.retry_at.max(until);
     }
 
     /// The current term has no leader.

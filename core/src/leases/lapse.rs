@@ -88,7 +88,7 @@ impl Leases {
     /// has its lease would move that one's addresses.
     pub(super) fn lease_began(&mut self, now: Instant) {
         if core::mem::take(&mut self.lapses.lapsed) {
-            self.election.postpone(now + self.timing.retry.times(2));
+            self.postpone_campaign(now + self.timing.retry.times(2));
         }
     }
 }
