@@ -50,11 +50,15 @@ impl Profile {
         if value.value.as_str().is_some_and(|text| !text.contains(|letter: char| letter.is_ascii_digit())) {
             return value.one_of(&[("normal", Self::Normal), ("fast", Self::Fast)]);
         }
-        // Most times of the file are seconds, but here a larger number must be milliseconds.
-        if value.value.is_integer() && value.written.len() > 1 {
-            return Err(value.wrong("has no unit").meant(format!("\"{}ms\"", value.written)));
+        if let Ok(number) = value.written.parse::<f64>() {
+            let unit = if number < 10.0 { "s" } else { "ms" };
+            return Err(value.wrong("has no unit").meant(format!("\"{}{unit}\"", value.written)));
         }
-        duration(value, Timing::FAILOVER_MIN..=Timing::FAILOVER_MAX).map(Self::Failover)
+        let time = duration(value, Timing::FAILOVER_MIN..=Timing::FAILOVER_MAX)?;
+        if !time.as_micros().is_multiple_of(1_000) {
+            return Err(value.wrong("is not a whole number of milliseconds"));
+        }
+        Ok(Self::Failover(time))
     }
 }
 
@@ -156,7 +160,8 @@ mod tests {
             ("'29ms'", "is too short"),
             ("'6s'", "is too long"),
             ("100", "\"100ms\""),
-            ("2", "\"2s\""),
+            ("0.5", "\"0.5s\""),
+            ("'30.5ms'", "is not a whole number of milliseconds"),
             ("'fsat'", "is not a valid choice"),
             ("'1 lap'", "is not a duration"),
             ("true", "not text in quotes"),
