@@ -142,3 +142,10 @@ impl Fencing {
         }
     }
 }
+
+impl Drop for Fencing {
+    /// After a panic other threads may still add addresses, so the guard must not see a death before the process ends.
+    fn drop(&mut self) {
+        std::mem::forget(self.guard.take());
+    }
+}
