@@ -55,30 +55,34 @@ impl Cluster {
         })
     }
 
-    /// Waits until all hosts are up, and has the leader or a follower hold the address; returns that host. keepalived's
-    /// holder is always its leader.
-    pub(super) fn place(&self, on_leader: bool) -> Result<usize, Error> {
+    /// Waits until all hosts are ready, and has the leader or a follower hold the address. keepalived's holder is always
+    /// its leader.
+    pub(super) fn place(&self, on_leader: bool) -> Result<(), Error> {
         if self.is_keepalived() {
-            return self.wait_until_served().map(|()| 0);
+            return self.wait_until_served();
         }
         retry(|| {
+            // Not its exit status: a warning about stalls lasts for a minute.
             let status = self.command(&["status"])?;
-            let mut nodes = status["nodes"].as_array().into_iter().flatten();
-            let leader =
-                nodes.position(|node| node["leads"] == true).ok_or(Error::new("there is no leader"))?;
+            let nodes = status["nodes"].as_array().map_or(&[][..], Vec::as_slice);
+            let is_ready = nodes.iter().all(|node| node["problems"].as_array().is_some_and(Vec::is_empty));
+            let Some(leader) = nodes.iter().position(|node| node["leads"] == true).filter(|_| is_ready)
+            else {
+                return Err(Error::new(format!("not ready: {status}")));
+            };
             let host = if on_leader { leader } else { (leader + 1) % HOSTS };
-            self.command(&["move", &self.address().to_string(), &host.to_string()]).map(|_| host)
+            let moved = self.command(&["move", &self.address().to_string(), &host.to_string()])?;
+            if moved["to"] == host { Ok(()) } else { Err(Error::new(format!("not moved: {moved}"))) }
         })
     }
 
-    /// Runs `standin` on the first host; an error unless it succeeds.
+    /// Runs `standin` on the first host.
     fn command(&self, arguments: &[&str]) -> Result<Value, Error> {
         let program = self.bed.standin()?.get_program().to_string_lossy().into_owned();
         let output = self.bed.command(0, &program)?.args(arguments).arg("--json").output();
         let output = output.map_err(|why| Error::new(format!("{program}: {why}")))?;
-        serde_json::from_slice(&output.stdout).ok().filter(|_| output.status.success()).ok_or_else(|| {
-            let text = [output.stdout, output.stderr].concat();
-            Error::new(format!("standin {}: {}", arguments[0], String::from_utf8_lossy(&text)))
+        serde_json::from_slice(&output.stdout).map_err(|_| {
+            Error::new(format!("standin {}: {}", arguments[0], String::from_utf8_lossy(&output.stderr)))
         })
     }
 }

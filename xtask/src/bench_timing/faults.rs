@@ -19,6 +19,7 @@ const AFTERWARDS: Duration = Duration::from_millis(100);
 /// What one fault did.
 #[derive(Clone, Copy)]
 struct Run {
+    holder: usize,
     hit_leader: bool,
     downtime: f64,
     split_brain: bool,
@@ -79,32 +80,34 @@ fn at_rest(clusters: &[Cluster], length: Duration) -> Result<(), Error> {
 /// One fault in every cluster. Hosts are removed and started only when all have failed over: that takes a lock in the
 /// kernel which adding an address needs too.
 fn round(clusters: &mut [Cluster], fault: Measure, hit_leader: bool) -> Result<Vec<Run>, Error> {
-    let holders = for_each(clusters, |_, cluster| cluster.place(hit_leader))?;
+    for_each(clusters, |_, cluster| cluster.place(hit_leader))?;
     sleep(SETTLE / 2);
-    let runs = for_each(clusters, |place, cluster| fail(cluster, holders[place], fault, hit_leader))?;
+    let runs = for_each(clusters, |_, cluster| fail(cluster, fault, hit_leader))?;
     if fault == Measure::Power {
-        for (Cluster { bed, .. }, &holder) in clusters.iter_mut().zip(&holders) {
+        for (Cluster { bed, .. }, &Run { holder, .. }) in clusters.iter_mut().zip(&runs) {
             bed.power_off(holder)?;
             bed.mute(&[])?;
             bed.power_on(holder)?;
         }
     }
-    for_each(clusters, |place, cluster| cluster.bed.start(holders[place]))?;
+    for_each(clusters, |place, cluster| cluster.bed.start(runs[place].holder))?;
     sleep(SETTLE);
     Ok(runs)
 }
 
-fn fail(cluster: &Cluster, holder: usize, fault: Measure, hit_leader: bool) -> Result<Run, Error> {
+fn fail(cluster: &Cluster, fault: Measure, hit_leader: bool) -> Result<Run, Error> {
     let (bed, address) = (&cluster.bed, cluster.address());
     let (client, observer) = (Client::precise(bed, &[address], INTERVAL)?, Observer::precise(bed, INTERVAL)?);
-    client.wait(Instant::now(), FAILOVER_TIMEOUT, |all| all[0].1 == Some(holder))?;
+    client.wait(Instant::now(), FAILOVER_TIMEOUT, |all| all[0].1.is_some())?;
     // At any moment between two heartbeats.
-    sleep(Duration::from_micros(RandomState::new().hash_one(holder) % 1_000_000));
+    sleep(Duration::from_micros(RandomState::new().hash_one(address) % 1_000_000));
+    let holder = client.answers(address).ok_or_else(|| Error::new("the address is down before the fault"))?;
     let start = Instant::now();
     if fault == Measure::Power { bed.mute(&[holder]) } else { bed.kill(holder) }?;
     client.wait(start, FAILOVER_TIMEOUT, |all| all[0].1.is_some_and(|host| host != holder))?;
     sleep(AFTERWARDS);
     Ok(Run {
+        holder,
         hit_leader: hit_leader || matches!(bed.program(0), Program::Keepalived { .. }),
         downtime: client.longest_gap(address, start, Instant::now()).length().as_secs_f64(),
         split_brain: !observer.ever_twice().is_empty(),
