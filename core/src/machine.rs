@@ -416,6 +416,12 @@ impl<M: Machine> Outbox<M> {
         self.datagrams.push(Datagram { peer, bytes });
     }
 
+    /// The effects and datagrams that have been asked for and not taken yet.
+    #[must_use]
+    pub fn pending(&self) -> (&[Effect<M>], &[Datagram]) {
+        (&self.effects, &self.datagrams)
+    }
+
     /// Driver's side: the datagrams so far, to be sent after the effects.
     #[must_use]
     pub fn take_datagrams(&mut self) -> Vec<Datagram> {

@@ -14,6 +14,7 @@
 //! | [`cli`] | a command line for any protocol |
 //! | [`cluster`], [`ctdb`], [`gossip`] | the kits of Standin's three machines; `kit_helpers` has what they share |
 //! | [`rehearsal`] | `standin rehearse`: what can break in one cluster, what clients would see, and which changes help |
+//! | `incident` | `standin replay`: recordings of real daemons, run again and compared |
 //! | [`membership`] | compares ways for nodes to discover each other |
 //! | [`peer`], [`replayed`], [`history`], [`test`](mod@test) | for your own protocol: a simpler interface, machines that are not `Clone`, linearizability, seeds in `cargo test` |
 
@@ -35,6 +36,8 @@ mod explanation;
 #[cfg(feature = "protocols")]
 pub mod gossip;
 pub mod history;
+#[cfg(all(feature = "cli", feature = "protocols"))]
+mod incident;
 pub mod kit;
 #[cfg(feature = "protocols")]
 mod kit_helpers;

@@ -9,8 +9,8 @@ use standin_testbed::{Options, Testbed};
 use crate::cluster::Shape;
 use crate::failure::Failure;
 use crate::{
-    bench_bgp, bench_bus, bench_calm, bench_checks, bench_failover, bench_resets, bench_samba, bench_status,
-    bench_timing,
+    bench_bgp, bench_bus, bench_calm, bench_checks, bench_failover, bench_recorder, bench_resets,
+    bench_samba, bench_status, bench_timing,
 };
 
 #[derive(Parser)]
@@ -20,6 +20,7 @@ enum Args {
     Timing(bench_timing::Args),
     Calm(bench_calm::Args),
     Checks(bench_checks::Args),
+    Recorder(bench_recorder::Args),
     Resets(bench_resets::Args),
     Status(bench_status::Args),
     Samba(bench_samba::Args),
@@ -41,6 +42,7 @@ pub fn run(root: &Path, args: &[OsString]) -> i32 {
         Ok(Args::Timing(args)) => bench_timing::run(root, &args),
         Ok(Args::Calm(args)) => bench_calm::run(root, &args),
         Ok(Args::Checks(args)) => bench_checks::run(root, &args),
+        Ok(Args::Recorder(args)) => bench_recorder::run(root, &args),
         Ok(Args::Resets(args)) => bench_resets::run(root, &args),
         Ok(Args::Status(args)) => bench_status::run(root, &args),
         Ok(Args::Samba(args)) => bench_samba::run(root, &args),

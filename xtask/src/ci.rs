@@ -1,9 +1,10 @@
 //! `ci`: every check in order, each named and timed, stopping at the first that fails.
 //!
 //! The steps are the table `STEPS`; a machine's CI runs this and nothing else. `test_runs` starts tests, and
-//! `attempts` decides which of them are retried.
+//! `attempts` decides which of them are retried. `recordings` replays what their daemons have recorded.
 
 mod attempts;
+mod recordings;
 mod test_runs;
 
 use std::ffi::OsString;
@@ -67,6 +68,8 @@ enum Work {
     Run(&'static str, &'static str, &'static [&'static str]),
     /// `cargo test` of these packages and targets, by cargo-nextest where it is installed.
     Tests(&'static [&'static str]),
+    /// Replays what the daemons of the tests before it have recorded.
+    Replay,
     /// This program's own `tidy`.
     Tidy,
     /// This program's own `madsim`, over so many seeds.
@@ -131,6 +134,7 @@ const STEPS: &[Step] = &[
         ]),
         ..STEP
     },
+    Step { name: "replay", work: Work::Replay, ..STEP },
     Step {
         name: "doctests",
         work: Work::Cargo(&[
@@ -182,6 +186,7 @@ const STEPS: &[Step] = &[
         slow: true,
         ..STEP
     },
+    Step { name: "slowreplay", work: Work::Replay, slow: true, ..STEP },
     Step {
         name: "slow-sim",
         work: Work::Tests(&[
@@ -319,7 +324,14 @@ fn run_step(root: &Path, step: &Step) -> Ended {
             Ok(program) => simulator::run(root, &program, args.iter().map(OsString::from)),
             Err(why) => return Ended::Failed(why),
         },
-        Work::Tests(args) => status(tests(root, step.name, args).envs(step.env.iter().copied())),
+        Work::Tests(args) => {
+            let mut tests = tests(root, step.name, args);
+            if args.contains(&"--workspace") {
+                recordings::keep(root, &mut tests);
+            }
+            status(tests.envs(step.env.iter().copied()))
+        }
+        Work::Replay => return recordings::replay(root),
         Work::Tidy => tidy::run(root, &tidy::Args::default()),
         Work::Madsim(seeds) => madsim::run(root, &madsim::Args::seeds(*seeds)),
         Work::Package => package::run(root, &package::Args::trial()),
@@ -360,6 +372,7 @@ fn command_line(step: &Step) -> String {
         Work::Cargo(args) => format!("cargo {}", args.join(" ")),
         Work::Tests(args) => format!("cargo test {}", args.join(" ")),
         Work::Run(kind, name, args) => format!("cargo run {kind} {name} -- {}", args.join(" ")),
+        Work::Replay => "standin-sim replay --each target/recordings".into(),
         Work::Tidy => "cargo xtask tidy".into(),
         Work::Package => "cargo xtask package --debug --try".into(),
         Work::Madsim(seeds) => format!("cargo xtask madsim --seeds {seeds}"),

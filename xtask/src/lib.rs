@@ -15,6 +15,7 @@ mod bench_bus;
 mod bench_calm;
 mod bench_checks;
 mod bench_failover;
+mod bench_recorder;
 mod bench_resets;
 mod bench_samba;
 mod bench_status;

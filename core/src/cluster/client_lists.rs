@@ -71,6 +71,7 @@ struct List {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct ClientLists {
     /// None is empty.
+    #[cfg_attr(feature = "serde", serde(with = "crate::leases::serde_as::pairs"))]
     lists: BTreeMap<ListId, List>,
     total: usize,
 }

@@ -114,6 +114,13 @@ pub enum Job {
     StoreGrantLimit(Duration),
     /// Answer an [`Order::Request`].
     Respond(RequestId, Response),
+    /// Take the bytes of another node's [`Order::Relay`].
+    Relayed {
+        /// That node.
+        from: IpAddr,
+        /// Not validated in any way.
+        bytes: Vec<u8>,
+    },
 }
 
 /// The result of a [`Job`].
@@ -240,6 +247,14 @@ pub enum Order {
     Configure(Box<Config>),
     /// A request of the control protocol. It is answered by exactly one [`Job::Respond`], unless the daemon exits first.
     Request(RequestId, Request),
+    /// Send bytes to another node's driver, which gets them as [`Job::Relayed`]. They are dropped if there is no stream to
+    /// that node, or if it runs an earlier release.
+    Relay {
+        /// The node.
+        to: IpAddr,
+        /// The machine does not read them.
+        bytes: Vec<u8>,
+    },
 }
 
 /// A TCP connection to a floating address.

@@ -9,6 +9,7 @@
 //! | `config` `host` `control` `status` `notice` | the public types |
 //! | `problems` `problem_counts` | the kinds of problems that status, metrics and alert rules share |
 //! | `plan` | a dry run of the placement, from a status |
+//! | `redaction` | removes the text and output of commands from inputs, for the flight recorder |
 //! | `criteria` | the checks and scores of single addresses |
 //! | `boot` | from the first input until the node takes part |
 //! | `node` | the running node: routes each input to a part, then settles what follows from it |
@@ -58,6 +59,7 @@ mod probe;
 mod problem_counts;
 mod problems;
 mod quorum;
+mod redaction;
 mod resets;
 mod routes;
 mod serial_file;
@@ -91,6 +93,7 @@ pub use self::notice::Notice;
 pub use self::plan::plan;
 pub use self::probe::{FileProbe, HttpProbe, ProgramProbe};
 pub use self::problem_counts::problem_kinds;
+pub use self::redaction::Redactor;
 pub use self::resets::{CONNECTIONS_MAX, ConnectionCounts};
 pub use self::status::{
     AddressStatus, CheckStatus, InterfaceStatus, KeyStatus, NodeName, NodeStatus, OtherHolder, PathStatus,
@@ -182,6 +185,11 @@ impl Cluster {
     #[must_use]
     pub fn is_leader(&self) -> bool {
         self.node().map(Node::quorum).is_some_and(|quorum| quorum.leader() == Some(quorum.me))
+    }
+
+    /// When the last heartbeat of each other node has arrived, by UDP or TCP.
+    pub fn last_heard(&self) -> impl Iterator<Item = (IpAddr, Instant)> {
+        self.node().into_iter().flat_map(Node::last_heard)
     }
 
     /// Whether this node knows of a pause of automatic moves.

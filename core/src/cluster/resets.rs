@@ -87,6 +87,7 @@ pub(super) struct Resets {
     with_sockets: BTreeSet<IpAddr>,
     /// The clients in the lists of `watches`.
     tracked: usize,
+    #[cfg_attr(feature = "serde", serde(with = "crate::leases::serde_as::pairs"))]
     running: BTreeMap<ListId, Reset>,
     due: Instant,
     /// Lists that a peer has offered, and not sent yet.

@@ -17,7 +17,7 @@ use super::host::Connection;
 use super::status::{CheckStatus, InterfaceStatus, OtherHolder};
 use crate::bytes::{DecodeError, Framing, Reader, Writer};
 
-const MAGIC: [u8; 4] = *b"STDN";
+pub(super) const MAGIC: [u8; 4] = *b"STDN";
 
 /// How the stream is cut into frames.
 #[derive(Clone, Copy, Debug)]
@@ -172,6 +172,10 @@ pub(super) enum Message {
     Tunnel {
         bytes: Vec<u8>,
     },
+    /// Bytes between the drivers of two nodes.
+    Relay {
+        bytes: Vec<u8>,
+    },
     /// The frame of a message that is sent on several paths. `number` grows with each message of one `run` of the daemon.
     Copy {
         run: u64,
@@ -301,6 +305,7 @@ choices! {
         11 => ClientsWanted { list }
         12 => ClientsReset { list }
         40 => Serials { serials }
+        100 => Relay { bytes }
     }
     Command {
         1 => Drain { state, seconds }

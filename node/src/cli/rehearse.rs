@@ -201,19 +201,25 @@ fn question(args: &Rehearse, cluster: &Rehearsal) -> Outcome<String> {
 
 /// Hands a scenario to the simulator, which prints what came of it.
 fn simulate(scenario: &str, options: &[OsString]) -> Outcome {
+    simulator(&[&["rehearse", "-"].map(OsString::from)[..], options].concat(), Some(scenario))
+}
+
+/// Runs the simulator, and returns its exit status. Without `input` it reads this program's.
+pub(super) fn simulator(arguments: &[OsString], input: Option<&str>) -> Outcome {
     const NAME: &str = "standin-sim";
     let beside = env::current_exe().map(|here| here.with_file_name(NAME)).ok().filter(|path| path.exists());
     let program = beside.unwrap_or_else(|| NAME.into());
     let mut command = Command::new(&program);
-    let started = command.arg("rehearse").arg("-").args(options).stdin(Stdio::piped()).spawn();
+    let started =
+        command.args(arguments).stdin(input.map_or_else(Stdio::inherit, |_| Stdio::piped())).spawn();
     let mut simulator = started.map_err(|error| {
         let is_missing = error.kind() == ErrorKind::NotFound;
         let where_from = if is_missing { " (expected it beside this program, or in the PATH)" } else { "" };
         Failure::refused(format!("{}: {error}{where_from}", program.display()))
     })?;
-    if let Some(mut input) = simulator.stdin.take() {
+    if let Some((mut pipe, text)) = simulator.stdin.take().zip(input) {
         // A simulator that refuses its options says so itself, and reads nothing.
-        let _ = input.write_all(scenario.as_bytes());
+        let _ = pipe.write_all(text.as_bytes());
     }
     let ended = simulator.wait().map_err(Failure::refused)?;
     Ok(ended.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(OUT))

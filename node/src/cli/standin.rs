@@ -16,7 +16,8 @@ use super::client::Client;
 use super::failure::{Failure, Outcome, USAGE, WELL};
 use super::force_quorum::{ForceQuorum, force_quorum};
 use super::{
-    check, drain, import_command, key, move_address, pause, plan, rehearse, reload, status, watch, why,
+    check, drain, import_command, incident, key, move_address, pause, plan, rehearse, reload, replay, status,
+    watch, why,
 };
 
 /// Inspect and operate a Standin cluster: show which node serves which virtual IP and why, drain nodes, move addresses.
@@ -113,6 +114,13 @@ enum Command {
     },
     /// Simulate every kind of fault on a copy of this cluster, and report downtime and split brain
     Rehearse(rehearse::Rehearse),
+    /// List the incidents that the flight recorder has recorded, or save one as a file
+    #[command(subcommand)]
+    Incident(incident::Incidents),
+    /// Run a recorded incident again, compare each decision with the recorded one, and tell what happened
+    ///
+    /// Exits with 1 if a decision differs, and with 65 if a file is damaged, or is of another cluster or build.
+    Replay(replay::Replay),
     /// Make the daemon on this host reload its configuration file
     Reload,
     /// Serve the addresses from the surviving hosts after a majority was lost
@@ -220,6 +228,8 @@ fn run(arguments: &Arguments) -> Outcome {
         }
         Command::Plan { file } => plan::plan(&snapshot()?, file, json),
         Command::Rehearse(args) => rehearse::rehearse(args, arguments.socket.as_deref(), json),
+        Command::Incident(what) => incident::incident(what, arguments.socket.as_deref(), json),
+        Command::Replay(args) => replay::replay(args, json),
         Command::Reload => reload::reload(&mut client()?, json),
         Command::Drain { node, seconds, force, persist } => {
             drain::drain(&mut client()?, node, (*seconds, *force, *persist), json)

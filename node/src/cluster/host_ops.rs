@@ -12,8 +12,9 @@ use standin_core::cluster::{
     is_peer_port,
 };
 use standin_core::host;
-use standin_core::machine::{Datagram, Endpoint, JobId, PortId};
-use standin_core::time::Duration;
+use standin_core::machine::{Datagram, Effect, Endpoint, Input, JobId, PortId};
+use standin_core::time::{Duration, Instant};
+use standin_recording::encoder::EncodedDone;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::{AbortHandle, spawn_local};
 
@@ -24,6 +25,8 @@ use super::control::Control;
 use super::facts::{self, DuplicateWatch, Kernel};
 use super::fencing::Fencing;
 use super::probes::Probes;
+use super::recorder::Recorder;
+use super::recorder::relay::Relay;
 use super::start::Extension;
 use super::views::Views;
 use super::{STATE, commands, log, maintenance_files};
@@ -59,6 +62,8 @@ pub(super) struct ClusterHostOps<E: Extension> {
     pub(super) moves: MovesFile,
     pub(super) control: Control,
     pub(super) views: Views,
+    pub(super) recorder: Recorder,
+    pub(super) relay: Rc<Relay>,
     pub(super) work: Work,
 }
 
@@ -92,11 +97,20 @@ impl<E: Extension> ClusterHostOps<E> {
 
     fn load_config(&self) -> impl Future<Output = Done> + use<E> {
         let (path, slot) = (self.active.path().to_owned(), Rc::clone(&self.work.loaded));
+        let (redactor, recorded) = self.recorder.for_loading().unzip();
+        let load = move |path: &Path| {
+            let (loaded, config) = Loaded::read(path)?;
+            let encode = |redactor| EncodedDone::new(redactor, Done::Config(Ok(config.clone().into())));
+            Ok((loaded, redactor.as_ref().map(encode), config))
+        };
         async move {
-            let read = on_file(&path, Loaded::read).await;
+            let read = on_file(&path, load).await;
             Done::Config(match read.unwrap_or_else(|panicked| Err(panicked.to_string())) {
-                Ok((loaded, config)) => {
+                Ok((loaded, encoded, config)) => {
                     slot.set(Some(loaded));
+                    if let Some(recorded) = recorded {
+                        recorded.set(encoded);
+                    }
                     Ok(Box::new(config))
                 }
                 Err(errors) => Err(errors.lines().map(str::to_owned).collect()),
@@ -109,6 +123,8 @@ impl<E: Extension> ClusterHostOps<E> {
         self.extension.activated(&loaded.file, loaded.is_witness);
         self.probes.retain(|name| loaded.file.checks.iter().any(|check| check.name == name));
         self.duplicates.reloaded();
+        self.recorder.reloaded(loaded.file.recorder);
+        self.relay.set_ring(self.recorder.ring());
         self.active.reloaded(loaded);
     }
 
@@ -132,6 +148,9 @@ impl<E: Extension> ClusterHostOps<E> {
     fn respond(&self, request: RequestId, mut response: Response) {
         if !matches!(response, Response::Reloaded { .. } | Response::Status { .. }) {
             return self.control.respond(request, response);
+        }
+        if let Response::Reloaded { errors, needs_restart } = &mut response {
+            needs_restart.extend(self.recorder.needs_restart().filter(|_| errors.is_empty()));
         }
         let Some(reply) = self.control.take_reply(request) else { return };
         let edits = self.active.edits.clone();
@@ -258,6 +277,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             }),
             Job::RecordMoves(moves) => self.record_moves(moves),
             Job::Respond(request, response) => self.respond(request, response),
+            Job::Relayed { from, bytes } => self.relay.received(from, bytes),
             other => unreachable!("the daemon does not know this job of its own machine: {other:?}"),
         }
     }
@@ -310,6 +330,18 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
         self.key.open(machine, datagram, answers)
     }
 
+    fn giving(&mut self, now: Instant, input: &Input<'_, E::Machine>) {
+        self.recorder.input(now, input);
+    }
+
+    fn giving_datagram(&mut self, now: Instant, datagram: &Datagram) {
+        self.recorder.datagram(now, datagram);
+    }
+
+    fn decided(&mut self, machine: &E::Machine, effects: &[Effect<E::Machine>], datagrams: &[Datagram]) {
+        self.recorder.decided(machine, effects, datagrams);
+    }
+
     fn turned(&mut self, machine: &E::Machine) {
         realtime::resume_realtime();
         let cluster = machine.as_ref();
@@ -348,6 +380,8 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
         self.views.service.stops();
         RUN_FILES.flush();
         self.extension.ended();
+        self.relay.close();
+        self.recorder.ended();
     }
 }
 

@@ -13,6 +13,7 @@
 //! | `probes`, `commands`, `claims` | running checks, hooks and claims |
 //! | `edits` | noticing files that were changed and not reloaded |
 //! | `fencing` | the guard, the packet fence and address lifetimes follow the lease |
+//! | `recorder` | the flight recorder |
 //! | `control` | the control protocol's server |
 //! | `log`, `views`, [`checks`] | the log, metrics, systemd's status line and `checks.json` |
 
@@ -41,6 +42,7 @@ mod option_values;
 mod options;
 mod probes;
 mod reader;
+pub(crate) mod recorder;
 mod sections;
 pub(crate) mod sources;
 pub mod start;
@@ -66,6 +68,7 @@ pub(crate) use self::options::man_page;
 pub use self::options::template;
 pub(crate) use self::reader::read_with_sources;
 pub use self::reader::{parse, read};
+pub use self::recorder::RecorderOptions;
 pub use self::timing::Profile;
 pub(crate) use self::timing::Tolerance;
 #[doc(hidden)]
@@ -140,6 +143,8 @@ pub struct ClusterFile {
     pub claims: BTreeMap<IpAddr, machine::ProgramProbe>,
     /// The options of `[claims]`.
     pub claim_options: machine::ClaimOptions,
+    /// The options of `[recorder]`.
+    pub recorder: RecorderOptions,
 }
 
 /// An address that the cluster serves.

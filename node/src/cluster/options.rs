@@ -11,6 +11,7 @@ mod man_page;
 mod nodes;
 mod placement;
 mod probe;
+mod recorder;
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -36,11 +37,19 @@ pub(super) enum Section {
     Check,
     Commands,
     Claims,
+    Recorder,
 }
 
 impl Section {
-    pub(super) const ALL: [Self; 6] =
-        [Self::Top, Self::Address, Self::Placement, Self::Check, Self::Commands, Self::Claims];
+    pub(super) const ALL: [Self; 7] = [
+        Self::Top,
+        Self::Address,
+        Self::Placement,
+        Self::Check,
+        Self::Commands,
+        Self::Claims,
+        Self::Recorder,
+    ];
 
     pub(super) fn name(self) -> &'static str {
         self.header().trim_matches(['[', ']'])
@@ -55,6 +64,7 @@ impl Section {
             Self::Check => "[[check]]",
             Self::Commands => "[commands]",
             Self::Claims => "[claims]",
+            Self::Recorder => "[recorder]",
         }
     }
 
@@ -72,6 +82,7 @@ impl Section {
             ],
             Self::Placement => &["Whether and when addresses fail back."],
             Self::Claims => &["Limits for the `claim` commands of all addresses."],
+            Self::Recorder => &["The flight recorder, whose incidents `standin replay` runs again."],
             Self::Check => &[
                 "A health check decides whether this node may serve addresses. It has exactly one of `command`, \
                  `process`, `http`,",
@@ -147,7 +158,7 @@ impl Parsed {
                 down_after: 2,
                 up_after: 2,
             }),
-            Section::Top | Section::Placement | Section::Commands | Section::Claims => {}
+            Section::Top | Section::Placement | Section::Commands | Section::Claims | Section::Recorder => {}
         }
     }
 
@@ -200,6 +211,7 @@ pub(super) fn of(section: Section) -> impl Iterator<Item = &'static Spec> + Clon
         Section::Check => check::CHECK,
         Section::Commands => commands::COMMANDS,
         Section::Claims => claims::CLAIMS,
+        Section::Recorder => recorder::RECORDER,
     };
     let first = if section == Section::Check { probe::PROBE } else { &[] };
     first.iter().chain(options)

@@ -297,7 +297,7 @@ impl Reading {
             let meant = nearest(&lower, names).and_then(|name| {
                 Section::ALL.iter().find(|section| section.name() == name).map(|section| section.header())
             });
-            let expected = "[[address]], [placement], [[check]], [commands] or [claims]".into();
+            let expected = "[[address]], [placement], [[check]], [commands], [claims] or [recorder]".into();
             (format!("{quoted} is not a section"), expected, meant)
         } else {
             let has_it = |other| options::of(other).any(|option| option.name == lower);

@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::{fs, io};
 
-use standin_core::cluster::{Cluster, Done, Fact, Job, Notice, Order, Startup};
-use standin_core::machine::{Level, Machine};
+use standin_core::cluster::{Cluster, Order, Startup};
+use standin_core::machine::Level;
 use standin_core::time::Duration;
+use standin_recording::player::Recordable;
 use tokio::signal::unix::SignalKind;
 use tokio::sync::mpsc::unbounded_channel;
 
@@ -19,6 +20,8 @@ use super::fencing::Fencing;
 use super::host_ops::{ClusterHostOps, Work, read_serial};
 use super::probes::Probes;
 use super::reader::read_with_sources;
+use super::recorder::Recorder;
+use super::recorder::relay::Relay;
 use super::sources::Sources;
 use super::views::Views;
 use super::{ClusterFile, DRAINED, RUN, STATE, effective_port, late_network, maintenance_files};
@@ -42,8 +45,7 @@ pub use crate::compat::cluster_file::start::*;
 /// What runs around the cluster machine without being known to it: support for other programs' tools.
 pub(crate) trait Extension: 'static {
     /// The cluster machine, or one that contains it.
-    type Machine: Machine<Job = Job, Done = Done, Fact = Fact, Order = Order, Notice = Notice>
-        + AsRef<Cluster>;
+    type Machine: Recordable;
 
     fn wrap(&self, cluster: Cluster) -> Self::Machine;
     /// This file is active from now on.
@@ -155,6 +157,7 @@ async fn drive<E: Extension>(
     };
     handle_signals(&order).map_err(system("cannot install signal handlers"))?;
     let kernel = Kernel::open(facts.clone()).await.map_err(system("cannot open a netlink socket"))?;
+    let relay = Relay::open(Path::new(RUN), startup.address, order.clone());
     let control = Control::open(Path::new(RUN), move |id, request| order(Order::Request(id, request)))
         .map_err(system("cannot open the control socket"))?;
     startup.stored_serial = read_serial().map_err(system("cannot read /var/lib/standin/serial"))?;
@@ -168,6 +171,10 @@ async fn drive<E: Extension>(
     // Programs that find the daemon running also find its files.
     RUN_FILES.flush();
     let address = startup.address;
+    let recorder = Recorder::start(active.file.recorder, &startup, |cluster| extension.wrap(cluster), clock);
+    relay.set_ring(recorder.ring());
+    let mut metrics = NodeMetrics::new(active.metrics.clone(), clock);
+    metrics.recorder = Some(recorder.counts.clone());
     let machine = extension.wrap(Cluster::new(startup));
     let host = ClusterHostOps {
         key: KeyGuard::new(active.key.clone(), RUN.into()),
@@ -176,7 +183,7 @@ async fn drive<E: Extension>(
         probes: Rc::new(Probes::new(facts.clone())),
         connections: Connections::start(kernel.net.clone(), facts.clone())
             .map_err(system("cannot start a thread"))?,
-        views: Views::new(NodeMetrics::new(active.metrics.clone(), clock)),
+        views: Views::new(metrics),
         work: Work::default(),
         address,
         extension,
@@ -187,6 +194,8 @@ async fn drive<E: Extension>(
         active,
         moves,
         control,
+        recorder,
+        relay,
     };
     Ok(daemon::as_task(Driver::new(machine, host, clock, observed, events).run()).await)
 }

@@ -69,6 +69,18 @@ pub trait HostOps<M: Machine> {
         let _ = (machine, answers);
         Some(datagram)
     }
+    /// The machine is about to get this input.
+    fn giving(&mut self, now: Instant, input: &Input<'_, M>) {
+        let _ = (now, input);
+    }
+    /// The machine is about to get this datagram.
+    fn giving_datagram(&mut self, now: Instant, datagram: &Datagram) {
+        let _ = (now, datagram);
+    }
+    /// What the machine has asked for in answer to that. None of it has been carried out yet.
+    fn decided(&mut self, machine: &M, effects: &[Effect<M>], datagrams: &[Datagram]) {
+        let _ = (machine, effects, datagrams);
+    }
     /// The effects of an input are done.
     fn turned(&mut self, machine: &M) {
         let _ = machine;
@@ -192,7 +204,7 @@ impl<M: Machine, H: HostOps<M> + ClockFacts<M>> Driver<M, H> {
                     self.datagrams.send(answers).await;
                     if let Some(datagram) = opened {
                         self.check_for_suspend();
-                        self.turn(|machine, now, out| machine.datagram(now, &datagram, out));
+                        self.turn(|driver| driver.give_datagram(&datagram));
                     }
                 }
                 event = self.link_events.recv() => if let Some(event) = event {
@@ -307,19 +319,36 @@ impl<M: Machine, H: HostOps<M> + ClockFacts<M>> Driver<M, H> {
     }
 
     fn input(&mut self, input: Input<'_, M>) {
-        self.turn(|machine, now, out| machine.handle(now, input, out));
+        self.turn(|driver| driver.give(input));
+    }
+
+    fn give(&mut self, input: Input<'_, M>) {
+        self.host.giving(self.now, &input);
+        self.decide(|machine, now, out| machine.handle(now, input, out));
+    }
+
+    fn give_datagram(&mut self, datagram: &Datagram) {
+        self.host.giving_datagram(self.now, datagram);
+        self.decide(|machine, now, out| machine.datagram(now, datagram, out));
+    }
+
+    fn decide(&mut self, handle: impl FnOnce(&mut M, Instant, &mut Outbox<M>)) {
+        let unsent = self.out.pending().1.len();
+        handle(&mut self.machine, self.now, &mut self.out);
+        let (effects, datagrams) = self.out.pending();
+        self.host.decided(&self.machine, effects, &datagrams[unsent..]);
     }
 
     /// One turn, and those that follow from effects that fail at once.
-    fn turn(&mut self, give: impl FnOnce(&mut M, Instant, &mut Outbox<M>)) {
+    fn turn(&mut self, give: impl FnOnce(&mut Self)) {
         self.now = self.now.max(self.clock.now());
-        give(&mut self.machine, self.now, &mut self.out);
+        give(self);
         let mut later = self.effects();
         while let Some(follows) = later.pop() {
             if self.status.is_some() {
                 return;
             }
-            self.machine.handle(self.now, follows, &mut self.out);
+            self.give(follows);
             later.extend(self.effects());
         }
         self.host.turned(&self.machine);

@@ -13,6 +13,7 @@ mod force_quorum;
 mod heartbeats;
 mod history;
 mod host_network;
+mod incidents;
 mod interfaces;
 mod maintenance;
 mod manual;

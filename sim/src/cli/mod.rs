@@ -26,6 +26,8 @@ mod options;
 pub mod output_file;
 mod plant_bench;
 pub mod program;
+#[cfg(feature = "protocols")]
+mod replay;
 pub mod report;
 mod scenario;
 mod shrink;
@@ -39,6 +41,8 @@ mod workers;
 
 pub use self::options::Sim;
 pub use self::program::{Program, Protocol, main};
+#[cfg(feature = "protocols")]
+pub use self::replay::Replay;
 pub use self::scenario::Scenario;
 pub use crate::compat::cli::*;
 

@@ -98,16 +98,26 @@ impl TraceView {
         nodes: u32,
         out: &mut dyn Write,
     ) -> Result<u8, Refusal> {
+        let state = |host, at| {
+            snapshots.at(at).host(host).machine().map_or("no daemon runs".into(), debug_text::told)
+        };
+        self.states_of(nodes, snapshots.end(), &state, out)
+    }
+
+    /// The same for any run that ends at `end`.
+    pub(crate) fn states_of(
+        &self,
+        nodes: u32,
+        end: Moment,
+        state: &dyn Fn(HostId, Moment) -> String,
+        out: &mut dyn Write,
+    ) -> Result<u8, Refusal> {
         let mut told = |asked: &str| -> Result<(), Refusal> {
             let (host, at) =
                 host_at(asked, nodes).map_err(|why| Refusal::usage(format!("--state {asked}: {why}")))?;
-            let at = at.min(snapshots.end());
-            let world = snapshots.at(at);
+            let at = at.min(end);
             // A reader that has gone away wants no more.
-            let _ = match world.host(host).machine() {
-                Some(machine) => writeln!(out, "{host} at {at}: {}", debug_text::told(machine)),
-                None => writeln!(out, "{host} at {at}: no daemon runs"),
-            };
+            let _ = writeln!(out, "{host} at {at}: {}", state(host, at));
             Ok(())
         };
         for asked in &self.state {

@@ -19,6 +19,7 @@ mod rehearsal;
 mod rehearsed_checks;
 mod seeds;
 pub(crate) mod settings;
+pub(crate) mod settings_of;
 #[cfg(test)]
 mod tests;
 pub(crate) mod verbs;

@@ -36,7 +36,7 @@ function chartRow(chart, row, columns) {
   const [from, to] = [x(row.from), x(row.to)];
   const style = `left:${Math.min(from, to)}%;width:${Math.abs(to - from)}%`;
   const arrow = make('i', { class: from === to ? 'dot' : to < from ? 'arrow back' : 'arrow', style });
-  const read = row.read === null ? 'not read' : `read after ${lasting(row.read - row.time)}`;
+  const read = row.read === null ? (recorded ? 'arrival not recorded' : 'not read') : `read after ${lasting(row.read - row.time)}`;
   const end = row.lost ? `lost, ${row.lost}` : read;
   const late = row.read === null || row.read - row.time > SECOND / 10;
   const title = `${hostName(row.from)} to ${hostName(row.to)}, ${end}: ${row.text}`;

@@ -25,7 +25,7 @@ const STATES_MAX: u64 = 160;
 const LINES_MAX: usize = 150_000;
 
 /// Sent, from, to, text, when it was read, why it was lost, the message that it answers.
-type Arrow = (Moment, HostId, HostId, usize, Option<Moment>, Option<&'static str>, Option<usize>);
+pub(crate) type Arrow = (Moment, HostId, HostId, usize, Option<Moment>, Option<&'static str>, Option<usize>);
 
 /// Texts are named by their places in `words`.
 #[derive(Debug, Default, Serialize)]
@@ -73,6 +73,20 @@ impl CloseUp {
             kept.messages.push((it.sent, it.from, it.to, text, read, lost, cause));
         }
         (kept, outcome)
+    }
+
+    /// Of messages, each with its text, and states that are known already.
+    pub(super) fn of_recorded(messages: Vec<(Arrow, String)>, states: &[(Moment, HostId, String)]) -> Self {
+        let mut kept = Self::default();
+        for (mut arrow, text) in messages {
+            arrow.3 = kept.place(&text.chars().take(TEXT_MAX).collect::<String>());
+            kept.messages.push(arrow);
+        }
+        for (at, host, text) in states {
+            let lines = text.lines().map(|line| kept.place(line)).collect();
+            kept.states.push((*at, *host, lines));
+        }
+        kept
     }
 
     fn place(&mut self, text: &str) -> usize {

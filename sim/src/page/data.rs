@@ -36,6 +36,9 @@ pub(super) struct Data<'a> {
     plant: Option<&'a str>,
     pub(super) summary: Summary,
     pub(super) rehearsal: Option<ForOperators<'a>>,
+    /// The hosts' names, if real daemons have recorded this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) recorded: Option<Vec<String>>,
     failure: Option<Failure<'a>>,
     pub(super) end: Moment,
     /// What is shown first, and the moment in it that matters most.
@@ -120,6 +123,7 @@ impl<'a> Data<'a> {
             plant: recording.setup.plant.as_deref(),
             summary: Summary::of(outcome, &Explanation::default()),
             rehearsal: None,
+            recorded: None,
             failure,
             end,
             focus,

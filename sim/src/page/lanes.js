@@ -91,7 +91,7 @@ function addHost(of, states, host) {
     return [span ? meaning(span.shown).means : '', ...tellFaults(faults, time, near)].join('\n');
   };
   const height = (from, to) => STATE_HEIGHT + rowsIn(rows, from, to) * FAULT_HEIGHT + 9;
-  return addLane(hostName(host), `${hostName(host)}: ${counted(faults.length, 'fault')}`, height, paint, tell, host, of);
+  return addLane(recorded?.[host] ?? hostName(host), `${hostName(host)}: ${counted(faults.length, 'fault')}`, height, paint, tell, host, of);
 }
 
 /** Adds a lane for each; of very many only those with most trouble are shown at first. */
@@ -117,7 +117,7 @@ function addLanes() {
   addLane('', 'Time', () => 20, paintAxis, () => '');
   const addresses = services.filter(service => service.address);
   const used = services.filter(service => service.for_clients && !service.address);
-  if (addresses.length) heading('Floating addresses, as a client sees them');
+  if (addresses.length) heading(recorded ? 'Floating addresses' : 'Floating addresses, as a client sees them');
   addMany(addresses, 'addresses', addService, timeOut);
   if (used.length) heading('Served to clients');
   addMany(used, 'lanes', addService, timeOut);

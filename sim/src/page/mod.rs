@@ -6,6 +6,8 @@
 
 mod close_up;
 mod data;
+#[cfg(all(feature = "cli", feature = "protocols"))]
+mod recorded;
 mod stretches;
 mod summary;
 #[cfg(test)]
@@ -14,8 +16,12 @@ mod trace_lines;
 
 use std::io::{self, Write};
 
+#[cfg(all(feature = "cli", feature = "protocols"))]
+pub(crate) use self::close_up::Arrow;
 use self::close_up::CloseUp;
 use self::data::Data;
+#[cfg(all(feature = "cli", feature = "protocols"))]
+pub(crate) use self::recorded::{Recorded, write_recorded};
 pub(crate) use self::summary::Summary;
 #[cfg(feature = "protocols")]
 pub(crate) use self::summary::Tone;

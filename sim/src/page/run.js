@@ -5,7 +5,7 @@ const run = JSON.parse(document.getElementById('data').textContent);
 const SECOND = 1e6;
 
 const element = id => document.getElementById(id);
-const { rehearsal } = run;
+const { rehearsal, recorded } = run;
 const hostName = host => rehearsal?.hosts[host] ?? 'n' + host;
 /** A text with each `n2` as the reader knows that host. */
 const withHostNames = text => text.replace(/\bn(\d+)\b/g, (_, host) => hostName(host));

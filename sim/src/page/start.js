@@ -17,7 +17,7 @@ function addSummary() {
   // Every other part was between backticks.
   element('caveat').append(...(caveat ?? '').split('`').map((part, at) => at % 2 ? make('code', {}, part) : part));
   const faults = run.faults.filter(fault => fault.text !== 'heal').length;
-  const size = `${counted(run.nodes, 'host')}, ${counted(faults, 'fault')}, ${lasting(run.end)} simulated. `;
+  const size = `${counted(run.nodes, 'host')}, ${counted(faults, 'fault')}, ${lasting(run.end)} ${recorded ? 'recorded' : 'simulated'}. `;
   element('summary').textContent = (rehearsal ? '' : size) + result;
   addDetails('invariants', `Invariants that held: ${invariants.map(([name]) => name).join(', ')}`,
     definitions(invariants.map(([name, statement]) => [name, statement.replaceAll('`', '')])));
@@ -102,11 +102,12 @@ function addCluster() {
   // A rehearsal's page has no messages, and its cluster's settings are in the operator's own file.
   element('cluster').hidden = element('arrows').hidden = !!rehearsal;
   const list = element('cluster').lastElementChild;
-  const rows = [['protocol', run.protocol], ['seed', run.seed], ['planted bug', run.plant], ...run.settings];
+  if (recorded) element('cluster').firstElementChild.textContent = 'Recordings';
+  const rows = recorded ? run.settings : [['protocol', run.protocol], ['seed', run.seed], ['planted bug', run.plant], ...run.settings];
   rows.filter(([, value]) => value).forEach(([name, value]) => list.append(make('dt', {}, name), make('dd', {}, value)));
 }
 
-const FOCUS = !run.failure ? (rehearsal ? 'The fault' : 'Worst minute') : run.failure.at > run.focus[1] ? 'Where the failure begins' : 'The failure';
+const FOCUS = !run.failure ? (rehearsal ? 'The fault' : recorded ? 'The incident' : 'Worst minute') : run.failure.at > run.focus[1] ? 'Where the failure begins' : 'The failure';
 const focusIsAll = run.focus[1] - run.focus[0] >= run.end;
 
 function tellSpan() {

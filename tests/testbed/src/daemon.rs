@@ -4,6 +4,7 @@ use std::fs;
 
 use crate::node::Node;
 use crate::program::Program;
+use crate::recordings::Ring;
 use crate::shell::{hear, run};
 use crate::{Error, Result, Testbed, files, keepalived};
 
@@ -112,6 +113,7 @@ impl Node {
         if self.runs()? {
             return Err(Error::new(format!("node {} runs {} already", self.number, self.program.name())));
         }
+        self.ring().into_iter().for_each(Ring::keep);
         files::scripts(&self.folder().join("etc"), &self.program, &self.arguments, &self.scripts)?;
         match &self.program {
             Program::Ctdbd => {

@@ -8,6 +8,7 @@ use std::{fs, thread};
 use std::os::unix::process::CommandExt;
 
 use crate::program::Program;
+use crate::recordings::Ring;
 use crate::shell::{hear, io, ip_batch};
 use crate::switch::{Network, plug_node, port, unplug_node};
 use crate::{Error, Result, files, netns};
@@ -129,6 +130,7 @@ impl Node {
     /// The links go first: a dying kernel would otherwise say goodbye for its processes.
     pub(crate) fn power_off(&mut self) -> Result<()> {
         let Some(pid) = self.pid1 else { return Ok(()) };
+        let ring = self.ring();
         let down = Network::ALL.map(|network| format!("link set {} down", port(network, self.number)));
         ip_batch(&self.switch(), &down)?;
         hear(Command::new("kill").args(["-9", &pid.to_string()]))?;
@@ -139,6 +141,7 @@ impl Node {
             thread::sleep(Duration::from_millis(2));
         }
         self.pid1 = None;
+        ring.into_iter().for_each(Ring::keep);
         // What the kernel still held of it, addresses included, goes too.
         unplug_node(&self.switch(), self.number)?;
         netns::delete(&self.space())

@@ -10,6 +10,7 @@ use crate::cleanup::{Cleanup, sweep};
 use crate::node::Node;
 use crate::options::Options;
 use crate::program::Program;
+use crate::recordings::Ring;
 use crate::shell::{CommandOutput, hear};
 use crate::{Error, Result, files, keepalived, netns, switch};
 
@@ -364,8 +365,10 @@ impl Drop for Testbed {
             }
         }
         if let Some(cleanup) = self.cleanup.take() {
+            let rings: Vec<_> = self.nodes.iter().filter_map(Node::ring).collect();
             // The cleanup would do the same by itself, a little later than a caller would like.
             let _ = sweep(&self.name);
+            rings.into_iter().for_each(Ring::keep);
             cleanup.dismiss();
         }
     }

@@ -314,6 +314,7 @@ impl Node {
             Input::Order(Order::Stop) => self.stop(cx),
             Input::Order(Order::Reload) => self.reloads.request(cx, None),
             Input::Order(Order::Configure(config)) => self.reconfigure(cx, *config),
+            Input::Order(Order::Relay { to, bytes }) => self.relay(cx, to, bytes),
             Input::Order(Order::Request(id, request)) => self.request(cx, id, request),
         }
     }

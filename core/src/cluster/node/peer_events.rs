@@ -6,6 +6,7 @@ use core::net::{IpAddr, SocketAddr};
 use super::Node;
 use crate::cluster::context::Context;
 use crate::cluster::heartbeat::{FlagsCause, Trailer};
+use crate::cluster::host::Job;
 use crate::cluster::notice::Notice;
 use crate::cluster::streams::Event;
 use crate::cluster::wire::Message;
@@ -208,9 +209,18 @@ impl Node {
             }
             Message::Serials { serials } => self.serials_received(from, serials),
             Message::Tunnel { bytes } => self.tunneled.push((from, bytes)),
+            Message::Relay { bytes } => _ = cx.run(Job::Relayed { from, bytes }),
             // The streams have unwrapped it, and no node sends one within another.
             Message::Copy { .. } => {}
         }
+    }
+
+    pub(super) fn relay(&mut self, cx: &mut Context<'_>, to: IpAddr, bytes: Vec<u8>) {
+        self.streams.send(cx, to, &Message::Relay { bytes });
+    }
+
+    pub(in crate::cluster) fn last_heard(&self) -> impl Iterator<Item = (IpAddr, Instant)> {
+        self.peers.iter().filter_map(|(address, peer)| Some((address, peer.heard?)))
     }
 
     pub(in crate::cluster) fn send_tunnel(

@@ -259,6 +259,7 @@ impl Embedded {
                 let active = self.cluster().map(|cluster| Box::new(cluster.config().clone()));
                 return turn.answer(id, cluster::Done::Config(active.ok_or_else(Vec::new)));
             }
+            (cluster::Job::Relayed { .. }, _) => return,
             (cluster::Job::SyncRoutes(_), _) => return turn.answer(id, cluster::Done::Routes(Vec::new())),
             (cluster::Job::FindHolders(_), _) => {
                 return turn.answer(id, cluster::Done::Holders(Err("this driver cannot".into())));

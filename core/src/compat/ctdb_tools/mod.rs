@@ -31,6 +31,7 @@ use crate::time::Instant;
 /// The adapter's own job and request ids begin here, above the machine's and the driver's.
 const FIRST_ID: u64 = 1 << 63;
 
+type CachedStatus = Option<((u64, u64), Arc<Status>)>;
 type Out<'a> = &'a mut Outbox<WithCtdbTools>;
 
 /// A [`Cluster`] that also speaks CTDB's protocol: to the stock `ctdb` tool on unix sockets, and to nodes of the previous
@@ -47,8 +48,8 @@ pub struct WithCtdbTools {
     commands: Commands,
     waiting: Waiting,
     /// The last status, with its revision and the second in which it was taken.
-    #[cfg_attr(feature = "serde", serde(skip))]
-    status: Option<((u64, u64), Arc<Status>)>,
+    #[cfg_attr(feature = "serde", serde(default, with = "cached_status"))]
+    status: CachedStatus,
     pid: u32,
     /// Microseconds from 1970 to the start of the monotonic clock.
     time_offset: i64,
@@ -210,5 +211,21 @@ impl Machine for WithCtdbTools {
     fn check(&self, depth: Depth) {
         assert!(self.effects.is_empty(), "the cluster's effects are passed on within the input");
         self.cluster.check(depth);
+    }
+}
+
+/// The cached status by value. It may be a second old, so a restored adapter cannot compute it again.
+#[cfg(feature = "serde")]
+mod cached_status {
+    use serde::{Deserialize as _, Deserializer, Serialize as _, Serializer};
+
+    use super::{Arc, CachedStatus, Status};
+
+    pub(super) fn serialize<S: Serializer>(cached: &CachedStatus, to: S) -> Result<S::Ok, S::Error> {
+        cached.as_ref().map(|(key, status)| (key, &**status)).serialize(to)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<CachedStatus, D::Error> {
+        Ok(Option::<((u64, u64), Status)>::deserialize(from)?.map(|(key, status)| (key, Arc::new(status))))
     }
 }

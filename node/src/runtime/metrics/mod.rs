@@ -7,6 +7,7 @@ pub(crate) mod claims;
 mod listen_address;
 pub(crate) mod node;
 pub(crate) mod page;
+pub(crate) mod recorder;
 mod server;
 
 use std::collections::BTreeMap;

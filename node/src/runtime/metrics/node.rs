@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use standin_core::cluster::{ConnectionCounts, MoveRecord, TimingStatus};
 use standin_core::time::{Duration, Instant};
 
 use super::claims::{self, CallCounts, ClaimCalls};
 use super::page::Page;
+use super::recorder::RecorderCounts;
 use super::{Metrics, State};
 use crate::net::fence::Fence;
 use crate::runtime::clock::Clock;
@@ -58,6 +60,8 @@ pub(crate) struct NodeMetrics {
     /// How often the packet fence was repaired.
     pub(crate) fence_repairs: u64,
     pub(crate) claim_calls: ClaimCalls,
+    /// None in CTDB mode.
+    pub(crate) recorder: Option<Arc<RecorderCounts>>,
     /// None by CTDB's rules.
     pub(crate) connections: Option<ConnectionCounts>,
 }
@@ -129,6 +133,7 @@ struct NodeState {
     moves: BTreeMap<&'static str, Counts>,
     fence_repairs: u64,
     claim_calls: CallCounts,
+    recorder: Option<Arc<RecorderCounts>>,
     connections: Option<ConnectionCounts>,
 }
 
@@ -166,6 +171,7 @@ impl NodeMetrics {
             moves,
             fence_repairs: 0,
             claim_calls: ClaimCalls::default(),
+            recorder: None,
             connections: None,
         }
     }
@@ -210,6 +216,7 @@ impl NodeMetrics {
                 moves: self.moves.clone(),
                 fence_repairs: self.fence_repairs,
                 claim_calls: self.claim_calls.counts(),
+                recorder: self.recorder.clone(),
                 connections: self.connections,
             }
         });
@@ -287,6 +294,7 @@ impl State for NodeState {
             write_outages(page, &self.moves);
             write_connections(page, counts);
         }
+        self.recorder.iter().for_each(|counts| counts.write(page));
         self.delays.write(page);
     }
 }
@@ -418,6 +426,7 @@ mod tests {
             delays: Delays::default(),
             moves: BTreeMap::new(),
             claim_calls: CallCounts::default(),
+            recorder: None,
             fence_repairs: 0,
             connections: None,
         };

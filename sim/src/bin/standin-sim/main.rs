@@ -27,6 +27,7 @@ enum Cli {
     Bench(bench::Bench),
     Allocate(allocate::Allocate),
     Rehearse(rehearse::Rehearse),
+    Replay(cli::Replay),
 }
 
 const OURS: Program<'static> = Program {
@@ -56,6 +57,7 @@ fn main() -> ExitCode {
         Cli::Bench(args) => bench::run(&args),
         Cli::Allocate(args) => allocate::run(&args),
         Cli::Rehearse(args) => rehearse::run(&args),
+        Cli::Replay(args) => args.run(),
     })
 }
 

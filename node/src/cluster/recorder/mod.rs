@@ -1,0 +1,281 @@
+//! The flight recorder.
+//!
+//! The heartbeat thread only encodes each input, and copies it into mapped memory. It takes no lock, and makes no system
+//! call but to wake another thread every few seconds.
+//!
+//! | module | job |
+//! |---|---|
+//! | `mapping` | the ring file, and writing records into it |
+//! | `shadow` | a thread that runs a second machine on the redacted inputs, and takes the snapshots of that one |
+//! | `triggers` | which decisions make an incident |
+//! | `saver` | a thread that writes incidents to disk, within limits |
+//! | `archive` | finding recordings in the ring and on disk |
+//! | `relay` | serving them to other nodes, and fetching theirs for `standin incident` |
+
+pub(crate) mod archive;
+mod mapping;
+pub(crate) mod relay;
+mod saver;
+mod shadow;
+mod triggers;
+
+use std::cell::Cell;
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use ring::rand::{SecureRandom as _, SystemRandom};
+use serde_json::Value;
+use standin_core::cluster::{Cluster, Done, Redactor, Startup};
+use standin_core::leases::lists::digest;
+use standin_core::machine::{Datagram, Effect, Input, Level};
+use standin_core::time::Instant;
+use standin_recording::encoder::{EncodedDone, Encoder};
+use standin_recording::player::Recordable;
+use standin_recording::record::{Header, Record};
+
+use self::archive::{Archive, RING};
+use self::mapping::Mapping;
+use self::saver::Saver;
+pub(crate) use self::saver::{AFTER, BEFORE};
+use self::shadow::Shadow;
+use self::triggers::Triggers;
+use super::{RUN, STATE};
+use crate::os::log::{About, event};
+use crate::os::worker::RUN_FILES;
+use crate::runtime::clock::Clock;
+use crate::runtime::metrics::recorder::RecorderCounts;
+
+/// The options of `[recorder]`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RecorderOptions {
+    /// Whether the daemon records its inputs.
+    pub enabled: bool,
+    /// The size of the ring in bytes.
+    pub ring_size: u64,
+    /// The most bytes of all stored incidents together.
+    pub disk_size: u64,
+}
+
+impl Default for RecorderOptions {
+    fn default() -> Self {
+        Self { enabled: true, ring_size: 8 << 20, disk_size: 64 << 20 }
+    }
+}
+
+/// Records the inputs and decisions of the daemon's machine. Nothing that fails here stops the daemon.
+pub(super) struct Recorder {
+    /// None if it is turned off, or has failed.
+    running: Option<Running>,
+    /// The options at the start.
+    options: RecorderOptions,
+    /// A reload has changed an option that cannot be applied.
+    needs_restart: bool,
+    pub(super) counts: Arc<RecorderCounts>,
+}
+
+struct Running {
+    encoder: Encoder,
+    /// Has the encoder's key, for other threads.
+    redactor: Redactor,
+    /// The result of the last `LoadConfig`. It may take megabytes, so the thread that reads the file encodes it.
+    loaded: Rc<Cell<Option<EncodedDone>>>,
+    mapping: Mapping,
+    shadow: Shadow,
+    triggers: Triggers,
+    saver: Saver,
+    now: Instant,
+}
+
+impl Recorder {
+    /// Starts to record a machine that `wrap` makes of this start, and saves what a crashed daemon has left.
+    pub(super) fn start<M: Recordable>(
+        options: RecorderOptions,
+        startup: &Startup,
+        wrap: impl FnOnce(Cluster) -> M,
+        clock: Clock,
+    ) -> Self {
+        let counts = Arc::<RecorderCounts>::default();
+        let mut recorder = Self { running: None, options, needs_restart: false, counts };
+        if !options.enabled {
+            mapping::remove(Path::new(RUN));
+        } else if let Err(error) = recorder.begin(startup.clone(), wrap, clock) {
+            stopped(&error);
+        }
+        recorder
+    }
+
+    fn begin<M: Recordable>(
+        &mut self,
+        mut startup: Startup,
+        wrap: impl FnOnce(Cluster) -> M,
+        clock: Clock,
+    ) -> io::Result<()> {
+        let redactor = Redactor::new(random()?);
+        redactor.config(&mut startup.config);
+        let header = Header {
+            node: startup.address,
+            version: crate::VERSION.into(),
+            sources: standin_recording::SOURCES.into(),
+            run: u64::from_le_bytes(random()?),
+            installation: installation(),
+        };
+        let RecorderOptions { ring_size, disk_size, .. } = self.options;
+        let (mapping, crashed) = Mapping::create(Path::new(RUN), ring_size, &header)?;
+        let (file, counts) = (Arc::clone(mapping.file()), Arc::clone(&self.counts));
+        let saver = Saver::start(
+            Archive::of_this_host(Some(Arc::clone(&file))),
+            crashed,
+            disk_size,
+            Arc::clone(&counts),
+        )?;
+        let shadow = Shadow::start(
+            wrap(Cluster::new(startup)).into_player(),
+            (file, ring_size),
+            clock.offset(),
+            counts,
+        )?;
+        let (encoder, triggers, loaded) =
+            (Encoder::new(redactor.clone()), Triggers::default(), Rc::default());
+        self.running = Some(Running {
+            encoder,
+            redactor,
+            loaded,
+            mapping,
+            shadow,
+            triggers,
+            saver,
+            now: Instant::START,
+        });
+        Ok(())
+    }
+
+    /// The ring, while it is being written.
+    pub(super) fn ring(&self) -> Option<Arc<File>> {
+        self.running.as_ref().map(|running| Arc::clone(running.mapping.file()))
+    }
+
+    /// What another thread needs to encode a loaded configuration, and where to leave the result.
+    pub(super) fn for_loading(&self) -> Option<(Redactor, Rc<Cell<Option<EncodedDone>>>)> {
+        self.running.as_ref().map(|running| (running.redactor.clone(), Rc::clone(&running.loaded)))
+    }
+
+    /// Records an input before the machine gets it: the machine may not survive it.
+    pub(super) fn input<M: Recordable>(&mut self, now: Instant, input: &Input<'_, M>) {
+        let Some(running) = &mut self.running else { return };
+        running.now = now;
+        if let Input::Job(job, Done::Config(Ok(_))) = input
+            && let Some(loaded) = running.loaded.take()
+        {
+            return running.write(|_, out| loaded.write(now, *job, out));
+        }
+        running.write(|encoder, out| encoder.input(now, input, out));
+    }
+
+    /// The same for a datagram.
+    pub(super) fn datagram(&mut self, now: Instant, datagram: &Datagram) {
+        let Some(running) = &mut self.running else { return };
+        running.now = now;
+        running.write(|encoder, out| encoder.datagram(now, datagram, out));
+    }
+
+    /// Records the decisions on the last input, and has the time around it saved if they make an incident.
+    pub(super) fn decided<M: Recordable>(
+        &mut self,
+        machine: &M,
+        effects: &[Effect<M>],
+        datagrams: &[Datagram],
+    ) {
+        let Some(running) = &mut self.running else { return };
+        let now = running.now;
+        running.write(|encoder, out| encoder.decisions(machine, effects, datagrams, out));
+        for effect in effects {
+            if let Some(cause) = running.triggers.cause(now, machine, effect) {
+                running.write(|_, out| Record::Mark { at: now.0, cause: &cause }.write(out));
+                running.saver.incident(now);
+            }
+        }
+        self.counts.bytes.store(running.mapping.written(), Ordering::Relaxed);
+        if let Err(why) = running.shadow.feed(now) {
+            stopped(&why);
+            self.stop();
+        }
+    }
+
+    /// Applies the options of a reloaded file as far as possible.
+    pub(super) fn reloaded(&mut self, options: RecorderOptions) {
+        if !options.enabled && self.running.is_some() {
+            self.stop();
+            RUN_FILES.submit(RING, || mapping::remove(Path::new(RUN)));
+        }
+        self.running.iter().for_each(|running| running.saver.set_disk_size(options.disk_size));
+        self.needs_restart =
+            options.enabled && (self.running.is_none() || options.ring_size != self.options.ring_size);
+        if let Some(change) = self.needs_restart() {
+            log(Level::Warn, "restart-needed", &serde_json::json!({ "change": change }), &change);
+        }
+    }
+
+    /// The change of the last reload that takes effect only after a restart.
+    pub(super) fn needs_restart(&self) -> Option<String> {
+        let what = if self.running.is_some() { "changing `ring-size`" } else { "turning the recorder on" };
+        self.needs_restart.then(|| format!("{what} requires a restart"))
+    }
+
+    /// The daemon exits in order. Waits briefly for an incident that is still being saved.
+    pub(super) fn ended(&mut self) {
+        if let Some(running) = self.running.take() {
+            running.mapping.set_ended();
+            running.saver.finish();
+        }
+    }
+
+    fn stop(&mut self) {
+        if let Some(Running { mapping, shadow, .. }) = self.running.take() {
+            mapping.set_ended();
+            // Unmapping and freeing megabytes takes time.
+            tokio::task::spawn_blocking(move || drop((mapping, shadow)));
+        }
+        self.counts.set_up(false);
+    }
+}
+
+impl Running {
+    fn write(&mut self, encode: impl FnOnce(&mut Encoder, &mut Vec<u8>)) {
+        let batch = &mut self.shadow.batch;
+        let start = batch.len();
+        encode(&mut self.encoder, batch);
+        self.mapping.append(&batch[start..]);
+    }
+}
+
+fn random<const N: usize>() -> io::Result<[u8; N]> {
+    let mut bytes = [0; N];
+    SystemRandom::new().fill(&mut bytes).map(|()| bytes).map_err(|_| io::Error::other("no random numbers"))
+}
+
+/// Tells this host from one with the same address in another cluster, without a file of its own.
+fn installation() -> u64 {
+    let directory = fs::metadata(STATE).ok();
+    let identity = directory.map(|directory| directory.created().map_err(|_| directory.ino()));
+    digest(format!("{identity:?}").as_bytes())
+}
+
+fn stopped(why: &dyn std::fmt::Display) {
+    let facts = serde_json::json!({ "problem": why.to_string() });
+    log(
+        Level::Warn,
+        "recorder-stopped",
+        &facts,
+        &format!("{why}; nothing is recorded, addresses are not affected"),
+    );
+}
+
+fn log(level: Level, kind: &str, facts: &Value, text: &str) {
+    event(level, kind, facts, About::default(), &format!("{kind} {text}"));
+}

@@ -1,0 +1,153 @@
+//! The thread that takes snapshots. It runs a second machine on the recorded inputs, so a snapshot costs the heartbeat
+//! thread nothing however large the state is, and holds no text that the redacted inputs do not hold.
+
+use std::fs::File;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
+use std::{io, thread};
+
+use standin_core::cluster::Fact;
+use standin_core::host;
+use standin_core::machine::Input;
+use standin_core::time::{Duration, Instant};
+use standin_recording::player::{Given, Player};
+use standin_recording::record::{Record, records};
+use standin_recording::ring::{SnapshotWriter, records_capacity};
+
+use crate::runtime::metrics::recorder::RecorderCounts;
+
+/// Records go to the thread when there are so many bytes of them, or after this time.
+const BATCH_SIZE: usize = 32 << 10;
+const BATCH_TIME: Duration = Duration::from_secs(5);
+/// With so many bytes waiting, the recorder gives up.
+const BACKLOG_MAX: usize = 64 << 20;
+/// The longest time between two snapshots of up to [`SMALL`] bytes. Larger ones are taken less often in proportion.
+const SNAPSHOT_EVERY: Duration = Duration::from_secs(60);
+const SMALL: usize = 128 << 10;
+
+/// The heartbeat thread's end.
+pub(super) struct Shadow {
+    /// The frames that the thread has not got yet.
+    pub(super) batch: Vec<u8>,
+    sent: Instant,
+    batches: Sender<Vec<u8>>,
+    /// Buffers come back, so that the thread does not take this one's allocator lock to free them.
+    spare: Receiver<Vec<u8>>,
+    backlog: Arc<AtomicUsize>,
+}
+
+impl Shadow {
+    /// `player` has had no input yet. `ring` is the file and its size.
+    pub(super) fn start(
+        player: Player,
+        ring: (Arc<File>, u64),
+        unix_offset: i64,
+        counts: Arc<RecorderCounts>,
+    ) -> io::Result<Self> {
+        let ((batches, received), (returned, spare)) = (channel(), sync_channel(4));
+        let backlog = Arc::<AtomicUsize>::default();
+        let follower = Follower {
+            player,
+            writer: SnapshotWriter::new(ring.1),
+            bytes_between: records_capacity(ring.1) / 4,
+            file: ring.0,
+            unix_offset,
+            now: Instant::START,
+            position: 0,
+            next: (Instant::START, 0),
+            has_failed: false,
+            counts,
+        };
+        let waiting = Arc::clone(&backlog);
+        thread::Builder::new()
+            .name("recorder".into())
+            .spawn(move || follower.run(&received, &returned, &waiting))?;
+        Ok(Self { batch: Vec::new(), sent: Instant::START, batches, spare, backlog })
+    }
+
+    /// Hands the batch over if it is time. To be called between inputs; an error is final.
+    pub(super) fn feed(&mut self, now: Instant) -> Result<(), &'static str> {
+        if self.batch.len() < BATCH_SIZE && now.since(self.sent) < BATCH_TIME {
+            return Ok(());
+        }
+        self.sent = now;
+        if self.backlog.fetch_add(self.batch.len(), Ordering::Relaxed) > BACKLOG_MAX {
+            return Err("the thread that takes snapshots has fallen too far behind");
+        }
+        let next = self.spare.try_recv().ok().filter(|buffer| buffer.capacity() <= 4 * BATCH_SIZE);
+        let batch =
+            std::mem::replace(&mut self.batch, next.unwrap_or_else(|| Vec::with_capacity(2 * BATCH_SIZE)));
+        self.batches.send(batch).or(Err("the thread that takes snapshots has ended"))
+    }
+}
+
+struct Follower {
+    player: Player,
+    file: Arc<File>,
+    writer: SnapshotWriter,
+    /// The most bytes of records between two snapshots: a fraction of the ring, so that it always has one.
+    bytes_between: u64,
+    unix_offset: i64,
+    /// The time of the last input, and the position after it.
+    now: Instant,
+    position: u64,
+    /// The next snapshot is due at this time or this position.
+    next: (Instant, u64),
+    has_failed: bool,
+    counts: Arc<RecorderCounts>,
+}
+
+impl Follower {
+    fn run(mut self, batches: &Receiver<Vec<u8>>, returned: &SyncSender<Vec<u8>>, backlog: &AtomicUsize) {
+        self.snapshot();
+        for mut batch in batches {
+            if let Err(problem) = self.follow(&batch) {
+                return tracing::warn!("the recorder cannot follow its own recording: {problem}");
+            }
+            let waiting = backlog.fetch_sub(batch.len(), Ordering::Relaxed) - batch.len();
+            // During a burst, a snapshot whose records are being overwritten would be wasted.
+            if (self.now >= self.next.0 || self.position >= self.next.1)
+                && (waiting as u64) < self.bytes_between
+            {
+                self.snapshot();
+            }
+            batch.clear();
+            let _ = returned.try_send(batch);
+        }
+    }
+
+    fn follow(&mut self, batch: &[u8]) -> Result<(), String> {
+        for (_, record) in records(batch) {
+            let Some(at) = record.input_time() else { continue };
+            let given = Given::of(&record)?;
+            if let Given::Input(Input::Fact(Fact::Host(host::Fact::TimeOfDay { offset }))) = given {
+                // Incidents are found by the time of day in the last snapshot.
+                if self.unix_offset.abs_diff(offset) > 1_000_000 {
+                    self.next.0 = Instant::START;
+                }
+                self.unix_offset = offset;
+            }
+            self.now = Instant(at);
+            self.player.play(self.now, given);
+        }
+        self.position += batch.len() as u64;
+        Ok(())
+    }
+
+    fn snapshot(&mut self) {
+        // A young daemon's come sooner, so that short runs have several too.
+        let mut interval = self.now.since(Instant::START).min(SNAPSHOT_EVERY);
+        let result = self.player.snapshot().and_then(|taken| {
+            interval = interval.times(taken.plain_size.div_ceil(SMALL) as u64);
+            let record =
+                Record::Snapshot { at: self.now.0, unix_offset: self.unix_offset, state: &taken.state };
+            self.writer.add(&self.file, self.position, &record).map_err(|error| error.to_string())
+        });
+        self.next = (self.now + interval, self.position + self.bytes_between);
+        self.counts.set_up(result.is_ok());
+        if let (false, Err(problem)) = (std::mem::replace(&mut self.has_failed, result.is_err()), result) {
+            super::stopped(&problem);
+        }
+    }
+}

@@ -1,0 +1,232 @@
+//! The flight recorder: incidents on real hosts are recorded, collected, and replayed with identical decisions.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+use standin_recording::file::parts;
+use standin_recording::record::{Record, records};
+use standin_testbed::{Client, CommandOutput, Network, Testbed, assert_in_time};
+
+use super::common::bed::{log, served_by_any, wait};
+use super::{ALL, LIMIT, NODES, STANDIN, hosts, nodes_line, prefer, section, shell, write};
+
+/// In the text and the output of commands.
+const SECRET: &str = "hunter2";
+/// An interface's name, which only the recording brings into the page.
+const MARKUP: &str = "<b>&x";
+
+/// A directory as the nodes see it; outside it is `log`.
+const SHARED: &str = "/var/log/ctdb";
+
+fn shows(text: impl Fn() -> String, part: &str) {
+    wait(LIMIT, || text().contains(part), || format!("no {part:?} in {}", text()));
+}
+
+fn standin(bed: &Testbed, node: usize, arguments: &str) -> String {
+    bed.shell(node, &format!("{STANDIN} {arguments} 2>&1")).unwrap().out
+}
+
+fn replay(file: &Path, arguments: &[&str]) -> CommandOutput {
+    let directory = file.parent().unwrap();
+    Command::new(STANDIN)
+        .current_dir(directory)
+        .arg("replay")
+        .arg(file)
+        .args(arguments)
+        .output()
+        .unwrap()
+        .into()
+}
+
+/// Saves the latest incident on a node, and returns the file's content.
+fn save(bed: &Testbed, node: usize) -> Vec<u8> {
+    shell(bed, node, &format!("{STANDIN} incident save --output {SHARED}/incident"));
+    fs::read(bed.folder(node).join("log/incident")).unwrap()
+}
+
+/// The same file with the first record changed that `change` has a replacement for.
+fn rewritten(file: &[u8], change: impl for<'a> Fn(&Record<'a>) -> Option<Record<'a>>) -> Vec<u8> {
+    let start = standin_recording::file::MAGIC.len() + 4;
+    let part = parts(file).next().unwrap().cut(0, u64::MAX);
+    let (mut out, mut is_changed) = (part[..start].to_vec(), false);
+    for (_, record) in records(&part[start..]) {
+        let changed = change(&record).filter(|_| !is_changed);
+        is_changed |= changed.is_some();
+        changed.unwrap_or(record).write(&mut out);
+    }
+    out
+}
+
+#[test]
+fn a_partition_and_a_power_loss_are_recorded_collected_and_replayed() {
+    let Some(mut bed) = hosts("toml-replay", NODES) else { return };
+    let (addresses, key) = (bed.addresses()[..2].to_vec(), bed.make_key().unwrap());
+    let mut text = format!("{}{key}\n", nodes_line(&ALL));
+    for (address, node) in addresses.iter().zip([1, 2]) {
+        text += &(section(address).replace("\"eth1\"", &format!("['eth1', '{MARKUP}']")) + &prefer(node));
+    }
+    text += &format!(
+        "[[check]]\nname = 'web'\ncommand = '[ ! -e /run/sick ] || {SECRET}'\ndown-after = 100\n\
+         [commands]\naddress-up = 'echo {SECRET}'\n"
+    );
+    write(&bed, &text);
+    let client = Client::asking(&bed, &addresses).unwrap();
+    bed.start_all().unwrap();
+    client.wait(Instant::now(), LIMIT, |all| all[0].1 == Some(1) && all[1].1 == Some(2)).unwrap();
+    // The shell's complaint quotes the command, and travels to the other nodes. A reload reads the command again.
+    shell(&bed, 1, &format!("touch /run/sick && {STANDIN} reload"));
+    sleep(Duration::from_secs(2));
+
+    bed.partition(Network::Private, &[&[1], &[0, 2]]).unwrap();
+    served_by_any(&client, &[0, 2], LIMIT);
+    sleep(Duration::from_millis(1_500));
+    bed.heal(Network::Private).unwrap();
+    sleep(Duration::from_secs(2));
+    let lost = Instant::now();
+    bed.power_off(2).unwrap();
+    served_by_any(&client, &[0, 1], LIMIT);
+    let measured = client.longest_gap(addresses[1], lost, Instant::now()).length().as_secs_f64();
+    sleep(Duration::from_millis(1_500));
+    shows(|| log(&bed, 0), "incident-saved");
+    let list = standin(&bed, 0, "incident list");
+    assert!(list.contains("node 10.77.0.3 lost") || list.contains(" more"), "{list}");
+    assert!(list.contains("lease lapsed on") && list.contains("10.77.0.3: it is not reachable"), "{list}");
+    let (bytes, file) = (save(&bed, 0), bed.folder(0).join("log/incident"));
+    assert_eq!(
+        shell(&bed, 0, "cd /var/lib/standin; stat -c %a /run/standin/recording incidents incidents/*"),
+        "600\n700\n600\n"
+    );
+
+    let replayed = replay(&file, &["--json", "--html", "page.html"]);
+    assert!(replayed.ok(), "{replayed:?}");
+    let account: Value = serde_json::from_str(&replayed.out).unwrap();
+    assert_eq!((&account["identical"], &account["problems"]), (&json!(true), &json!([])));
+    for host in [0, 1] {
+        let recording = &account["hosts"][host]["recordings"][0];
+        assert!(
+            recording["decisions"].as_u64() > Some(500) && recording["aligned_by_messages"] == true,
+            "{account}"
+        );
+    }
+    assert!(
+        account["addresses"].as_array().unwrap().iter().all(|one| one["split_brain_us"] == 0),
+        "{account}"
+    );
+    let last = account["addresses"][1]["outages"].as_array().unwrap().last().unwrap();
+    let reported = (last["to_us"].as_f64().unwrap() - last["from_us"].as_f64().unwrap()) / 1e6;
+    assert_in_time!(last["before"] == 2 && (reported - measured).abs() < 0.2, "{measured} s: {last}");
+    let page = fs::read_to_string(file.with_file_name("page.html")).unwrap();
+    assert!(page.contains("\\u003cb>&x") && !page.contains(MARKUP));
+
+    let (trace, states) = (
+        replay(&file, &["--trace", "inputs"]).out,
+        replay(&file, &["--state", "n0@8s", "--state", "n1@8s"]).out,
+    );
+    assert!(
+        trace.contains(" input datagram from ")
+            && trace.contains(" lease-lost ")
+            && states.contains("[redacted "),
+        "{states}"
+    );
+    for recorded in [String::from_utf8_lossy(&bytes).into_owned(), trace, states, page] {
+        assert!(!recorded.contains(SECRET));
+    }
+    assert!(standin(&bed, 0, "status --json").contains(SECRET), "the test's secret has not travelled");
+
+    let derived = replay(&file, &["--into-scenario", "incident.scn"]).out;
+    let scenario = fs::read_to_string(file.with_file_name("incident.scn")).unwrap();
+    assert_in_time!(derived.contains("it fails over the same way"), "{derived}{scenario}");
+    assert_in_time!(
+        scenario.contains("partition private n0 n2 | n1") && scenario.contains("power-off n2"),
+        "{scenario}"
+    );
+    drop(client);
+    bad_files_are_replayed_as_far_as_valid(&bytes, &file.with_file_name("bad"));
+}
+
+fn bad_files_are_replayed_as_far_as_valid(bytes: &[u8], path: &Path) {
+    let mut flipped = bytes.to_vec();
+    flipped[bytes.len() / 4] ^= 4;
+    let with_header = |change: fn(&mut standin_recording::record::Header)| {
+        rewritten(bytes, |record| {
+            let Record::Header(mut header) = record.clone() else { return None };
+            change(&mut header);
+            Some(Record::Header(header))
+        })
+    };
+    let other_build = with_header(|header| header.sources = "0".into());
+    let undecided = rewritten(bytes, |record| {
+        matches!(record, Record::Decisions(all) if all.len() > 12).then_some(Record::Decisions(&[]))
+    });
+    for (content, arguments, status, said, is_replayed) in [
+        (bytes[..bytes.len() - 13].to_vec(), &[][..], 65, "the last record is torn", true),
+        (flipped, &[], 65, "in the recording of 10.77.0.1: ", true),
+        ([bytes, &with_header(|header| header.installation += 1)].concat(), &[], 65, "another cluster", true),
+        (other_build.clone(), &[], 65, "recorded by another build", false),
+        (other_build, &["--other-build"], 0, "recorded by another build", true),
+        (undecided, &[], 1, "a decision differs", false),
+        (b"nodes = []".to_vec(), &[], 65, "not a recording", false),
+    ] {
+        fs::write(path, content).unwrap();
+        let result = replay(path, arguments);
+        assert!(
+            result.status == status && format!("{}{}", result.err, result.out).contains(said),
+            "{said}: {result:?}"
+        );
+        assert_eq!(result.out.contains("decisions are identical"), is_replayed, "{said}: {result:?}");
+    }
+}
+
+#[test]
+fn a_crash_is_saved_by_the_next_start_and_full_file_systems_stop_only_the_recording() {
+    let Some(bed) = hosts("toml-crash", 1) else { return };
+    let text = nodes_line(&[0]) + &section(&bed.addresses()[0]);
+    write(&bed, &(text.clone() + "[recorder]\nring-size = '256KiB'\n"));
+    let (file, client) =
+        (bed.folder(0).join("log/incident"), Client::asking(&bed, &bed.addresses()[..1]).unwrap());
+    let start = || {
+        bed.start(0).unwrap();
+        shows(|| standin(&bed, 0, "status"), "Cluster healthy");
+        served_by_any(&client, &[0], LIMIT);
+    };
+    let crash = || {
+        bed.kill(0).unwrap();
+        wait(LIMIT, || !bed.runs(0).unwrap() && bed.addresses_on(0).unwrap().is_empty(), String::new);
+    };
+    start();
+    // Some 100 bytes of records for each request fill the ring twice.
+    let requests = "import socket; s = socket.socket(socket.AF_UNIX); s.connect('/run/standin/control.socket'); f = s.makefile('rw')\n\
+                    for _ in range(3000): f.write('{\\\"command\\\":\\\"connections\\\",\\\"address\\\":\\\"10.78.1.1\\\"}\\n'); f.flush(); f.readline()";
+    shell(&bed, 0, &format!("python3 -c \"{requests}\""));
+    assert_eq!(standin(&bed, 0, "incident list"), "No incident has been recorded.\n");
+    assert_eq!(shell(&bed, 0, "ls /var/lib/standin/incidents 2>/dev/null || true"), "");
+
+    crash();
+    assert!(standin(&bed, 0, "incident list").contains("daemon crashed on this host"));
+    start();
+    shows(|| log(&bed, 0), "-crash.rec");
+    assert!(parts(&save(&bed, 0)).any(|part| part.crashed && part.first > 0), "the ring has not wrapped");
+    let replayed = replay(&file, &[]);
+    assert!(replayed.ok() && replayed.out.contains("the daemon of n0 crashes"), "{replayed:?}");
+
+    crash();
+    shell(&bed, 0, "mount -t tmpfs -o size=4k full /var/lib/standin/incidents");
+    start();
+    shows(|| log(&bed, 0), "WARN incident-not-saved /var/lib/standin/incidents: the disk is full");
+    assert!(parts(&save(&bed, 0)).any(|part| part.crashed) && replay(&file, &[]).ok());
+
+    bed.stop(0).unwrap();
+    shell(&bed, 0, "mount -t tmpfs -o size=128k small /run/standin");
+    start();
+    shows(|| log(&bed, 0), "WARN recorder-in-memory");
+    shell(&bed, 0, &format!("{STANDIN} incident save --last 1m --output {SHARED}/incident"));
+    assert!(replay(&file, &[]).ok());
+
+    write(&bed, &(text + "[recorder]\nenabled = false\n"));
+    shell(&bed, 0, &format!("{STANDIN} reload"));
+    assert!(standin(&bed, 0, "incident list").contains("it is not recording"));
+}

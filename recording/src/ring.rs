@@ -1,0 +1,217 @@
+//! The ring file: a head, a circular area of records, and one of snapshots.
+//!
+//! Each area has one writer and two counters of bytes. `reserved` is raised before a write and `written` after it, so a
+//! reader knows what is complete and what has been overwritten, even if the writer has died half way.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt as _;
+
+use crate::file::begin;
+use crate::record::{Header, Record, VERSION};
+
+/// What a ring file begins with, before the version.
+pub const MAGIC: &[u8; 12] = b"standin-ring";
+/// The size of the head. The records follow it.
+pub const HEAD: usize = 4096;
+/// The smallest and the largest file.
+pub const SIZES: std::ops::RangeInclusive<u64> = 256 << 10..=128 << 20;
+
+/// Where the head has the frame of the [`Header`].
+const HEADER_AT: usize = 128;
+/// After each snapshot: its position among the records, and its length.
+const TRAILER: usize = 16;
+
+/// The numbers in the head: each is a little-endian `u64`, at eight times its value.
+#[derive(Clone, Copy, Debug)]
+#[expect(missing_docs, reason = "see the module's documentation")]
+pub enum Field {
+    Size = 2,
+    RecordsReserved,
+    RecordsWritten,
+    SnapshotsReserved,
+    SnapshotsWritten,
+    /// 1 once the daemon has exited in order.
+    Ended,
+}
+
+impl Field {
+    /// Its position in the file.
+    #[must_use]
+    pub const fn at(self) -> usize {
+        self as usize * 8
+    }
+
+    fn of(self, head: &[u8]) -> u64 {
+        number(&head[self.at()..])
+    }
+}
+
+fn number(bytes: &[u8]) -> u64 {
+    bytes.first_chunk().copied().map_or(0, u64::from_le_bytes)
+}
+
+/// The size of the area of records in a file of this size. Snapshots have the last quarter.
+#[must_use]
+pub const fn records_capacity(size: u64) -> u64 {
+    size - size / 4 - HEAD as u64
+}
+
+/// Writes the head of a new file, whose other bytes are zero.
+///
+/// # Errors
+/// If it cannot be written.
+pub fn initialise(file: &File, size: u64, header: &Header) -> io::Result<()> {
+    let mut head = [&MAGIC[..], &VERSION.to_le_bytes(), &size.to_le_bytes()].concat();
+    head.resize(HEADER_AT, 0);
+    Record::Header(header.clone().into()).write(&mut head);
+    file.write_all_at(&head[..head.len().min(HEAD)], 0)
+}
+
+/// Writes the area of snapshots.
+#[derive(Debug)]
+pub struct SnapshotWriter {
+    size: u64,
+    written: u64,
+}
+
+impl SnapshotWriter {
+    /// For a new file of this size.
+    #[must_use]
+    pub const fn new(size: u64) -> Self {
+        Self { size, written: 0 }
+    }
+
+    /// Adds a snapshot of the machine after so many bytes of records.
+    ///
+    /// # Errors
+    /// If it is too large, or cannot be written.
+    pub fn add(&mut self, file: &File, position: u64, snapshot: &Record<'_>) -> io::Result<()> {
+        let (mut entry, capacity) = (Vec::new(), self.size / 4);
+        snapshot.write(&mut entry);
+        let length = entry.len() as u64;
+        entry.extend([position, length].into_iter().flat_map(u64::to_le_bytes));
+        // The previous snapshot has to stay intact while this one is written.
+        if entry.len() as u64 > capacity / 2 {
+            let needed = (entry.len() * 8).div_ceil(1 << 20);
+            return Err(io::Error::other(format!(
+                "a snapshot has {length} bytes (expected a `ring-size` of at least {needed}MiB)"
+            )));
+        }
+        let (start, end) = (self.size - capacity, self.written + entry.len() as u64);
+        file.write_all_at(&end.to_le_bytes(), Field::SnapshotsReserved.at() as u64)?;
+        let (first, wrapped) = entry.split_at(entry.len().min((capacity - self.written % capacity) as usize));
+        file.write_all_at(first, start + self.written % capacity)?;
+        file.write_all_at(wrapped, start)?;
+        self.written = end;
+        file.write_all_at(&end.to_le_bytes(), Field::SnapshotsWritten.at() as u64)
+    }
+}
+
+/// What a ring held at one moment.
+#[derive(Debug)]
+pub struct Content {
+    header: Header,
+    /// The position of the first byte of `records`, which may lie within a frame.
+    start: u64,
+    records: Vec<u8>,
+    /// The frames of the snapshots whose records are all there, with their positions; the oldest first.
+    snapshots: Vec<(u64, Vec<u8>)>,
+    /// Whether the daemon has exited in order.
+    pub ended: bool,
+}
+
+impl Content {
+    /// Reads a ring, which may be in use.
+    ///
+    /// # Errors
+    /// If it cannot be read, or is no ring of this version.
+    pub fn read(file: &File) -> io::Result<Self> {
+        let invalid = |what: String| io::Error::new(io::ErrorKind::InvalidData, what);
+        let (mut before, mut after) = ([0; HEAD], [0; HEAD]);
+        file.read_exact_at(&mut before, 0)?;
+        let (version, size) = (number(&before[MAGIC.len()..]) as u32, Field::Size.of(&before));
+        if !before.starts_with(MAGIC) || version != VERSION {
+            return Err(invalid(format!("not a ring of format version {VERSION}")));
+        }
+        let header = Record::read(&before[HEADER_AT..]).map_err(|damage| invalid(damage.to_string()))?;
+        let ((Record::Header(header), _), true) = (header, SIZES.contains(&size)) else {
+            return Err(invalid("the head of the ring is damaged".into()));
+        };
+        let (capacity, written) = (records_capacity(size), Field::RecordsWritten.of(&before));
+        let mut records = read_area(file, HEAD as u64, capacity, written)?;
+        let snapshots_written = Field::SnapshotsWritten.of(&before);
+        let mut entries = read_area(file, size - size / 4, size / 4, snapshots_written)?;
+        file.read_exact_at(&mut after, 0)?;
+        drop_overwritten(&mut records, capacity, written, Field::RecordsReserved.of(&after));
+        drop_overwritten(&mut entries, size / 4, snapshots_written, Field::SnapshotsReserved.of(&after));
+
+        let (start, mut rest, mut snapshots) = (written - records.len() as u64, &entries[..], Vec::new());
+        let mut newer = written;
+        while let Some((earlier, trailer)) = rest.split_last_chunk::<TRAILER>()
+            && let Some(begins) = (earlier.len() as u64).checked_sub(number(&trailer[8..]))
+        {
+            let (position, frame);
+            (position, (rest, frame)) = (number(trailer), earlier.split_at(begins as usize));
+            if (start..=newer).contains(&position) && !frame.is_empty() {
+                snapshots.push((position, frame.to_vec()));
+                newer = position;
+            }
+        }
+        snapshots.reverse();
+        Ok(Self { header: *header, start, records, snapshots, ended: Field::Ended.of(&before) != 0 })
+    }
+
+    /// The position after the last record.
+    #[must_use]
+    pub fn end(&self) -> u64 {
+        self.start + self.records.len() as u64
+    }
+
+    /// All of it from the oldest snapshot on, as a stored file has it. None if there is no snapshot.
+    #[must_use]
+    pub fn to_file(&self, crashed: bool) -> Option<Vec<u8>> {
+        let (position, snapshot) = self.snapshots.first()?;
+        let mut bytes = begin(&Record::Header(self.header.clone().into()));
+        bytes.extend_from_slice(snapshot);
+        self.append_since(*position, crashed, &mut bytes);
+        Some(bytes)
+    }
+
+    /// What continues a file that ends at an earlier [`end`](Self::end). None if some of that has been overwritten.
+    #[must_use]
+    pub fn since(&self, position: u64) -> Option<Vec<u8>> {
+        let mut bytes = Vec::new();
+        (self.start..=self.end())
+            .contains(&position)
+            .then(|| self.append_since(position, false, &mut bytes))?;
+        Some(bytes)
+    }
+
+    fn append_since(&self, from: u64, crashed: bool, out: &mut Vec<u8>) {
+        let mut done = (from - self.start) as usize;
+        for (position, snapshot) in self.snapshots.iter().filter(|(position, _)| *position > from) {
+            let next = (position - self.start) as usize;
+            out.extend_from_slice(&self.records[done..next]);
+            out.extend_from_slice(snapshot);
+            done = next;
+        }
+        out.extend_from_slice(&self.records[done..]);
+        Record::End { crashed }.write(out);
+    }
+}
+
+/// The last bytes that were written to an area, the oldest first.
+fn read_area(file: &File, start: u64, capacity: u64, written: u64) -> io::Result<Vec<u8>> {
+    let mut bytes = vec![0; written.min(capacity) as usize];
+    file.read_exact_at(&mut bytes, start)?;
+    if written > capacity {
+        bytes.rotate_left((written % capacity) as usize);
+    }
+    Ok(bytes)
+}
+
+fn drop_overwritten(bytes: &mut Vec<u8>, capacity: u64, written: u64, reserved: u64) {
+    let intact = capacity.saturating_sub(reserved.saturating_sub(written)) as usize;
+    bytes.drain(..bytes.len().saturating_sub(intact));
+}

@@ -1,0 +1,327 @@
+//! The account of an incident: what was lost when, who decided what, and how long each address was down.
+
+use std::fmt::Write as _;
+use std::net::IpAddr;
+
+use serde_json::{Value, json};
+use standin_core::cluster::Notice;
+use standin_core::machine::{Level, Noticed as _};
+use standin_recording::{printable, utc};
+
+use super::faults::seconds;
+use super::load::other_build;
+use super::observe::Event;
+use super::timeline::Outage;
+use super::{DaemonRun, Incident};
+use crate::world::ids::HostId;
+use crate::world::time::Moment;
+
+/// The most events and outages that are printed; `--json` and `--trace` have all.
+const EVENTS_MAX: usize = 50;
+const OUTAGES_MAX: usize = 20;
+/// Like events of one host that are this close in time share a line.
+const TOGETHER: u64 = 250_000;
+
+/// A line of the account.
+struct Entry {
+    at: Moment,
+    /// None for a fault.
+    host: Option<HostId>,
+    kind: String,
+    /// What the `text` is about.
+    addresses: Vec<IpAddr>,
+    text: String,
+}
+
+impl Entry {
+    fn words(&self) -> String {
+        printable(&self.text.replacen(
+            "{}",
+            &listed(&self.addresses),
+            usize::from(!self.addresses.is_empty()),
+        ))
+    }
+}
+
+impl Incident<'_> {
+    /// For people.
+    pub(crate) fn account(&self) -> String {
+        let mut out = format!(
+            "Recorded from {} UTC for {}. Times are seconds since then.\n",
+            utc(self.began),
+            seconds(self.end.0)
+        );
+        let width = self.hosts.iter().map(|host| host.name.len()).max().unwrap_or(0);
+        for (id, host) in self.all_hosts().zip(&self.hosts) {
+            let mut rows: Vec<_> = self.runs_of(id).map(|run| self.describe_run(run)).collect();
+            if rows.is_empty() {
+                rows.push(
+                    host.missing
+                        .as_ref()
+                        .map_or_else(|| "no recording".into(), |why| format!("no recording: {why}")),
+                );
+            }
+            rows.iter()
+                .for_each(|row| _ = writeln!(out, "  {:<4}{:<width$}  {row}", id.to_string(), host.name));
+        }
+
+        let entries = self.entries();
+        let first = entries
+            .partition_point(|entry| entry.at.0 + 5_000_000 < self.focus().0)
+            .min(entries.len().saturating_sub(EVENTS_MAX));
+        out += if entries.is_empty() { "\nNothing happened.\n" } else { "\nWhat happened:\n" };
+        for entry in entries.iter().skip(first).take(EVENTS_MAX) {
+            let host = entry.host.map_or_else(|| "--".to_owned(), |host| host.to_string());
+            let _ = writeln!(
+                out,
+                "{:>9}  {}  {host:<4}{}",
+                time(entry.at),
+                &self.utc(entry.at)[11..],
+                entry.words()
+            );
+        }
+        if entries.len() > EVENTS_MAX {
+            let _ = writeln!(
+                out,
+                "  ({first} earlier and {} later events are not shown: see --trace)",
+                entries.len() - first - EVENTS_MAX
+            );
+        }
+
+        let outages = self.outages();
+        out += if outages.is_empty() { "\nNo address was down.\n" } else { "\nDowntime:\n" };
+        for (addresses, Outage { from, to, before, during, after }) in outages.iter().take(OUTAGES_MAX) {
+            let how = match (before, after) {
+                _ if during.len() > 1 => format!("SPLIT BRAIN on {}", joined(during)),
+                (Some(before), Some(after)) if before == after => format!("and back on {after}"),
+                (Some(before), Some(after)) => format!("moved from {before} to {after}"),
+                _ => "until the recording ends".into(),
+            };
+            let _ = writeln!(
+                out,
+                "  {}: {} at {}, {how}",
+                listed(addresses),
+                seconds(to.since(*from).0),
+                time(*from)
+            );
+        }
+        if outages.len() > OUTAGES_MAX {
+            let _ = writeln!(out, "  ({} more: see --json)", outages.len() - OUTAGES_MAX);
+        }
+        if outages.iter().any(|(_, it)| {
+            it.before.is_some_and(|host| !self.covered(host).contains(it.from.0.saturating_sub(1)))
+        }) {
+            out += "  For a host without a recording, downtime counts from its last heartbeat.\n";
+        }
+        out + "\n" + &self.verdict() + "\n"
+    }
+
+    /// The result of the comparison.
+    pub(crate) fn verdict(&self) -> String {
+        let stopped = self.runs.iter().filter_map(|run| {
+            Some(format!(
+                "The replay of {} stops at {}: {}",
+                run.host,
+                time(run.end()),
+                run.played.stop.as_ref()?
+            ))
+        });
+        let (stopped, count) =
+            (stopped.collect::<Vec<_>>(), self.runs.iter().map(|run| run.played.decisions).sum::<u64>());
+        match (stopped.is_empty(), self.problems.is_empty()) {
+            (true, true) => format!("All {count} decisions are identical to the recorded ones."),
+            (true, false) => {
+                format!("Replayed as far as valid: all {count} decisions are identical to the recorded ones.")
+            }
+            (false, _) => stopped.join("\n"),
+        }
+    }
+
+    /// For programs.
+    pub(crate) fn to_json(&self) -> Value {
+        let of_run = |run: &DaemonRun<'_>| {
+            json!({
+                "from_us": run.start(), "to_us": run.end(), "build": run.part.header.version, "sources": run.part.header.sources,
+                "other_build": other_build(&run.part.header).is_some(), "aligned_by_messages": run.clock.by_messages,
+                "crashed": run.part.crashed, "inputs": run.played.inputs, "decisions": run.played.decisions,
+                "stop": run.played.stop.as_ref().map(ToString::to_string),
+            })
+        };
+        let hosts = self.all_hosts().zip(&self.hosts).map(|(id, host)| {
+            let runs: Vec<_> = self.runs_of(id).map(of_run).collect();
+            json!({ "host": id, "node": host.node, "name": host.name, "missing": host.missing.as_ref().filter(|_| runs.is_empty()), "recordings": runs })
+        });
+        let events = self
+            .entries()
+            .into_iter()
+            .map(|it| json!({ "at_us": it.at, "host": it.host, "kind": it.kind, "text": it.words() }));
+        let addresses = self.addresses.iter().map(|holders| {
+            let outages: Vec<_> = holders.outages(self.end).collect();
+            let total = |is_down: bool| outages.iter().filter(|it| it.during.is_empty() == is_down).map(|it| it.to.since(it.from).0).sum::<u64>();
+            let each = outages.iter().map(|it| json!({ "from_us": it.from, "to_us": it.to, "before": it.before, "during": it.during, "after": it.after }));
+            json!({ "address": holders.address, "downtime_us": total(true), "split_brain_us": total(false), "outages": each.collect::<Vec<_>>() })
+        });
+        json!({
+            "version": 1, "identical": self.stops().next().is_none(), "problems": self.problems,
+            "began": format!("{}Z", utc(self.began).replace(' ', "T")), "length_us": self.end,
+            "hosts": hosts.collect::<Vec<_>>(), "events": events.collect::<Vec<_>>(), "addresses": addresses.collect::<Vec<_>>(),
+        })
+    }
+
+    pub(super) fn utc(&self, at: Moment) -> String {
+        utc(self.began.saturating_add_unsigned(at.0))
+    }
+
+    pub(super) fn describe_run(&self, run: &DaemonRun<'_>) -> String {
+        let mut words = format!(
+            "{} to {}: {} inputs, {} decisions",
+            time(run.start()),
+            time(run.end()),
+            run.played.inputs,
+            run.played.decisions
+        );
+        words.extend(
+            (run.part.crashed && run.played.reached == run.part.last).then_some("; then the daemon crashed"),
+        );
+        words
+            .extend((!run.clock.by_messages && self.runs.len() > 1).then_some("; placed by its time of day"));
+        words + &other_build(&run.part.header).map(|other| format!("; {other}")).unwrap_or_default()
+    }
+
+    /// Each with the addresses that it has hit alike, in the order of time. Its times are the worst of theirs.
+    fn outages(&self) -> Vec<(Vec<IpAddr>, Outage)> {
+        let mut all: Vec<_> = self
+            .addresses
+            .iter()
+            .flat_map(|one| one.outages(self.end).map(|outage| (one.address, outage)))
+            .collect();
+        all.sort_by_key(|(_, outage)| outage.from);
+        let mut groups: Vec<(Vec<IpAddr>, Outage)> = Vec::new();
+        for (address, new) in all {
+            let is_near = |one: Moment, other: Moment| one.0.abs_diff(other.0) <= 20_000;
+            let mut recent = groups.iter_mut().rev().take_while(|(_, known)| is_near(known.from, new.from));
+            match recent.find(|(_, it)| {
+                is_near(it.to, new.to)
+                    && (it.before, &it.during, it.after) == (new.before, &new.during, new.after)
+            }) {
+                Some((addresses, known)) => {
+                    addresses.push(address);
+                    known.to = known.to.max(new.to);
+                }
+                None => groups.push((vec![address], new)),
+            }
+        }
+        groups
+    }
+
+    fn entries(&self) -> Vec<Entry> {
+        let mut all = Vec::new();
+        for fault in &self.faults {
+            let entry = |at, step: &str, text| Entry {
+                at,
+                host: None,
+                kind: step.split(' ').next().unwrap_or_default().into(),
+                addresses: Vec::new(),
+                text,
+            };
+            let is_start =
+                fault.at == Moment::START && fault.until.is_some_and(|until| until <= self.settled());
+            if !is_start {
+                all.push(entry(fault.at, &fault.step, fault.words.clone()));
+                all.extend(
+                    fault
+                        .until
+                        .zip(fault.undo.as_ref())
+                        .map(|(at, undo)| entry(at, undo, format!("that ends: `{undo}`"))),
+                );
+            }
+        }
+        let settled = self.settled().min(self.focus());
+        for run in &self.runs {
+            for (at, event) in &run.seen.events {
+                let (at, Event::Notice(notice, level)) = (run.clock.moment(*at), event) else { continue };
+                let Some((addresses, text)) = self.in_words(notice, *level).filter(|_| at > settled) else {
+                    continue;
+                };
+                all.push(Entry {
+                    at,
+                    host: Some(run.host),
+                    kind: Notice::KINDS[notice.kind()].into(),
+                    addresses,
+                    text,
+                });
+            }
+        }
+        all.sort_by_key(|entry| entry.at);
+        let mut merged: Vec<Entry> = Vec::new();
+        for new in all {
+            // Every node logs a move.
+            let (is_move, mut recent) = (new.kind == "moved", merged.iter_mut().rev().take(64));
+            let is_alike = |known: &&mut Entry| known.text == new.text && (is_move || known.host == new.host);
+            match recent.find(is_alike).filter(|known| {
+                !new.addresses.is_empty()
+                    && new.at.since(known.at).0 <= TOGETHER * if is_move { 20 } else { 1 }
+            }) {
+                Some(known) if is_move && known.addresses == new.addresses => {}
+                Some(known) if !is_move => known.addresses.extend(new.addresses),
+                Some(_) | None => merged.push(new),
+            }
+        }
+        merged
+    }
+
+    /// A notice that matters, with `{}` for its addresses.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "other notices matter if they are warnings")]
+    fn in_words(&self, notice: &Notice, level: Level) -> Option<(Vec<IpAddr>, String)> {
+        let host =
+            |node: &IpAddr| self.host_of(*node).map_or_else(|| node.to_string(), |host| host.to_string());
+        let text = match notice {
+            Notice::Acquired { address, .. } => return Some((vec![*address], "acquires {}".into())),
+            Notice::Released { address } => return Some((vec![*address], "releases {}".into())),
+            Notice::Claimed { address, .. } => {
+                return Some((vec![*address], "has claimed {} at the provider".into()));
+            }
+            Notice::Moved { addresses, from_address: Some(from), to_address: Some(to), why, .. } => {
+                let why = why.split(": last heard").next().unwrap_or(why);
+                return Some((
+                    addresses.clone(),
+                    format!("records that {{}} moved from {} to {}: {why}", host(from), host(to)),
+                ));
+            }
+            Notice::Listening { .. } => "starts".into(),
+            Notice::NodeDown { at, .. } => format!("counts {} as lost", host(at)),
+            Notice::DaemonDied { at, .. } => {
+                format!("learns from the guard of {} that its daemon has died", host(at))
+            }
+            Notice::NodeUp { at, .. } => format!("hears {}", host(at)),
+            Notice::LeaseLost => "loses its lease: no majority has renewed it".into(),
+            Notice::LeaseAcquired => "has a lease".into(),
+            Notice::Elected => "is elected leader, and assigns the addresses".into(),
+            Notice::LeaseEnded { at, .. } => {
+                format!("decides as leader that the lease of {} has ended: its addresses fail over", host(at))
+            }
+            Notice::Reloaded { .. } => "reloads its configuration".into(),
+            Notice::CheckUp { .. } | Notice::AddressCheckDown { .. } => notice.to_string(),
+            Notice::HolderUnknown { .. } => return None,
+            _ if level >= Level::Warn => notice.to_string(),
+            _ => return None,
+        };
+        Some((Vec::new(), text))
+    }
+}
+
+/// Seconds with milliseconds.
+pub(super) fn time(at: Moment) -> String {
+    format!("{}.{:03}", at.0 / 1_000_000, at.0 / 1_000 % 1_000)
+}
+
+fn listed(addresses: &[IpAddr]) -> String {
+    match addresses.split_at_checked(6) {
+        Some((first, rest)) if !rest.is_empty() => format!("{} and {} more", joined(first), rest.len()),
+        _ => joined(addresses),
+    }
+}
+
+fn joined(all: &[impl ToString]) -> String {
+    all.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}

@@ -1,0 +1,361 @@
+//! The faults that explain a recording, in a scenario's words. They are inferred from what the nodes have seen.
+
+use std::collections::BTreeSet;
+
+use standin_core::cluster::{Notice, Request};
+use standin_core::time::Duration;
+
+use super::observe::Event;
+use super::spans::Spans;
+use super::{DaemonRun, Incident};
+use crate::world::ids::HostId;
+use crate::world::time::Moment;
+
+/// For so long after its start, a daemon need not have heard the others or know its interfaces.
+const STARTING: u64 = 1_500_000;
+/// The longest silence that a daemon keeps after its start.
+const QUARANTINE_MAX: u64 = 8_000_000;
+
+/// A fault, or an operator's action.
+#[derive(Clone, Debug)]
+pub(super) struct Fault {
+    pub(super) at: Moment,
+    /// When it was undone; none if it never was, or is over at once.
+    pub(super) until: Option<Moment>,
+    pub(super) hosts: Vec<HostId>,
+    pub(super) step: String,
+    /// The step that undoes it, if it lasts.
+    pub(super) undo: Option<String>,
+    /// What was observed.
+    pub(super) words: String,
+    /// No daemon runs on its host meanwhile.
+    pub(super) is_absence: bool,
+}
+
+impl Fault {
+    fn on(host: HostId, at: u64, step: String, words: String) -> Self {
+        Self { at: Moment(at), until: None, hosts: vec![host], step, undo: None, words, is_absence: false }
+    }
+
+    fn undone_by(self, undo: String, until: Option<u64>) -> Self {
+        Self { undo: Some(undo), until: until.map(Moment), ..self }
+    }
+}
+
+/// All of them, in the order of time.
+pub(super) fn infer(incident: &Incident<'_>) -> Vec<Fault> {
+    let gap_max = incident.runs.iter().map(|run| run.seen.gap_max).max().unwrap_or(0);
+    let mut faults: Vec<_> =
+        incident.all_hosts().flat_map(|host| absences(incident, host, gap_max)).collect();
+    // Hosts rarely lose power in the same instant: that is a partition, seen from one side.
+    let is_off = |fault: &Fault| fault.step.starts_with("power-off") && fault.at.0 > gap_max;
+    let times: Vec<_> = faults.iter().filter(|fault| is_off(fault)).map(|fault| fault.at.0).collect();
+    faults.retain(|fault| {
+        !is_off(fault) || times.iter().filter(|at| at.abs_diff(fault.at.0) <= gap_max).count() == 1
+    });
+    for run in &incident.runs {
+        let (host, stalls) = (
+            run.host,
+            Spans::from_iter([(run.start().0, run.end().0)]).without(&run.spans(&run.seen.active)),
+        );
+        faults.extend(stalls.longer_than(gap_max / 2).iter().map(|(from, to)| {
+            let words = format!("the daemon of {host} stalls for {}", seconds(to - from));
+            Fault::on(host, from + run.seen.heartbeat.min(to - from) / 4, format!("pause {host}"), words)
+                .undone_by(format!("resume {host}"), Some(to))
+        }));
+    }
+    faults.extend(cuts(incident, &faults, gap_max));
+    incident.runs.iter().for_each(|run| on_host(incident, run, &mut faults));
+    faults.sort_by_key(|fault| fault.at);
+    faults
+}
+
+/// `0.412 s`
+pub(super) fn seconds(micros: u64) -> String {
+    format!("{}.{:03} s", micros / 1_000_000, micros / 1_000 % 1_000)
+}
+
+/// The times in which a host has no recording, and nobody hears it.
+fn absences(incident: &Incident<'_>, host: HostId, gap_max: u64) -> Vec<Fault> {
+    let (node, covered, heard) =
+        (incident.hosts[host.index()].node, incident.covered(host), incident.heard(host));
+    let others = || incident.runs.iter().filter(|run| run.host != host);
+    let listening: Spans = others().flat_map(|run| run.spans(&run.seen.active)).collect();
+    let unknown = Spans::from_iter([(0, incident.end.0)]).without(&covered).without(&heard);
+    let is_reported = |from: u64, to: u64, is_it: &dyn Fn(&Event) -> bool| {
+        others().any(|run| {
+            run.seen
+                .events
+                .iter()
+                .any(|(at, event)| is_it(event) && (from..=to).contains(&run.clock.moment(*at).0))
+        })
+    };
+    let mut faults = Vec::new();
+    for (from, to) in unknown.iter() {
+        let last = incident
+            .runs_of(host)
+            .find(|run| run.end().0.abs_diff(from) <= gap_max && run.played.reached == run.part.last);
+        let told = last.and_then(|run| {
+            run.seen
+                .events
+                .iter()
+                .find(|(_, event)| matches!(event, Event::Stop))
+                .map(|(at, _)| run.clock.moment(*at).0)
+        });
+        let has_stopped =
+            |event: &Event| matches!(event, Event::Notice(Notice::NodeStopped { at, .. }, _) if *at == node);
+        let has_died =
+            |event: &Event| matches!(event, Event::Notice(Notice::DaemonDied { at, .. }, _) if *at == node);
+        let (at, verb, undo, words) = if last.is_some_and(|run| run.part.crashed)
+            || is_reported(from.saturating_sub(gap_max), from + gap_max, &has_died)
+        {
+            (from, "crash", "start", format!("the daemon of {host} crashes or is killed"))
+        } else if listening.and(&Spans::from_iter([(from, to)])).longer_than(gap_max).iter().next().is_none()
+        {
+            continue;
+        } else if told.is_some() || is_reported(from, to, &has_stopped) {
+            (told.unwrap_or(from), "stop", "start", format!("the daemon of {host} shuts down"))
+        } else if from > 0
+            && is_reported(from.saturating_sub(gap_max / 4), from + gap_max, &|event| {
+                matches!(event, Event::Closed)
+            })
+        {
+            (
+                from,
+                "crash",
+                "start",
+                format!("{host} falls silent, and its connections are closed: its daemon has died"),
+            )
+        } else {
+            (
+                from,
+                "power-off",
+                "power-on",
+                format!("{host} falls silent and has no recording: it has lost power, hangs or is cut off"),
+            )
+        };
+        let fault = Fault::on(host, at, format!("{verb} {host}"), words);
+        faults.push(Fault {
+            is_absence: true,
+            ..fault.undone_by(format!("{undo} {host}"), (to < incident.end.0).then_some(to))
+        });
+    }
+    faults.extend(
+        incident
+            .runs_of(host)
+            .filter(|run| {
+                run.part.crashed && run.played.reached == run.part.last && run.end() == incident.end
+            })
+            .map(|run| {
+                let fault = Fault::on(
+                    host,
+                    run.end().0,
+                    format!("crash {host}"),
+                    format!("the daemon of {host} crashes or is killed"),
+                );
+                fault.undone_by(format!("start {host}"), None)
+            }),
+    );
+    faults
+}
+
+/// Silences between two nodes that no `known` fault of either explains.
+fn cuts(incident: &Incident<'_>, known: &[Fault], gap_max: u64) -> Vec<Fault> {
+    let mut links = Vec::new();
+    for from in incident.all_hosts() {
+        let (heard, covered) = (incident.heard(from), incident.covered(from));
+        let first_heard =
+            |after: u64| heard.iter().map(|(at, _)| at).find(|at| *at >= after).unwrap_or(u64::MAX);
+        let faulty = known
+            .iter()
+            .filter(|fault| fault.hosts == [from])
+            .map(|it| (it.at.0.saturating_sub(gap_max), it.until.unwrap_or(Moment::NEVER).0));
+        let starts = incident.runs_of(from).filter(|run| run.part.first == 0).map(|run| run.start().0);
+        let excused: Spans =
+            faulty.chain(starts.map(|at| (at, first_heard(at).min(at + QUARANTINE_MAX)))).collect();
+        for run in incident.runs.iter().filter(|run| run.host != from) {
+            let node = incident.hosts[from.index()].node;
+            let listening = run.spans(&run.seen.active.without(&Spans::from_iter([(0, STARTING)])));
+            for (began, ended) in listening.without(&run.heard(node)).without(&excused).longer_than(gap_max) {
+                if !run.seen.config_at(run.clock.local(Moment(began))).nodes.contains(&node) {
+                    continue;
+                }
+                let ended = if ended >= run.end().0 { u64::MAX } else { ended };
+                links.push((began, ended, from, run.host));
+                // Without its recording, the way back is assumed to fail too.
+                links.extend((!covered.contains(began + gap_max)).then_some((began, ended, run.host, from)));
+            }
+        }
+    }
+    links.sort_unstable();
+    // Links that fail and recover together: when the last was heard, when the first was heard again, and which they are.
+    let mut groups: Vec<(u64, u64, BTreeSet<(HostId, HostId)>)> = Vec::new();
+    for (began, ended, from, to) in links {
+        let mut recent = groups.iter_mut().rev().take_while(|group| began.saturating_sub(group.0) <= gap_max);
+        match recent.find(|group| group.1.abs_diff(ended) <= gap_max) {
+            Some(group) => {
+                (group.0, group.1) = (began, group.1.min(ended));
+                group.2.insert((from, to));
+            }
+            None => groups.push((began, ended, [(from, to)].into())),
+        }
+    }
+    groups
+        .iter()
+        .flat_map(|(began, ended, links)| cut_faults(*began, (*ended < u64::MAX).then_some(*ended), links))
+        .collect()
+}
+
+/// One partition if the links are all those between two groups of hosts, else a cut for each pair.
+fn cut_faults(at: u64, until: Option<u64>, links: &BTreeSet<(HostId, HostId)>) -> Vec<Fault> {
+    let new = |hosts: Vec<HostId>, [verb, undo]: [&str; 2], ways: String, words: String| {
+        let fault = Fault::on(hosts[0], at, format!("{verb} private {ways}"), words);
+        Fault { hosts, ..fault.undone_by(format!("{undo} private {ways}"), until) }
+    };
+    let neighbours =
+        |host: HostId| links.iter().filter(|link| link.0 == host).map(|link| link.1).collect::<Vec<_>>();
+    let Some(&(first, second)) = links.first() else { return Vec::new() };
+    let sides = [neighbours(second), neighbours(first)];
+    let across =
+        sides[0].iter().flat_map(|one| sides[1].iter().flat_map(|other| [(*one, *other), (*other, *one)]));
+    if links.len() > 2 && across.collect::<BTreeSet<_>>() == *links {
+        let [one, other] =
+            sides.each_ref().map(|side| side.iter().map(HostId::to_string).collect::<Vec<_>>().join(" "));
+        return vec![new(
+            sides.concat(),
+            ["partition", "rejoin"],
+            format!("{one} | {other}"),
+            format!("the network splits: {one} | {other}"),
+        )];
+    }
+    let each = links.iter().filter_map(|&(from, to)| match links.contains(&(to, from)) {
+        true => (from < to).then(|| (from, to, "<->", format!("{from} and {to} stop hearing each other"))),
+        false => Some((from, to, "->", format!("{to} stops hearing {from}"))),
+    });
+    each.map(|(from, to, arrow, words)| {
+        new(vec![from, to], ["cut", "mend"], format!("{from} {arrow} {to}"), words)
+    })
+    .collect()
+}
+
+/// Adds what has happened to a host's checks and interfaces, and what operators have asked for there.
+#[expect(clippy::wildcard_enum_match_arm, reason = "few notices are about a fault")]
+fn on_host(incident: &Incident<'_>, run: &DaemonRun<'_>, faults: &mut Vec<Fault>) {
+    let host = run.host;
+    for (local, event) in &run.seen.events {
+        let at = run.clock.moment(*local).0;
+        // A check's service has changed within the interval before the first of the runs that count.
+        let before_runs = |name: &str, is_up: bool| {
+            let check = run.seen.config_at(*local).checks.iter().find(|check| check.name == name);
+            let runs = check.map_or(Duration::ZERO, |it| {
+                it.every.times((if is_up { it.up_after } else { it.down_after }).into())
+            });
+            at.saturating_sub(runs.0.saturating_sub(check.map_or(0, |it| it.every.0 / 2)))
+        };
+        let (at, step, undo, words) = match event {
+            Event::WasDown(check) => (
+                0,
+                format!("check-fail {host} {check}"),
+                format!("check-fine {host} {check}"),
+                format!("check {check} fails on {host}"),
+            ),
+            Event::Notice(Notice::CheckDown { check, .. } | Notice::AddressCheckDown { check, .. }, _) => (
+                before_runs(check, false),
+                format!("check-fail {host} {check}"),
+                format!("check-fine {host} {check}"),
+                format!("check {check} begins to fail on {host}"),
+            ),
+            Event::Notice(Notice::LinkDown { interface }, _) if *local > STARTING => (
+                at,
+                format!("cable-pull {host} public"),
+                format!("cable-plug {host} public"),
+                format!("{interface} of {host} loses its link"),
+            ),
+            Event::Notice(Notice::InterfaceUnreachable { interface, .. }, _) => (
+                at,
+                format!("uplink-down {host}"),
+                format!("uplink-up {host}"),
+                format!("clients cannot reach {interface} of {host}"),
+            ),
+            Event::WasDrained(node) => {
+                let Some(node) = incident.host_of(*node) else { continue };
+                (0, format!("drain {node} force"), format!("undrain {node}"), format!("{node} is drained"))
+            }
+            Event::Notice(notice, _) => {
+                let (undone, at) = match notice {
+                    Notice::CheckUp { check } => {
+                        (format!("check-fine {host} {check}"), before_runs(check, true))
+                    }
+                    Notice::LinkUp { .. } => (format!("cable-plug {host} public"), at),
+                    Notice::InterfaceReachable { .. } => (format!("uplink-up {host}"), at),
+                    Notice::AddressMissing { address } => {
+                        faults.push(Fault::on(
+                            host,
+                            at,
+                            format!("address-del {host} {address}"),
+                            format!("{address} vanishes from {host}"),
+                        ));
+                        continue;
+                    }
+                    _ => continue,
+                };
+                let open = faults
+                    .iter_mut()
+                    .filter(|fault| fault.until.is_none() && fault.undo.as_ref() == Some(&undone));
+                open.for_each(|fault| fault.until = Some(Moment(at).max(fault.at)));
+                continue;
+            }
+            Event::Request(request, node) => {
+                let step = request_step(request, host, node.and_then(|node| incident.host_of(node)));
+                faults.extend(
+                    step.map(|step| {
+                        Fault::on(host, at, step.clone(), format!("an operator asks for `{step}`"))
+                    }),
+                );
+                continue;
+            }
+            Event::Stop | Event::Closed => continue,
+        };
+        if !faults.iter().any(|fault| fault.step == step && fault.until.is_none()) {
+            faults.push(Fault::on(host, at, step, words).undone_by(undo, None));
+        }
+    }
+}
+
+/// A request to `host` that names `node`.
+#[expect(clippy::wildcard_enum_match_arm, reason = "other requests move no address")]
+fn request_step(request: &Request, host: HostId, node: Option<HostId>) -> Option<String> {
+    let limit = |seconds: &Option<u32>| seconds.map(|seconds| format!(" for {seconds}s")).unwrap_or_default();
+    let forced = |force: &bool| if *force { " force" } else { "" };
+    Some(match request {
+        Request::Drain { seconds, force, .. } => {
+            format!("drain {}{}{} on {host}", node?, limit(seconds), forced(force))
+        }
+        Request::DrainPersistently { force, .. } => {
+            format!("drain-persistently {}{} on {host}", node?, forced(force))
+        }
+        Request::Undrain { .. } => format!("undrain {} on {host}", node?),
+        Request::Move { address, .. } => format!("move {address} {} on {host}", node?),
+        Request::Pause { seconds } => format!("pause-moves {host}{}", limit(seconds)),
+        Request::Resume => format!("resume-moves {host}"),
+        Request::ForceQuorum { dry_run: false, no_probe } => {
+            format!("force-quorum {host}{}", if *no_probe { " no-probe" } else { "" })
+        }
+        _ => return None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn links_are_named_as_a_partition_where_they_are_one() {
+        let steps = |links: &[(u32, u32)]| {
+            let links = links.iter().map(|(from, to)| (HostId(*from), HostId(*to))).collect();
+            cut_faults(0, None, &links).into_iter().map(|fault| fault.step).collect::<Vec<_>>()
+        };
+        assert_eq!(steps(&[(0, 1), (1, 0), (1, 2), (2, 1)]), ["partition private n0 n2 | n1"]);
+        assert_eq!(steps(&[(0, 1), (1, 0), (2, 1)]), ["cut private n0 <-> n1", "cut private n2 -> n1"]);
+    }
+}

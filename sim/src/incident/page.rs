@@ -1,0 +1,180 @@
+//! The page of an incident: all nodes on one timeline, with their messages and states.
+
+use std::io::{self, Write};
+
+use rustc_hash::FxHashMap;
+use standin_core::time::Duration;
+
+use super::align::{Message, Stamp};
+use super::trace::{columns, message_in_words};
+use super::{Incident, timeline};
+use crate::outcome::{Outcome, Verdict};
+use crate::page::{Arrow, Heading, Recorded, Summary, Tone, write_recorded};
+use crate::plan::Setup;
+use crate::recording::{DutyHistory, FaultSpan, Recording};
+use crate::world::availability::history::Sighting;
+use crate::world::ids::HostId;
+use crate::world::time::Moment;
+
+const MESSAGES_MAX: usize = 4_000;
+/// The times around the incident at which the page has each host's state, in milliseconds.
+const STATE_TIMES: [i64; 7] = [-2_000, -500, 0, 250, 500, 1_000, 3_000];
+const STATE_BYTES_MAX: usize = 8 << 20;
+/// How much is shown at first, before and after the incident.
+const SHOWN: (u64, Duration) = (4_000_000, Duration::from_secs(8));
+
+impl Incident<'_> {
+    /// Writes the page. `command` replays the files again.
+    pub(crate) fn write_page(&self, command: &str, out: &mut dyn Write) -> io::Result<()> {
+        let cursor = self.focus();
+        let (title, traced) =
+            (format!("Incident of {} UTC", &self.utc(cursor)[..19]), format!("{command} --trace"));
+        let is_identical = self.stops().next().is_none();
+        let (verdict, tone) = match (is_identical, self.problems.is_empty()) {
+            (true, true) => ("Identical", Tone::Good),
+            (true, false) => ("Incomplete", Tone::Caution),
+            (false, _) => ("Differs", Tone::Failed),
+        };
+        let summary = Summary {
+            verdict: verdict.into(),
+            tone,
+            caveat: (!self.problems.is_empty()).then(|| self.problems.join(". ")),
+            result: format!(
+                "{} Time 0 is {} UTC. Faults are inferred from what the nodes saw.",
+                self.verdict(),
+                self.utc(Moment::START)
+            ),
+            invariants: Vec::new(),
+            downtime: None,
+            exits: Vec::new(),
+        };
+        let recorded = Recorded {
+            hosts: self
+                .all_hosts()
+                .zip(&self.hosts)
+                .map(|(id, host)| format!("{id} {}", host.name))
+                .collect(),
+            focus: (Moment(cursor.0.saturating_sub(SHOWN.0)), (cursor + SHOWN.1).min(self.end)),
+            cursor,
+            messages: self.arrows(cursor),
+            states: self.states(cursor),
+        };
+        write_recorded(
+            Heading { title: &title, again: command, traced: &traced },
+            summary,
+            recorded,
+            &self.outcome(),
+            out,
+        )
+    }
+
+    fn outcome(&self) -> Outcome {
+        let states = timeline::states(self);
+        let mut times: Vec<Moment> = states.iter().flatten().map(|(at, _)| *at).collect();
+        times.sort_unstable();
+        times.dedup();
+        let sighting = |(at, hosts): &(Moment, Vec<HostId>)| Sighting {
+            at: *at,
+            by: hosts.first().copied(),
+            answering: hosts.clone(),
+        };
+        let describe = |(id, host): (HostId, &super::Host)| {
+            let runs: Vec<_> = self.runs_of(id).map(|run| self.describe_run(run)).collect();
+            let none =
+                || format!("no recording: {}", host.missing.as_deref().unwrap_or("it is not in the file"));
+            (format!("{id} {}", host.name), if runs.is_empty() { none() } else { runs.join(". ") })
+        };
+        let span = |fault: &super::Fault| FaultSpan {
+            at: fault.at,
+            until: fault.until,
+            lasts: fault.undo.is_some(),
+            text: fault.step.clone(),
+            hosts: fault.hosts.clone(),
+        };
+        let recording = Recording {
+            setup: Setup {
+                seed: 0,
+                nodes: self.len(),
+                settings: self.all_hosts().zip(&self.hosts).map(describe).collect(),
+                plant: None,
+            },
+            legend: timeline::LEGEND,
+            columns: times.into_iter().map(|at| (at, columns(&states, at))).collect(),
+            duties: vec![DutyHistory {
+                name: "leader".into(),
+                for_clients: false,
+                hosts: timeline::leaders(self),
+            }],
+            faults: self.faults.iter().map(span).collect(),
+            addresses: self
+                .addresses
+                .iter()
+                .map(|one| (one.address, one.changes.iter().map(sighting).collect()))
+                .collect(),
+        };
+        Outcome {
+            protocol: "cluster",
+            seed: 0,
+            nodes: self.len(),
+            verdict: Verdict::Passed,
+            failed_at: None,
+            promise: "",
+            exits: Vec::new(),
+            hash: 0,
+            notices: 0,
+            simulated: self.end.since(Moment::START),
+            counts: Default::default(),
+            kinds: Vec::new(),
+            faults: Default::default(),
+            checks: Vec::new(),
+            figures: Default::default(),
+            addresses: Vec::new(),
+            lines: self.trace(Moment::NEVER),
+            recording: Some(recording),
+        }
+    }
+
+    /// The messages nearest to a moment, each with its text.
+    fn arrows(&self, around: Moment) -> Vec<(Arrow, String)> {
+        let moment = |(run, at): Stamp| self.runs[run].clock.moment(at);
+        let mut all: Vec<_> =
+            self.messages.iter().filter_map(|it| Some((moment(it.sent.or(it.received)?), it))).collect();
+        all.sort_by_key(|(at, _)| *at);
+        let first = all
+            .partition_point(|(at, _)| *at < around)
+            .saturating_sub(MESSAGES_MAX / 2)
+            .min(all.len().saturating_sub(MESSAGES_MAX));
+        let kept = &all[first..all.len().min(first + MESSAGES_MAX)];
+        // What is sent in the turn in which a message arrives answers it.
+        let arrivals: FxHashMap<Stamp, usize> =
+            kept.iter().enumerate().filter_map(|(place, (_, it))| Some((it.received?, place))).collect();
+        let covered: Vec<_> = self.all_hosts().map(|host| self.covered(host)).collect();
+        let arrow = |(place, (at, message)): (usize, &(Moment, &Message<'_>))| {
+            let read = message.received.map(|stamp| moment(stamp).max(*at));
+            let lost = (read.is_none() && covered[message.to.index()].contains(at.0 + 10_000))
+                .then_some("never received");
+            let cause =
+                message.sent.and_then(|sent| arrivals.get(&sent)).copied().filter(|cause| *cause < place);
+            ((*at, message.from, message.to, 0, read, lost, cause), message_in_words(&message.bytes))
+        };
+        kept.iter().enumerate().map(arrow).collect()
+    }
+
+    fn states(&self, around: Moment) -> Vec<(Moment, HostId, String)> {
+        let near =
+            STATE_TIMES.iter().filter_map(|millis| around.0.checked_add_signed(millis * 1_000)).map(Moment);
+        let mut times: Vec<_> = near.filter(|at| *at < self.end).chain([Moment::START, self.end]).collect();
+        times.sort_by_key(|at| at.0.abs_diff(around.0));
+        times.dedup();
+        let (mut states, mut bytes) = (Vec::new(), 0);
+        for (at, host) in times.into_iter().flat_map(|at| self.all_hosts().map(move |host| (at, host))) {
+            if bytes < STATE_BYTES_MAX {
+                let state = self.state(host, at);
+                bytes += state.len();
+                states.push((at, host, state));
+            }
+        }
+        states.sort_by_key(|(at, ..)| *at);
+        states
+    }
+}

@@ -1,0 +1,185 @@
+//! Turns an incident into a scenario: the same cluster, the inferred faults, and the failovers as expectations.
+
+use std::fmt::Write as _;
+
+use standin_core::cluster::Config;
+use standin_recording::printable;
+
+use super::{Incident, timeline};
+use crate::cluster::{ClusterKit, settings_of};
+use crate::kit::Kit as _;
+use crate::outcome::Verdict;
+use crate::scenario::parse::parse;
+use crate::scenario::run::play;
+use crate::world::ids::HostId;
+use crate::world::time::Moment;
+
+const SECOND: u64 = 1_000_000;
+/// When the scenario sets up what was so before the incident, and puts the addresses where they were.
+const FAULTS_AT: u64 = 10 * SECOND;
+const MOVES_AT: u64 = 16 * SECOND;
+/// When the recorded time begins in it: a second before the first fault.
+const BEGINS_AT: u64 = 19 * SECOND;
+/// So many addresses show what all do.
+const ADDRESSES_MAX: usize = 200;
+const SEEDS: u64 = 4;
+
+/// How exactly a scenario expects what has happened.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Expects {
+    /// Each address arrives on the same host.
+    Hosts,
+    /// Each address is served again.
+    Answers,
+}
+
+impl Incident<'_> {
+    /// The scenario, and what its run in the simulator has shown.
+    pub(crate) fn scenario(&self) -> (String, String) {
+        // Moving an address pins it, so that is only done where the placement differs.
+        let exact = [(1, false)].into_iter().chain((1..=SEEDS).map(|seed| (seed, true)));
+        for (seed, with_moves) in exact {
+            let text = self.write_scenario(seed, with_moves, Expects::Hosts);
+            if run(&text).is_ok() {
+                let has_moves = text.contains("expect within");
+                return (
+                    text,
+                    if has_moves { "it fails over the same way" } else { "no address moves in it" }.into(),
+                );
+            }
+        }
+        let text = self.write_scenario(1, true, Expects::Answers);
+        let result = match run(&text) {
+            Ok(()) => "it fails over too, but not to the same hosts".into(),
+            Err(why) => format!("it does NOT go the same way: {}", printable(&why)),
+        };
+        (text, result)
+    }
+
+    fn write_scenario(&self, seed: u64, with_moves: bool, expects: Expects) -> String {
+        let settled = self.settled().min(self.focus());
+        let first = self.faults.iter().map(|fault| fault.at).find(|at| *at >= settled && *at > Moment::START);
+        let start = first.map_or(self.end, |first| Moment(first.0.saturating_sub(SECOND).max(settled.0)));
+        let shifted = |at: Moment| BEGINS_AT + at.since(start).0;
+        let config = self.config_at(start);
+        let addresses = || {
+            self.addresses
+                .iter()
+                .filter(|one| config.addresses.iter().take(ADDRESSES_MAX).any(|it| it.address == one.address))
+        };
+
+        // A time, a step, and the lines that follow it.
+        let mut steps: Vec<(u64, String, String)> = Vec::new();
+        for fault in self.faults.iter().filter(|fault| {
+            fault.at >= start || fault.undo.is_some() && fault.until.is_none_or(|until| until > start)
+        }) {
+            let at =
+                if fault.at < start || fault.at == Moment::START { FAULTS_AT } else { shifted(fault.at) };
+            steps.push((
+                at,
+                format!("# {}\nat {} {}", line(&fault.words), time(at), line(&fault.step)),
+                String::new(),
+            ));
+            let undone = fault
+                .until
+                .zip(fault.undo.as_ref())
+                .map(|(until, undo)| (shifted(until).max(at + 1_000), undo));
+            steps.extend(
+                undone.map(|(at, undo)| (at, format!("at {} {}", time(at), line(undo)), String::new())),
+            );
+        }
+        let held: Vec<_> = addresses().filter_map(|one| Some((one.address, one.at(start)?))).collect();
+        for (address, host) in held.iter().filter(|_| with_moves) {
+            steps.push((
+                MOVES_AT,
+                format!("at {} move {address} {host} on {host}", time(MOVES_AT)),
+                String::new(),
+            ));
+        }
+        let initial = held
+            .iter()
+            .filter(|_| expects == Expects::Hosts)
+            .map(|(address, host)| format!("expect address {address} on {host}\n"));
+        steps.insert(0, (BEGINS_AT, format!("at {} look", time(BEGINS_AT)), initial.collect()));
+        steps.sort_by_key(|(at, ..)| *at);
+
+        // A step is followed by the arrivals that it has caused, with time to spare for the phases of timers.
+        let slack = SECOND
+            + config.checks.iter().map(|check| check.every.0).max().unwrap_or(0)
+            + config.timing.timing().lease.0;
+        let mut end = steps.last().map_or(BEGINS_AT, |(at, ..)| *at);
+        for holders in addresses() {
+            for (place, (at, hosts)) in holders.changes.iter().enumerate().filter(|(_, (at, _))| *at > start)
+            {
+                let stays =
+                    holders.changes.get(place + 1).is_none_or(|(next, _)| next.since(*at).0 >= SECOND);
+                let ([host], true) = (&hosts[..], stays) else { continue };
+                let Some((cause, _, after)) = steps.iter_mut().rfind(|(step, ..)| *step <= shifted(*at))
+                else {
+                    continue;
+                };
+                let (within, address) =
+                    ((shifted(*at) - *cause + slack).next_multiple_of(100_000), holders.address);
+                let place = if expects == Expects::Hosts { format!("on {host}") } else { "answers".into() };
+                let _ = writeln!(after, "expect within {} address {address} {place}", time(within));
+                end = end.max(*cause + within);
+            }
+        }
+
+        let mut text = format!("# The incident of {} UTC.\n", &self.utc(self.focus())[..19]);
+        let _ = writeln!(
+            text,
+            "# Written by `standin replay --into-scenario`. {} here is {} UTC.",
+            time(BEGINS_AT),
+            self.utc(start)
+        );
+        text += "# The faults are inferred from what the nodes saw. Reloads, routes and second heartbeat paths are left out.\n";
+        let _ = writeln!(text, "protocol cluster\nnodes {}\nseed {seed}", self.len());
+        let nodes: Vec<_> = self.hosts.iter().map(|host| host.node).collect();
+        for (name, value) in settings_of::settings(config, &nodes, ADDRESSES_MAX)
+            .into_iter()
+            .chain(self.leader_at(start).map(|host| ("first-leader", host.to_string())))
+        {
+            let _ = writeln!(text, "set {name} {}", line(&value));
+        }
+        text.extend(steps.into_iter().map(|(_, step, after)| format!("{step}\n{after}")));
+        text + &format!("end {}\n", time((end + 5 * SECOND).next_multiple_of(SECOND)))
+    }
+
+    /// The configuration of a host that has a recording of this moment, or else of any.
+    fn config_at(&self, at: Moment) -> &Config {
+        let run =
+            self.runs.iter().find(|run| (run.start()..=run.end()).contains(&at)).unwrap_or(&self.runs[0]);
+        run.seen.config_at(run.clock.local(at))
+    }
+
+    fn leader_at(&self, at: Moment) -> Option<HostId> {
+        timeline::leaders(self)
+            .into_iter()
+            .rfind(|(since, hosts)| *since <= at && !hosts.is_empty())?
+            .1
+            .first()
+            .copied()
+    }
+}
+
+/// Why a scenario does not pass.
+fn run(text: &str) -> Result<(), String> {
+    let scenario = parse::<ClusterKit>(text).map_err(|problems| {
+        problems.render("scenario", text).lines().next().unwrap_or_default().to_owned()
+    })?;
+    let kit = ClusterKit::new(&scenario.setup).map_err(|wrong| wrong.to_string())?;
+    let verdict = play(kit, &scenario, false).outcome.verdict;
+    if verdict == Verdict::Passed { Ok(()) } else { Err(verdict.what().to_owned()) }
+}
+
+/// `20.412s`
+fn time(micros: u64) -> String {
+    let text = format!("{}.{:03}", micros / SECOND, micros / 1_000 % 1_000);
+    format!("{}s", text.trim_end_matches('0').trim_end_matches('.'))
+}
+
+/// Text from a recording cannot begin another statement.
+fn line(text: &str) -> String {
+    printable(text).replace(';', ",")
+}

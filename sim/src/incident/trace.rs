@@ -1,0 +1,137 @@
+//! The trace of an incident, and a daemon's state at a moment: as for a seed.
+
+use standin_core::cluster::Notice;
+use standin_core::leases::message::Message;
+use standin_core::machine::{Datagram, Effect, Noticed as _};
+use standin_recording::player::{Daemon, Given};
+use standin_recording::printable;
+
+use super::observe::Event;
+use super::play::{play, restore};
+use super::{Incident, timeline};
+use crate::trace::{Line, debug_text};
+use crate::world::ids::HostId;
+use crate::world::input_log::with_texts;
+use crate::world::time::Moment;
+
+/// The most characters of an input or effect.
+const TEXT_MAX: usize = 400;
+
+impl Incident<'_> {
+    /// Faults and notices in the order of time, and from `inputs_from` on each input and effect too.
+    pub(crate) fn trace(&self, inputs_from: Moment) -> Vec<Line> {
+        let mut lines = Vec::new();
+        for fault in &self.faults {
+            for (at, step) in
+                [(fault.at, &fault.step)].into_iter().chain(fault.until.zip(fault.undo.as_ref()))
+            {
+                let (verb, rest) = step.split_once(' ').unwrap_or((step, ""));
+                lines.push((at, None, verb, printable(rest)));
+            }
+        }
+        for run in &self.runs {
+            let of_notice = |at: u64, notice: &Notice| {
+                (
+                    run.clock.moment(at),
+                    Some(run.host),
+                    Notice::KINDS[notice.kind()],
+                    printable(&notice.to_string()),
+                )
+            };
+            let from = if inputs_from > run.end() { u64::MAX } else { run.clock.local(inputs_from) };
+            for (at, event) in run.seen.events.iter().filter(|(at, _)| *at < from) {
+                if let Event::Notice(notice, _) = event {
+                    lines.push(of_notice(*at, notice));
+                }
+            }
+            let Some(mut player) = (from < u64::MAX).then(|| restore(&run.part, from).ok()).flatten() else {
+                continue;
+            };
+            play(&run.part, &mut player, (from, run.played.reached), &mut |turn| {
+                if turn.at < from {
+                    return;
+                }
+                let line = |kind, text| (run.clock.moment(turn.at), Some(run.host), kind, text);
+                lines.push(line("input", input_in_words(turn.given)));
+                lines.extend(turn.effects.iter().map(|effect| {
+                    if let Effect::Notice(notice) = effect {
+                        of_notice(turn.at, notice)
+                    } else {
+                        line("effect", effect_in_words(effect))
+                    }
+                }));
+                lines.extend(
+                    turn.datagrams.iter().map(|datagram| line("effect", datagram_in_words("to", datagram))),
+                );
+            });
+        }
+        lines.sort_by_key(|(at, ..)| *at);
+        let states = timeline::states(self);
+        let line = |(at, host, kind, text): (Moment, _, &str, _)| Line {
+            at,
+            host,
+            columns: columns(&states, at),
+            kind: kind.to_owned(),
+            text,
+            hash: 0,
+        };
+        lines.into_iter().map(line).collect()
+    }
+
+    /// All that a host's daemon knew at a moment.
+    pub(crate) fn state(&self, host: HostId, at: Moment) -> String {
+        let Some(run) = self
+            .runs_of(host)
+            .filter(|run| {
+                run.start() <= at && at <= run.end() + standin_core::time::Duration(run.seen.gap_max)
+            })
+            .last()
+        else {
+            return "no recording of this time".into();
+        };
+        let until = run.clock.local(at).min(run.played.reached);
+        restore(&run.part, until).map_or_else(std::convert::identity, |mut player| {
+            play(&run.part, &mut player, (until, until), &mut |_| ());
+            debug_text::told(player.machine().as_ref())
+        })
+    }
+}
+
+/// One character for each host.
+pub(super) fn columns(states: &[Vec<(Moment, char)>], at: Moment) -> String {
+    states
+        .iter()
+        .map(|changes| changes[changes.partition_point(|(since, _)| *since <= at).saturating_sub(1)].1)
+        .collect()
+}
+
+pub(super) fn input_in_words(given: &Given<'_>) -> String {
+    match given {
+        Given::Datagram(datagram) => datagram_in_words("from", datagram),
+        Given::Input(input) => shortened(&format!("{input:?}")),
+    }
+}
+
+pub(super) fn effect_in_words(effect: &Effect<Daemon>) -> String {
+    shortened(&format!("{effect:?}"))
+}
+
+pub(super) fn datagram_in_words(direction: &str, datagram: &Datagram) -> String {
+    format!("datagram {direction} {}: {}", datagram.peer, message_in_words(&datagram.bytes))
+}
+
+pub(super) fn message_in_words(bytes: &[u8]) -> String {
+    Message::decode(bytes).map_or_else(
+        |_| format!("{} bytes", bytes.len()),
+        |envelope| shortened(&format!("{:?}", envelope.message)),
+    )
+}
+
+fn shortened(debug: &str) -> String {
+    printable(
+        &with_texts(&debug.chars().take(8 * TEXT_MAX).collect::<String>())
+            .chars()
+            .take(TEXT_MAX)
+            .collect::<String>(),
+    )
+}
