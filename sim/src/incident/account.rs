@@ -95,7 +95,8 @@ impl Incident<'_> {
                 _ if during.len() > 1 => format!("SPLIT BRAIN on {}", joined(during)),
                 (Some(before), Some(after)) if before == after => format!("and back on {after}"),
                 (Some(before), Some(after)) => format!("moved from {before} to {after}"),
-                _ => "until the recording ends".into(),
+                (None, Some(after)) => format!("from before the recording until {after} has it"),
+                (_, None) => "until the recording ends".into(),
             };
             let _ = writeln!(
                 out,

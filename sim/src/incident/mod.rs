@@ -161,7 +161,7 @@ impl<'a> Incident<'a> {
             .unwrap_or_default()
     }
 
-    /// When each address that is ever served has been served; after a cluster's start, what came before is no incident.
+    /// When the cluster's start is over, if that was recorded. What came before is no incident.
     fn settled(&self) -> Moment {
         self.addresses.iter().filter_map(Holders::first_served).max().unwrap_or_default()
     }

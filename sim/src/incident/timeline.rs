@@ -6,6 +6,8 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use standin_core::cluster::Config;
+
 use super::spans::Spans;
 use super::{DaemonRun, Incident};
 use crate::kit::ColumnMeaning;
@@ -27,6 +29,11 @@ pub(super) struct Holders {
     pub(super) address: IpAddr,
     /// Whenever that changes.
     pub(super) changes: Vec<(Moment, Vec<HostId>)>,
+    /// Whether it is configured when the timeline begins, and when it ends.
+    is_initial: bool,
+    is_final: bool,
+    /// It is configured at the beginning, and the cluster is not just starting.
+    is_due_at_first: bool,
 }
 
 /// A time in which an address was down, or on several hosts.
@@ -42,8 +49,10 @@ pub(super) struct Outage {
 }
 
 impl Holders {
+    /// When a cluster that is starting has first served it.
     pub(super) fn first_served(&self) -> Option<Moment> {
-        self.changes.iter().find(|(_, hosts)| !hosts.is_empty()).map(|(at, _)| *at)
+        let is_awaited = self.is_initial && !self.is_due_at_first;
+        self.changes.iter().find(|(_, hosts)| is_awaited && !hosts.is_empty()).map(|(at, _)| *at)
     }
 
     /// The one host that serves it at a moment.
@@ -52,7 +61,7 @@ impl Holders {
         hosts.first().copied().filter(|_| hosts.len() == 1)
     }
 
-    /// From when it is first served; or all of the time, if it never is.
+    /// All but those before a start has first served it, and after a reload has removed it.
     pub(super) fn outages(&self, end: Moment) -> impl Iterator<Item = Outage> {
         let first = |place: Option<usize>| self.changes.get(place?)?.1.first().copied();
         self.changes.iter().enumerate().filter_map(move |(place, (from, hosts))| {
@@ -64,7 +73,12 @@ impl Holders {
                 during: hosts.clone(),
                 after: first(Some(place + 1)),
             };
-            (hosts.len() > 1 || hosts.is_empty() && (place > 0 || self.changes.len() == 1)).then_some(outage)
+            let is_due = if place + 1 == self.changes.len() {
+                self.is_final
+            } else {
+                place > 0 || self.is_due_at_first
+            };
+            (hosts.len() > 1 || hosts.is_empty() && is_due).then_some(outage)
         })
     }
 }
@@ -79,19 +93,32 @@ pub(super) fn holders(incident: &Incident<'_>) -> Vec<Holders> {
         .filter(|address| known.insert(*address));
     let by_others: Vec<_> =
         incident.all_hosts().map(|host| incident.heard(host).without(&incident.covered(host))).collect();
+    let configured = |config: Option<&(u64, Config)>| -> BTreeSet<IpAddr> {
+        config.iter().flat_map(|(_, config)| &config.addresses).map(|one| one.address).collect()
+    };
+    let first = incident.runs.iter().min_by_key(|run| run.start());
+    let last = incident.runs.iter().max_by_key(|run| run.end());
+    let at_start = configured(first.and_then(|run| run.seen.configs.first()));
+    let at_end = configured(last.and_then(|run| run.seen.configs.last()));
+    let was_running = first.is_some_and(|run| run.part.first > 0);
     let of_address = |address: IpAddr| {
-        let served = incident.all_hosts().map(|host| {
-            let own = incident.runs_of(host).flat_map(|run| run.spans(&run.seen.served(address)));
-            let key = (address, incident.hosts[host.index()].node);
-            let believed: Spans = incident
-                .runs
-                .iter()
-                .filter_map(|run| Some(run.spans(run.seen.believed.get(&key)?)))
-                .flatten()
-                .collect();
-            own.chain(believed.and(&by_others[host.index()])).collect()
-        });
-        Holders { address, changes: hosts_over_time(&served.collect::<Vec<_>>(), incident.end) }
+        let own =
+            |host| incident.runs_of(host).flat_map(|run| run.spans(&run.seen.served(address))).collect();
+        let mut served: Vec<Spans> = incident.all_hosts().map(own).collect();
+        for (host, unrecorded) in
+            by_others.iter().enumerate().filter(|(_, spans)| spans.iter().next().is_some())
+        {
+            let key = (address, incident.hosts[host].node);
+            let believed =
+                incident.runs.iter().filter_map(|run| Some(run.spans(run.seen.believed.get(&key)?)));
+            // What others show is a little out of date, and no evidence of split brain.
+            let known: Spans = served.iter().flat_map(Spans::iter).collect();
+            let added = believed.flatten().collect::<Spans>().and(unrecorded).without(&known);
+            served[host] = served[host].iter().chain(added).collect();
+        }
+        let (is_initial, is_final) = (at_start.contains(&address), at_end.contains(&address));
+        let changes = hosts_over_time(&served, incident.end);
+        Holders { address, changes, is_initial, is_due_at_first: is_initial && was_running, is_final }
     };
     addresses.map(of_address).collect()
 }

@@ -1,7 +1,7 @@
 //! The flight recorder.
 //!
-//! The heartbeat thread only encodes each input, and copies it into mapped memory. It takes no lock, and makes no system
-//! call but to wake another thread every few seconds.
+//! The heartbeat thread only encodes each input, and copies it into mapped memory. It waits for nothing, and only wakes
+//! another thread every few seconds.
 //!
 //! | module | job |
 //! |---|---|
