@@ -13,12 +13,12 @@ use siphasher::sip::SipHasher13;
 use standin_core::time::Duration;
 
 pub use self::addresses::{Addresses, Worst};
-use crate::check::Violation;
+use crate::check::{SOMETIMES, Violation};
 pub use crate::compat::campaign::*;
 use crate::kit::{Kit, WrongSetting};
 use crate::outcome::{Outcome, Verdict};
 use crate::plan::aim::Aim;
-use crate::plan::{Generator, Overrides, Plan, dense, episodes, expand};
+use crate::plan::{Generator, Overrides, Plan, Setup, dense, episodes, expand, minority};
 use crate::run::{Run, play, play_aimed};
 use crate::trace::diff::first_difference;
 use crate::world::Counts;
@@ -49,7 +49,10 @@ pub(crate) fn draw_as<K: Kit>(
     overrides: &Overrides,
     is_dense: bool,
 ) -> Result<Drawn<K>, WrongSetting> {
-    let overrides = &if is_dense { episodes::with_cluster::<K>(seed, overrides) } else { overrides.clone() };
+    let mut overrides =
+        if is_dense { episodes::with_cluster::<K>(seed, overrides) } else { overrides.clone() };
+    overrides.nodes = overrides.nodes.map(|nodes| nodes + K::CLIENTS);
+    let overrides = &overrides;
     // The setup comes first and alone, because only a kit made for it knows how to undo its actions.
     let calm = Overrides { families: Some(Vec::new()), ..overrides.clone() };
     let mut generator = Generator {
@@ -64,12 +67,15 @@ pub(crate) fn draw_as<K: Kit>(
     };
     let setup = expand::<K::Action>(seed, &calm, &generator, |_| None).setup;
     let kit = K::new(&setup)?;
-    if is_dense && let Some(failover) = kit.failover_time() {
-        let (plan, aims) = episodes::expand(&kit, setup, overrides, failover);
-        return Ok((kit, plan, aims));
-    }
     if is_dense {
-        let (plan, aims) = dense::expand(&kit, setup, overrides);
+        // Faults are drawn for a cluster without its clients.
+        let servers = Setup { nodes: setup.nodes - K::CLIENTS, ..setup };
+        let (mut plan, aims) = match kit.failover_time() {
+            Some(failover) => episodes::expand(&kit, servers, overrides, failover),
+            None => dense::expand(&kit, servers, overrides),
+        };
+        plan.setup.nodes += K::CLIENTS;
+        minority::append::<K>(&mut plan, overrides);
         return Ok((kit, plan, aims));
     }
     (generator.own, generator.opening) = (K::families(), kit.opening());
@@ -324,6 +330,12 @@ impl Totals {
         self.kinds.iter().filter(|(_, times)| *times == 0).map(|(kind, _)| *kind).collect()
     }
 
+    /// The ["sometimes" assertions](crate::check::Checker::sometimes) that no run has reached.
+    #[must_use]
+    pub fn never_reached(&self) -> Vec<&'static str> {
+        self.never_noticed().into_iter().filter_map(|kind| kind.strip_prefix(SOMETIMES)).collect()
+    }
+
     /// Failures of the same signature together, in the order of their first seeds.
     #[must_use]
     pub fn groups(&self) -> Vec<Group<'_>> {
@@ -422,7 +434,7 @@ mod tests {
     use super::*;
     use crate::ctdb::CtdbKit;
     use crate::gossip::GossipKit;
-    use crate::plan::{Setup, StepAction};
+    use crate::plan::StepAction;
     use crate::test_protocol::TickerKit;
     use crate::world::fault::{AddressRef, Fault, Target};
     use crate::world::ids::Net;

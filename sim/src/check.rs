@@ -3,8 +3,10 @@
 pub(crate) mod backlog;
 
 use standin_core::machine::Machine;
+use standin_core::text::parse_duration;
 
 pub use crate::compat::check::*;
+use crate::history::ClientOperation;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use crate::world::{News, World};
@@ -42,7 +44,30 @@ impl Violation {
     pub const fn liveness(checker: &'static str, what: String) -> Self {
         Self { kind: Kind::Liveness, checker, what }
     }
+
+    /// Dates a violation that was found later than it happened. Reports, suggested commands and the page go to this time.
+    ///
+    /// The time becomes part of [`what`](Self::what), so it survives if a caller adds to that text.
+    #[must_use]
+    pub fn at(mut self, time: Moment) -> Self {
+        let end = self.what.find('\n').unwrap_or(self.what.len());
+        self.what.insert_str(end, &format!("{DATED}{time}s)"));
+        self
+    }
+
+    /// The time that was given to [`at`](Self::at).
+    #[must_use]
+    pub fn time(&self) -> Option<Moment> {
+        let (time, _) = self.what.split_once(DATED)?.1.split_once(')')?;
+        Some(Moment::START + parse_duration(time).ok()?)
+    }
 }
+
+/// Precedes the time in the text of a dated violation.
+const DATED: &str = " (happened at ";
+
+/// Precedes the name of a "sometimes" assertion among the kinds of an [`Outcome`](crate::outcome::Outcome).
+pub(crate) const SOMETIMES: &str = "sometimes: ";
 
 /// A promise's name, as a [`Violation`] has it; the name of its [`Checker`]; and where it is explained, for
 /// people.
@@ -120,6 +145,17 @@ pub trait Checker<M: Machine> {
 
     /// Figures worth telling, as (what, samples in microseconds).
     fn figures(&self) -> Vec<(&'static str, Vec<u64>)> {
+        Vec::new()
+    }
+
+    /// "Sometimes" assertions: situations that some seeds should reach, and whether this run has. A campaign counts the
+    /// seeds that reach each.
+    fn sometimes(&self) -> Vec<(&'static str, bool)> {
+        Vec::new()
+    }
+
+    /// The client operations for the page to draw, from a [history](crate::history).
+    fn operations(&self) -> Vec<ClientOperation> {
         Vec::new()
     }
 }

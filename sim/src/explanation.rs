@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use standin_core::time::Duration;
 
 use crate::check::Checker;
+use crate::history::ClientOperation;
 use crate::kit::Kit;
 use crate::outcome::{Exit, Outcome};
 use crate::world::World;
@@ -32,6 +33,8 @@ pub(crate) struct Explanation {
     exit_reasons: Vec<Option<String>>,
     /// The address that was down longest, and its downtime by cause, the longest first.
     pub(crate) downtime: Option<(IpAddr, Vec<(&'static str, Duration)>)>,
+    /// What clients requested, and the answers.
+    pub(crate) operations: Vec<ClientOperation>,
     /// The last warning of each running daemon.
     warnings: BTreeMap<HostId, String>,
     /// For each address, since when which cause applies should it be down.
@@ -95,6 +98,7 @@ impl Explanation {
     ) {
         (self.permitted, self.in_general) = (kit.permits_split_brain(), K::SPLIT_BRAIN);
         self.exceptions = checkers.iter().flat_map(|one| one.exceptions()).collect();
+        self.operations = checkers.iter().flat_map(|one| one.operations()).collect();
         let (checked, unchecked): (Vec<_>, Vec<_>) = checkers.iter().partition(|one| one.looked() > 0);
         self.checked = checked.iter().map(|one| (one.name(), one.promise())).collect();
         self.unchecked = unchecked.iter().map(|one| one.name()).collect();

@@ -1,6 +1,7 @@
 //! What a protocol brings to the simulator: how to build its cluster, the verbs and facts of its
 //! scenarios, its own fault families, its checkers and its trace column.
 
+use std::borrow::Cow;
 use std::fmt::{self, Debug, Display};
 use std::net::IpAddr;
 use std::ops::Range;
@@ -50,6 +51,14 @@ pub trait Kit: Sized {
     const EVENTS: &'static [&'static str] = &[];
     /// The numbers of nodes a seed may draw, each as likely as the others.
     const SIZES: [u32; 8] = [2, 3, 3, 3, 4, 5, 6, 8];
+    /// How many of the hosts, the last ones, are only clients. [`SIZES`](Self::SIZES) and a scenario's `nodes` count them,
+    /// `--nodes` does not, and dense seeds aim no fault at them. [`new`](Self::new) must refuse a cluster without servers.
+    const CLIENTS: u32 = 0;
+    /// How soon a healthy majority must work, if it must. Half of the dense seeds then end with a minority that stays
+    /// broken for that long; a checker of the kit has to judge it.
+    const RECOVERS_WITHIN: Option<Duration> = None;
+    /// Whether its traces have kinds of lines that are named at run time, as by [`event_kind`](Self::event_kind).
+    const NAMES_KINDS: bool = false;
     /// What its tunables may be where a seed is to draw them too.
     const TUNING: Tuning = &[];
     /// Its planted bugs, with the seeds within which a campaign must find each.
@@ -184,6 +193,11 @@ pub trait Kit: Sized {
 
     /// How long after healing the cluster has to be whole again.
     fn settles_within(&self) -> Duration;
+
+    /// With [`NAMES_KINDS`](Self::NAMES_KINDS): the kind of a notice, instead of its own. There must be few names.
+    fn event_kind(notice: &<Self::Machine as Machine>::Notice) -> Option<Cow<'static, str>> {
+        None
+    }
 
     /// One character for a host in the trace.
     fn column(&self, world: &World<Self::Machine>, host: HostId) -> char;

@@ -38,6 +38,7 @@ pub mod gossip;
 pub mod history;
 #[cfg(all(feature = "cli", feature = "protocols"))]
 mod incident;
+mod interned;
 pub mod kit;
 #[cfg(feature = "protocols")]
 mod kit_helpers;

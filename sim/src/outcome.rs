@@ -102,7 +102,7 @@ pub struct Outcome {
     pub simulated: Duration,
     /// Events and bytes.
     pub counts: Counts,
-    /// How often each kind was noticed.
+    /// How often each kind was noticed. `sometimes: NAME` is 1 if the run reached that assertion, else 0.
     pub kinds: Vec<(&'static str, u64)>,
     /// How often each fault family struck.
     pub faults: BTreeMap<String, u64>,

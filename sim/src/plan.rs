@@ -5,6 +5,7 @@ pub(crate) mod aim;
 pub(crate) mod dense;
 pub(crate) mod episodes;
 pub(crate) mod fault_families;
+pub(crate) mod minority;
 
 use std::fmt::{self, Debug, Display};
 

@@ -1,6 +1,7 @@
 //! One run: a world with its checkers and its trace.
 
 mod aiming;
+mod kinds;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,6 +11,7 @@ use standin_core::machine::{Level, Noticed};
 use standin_core::time::Duration;
 
 use self::aiming::Aims;
+use self::kinds::Kinds;
 use crate::check::{BoundedWork, Checker, Violation};
 pub use crate::compat::run::*;
 use crate::explanation::Explanation;
@@ -55,7 +57,7 @@ pub struct Run<K: Kit> {
     /// The first promise that broke; nothing moves any more.
     broken: Option<Broken>,
     /// How often each kind was noticed.
-    kinds: Vec<u64>,
+    kinds: Kinds,
     /// Which host noticed what since the last step of a scenario.
     recent: BTreeSet<(HostId, usize)>,
     /// Which host noticed what, in order, while a fault waits for an event.
@@ -91,7 +93,7 @@ impl<K: Kit> Run<K> {
             branch: None,
             checkers,
             broken: None,
-            kinds: vec![0; NoticeOf::<K>::KINDS.len()],
+            kinds: Kinds::new(if K::NAMES_KINDS { &[] } else { NoticeOf::<K>::KINDS }),
             recent: BTreeSet::new(),
             events: None,
             faults: BTreeMap::new(),
@@ -138,8 +140,7 @@ impl<K: Kit> Run<K> {
     /// Whether `host` noticed `kind` since [`forget_recent`](Self::forget_recent).
     #[must_use]
     pub fn noticed(&self, host: HostId, kind: &str) -> bool {
-        let place = NoticeOf::<K>::KINDS.iter().position(|name| *name == kind);
-        place.is_some_and(|place| self.recent.contains(&(host, place)))
+        self.kinds.place(kind).is_some_and(|place| self.recent.contains(&(host, place)))
     }
 
     /// Forgets which host noticed what.
@@ -209,6 +210,7 @@ impl<K: Kit> Run<K> {
         let now = self.world.now();
         while !self.world.news.is_empty() && self.broken.is_none() {
             let news = std::mem::take(&mut self.world.news);
+            self.record_notes();
             for one in news {
                 self.record(&one);
                 for checker in &mut self.checkers {
@@ -217,6 +219,7 @@ impl<K: Kit> Run<K> {
                     }
                 }
             }
+            self.world.notes.clear();
         }
         if let Some(explanation) = &self.explanation {
             explanation.borrow_mut().observe(&self.kit, &self.world);
@@ -224,6 +227,17 @@ impl<K: Kit> Run<K> {
         if let Some(recorder) = &mut self.recorder {
             let (world, kit) = (&self.world, &self.kit);
             recorder.look(world.now(), columns(kit, world), kit.duties(world));
+        }
+    }
+
+    fn record_notes(&mut self) {
+        let (world, kit) = (&self.world, &self.kit);
+        for note in &world.notes.fresh {
+            let kind = self.kinds.count_named(note.kind);
+            if let Some(events) = &mut self.events {
+                events.push((note.target, kind));
+            }
+            self.trace.noted(world.now(), note, || columns(kit, world));
         }
     }
 
@@ -244,12 +258,18 @@ impl<K: Kit> Run<K> {
         }
         match news {
             News::Notice(host, notice) => {
-                self.kinds[notice.kind()] += 1;
-                self.recent.insert((*host, notice.kind()));
+                let kind = if K::NAMES_KINDS {
+                    let name = K::event_kind(notice).unwrap_or(NoticeOf::<K>::KINDS[notice.kind()].into());
+                    self.trace.noticed_as(at, *host, (&name, notice), columns);
+                    self.kinds.count_named(&name)
+                } else {
+                    self.trace.noticed(at, *host, notice, columns);
+                    self.kinds.count(notice.kind())
+                };
+                self.recent.insert((*host, kind));
                 if let Some(events) = &mut self.events {
-                    events.push((*host, notice.kind()));
+                    events.push((*host, kind));
                 }
-                self.trace.noticed(at, *host, notice, columns);
                 if notice.level() == Level::Error {
                     let violation = Violation::safety("error-notice", format!("{host}: {notice}"));
                     self.broken.get_or_insert(Broken { at, violation, promise: "" });
@@ -323,7 +343,9 @@ impl<K: Kit> Run<K> {
             explanation.borrow_mut().finish(&self.kit, &self.world, &self.checkers);
         }
         let crashed = verdict.as_ref().map(|_| self.world.now());
-        let failed_at = crashed.or(self.broken.as_ref().map(|broken| broken.at));
+        let happened =
+            |broken: &Broken| broken.violation.time().map_or(broken.at, |time| time.min(broken.at));
+        let failed_at = crashed.or(self.broken.as_ref().map(happened));
         let promise = self.broken.as_ref().map_or("", |broken| broken.promise);
         let broken = self.broken.map(|broken| broken.violation);
         let view = self.world.client_view();
@@ -339,7 +361,7 @@ impl<K: Kit> Run<K> {
             notices: self.trace.count(),
             simulated: Duration(self.world.now().0),
             counts: self.world.counts,
-            kinds: NoticeOf::<K>::KINDS.iter().copied().zip(self.kinds).collect(),
+            kinds: self.kinds.finish(self.checkers.iter().flat_map(|checker| checker.sometimes())),
             faults: self.faults,
             checks: self.checkers.iter().map(|checker| (checker.name(), checker.looked())).collect(),
             figures,

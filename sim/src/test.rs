@@ -1,9 +1,11 @@
 //! Seeds in `cargo test`.
 
+use std::io::{self, Write};
 use std::{env, fs, thread};
 
-use crate::campaign::{prepare, run_plan};
+use crate::campaign::{Totals, prepare, run_plan, run_seed};
 use crate::kit::{Kit, WrongSetting};
+use crate::outcome::Verdict;
 use crate::page::{self, Heading};
 use crate::plan::Overrides;
 use crate::run::{Run, play_in};
@@ -11,7 +13,7 @@ use crate::shrink::{Shrunk, shrink};
 use crate::world::time::Moment;
 
 /// Runs seeds. With `STANDIN_SEED` set it runs that one instead, and prints the trace of the shrunk failure;
-/// `STANDIN_HTML` names a file for its page.
+/// `STANDIN_HTML` names a file for its page. "Sometimes" assertions that no seed has reached are listed on standard error.
 ///
 /// # Panics
 /// At the first that fails, with the promise, the shrunk scenario and the command that repeats it.
@@ -29,12 +31,35 @@ pub fn seeds_with<K: Kit>(seeds: impl IntoIterator<Item = u64>, overrides: &Over
     let only = env::var("STANDIN_SEED").ok().map(|text| {
         text.parse().unwrap_or_else(|_| panic!("STANDIN_SEED is `{text}`: expected a whole number"))
     });
+    let mut totals = Totals::new();
     for seed in only.into_iter().chain(seeds.into_iter().take_while(|_| only.is_none())) {
-        match failure::<K>(seed, overrides, only.is_some()) {
-            Ok(None) => {}
-            Ok(Some(report)) => panic!("{report}"),
-            Err(wrong) => panic!("{wrong}"),
+        let outcome = run_seed::<K>(seed, overrides, false).unwrap_or_else(|wrong| panic!("{wrong}"));
+        if outcome.verdict != Verdict::Passed {
+            match failure::<K>(seed, overrides, only.is_some()) {
+                Ok(Some(report)) => panic!("{report}"),
+                Ok(None) => panic!("seed {seed} failed, but not in a second run: {}", outcome.verdict.what()),
+                Err(wrong) => panic!("{wrong}"),
+            }
         }
+        totals.add(outcome);
+    }
+    for name in totals.never_reached() {
+        // Unlike `eprintln!`, this shows in a test that passes.
+        let _ = writeln!(io::stderr(), "{}: NEVER REACHED in {} seeds: {name}", K::NAME, totals.runs);
+    }
+}
+
+/// Tests the tests: runs seeds from 1 on with each planted bug, until one fails.
+///
+/// # Panics
+/// If a bug is not found within its number of seeds.
+#[track_caller]
+pub fn plants<K: Kit>() {
+    for &(plant, limit) in K::PLANTS {
+        let overrides = Overrides { plant: Some(plant.to_owned()), ..Overrides::default() };
+        let run = |seed| run_seed::<K>(seed, &overrides, false).unwrap_or_else(|wrong| panic!("{wrong}"));
+        let is_found = (1..=limit).any(|seed| run(seed).verdict != Verdict::Passed);
+        assert!(is_found, "the planted bug `{plant}` was not found within {limit} seeds");
     }
 }
 

@@ -1,5 +1,11 @@
 //! What `standin-sim` prints and draws for people, and the copies of that in the README and the manual.
 
+#[path = "reports/guide_example.rs"]
+mod guide_example;
+#[path = "reports/history.rs"]
+mod history;
+#[path = "reports/peer.rs"]
+mod peer;
 #[path = "reports/rehearsal.rs"]
 mod rehearsal;
 #[path = "reports/shards.rs"]

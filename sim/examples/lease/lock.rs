@@ -1,7 +1,7 @@
 //! The same promise as a history: what clients believe is what one lock could have answered.
 
 use standin_sim::check::{Checker, Violation};
-use standin_sim::history::{History, Model};
+use standin_sim::history::{ClientOperation, History, Model};
 use standin_sim::world::ids::HostId;
 use standin_sim::world::{News, World};
 
@@ -55,6 +55,10 @@ impl Checker<Lease> for LockHistory {
 
     fn end(&mut self, _: &World<Lease>, _: bool) -> Result<(), Violation> {
         self.history.check()
+    }
+
+    fn operations(&self) -> Vec<ClientOperation> {
+        self.history.operations()
     }
 
     fn looked(&self) -> u64 {

@@ -330,6 +330,7 @@ impl Report<'_> {
             let held: Vec<_> = checks.filter(|(_, count)| *count > 0).map(|(name, _)| name).collect();
             text += &section(paint, "invariants that held", &paragraph(&held.join(", ")));
         }
+        text += &section(paint, "\"sometimes\" assertions", &report::sometimes(&result.kinds));
         text += &section(paint, "totals", &facts(&[&totals, more].concat()));
         text += &section(paint, "split brain", &paragraph(self.exceptions(result).unwrap_or_default()));
         text += &format!("\ncampaign hash {}\n", result.hash);

@@ -31,7 +31,9 @@ pub(super) fn told<K: Kit>(
     let from = Moment(at.0.saturating_sub(if is_flood { 100 } else { BEFORE }));
     let (again, calls) = calls_of_panic(|| play_logged(kit, &plan, true, from));
     let hosts = named(outcome.verdict.what());
-    let lines = last_lines(&again.lines, from, &hosts);
+    // A failure may have been found some time after it happened.
+    let until = again.lines.partition_point(|line| line.at <= at);
+    let lines = last_lines(&again.lines[..until], from, &hosts);
     let mut text = String::new();
     if matches!(outcome.verdict, Verdict::Crash(_)) && !calls.is_empty() {
         text += &section(paint, "called by", &indented(&calls.join("\n"), 2));

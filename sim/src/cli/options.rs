@@ -287,6 +287,7 @@ impl Sim {
 pub(crate) fn families<K: Kit>(is_dense: bool) -> Vec<&'static str> {
     let general = general_names().into_iter().filter(|name| !K::SPARED.contains(name));
     let dense = K::SEQUENCES.iter().copied().chain(Trigger::ALL.map(Trigger::family));
+    let dense = dense.chain(K::RECOVERS_WITHIN.map(|_| crate::plan::minority::FAMILY));
     let dense = dense.filter(|_| is_dense || K::ALWAYS_DENSE);
     general.chain(K::families().iter().map(|family| family.name)).chain(dense).collect()
 }

@@ -8,6 +8,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use standin_core::time::Duration;
 
 use crate::campaign::{Addresses, Percentiles, Worst};
+use crate::check::SOMETIMES;
 use crate::explanation::SplitBrain;
 use crate::outcome::AddressOutcome;
 
@@ -159,6 +160,16 @@ pub fn tally<'a>(rows: impl IntoIterator<Item = (&'a str, u64)>) -> String {
     let rows: Vec<_> =
         rows.into_iter().map(|(name, number)| vec![format!("{name:<10}"), grouped(number)]).collect();
     columns(&rows)
+}
+
+/// In how many seeds each "sometimes" assertion was reached; those that were in none come first.
+pub(super) fn sometimes(kinds: &BTreeMap<String, u64>) -> String {
+    let mut all: Vec<_> =
+        kinds.iter().filter_map(|(kind, count)| Some((*count, kind.strip_prefix(SOMETIMES)?))).collect();
+    all.sort_unstable();
+    let reached =
+        |count| if count == 0 { "NEVER REACHED".to_owned() } else { format!("in {}", seeds(count)) };
+    facts(&all.into_iter().map(|(count, name)| (name, reached(count))).collect::<Vec<_>>())
 }
 
 /// The heading over [`figures`]: a reader who sees them for the first time takes them for failures.

@@ -8,6 +8,7 @@ use super::summary::Summary;
 use super::trace_lines::TraceLines;
 use super::{ForOperators, Heading};
 use crate::explanation::Explanation;
+use crate::history::ClientOperation;
 use crate::kit::ColumnMeaning;
 use crate::outcome::{Outcome, Verdict};
 use crate::recording::{FaultSpan, Recording};
@@ -54,6 +55,7 @@ pub(super) struct Data<'a> {
     /// Of each host: since when it is in which state, a character of the legend.
     hosts: Vec<Vec<(Moment, char)>>,
     services: Vec<Service>,
+    pub(super) operations: Vec<ClientOperation>,
     faults: Vec<Fault<'a>>,
     trace: TraceLines<'a>,
 }
@@ -104,8 +106,8 @@ impl<'a> Data<'a> {
         let stretches = stretches::worst(&services, end);
         let mut focus = stretches::focus(&services, end, failure.as_ref().map(|failure| failure.at));
         let mut steps = outcome.lines.iter().filter(|line| line.host.is_none()).map(|line| line.at);
-        let cursor = if failure.is_some() {
-            steps.next_back().unwrap_or(end)
+        let cursor = if let Some(failure) = &failure {
+            steps.rfind(|at| *at <= failure.at).unwrap_or(failure.at)
         } else {
             steps.find(|at| (focus.0..focus.1).contains(at)).unwrap_or(focus.0)
         };
@@ -135,6 +137,7 @@ impl<'a> Data<'a> {
             legend: WORLD_LEGEND.iter().chain(recording.legend).copied().collect(),
             hosts: (0..outcome.nodes as usize).map(|host| states(recording, host)).collect(),
             services,
+            operations: Vec::new(),
             faults: recording.faults.iter().map(|fault| Fault::new(fault, end)).collect(),
             trace: TraceLines::new(&outcome.lines, &near),
         }

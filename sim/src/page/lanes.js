@@ -121,6 +121,7 @@ function addLanes() {
   addMany(addresses, 'addresses', addService, timeOut);
   if (used.length) heading('Served to clients');
   addMany(used, 'lanes', addService, timeOut);
+  addOperations();
   heading('Hosts and their faults');
   services.filter(service => !service.for_clients).forEach(addService);
   const common = run.faults.filter(fault => !fault.hosts.length || fault.hosts.length === run.nodes);

@@ -6,6 +6,7 @@
 
 mod close_up;
 mod data;
+mod operations;
 #[cfg(all(feature = "cli", feature = "protocols"))]
 mod recorded;
 mod stretches;
@@ -37,11 +38,12 @@ use crate::world::time::Moment;
 const FRAME: &str = include_str!("page.html");
 pub(crate) const STYLE: &str = include_str!("page.css");
 /// In the order in which they need each other.
-const SCRIPTS: [&str; 9] = [
+const SCRIPTS: [&str; 10] = [
     include_str!("run.js"),
     include_str!("view.js"),
     include_str!("paint.js"),
     include_str!("lanes.js"),
+    include_str!("operations.js"),
     include_str!("input.js"),
     include_str!("events.js"),
     include_str!("states.js"),
@@ -141,7 +143,10 @@ pub(crate) fn write_closely<K: Kit>(
     let mut run = Run::new(kit()?, setup, false);
     let explanation = run.explain();
     data.close_up = CloseUp::of(run, focus, cursor, end, play).0;
-    data.summary = Summary::of(outcome, &explanation.take());
+    let explanation = explanation.take();
+    data.summary = Summary::of(outcome, &explanation);
+    data.operations = operations::nearest(explanation.operations, outcome.failed_at.unwrap_or(cursor));
+    data.focus = operations::focus(&data.operations, end).unwrap_or(focus);
     if let Some((title, plan)) = branches.as_ref().and_then(|it| it.passing.as_ref()) {
         let (close_up, outcome) = CloseUp::of(Run::recorded(kit()?, setup), focus, cursor, end, |run| {
             play_in(run, plan, Moment::NEVER)

@@ -3,20 +3,26 @@
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug, Display};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::panic::AssertUnwindSafe;
 use std::rc::Rc;
-use std::time::Duration;
 
 use standin_core::host::{Done, Fact};
-use standin_core::machine::{Datagram, Deadline, Effect, Input, JobId, Noticed, Outbox, Plain};
+use standin_core::machine::{
+    Datagram, Deadline, Effect, Endpoint, Input, JobId, LinkId, LinkInput, Noticed, Outbox, Plain, PortId,
+};
 use standin_core::rng::Rng;
 use standin_core::time::Instant;
 
-use super::{DiskJob, HostId, Peer, PeerMachine};
+use super::ordered::Connections;
+use super::settings::Buggify;
+use super::{DiskJob, Host, HostId, Peer, PeerMachine};
 use crate::plan::Setup;
 use crate::replayed::Replayable;
+use crate::world::notes::Note;
 
 const FIRST: u32 = Ipv4Addr::new(10, 0, 0, 1).to_bits();
-const PORT: u16 = 7_000;
+pub(super) const PORT: u16 = 7_000;
+const SOCKET: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), PORT);
 
 pub(super) fn address(host: HostId) -> IpAddr {
     Ipv4Addr::from_bits(FIRST.saturating_add(host.0)).into()
@@ -26,93 +32,117 @@ pub(super) fn address(host: HostId) -> IpAddr {
 pub struct Daemon<P: Peer> {
     /// None until the host has told the time of day.
     pub peer: Option<P>,
-    kept: Kept<P>,
+    pub(super) kept: Kept<P>,
 }
 
-struct Kept<P: Peer> {
-    me: HostId,
-    setup: Rc<Setup>,
-    rng: Rng,
+pub(super) struct Kept<P: Peer> {
+    pub(super) me: HostId,
+    pub(super) setup: Rc<Setup>,
+    pub(super) rng: Rng,
+    /// Decides when buggify points fire; none while they are off.
+    pub(super) buggify: Option<Rng>,
     /// From its own time to the time of day.
-    offset: i64,
-    /// Numbers timers and jobs.
-    serial: u64,
-    timers: BTreeMap<(Instant, u64), P::Timer>,
-    jobs: BTreeMap<JobId, DiskJob>,
+    pub(super) offset: i64,
+    /// Numbers timers, jobs and operations.
+    pub(super) serial: u64,
+    pub(super) timers: BTreeMap<(Instant, u64), P::Timer>,
+    pub(super) jobs: BTreeMap<JobId, DiskJob>,
+    pub(super) connections: Connections,
+    pub(super) life: Life,
+    /// Those of the last input. They never change.
+    pub(super) notes: AssertUnwindSafe<Vec<Note>>,
+    leads: bool,
 }
 
-/// All that a peer can know and do.
-pub struct Host<'a, P: Peer> {
-    now: Instant,
-    kept: &'a mut Kept<P>,
-    out: &'a mut Outbox<PeerMachine<P>>,
+#[derive(Clone, Copy)]
+pub(super) enum Life {
+    Running,
+    /// When it exits, and with which status.
+    Exiting(Instant, u8),
+    Exited,
 }
 
-impl<P: Peer> Host<'_, P> {
-    /// Which host this is.
-    pub const fn me(&self) -> HostId {
-        self.kept.me
+impl<P: Peer> Kept<P> {
+    pub(super) const fn runs(&self) -> bool {
+        matches!(self.life, Life::Running)
     }
 
-    /// All hosts of the cluster, this one too.
-    pub fn all(&self) -> impl ExactSizeIterator<Item = HostId> + use<P> {
-        (0..self.kept.setup.nodes).map(HostId)
-    }
-
-    /// The value of one of [`Peer::SETTINGS`].
-    pub fn setting(&self, name: &str) -> &str {
-        let given = self.kept.setup.settings.iter().rfind(|it| it.0 == name).map(|it| it.1.as_str());
-        given.or_else(|| P::SETTINGS.iter().find(|it| it.0 == name)?.1.first().copied()).unwrap_or_default()
-    }
-
-    /// The time since the daemon started, by the host's clock.
-    pub const fn now(&self) -> Duration {
-        Duration::from_micros(self.now.0)
-    }
-
-    /// The time since 1970.
-    pub const fn time_of_day(&self) -> Duration {
-        Duration::from_micros(self.now.0.saturating_add_signed(self.kept.offset))
-    }
-
-    /// Random numbers, from the run's seed.
-    pub const fn rng(&mut self) -> &mut Rng {
-        &mut self.kept.rng
-    }
-
-    /// Sends a datagram.
-    pub fn send(&mut self, to: HostId, bytes: impl Into<Vec<u8>>) {
-        self.out.send_datagram(SocketAddr::new(address(to), PORT), bytes.into());
-    }
-
-    /// Has [`Peer::timer`] called, once.
-    pub fn after(&mut self, span: Duration, timer: P::Timer) {
-        let micros = u64::try_from(span.as_micros()).unwrap_or(u64::MAX).max(1);
-        self.kept.serial += 1;
-        self.kept.timers.insert((Instant(self.now.0.saturating_add(micros)), self.kept.serial), timer);
-    }
-
-    /// Begins a job, which ends in [`Peer::disk`].
-    pub fn disk(&mut self, what: DiskJob) {
-        self.kept.serial += 1;
-        let job = JobId(self.kept.serial);
-        self.kept.jobs.insert(job, what.clone());
-        self.out.push(Effect::Start { job, what });
-    }
-
-    /// Tells the trace and the checks.
-    pub fn report(&mut self, event: P::Event) {
-        self.out.notice(Reported(event));
+    fn host_at(&self, ip: IpAddr) -> Option<HostId> {
+        let IpAddr::V4(ip) = ip else { return None };
+        ip.to_bits().checked_sub(FIRST).filter(|host| *host < self.setup.nodes).map(HostId)
     }
 }
 
 impl<P: Peer> Daemon<P> {
-    pub(super) fn new(me: HostId, setup: Rc<Setup>, seed: u64) -> Self {
-        let (timers, jobs) = Default::default();
-        Self {
-            peer: None,
-            kept: Kept { me, setup, rng: Rng::new(seed, 0), offset: 0, serial: 0, timers, jobs },
+    pub(super) fn new(me: HostId, setup: Rc<Setup>, seed: u64, is_buggified: bool) -> Self {
+        let kept = Kept {
+            me,
+            setup,
+            rng: Rng::new(seed, 0),
+            buggify: is_buggified.then(|| Rng::new(seed, 1)),
+            offset: 0,
+            serial: 0,
+            timers: BTreeMap::new(),
+            jobs: BTreeMap::new(),
+            connections: Connections::default(),
+            life: Life::Running,
+            notes: AssertUnwindSafe(Vec::new()),
+            leads: false,
+        };
+        Self { peer: None, kept }
+    }
+
+    /// Handles one input, unless the process is exiting.
+    fn turn(
+        &mut self,
+        now: Instant,
+        out: &mut Outbox<PeerMachine<P>>,
+        handle: impl FnOnce(&mut Option<P>, &mut Host<'_, P>),
+    ) {
+        self.kept.notes.clear();
+        match self.kept.life {
+            Life::Running => {}
+            Life::Exiting(at, status) if at <= now => {
+                self.kept.life = Life::Exited;
+                return out.push(Effect::Exit { status });
+            }
+            Life::Exiting(..) | Life::Exited => return,
         }
+        let host = &mut Host { now, sender: None, kept: &mut self.kept, out };
+        handle(&mut self.peer, host);
+        let leads = self.peer.as_ref().is_some_and(P::leads);
+        if std::mem::replace(&mut host.kept.leads, leads) != leads {
+            host.note(if leads { "leads" } else { "steps-down" }, "");
+        }
+    }
+}
+
+fn handle_link<P: Peer>(peer: &mut P, link: LinkId, input: LinkInput<'_>, host: &mut Host<'_, P>) {
+    match input {
+        LinkInput::Opened { .. } => {
+            if let Some(to) = host.kept.connections.opened(link, host.out) {
+                peer.connected(to, host);
+            }
+        }
+        LinkInput::Accepted { from, .. } => {
+            if let Some(from) = from.ip().and_then(|ip| host.kept.host_at(ip)) {
+                host.kept.connections.accepted(link, from, host.out);
+                peer.connected(from, host);
+            }
+        }
+        LinkInput::Bytes(bytes) => {
+            let Some((from, messages)) = host.kept.connections.received(link, bytes, host.out) else {
+                return;
+            };
+            host.sender = Some(from);
+            for message in messages {
+                if host.kept.runs() {
+                    peer.datagram(Some(from), &message, host);
+                }
+            }
+        }
+        LinkInput::Closed(_) => host.kept.connections.closed(link),
+        LinkInput::Drained => {}
     }
 }
 
@@ -125,39 +155,52 @@ impl<P: Peer> Replayable for Daemon<P> {
     type Notice = Reported<P::Event>;
 
     fn handle(&mut self, now: Instant, input: Input<'_, PeerMachine<P>>, out: &mut Outbox<PeerMachine<P>>) {
-        let host = &mut Host { now, kept: &mut self.kept, out };
-        match (input, &mut self.peer) {
+        self.turn(now, out, |peer, host| match (input, peer) {
             (Input::Fact(Fact::TimeOfDay { offset }), peer) => {
                 host.kept.offset = offset;
+                if P::ORDERED && peer.is_none() {
+                    host.out.push(Effect::Listen { port: PortId(0), on: Endpoint::Tcp(SOCKET) });
+                }
                 peer.get_or_insert_with(|| P::start(host));
             }
+            (Input::Fact(fact), _) if fact == Buggify::ENDS => host.kept.buggify = None,
             (Input::Wake, Some(peer)) => {
-                while let Some(due) = host.kept.timers.first_entry().filter(|first| first.key().0 <= now) {
+                while host.kept.runs()
+                    && let Some(due) = host.kept.timers.first_entry().filter(|first| first.key().0 <= now)
+                {
                     peer.timer(due.remove(), host);
                 }
             }
             (Input::Order(timer), Some(peer)) => peer.timer(timer, host),
+            (Input::Link(link, input), Some(peer)) => handle_link(peer, link, input, host),
             (Input::Job(job, done), Some(peer)) => match (host.kept.jobs.remove(&job), done) {
                 (Some(job), Done::Read(read)) => peer.disk(job, read, host),
                 (Some(job), Done::Wrote(wrote)) => peer.disk(job, wrote.map(|()| Vec::new()), host),
                 _ => {}
             },
             _ => {}
-        }
+        });
     }
 
     fn datagram(&mut self, now: Instant, datagram: &Datagram, out: &mut Outbox<PeerMachine<P>>) {
-        let (Some(peer), IpAddr::V4(ip)) = (&mut self.peer, datagram.peer.ip()) else { return };
-        let from = ip.to_bits().checked_sub(FIRST).filter(|host| *host < self.kept.setup.nodes).map(HostId);
-        peer.datagram(from, &datagram.bytes, &mut Host { now, kept: &mut self.kept, out });
+        self.turn(now, out, |peer, host| {
+            host.sender = host.kept.host_at(datagram.peer.ip());
+            if let Some(peer) = peer {
+                peer.datagram(host.sender, &datagram.bytes, host);
+            }
+        });
     }
 
     fn datagrams_at(&self) -> Option<SocketAddr> {
-        Some((Ipv4Addr::UNSPECIFIED, PORT).into())
+        (!P::ORDERED).then_some(SOCKET)
     }
 
     fn next_deadline(&self) -> Option<Deadline> {
-        self.kept.timers.keys().next().map(|&(at, _)| Deadline { at, why: "timer" })
+        match self.kept.life {
+            Life::Running => self.kept.timers.keys().next().map(|&(at, _)| Deadline { at, why: "timer" }),
+            Life::Exiting(at, _) => Some(Deadline { at, why: "exit" }),
+            Life::Exited => None,
+        }
     }
 }
 

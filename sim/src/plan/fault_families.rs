@@ -110,6 +110,10 @@ impl<A> Family<A> {
     pub const DISK_SKIP_SYNCS: Self = Self::optional("disk-skip-syncs", |rng, setup| {
         fault(Fault::Disk(one(rng, setup), Some(DiskFault::SyncsLie)))
     });
+    /// Reads and writes hang.
+    pub const DISK_STALL: Self = Self::optional("disk-stall", |rng, setup| {
+        fault(Fault::Disk(one(rng, setup), Some(DiskFault::Stalls)))
+    });
     /// A block is damaged.
     pub const DISK_DAMAGE: Self =
         Self::optional("disk-damage", |rng, setup| fault(Fault::DiskDamage(one(rng, setup))));

@@ -5,7 +5,8 @@ use std::collections::VecDeque;
 use super::Run;
 use crate::kit::Kit;
 use crate::plan::aim::{Aim, Strike, Trigger};
-use crate::plan::{Plan, Step, StepAction};
+use crate::plan::{Plan, Step, StepAction, minority};
+use crate::world::ids::HostId;
 use crate::world::time::Moment;
 
 /// The aimed faults of a run.
@@ -52,13 +53,14 @@ impl Aims {
     /// The fault that what has just happened sets off.
     fn find<K: Kit>(&mut self, run: &mut Run<K>) -> Option<(Trigger, Strike)> {
         let events = run.events.as_mut().map(std::mem::take).unwrap_or_default();
-        let hosts = run.setup.nodes;
+        let hosts = run.setup.nodes - K::CLIENTS;
+        let server = |host: HostId| HostId(host.0 % hosts);
         if let Some((host, takes)) = run.world.write_begun.take() {
-            return Some((Trigger::Write, self.write.take()?.strike(host, hosts, Some(takes))?));
+            return Some((Trigger::Write, self.write.take()?.strike(server(host), hosts, Some(takes))?));
         }
         let aim = self.event.as_ref()?;
         let (host, _) = events.into_iter().find(|(_, kind)| aim.waits_for(*kind))?;
-        Some((Trigger::Event, self.event.take()?.strike(host, hosts, None)?))
+        Some((Trigger::Event, self.event.take()?.strike(server(host), hosts, None)?))
     }
 }
 
@@ -66,7 +68,7 @@ impl Aims {
 fn add<A>(plan: &mut Plan<A>, now: Moment, trigger: Trigger, Strike { fault, after, lasts }: Strike) {
     let undoing = fault.undo().map(|undoing| (now + after + lasts, undoing, None));
     for (at, fault, family) in [(now + after, fault, Some(trigger.family()))].into_iter().chain(undoing) {
-        if at < plan.heal_at {
+        if at < minority::faults_end(plan) {
             let place = plan.steps.partition_point(|step| step.at <= at);
             plan.steps.insert(place, Step { at, deed: StepAction::Fault(fault), family });
         }

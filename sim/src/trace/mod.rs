@@ -14,6 +14,7 @@ use siphasher::sip::SipHasher13;
 use standin_core::machine::Noticed;
 
 use crate::world::ids::HostId;
+use crate::world::notes::Note;
 use crate::world::time::Moment;
 
 /// One line: when, which host, the state of every host, what.
@@ -98,11 +99,41 @@ impl Trace {
         notice: &N,
         columns: impl FnOnce() -> String,
     ) {
+        self.hash_notice(at, host, notice);
+        self.line(at, Some(host), N::KINDS[notice.kind()], || notice.to_string(), columns);
+    }
+
+    /// The same for a notice whose kind the kit names. The text does not repeat that name.
+    pub(crate) fn noticed_as<N: Noticed>(
+        &mut self,
+        at: Moment,
+        host: HostId,
+        (kind, notice): (&str, &N),
+        columns: impl FnOnce() -> String,
+    ) {
+        self.hash_notice(at, host, notice);
+        let text = || {
+            let text = notice.to_string();
+            let rest = text.strip_prefix(kind).filter(|rest| !rest.starts_with(char::is_alphanumeric));
+            rest.unwrap_or(&text).trim_start().to_owned()
+        };
+        self.line(at, Some(host), kind, text, columns);
+    }
+
+    #[inline]
+    fn hash_notice<N: Noticed>(&mut self, at: Moment, host: HostId, notice: &N) {
         self.word(at.0);
         self.word(u64::from(host.0));
         self.word(notice.kind() as u64);
         notice.words(&mut |word| self.hasher.write(&word.to_le_bytes()));
-        self.line(at, Some(host), N::KINDS[notice.kind()], || notice.to_string(), columns);
+    }
+
+    /// A note; the hash covers its kind.
+    pub(crate) fn noted(&mut self, at: Moment, note: &Note, columns: impl FnOnce() -> String) {
+        self.word(at.0);
+        self.word(u64::from(note.host.0));
+        self.hasher.write(note.kind.as_bytes());
+        self.line(at, Some(note.host), note.kind, || note.content.to_string(), columns);
     }
 
     /// An input or an effect: a line that the hash does not cover.

@@ -137,17 +137,34 @@ impl Disk {
     /// Power is lost: of each file with unsynced content the old one is back, or a prefix of the
     /// new one (none to all of it) is what the disk got.
     pub fn power_loss(&mut self, rng: &mut Rng) {
-        for file in self.files.values_mut() {
+        self.lose_unsynced(rng);
+    }
+
+    /// [`power_loss`](Self::power_loss), which returns a line for each file that had unsynced content.
+    pub(super) fn lose_unsynced(&mut self, rng: &mut Rng) -> Vec<String> {
+        let mut lines = Vec::new();
+        for (name, file) in self.files.iter_mut() {
             if let (Some(log), appended @ 1..) = (&mut file.durable, std::mem::take(&mut file.appended)) {
-                log.truncate(log.len() - rng.between(0, appended as u64) as usize);
+                let lost = rng.between(0, appended as u64) as usize;
+                log.truncate(log.len() - lost);
+                lines
+                    .push(format!("{name}: {lost} of {appended} unsynced bytes; {} bytes remain", log.len()));
             }
             let Some(mut written) = file.unsynced.take() else { continue };
+            let length = written.len();
             if rng.below(2) == 1 {
-                written.truncate(rng.between(0, written.len() as u64) as usize);
+                written.truncate(rng.between(0, length as u64) as usize);
+                lines.push(format!(
+                    "{name}: the old content, and {} of {length} new bytes",
+                    length - written.len()
+                ));
                 file.durable = Some(written);
+            } else {
+                lines.push(format!("{name}: all {length} bytes of an unsynced write"));
             }
         }
         self.files.retain(|_, file| file.durable.is_some());
+        lines
     }
 
     pub(super) fn perform(&mut self, job: DiskJob) -> Done {

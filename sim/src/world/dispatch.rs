@@ -211,6 +211,9 @@ impl<M: Machine> World<M> {
         if let Some(lease) = lease {
             self.tell_guard(host, born, lease);
         }
+        if self.notes.source.is_some() {
+            self.collect_notes(host);
+        }
         if !self.outbox.is_empty() {
             self.execute(host);
         }
@@ -275,6 +278,9 @@ impl<M: Machine> World<M> {
                     self.dismiss_guard(host);
                     self.end_process(host);
                     self.news.push(News::Exited(host, status));
+                    if status != 0 {
+                        self.schedule_restart(host);
+                    }
                 }
             }
         }

@@ -11,6 +11,7 @@ use super::fault::{CutScope, Fault, Target};
 use super::guard::Guard;
 use super::host::{Pace, QueuedInput};
 use super::ids::{HostId, Net};
+use super::input_log::LoggedStep;
 use super::lock::Storage;
 use super::{Event, News, World};
 
@@ -163,7 +164,9 @@ impl<M: Machine> World<M> {
         if let Some(process) = there.process.take() {
             self.translator.ended(&process.machine, &mut there.disk, true);
         }
-        there.disk.power_loss(&mut self.chance);
+        for text in there.disk.lose_unsynced(&mut self.chance) {
+            self.log.push(LoggedStep { at: self.now, host, kind: "disk-lost", text });
+        }
         self.locks.died(host);
         self.tcp_forget(host);
         self.changed();

@@ -18,7 +18,7 @@ pub struct LoggedStep {
     pub at: Moment,
     /// Whose daemon.
     pub host: HostId,
-    /// `input`, `effect`, or `lost` for a datagram.
+    /// `input`, `effect`, `lost` for a datagram, or `disk-lost` for unsynced data; that one is always written down.
     pub kind: &'static str,
     /// What, in the protocol's words.
     pub text: String,

@@ -15,7 +15,7 @@ use super::{Event, World};
 
 /// How long a small file takes to read, and to write durably.
 const READ: (Duration, Duration) = (Duration(50), Duration(400));
-const WRITE: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(12));
+pub(super) const WRITE: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(12));
 /// How long one netlink request takes.
 const NETLINK: (Duration, Duration) = (Duration(100), Duration(900));
 /// How often a job of a suspended host checks whether it has woken.
@@ -47,7 +47,8 @@ impl<M: Machine> World<M> {
     }
 
     pub(super) fn start_disk_job(&mut self, host: HostId, job: JobId, what: DiskJob) {
-        let (low, high) = if matches!(what, DiskJob::Read(_) | DiskJob::Append(..)) { READ } else { WRITE };
+        let (low, high) =
+            if matches!(what, DiskJob::Read(_) | DiskJob::Append(..)) { READ } else { self.sync_time };
         let there = &mut self.hosts[host.index()];
         let takes = there.disk.busy_until.since(self.now) + self.effort.span(low, high);
         (there.uses_disk, there.disk.busy_until) = (true, self.now + takes);

@@ -12,6 +12,7 @@ mod endpoint;
 pub mod fault;
 mod fault_injection;
 mod guard;
+mod health;
 pub mod host;
 pub(crate) mod host_model;
 mod idle_faults;
@@ -26,10 +27,12 @@ mod manual_addresses;
 pub(crate) mod messages;
 pub mod neighbour_table;
 pub mod network;
+pub(crate) mod notes;
 mod packet_fence;
 pub mod schedule;
 pub mod scripted_connection;
 pub mod scripts;
+mod supervisor;
 mod tcp;
 pub mod time;
 
@@ -181,6 +184,7 @@ enum Event {
     Kernel { host: HostId },
     Renewal { host: HostId },
     Model,
+    Restart { host: HostId, life: u32 },
 }
 
 /// How far off a host's time of day may be.
@@ -251,6 +255,13 @@ pub struct World<M: Machine> {
     pub(crate) stops_at_writes: bool,
     /// The write that it has stopped at: its host, and how long it takes. The caller takes it.
     pub(crate) write_begun: Option<(HostId, Duration)>,
+    /// How long a sync of a log takes, at least and at most.
+    pub(crate) sync_time: (Duration, Duration),
+    /// The longest time between two TCP retransmissions.
+    pub(crate) retransmit_max: Duration,
+    /// How long after it has exited with an error a daemon is started again.
+    pub(crate) restarts_after: Option<Duration>,
+    pub(crate) notes: notes::Notes<M>,
     log: Vec<input_log::LoggedStep>,
     /// Takes the place of the log while a page is made.
     messages: Option<Rc<std::cell::RefCell<messages::Messages>>>,
@@ -294,6 +305,10 @@ impl<M: Machine> World<M> {
             one_cable: false,
             stops_at_writes: false,
             write_begun: None,
+            sync_time: jobs::WRITE,
+            retransmit_max: tcp::RTO_MAX,
+            restarts_after: None,
+            notes: notes::Notes::new(),
             log: Vec::new(),
             messages: None,
         }
@@ -451,6 +466,7 @@ impl<M: Machine> World<M> {
             Event::Guard { host, serial } => self.guard_due(host, serial),
             Event::Kernel { host } => self.kernel_due(host),
             Event::Renewal { host } => self.renewal_due(host),
+            Event::Restart { host, life } => self.restart_due(host, life),
             Event::Model => self.model.clone().into_iter().for_each(|model| model.wake(self)),
         }
     }

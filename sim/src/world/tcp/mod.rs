@@ -19,6 +19,7 @@ use standin_core::time::Duration;
 
 pub(super) use self::conn::{Conns, Piece};
 use self::conn::{Unacked, UnackedQueue, Way, fresh};
+pub(super) use self::timeouts::RTO_MAX;
 use self::timeouts::{RTO_MIN, SYN_ACK_AGAIN};
 use super::endpoint::{ConnId, EndRef, Owner, Side};
 use super::host::QueuedInput;

@@ -12,7 +12,7 @@ pub(super) const RTO_MIN: Duration = Duration::from_millis(200);
 /// When a listening kernel repeats its SYN-ACK first (then after 2, 4 … s), and how often.
 pub(super) const SYN_ACK_AGAIN: Duration = Duration::from_secs(1);
 const SYN_ACK_TRIES_MAX: u32 = 5;
-const RTO_MAX: Duration = Duration::from_secs(120);
+pub(in crate::world) const RTO_MAX: Duration = Duration::from_secs(120);
 const TRIES_MAX: u32 = 15;
 const ORPHAN_TRIES_MAX: u32 = 8;
 /// `SO_KEEPALIVE`: idle time before the first probe, between probes, and how many.
@@ -34,7 +34,7 @@ impl<M: Machine> World<M> {
             return;
         }
         stuck.tries += 1;
-        stuck.rto = (stuck.rto + stuck.rto).min(RTO_MAX);
+        stuck.rto = (stuck.rto + stuck.rto).min(self.retransmit_max);
         let (tries, next) = (stuck.tries, self.now + stuck.rto);
         if tries > SYN_ACK_TRIES_MAX && matches!(stuck.queue.front(), Some(Unacked::Waiting(Piece::Hello))) {
             // The listener drops the half-open connection, if it was never told; we stay half open until we
