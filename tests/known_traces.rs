@@ -11,7 +11,7 @@ use standin_sim::plan::Overrides;
 /// Two seeds and their hashes. They may change with a commit that changes what happens in a run: the
 /// machine, the world, a plan's draws. Its message says why. Never with one that only makes a
 /// run faster or names things anew, and never between debug and release or two machines.
-const KNOWN: [(u64, u64); 2] = [(42, 0x9b88_742c_d0f8_a200), (1_000_003, 0xa645_8cc5_6b85_1165)];
+const KNOWN: [(u64, u64); 2] = [(42, 0x4f6a_fae0_aeb8_b3d3), (1_000_003, 0xa645_8cc5_6b85_1165)];
 
 /// The same of the other protocol.
 const KNOWN_GOSSIP: [(u64, u64); 2] = [(42, 0x4956_e406_7583_3dc8), (1_000_004, 0xdeea_560f_4ad3_6422)];

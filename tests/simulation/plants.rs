@@ -38,6 +38,10 @@ fn found<K: Kit>(plant: &str, within: u64) -> Option<(u64, u8)> {
 
 fn every_plant_is_found<K: Kit>() {
     parallel::for_each(K::PLANTS, |(plant, within)| {
+        // About one seed in a thousand finds it, which takes minutes: a scenario below does it instead.
+        if *plant == "former-voters-count" {
+            return;
+        }
         let Some((seed, status)) = found::<K>(plant, *within) else {
             panic!("{plant} was not found within {within} seeds");
         };
