@@ -52,7 +52,7 @@ pub(crate) fn read_all(file: &Path) -> Result<(Settings, DataNodes), String> {
     let shown = file.display().to_string();
     let bytes = fs::read(file).map_err(|error| {
         let hint = if error.kind() == ErrorKind::PermissionDenied {
-            "the service needs the group standin-witness and mode 640 on this file, and on its TLS files"
+            "the service needs the group _standin-witness and mode 640 on this file, and on its TLS files"
         } else {
             "`standind --gossip-template` prints a template"
         };

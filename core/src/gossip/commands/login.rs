@@ -124,9 +124,6 @@ pub(super) fn log_in(machine: &mut Gossip, call: &Request<'_>, user: &[u8], pass
     };
     // The user's name stands between blanks in CLIENT LIST.
     login.user = Some(shown(user).replace(|letter: char| letter <= ' ', "_"));
-    if by_file && login.rights == Rights::Guest {
-        machine.clients.unsubscribe_all(call.link);
-    }
     Ok(())
 }
 

@@ -15,6 +15,7 @@ use super::super::table::Ix;
 use super::super::types::NodeId;
 use super::login::{Credentials, Rights, Verdict};
 use super::permissions::Check;
+use super::request::{Outcome, refuse_with_code};
 use crate::machine::{Effect, How, LinkId, Outbox};
 use crate::time::{Duration, Instant};
 
@@ -39,7 +40,9 @@ pub(in super::super) struct PeerQuestions {
     idle: Vec<(LinkId, SocketAddr, Instant)>,
     /// Clients whose login waits for room. They cost nothing until then.
     pub(super) queued: BTreeSet<LinkId>,
+    /// When a master was last asked for its settings, and whether one has ever replied.
     surveyed: Option<Instant>,
+    has_survey: bool,
     /// Nodes asked so far, for their settings and about users: they take turns.
     turns: [usize; 2],
     server: Option<Server>,
@@ -244,18 +247,44 @@ impl Gossip {
         }
     }
 
-    /// Asks one master for its settings, if that is due.
-    fn survey(&mut self, now: Instant, out: &mut Outbox<Self>) {
-        let is_due = self.questions.surveyed.is_none_or(|at| now.since(at) >= SURVEY_PERIOD);
-        let wanted = self.surveys || self.config.adopts_version || self.config.adopts_endpoint;
-        if !is_due || !wanted || self.keeps_data() {
-            return;
+    fn wants_surveys(&self) -> bool {
+        (self.surveys || self.config.adopts_version || self.config.adopts_endpoint) && !self.keeps_data()
+    }
+
+    /// Without a password, pub/sub is open only once a master has shown that it is open there. Returns whether a
+    /// request has to wait for that.
+    pub(super) fn awaits_survey(&self) -> Outcome<bool> {
+        if self.config.password.is_some() || self.questions.has_survey || !self.wants_surveys() {
+            return Ok(false);
         }
+        let masters = self.data_masters();
+        if masters.is_empty() {
+            return Ok(false);
+        }
+        let is_asked = self.questions.queries.values().any(|it| matches!(it.purpose, Purpose::Survey(_)));
+        if is_asked || self.questions.surveyed.is_none() && !self.masters_to_survey().is_empty() {
+            return Ok(true);
+        }
+        refuse_with_code("TRYAGAIN This standin node reaches no master that could check the permissions.")
+    }
+
+    /// The masters that are not failing; only trusted ones, if there are any.
+    fn masters_to_survey(&self) -> Vec<(NodeId, SocketAddr, bool)> {
         let mut masters = self.data_masters();
         if masters.iter().any(|&(_, address, _)| self.is_trusted(address)) {
             masters.retain(|&(_, address, _)| self.is_trusted(address));
         }
         masters.retain(|&(.., failing)| !failing);
+        masters
+    }
+
+    /// Asks one master for its settings, if that is due.
+    fn survey(&mut self, now: Instant, out: &mut Outbox<Self>) {
+        let is_due = self.questions.surveyed.is_none_or(|at| now.since(at) >= SURVEY_PERIOD);
+        if !is_due || !self.wants_surveys() {
+            return;
+        }
+        let masters = self.masters_to_survey();
         let Some(turn) = self.questions.turns[0].checked_rem(masters.len()) else { return };
         let (id, address, _) = masters[turn];
         self.questions.turns[0] += 1;
@@ -275,7 +304,15 @@ impl Gossip {
     }
 
     fn surveyed(&mut self, out: &mut Outbox<Self>, master: NodeId, connection: &Connection) {
-        let [_, hello, slots, timeout, channels] = connection.replies.as_slice() else { return };
+        let [_, hello, slots, timeout, channels] = connection.replies.as_slice() else {
+            if self.config.password.is_none() && !self.questions.has_survey {
+                self.revoke(out, |client| {
+                    client.login.forwarded.is_none() && !client.subscriptions.is_empty()
+                });
+            }
+            return;
+        };
+        self.questions.has_survey = true;
         if let Value::Array(ranges) = slots {
             self.questions.endpoint = endpoint_type(ranges);
         }

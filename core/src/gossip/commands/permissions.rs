@@ -130,6 +130,10 @@ impl Account {
 impl Gossip {
     /// Refuses what the nodes with data would refuse this client. Returns whether the request has to wait for them.
     pub(super) fn awaits_permission(&mut self, call: &mut Request<'_>, row: &CommandSpec) -> Outcome<bool> {
+        let is_anonymous = self.clients.all.get(&call.link).is_some_and(|it| it.login.forwarded.is_none());
+        if is_anonymous && row.flags.contains(Flags::PUBSUB) && self.awaits_survey()? {
+            return Ok(true);
+        }
         let Some(client) = self.clients.all.get(&call.link).filter(|it| it.login.rights == Rights::Guest)
         else {
             return Ok(false);
@@ -243,6 +247,11 @@ impl Gossip {
         for login in due.map(|(login, _)| login.clone()).collect::<Vec<_>>() {
             self.ask_wanted(now, out, login);
         }
+        // A subscriber that has become the `default` user, whose permissions cannot be checked.
+        self.revoke(out, |client| {
+            let is_unchecked = client.login.rights == Rights::Guest && client.login.forwarded.is_none();
+            is_unchecked && !client.subscriptions.is_empty()
+        });
     }
 
     /// The masters restrict clients without a login, so this node, which has no password, does so too.

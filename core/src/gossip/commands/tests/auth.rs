@@ -225,6 +225,16 @@ fn a_subscriber_is_disconnected_within_ten_seconds_if_no_master_answers() {
 }
 
 #[test]
+fn without_a_password_subscribing_waits_for_a_master() {
+    let mut server = TestServer::with(Config { adopts_version: true, ..Config::new(HOME, 7000) });
+    server.other(0, 100);
+    let link = server.client();
+    assert_eq!(server.ask(link, "SUBSCRIBE a"), "");
+    server.wait(Duration::from_secs(3));
+    assert!(server.told(link).starts_with("-TRYAGAIN"));
+}
+
+#[test]
 fn logins_take_turns_and_a_silent_node_accepts_none() {
     let mut server = server();
     server.other(0, 100);
