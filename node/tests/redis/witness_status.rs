@@ -75,6 +75,7 @@ fn another_node_timeout_is_reported_or_adopted() {
     cluster.tell(0, "CONFIG SET cluster-node-timeout 1500");
     cluster.meet(witness, 0);
     wait_problem(&cluster, witness, "node-timeout", "cluster-node-timeout 1500");
+    cluster.wait_well(&[0, witness]);
     cluster.stop(witness);
     fs::write(cluster.dir(witness).join("standin.toml"), METRICS).expect("it is ours");
     cluster.start(witness);

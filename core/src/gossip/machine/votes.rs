@@ -67,6 +67,8 @@ impl Gossip {
             self.todo |= Todo::SYNC;
         }
         let (epoch, packet) = (self.current_epoch, self.begin(Kind::AuthAck, 0, 0));
+        // Its earlier election is over.
+        self.unsaved_votes.retain(|vote| vote.to != to);
         match self.save_in_background() {
             Some(save) => self.unsaved_votes.push(UnsavedVote { save, to, epoch, packet }),
             None => self.send_vote(now, out, by, epoch, packet),
