@@ -48,6 +48,6 @@ plants! {
     FormerVotersCount "former-voters-count",
     /// A witness sends nothing while its state cannot be saved.
     WitnessWaitsForDisk "witness-waits-for-disk",
-    /// A witness without a slot reports that its vote counts.
-    VoteAlwaysCounts "vote-always-counts",
+    /// A witness does not notice that the masters have another node timeout.
+    TimeoutNotCompared "timeout-not-compared",
 }

@@ -93,7 +93,7 @@ impl Kit for GossipKit {
         (Plant::WinnerForgets.name(), 200),
         (Plant::FormerVotersCount.name(), 5_000),
         (Plant::WitnessWaitsForDisk.name(), 2_000),
-        (Plant::VoteAlwaysCounts.name(), 2_000),
+        (Plant::TimeoutNotCompared.name(), 200),
     ];
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {

@@ -10,6 +10,7 @@ use core::net::SocketAddr;
 use super::super::config::{Preferred, Server};
 use super::super::machine::Gossip;
 use super::super::notice::Notice;
+use super::super::password::Password;
 use super::super::resp::{Replies, Value, command, number};
 use super::super::table::Ix;
 use super::super::types::NodeId;
@@ -202,7 +203,7 @@ impl Gossip {
 
     /// Only for trusted nodes. A user without a password is let in with any.
     fn own_login(&self) -> Vec<u8> {
-        let password = self.config.password.as_ref().map_or(&b"none"[..], |password| password.reveal());
+        let password = self.config.password.as_ref().map_or(&b"none"[..], Password::reveal);
         command(&[b"AUTH", self.data_nodes.user.as_bytes(), password])
     }
 

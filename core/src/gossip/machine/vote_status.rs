@@ -66,7 +66,7 @@ impl Gossip {
     /// The masters' node timeout, unless one of them has ours.
     fn other_timeout(&self) -> Option<Duration> {
         let is_shared = self.vote_status.timeouts.values().any(|it| *it == self.config.node_timeout);
-        self.masters_timeout().filter(|_| !is_shared)
+        self.masters_timeout().filter(|_| !is_shared && !self.config.plants.has(Plant::TimeoutNotCompared))
     }
 
     /// A master has reported its node timeout.
@@ -139,7 +139,7 @@ impl Gossip {
             found.push((VoteProblem::StateLost, Duration::ZERO));
         } else if is_alone {
             found.push((VoteProblem::NotJoined, SETUP_TIME));
-        } else if slots == 0 && !self.config.plants.has(Plant::VoteAlwaysCounts) {
+        } else if slots == 0 {
             found.push((VoteProblem::NoSlot, SETUP_TIME));
         } else if slots > 0 && reached + 1 < self.table.quorum() {
             found.push((VoteProblem::Isolated, timeout.max(CONNECT_TIME)));
