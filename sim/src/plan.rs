@@ -236,7 +236,12 @@ pub fn expand<A: Clone + PartialEq + 'static>(
     if let Some(faults) = overrides.faults {
         keep_first(&mut steps, faults as usize);
     }
-    Plan { setup, steps, families, heal_at: until }
+    Plan { heal_at: heal_time(&steps, until), setup, steps, families }
+}
+
+/// When the faults end, or after the kit's opening if that takes longer.
+fn heal_time<A>(steps: &[Step<A>], faults_end: Moment) -> Moment {
+    steps.iter().map(|step| step.at).fold(faults_end, Moment::max)
 }
 
 /// The families that a protocol meets, each with its random stream.

@@ -8,8 +8,9 @@ use crate::kit::{Kit, WrongSetting};
 use crate::outcome::Verdict;
 use crate::page::{self, Heading};
 use crate::plan::Overrides;
+use crate::reruns::play_plan;
 use crate::run::{Run, play_in};
-use crate::shrink::{Shrunk, shrink};
+use crate::shrink::{Shrunk, causes, shrink};
 use crate::world::time::Moment;
 
 /// Runs seeds. With `STANDIN_SEED` set it runs that one instead, and prints the trace of the shrunk failure;
@@ -66,7 +67,9 @@ pub fn plants<K: Kit>() {
 fn failure<K: Kit>(seed: u64, overrides: &Overrides, traced: bool) -> Result<Option<String>, WrongSetting> {
     let (_, plan) = prepare::<K>(seed, overrides)?;
     let steps = plan.steps.len();
-    let Some(Shrunk { plan, verdict, .. }) = shrink::<K>(plan, |_| ())? else { return Ok(None) };
+    let Some(shrunk) = shrink::<K>(plan, |_| ())? else { return Ok(None) };
+    let causes = causes::comments::<K>(&shrunk, &play_plan::<K>);
+    let Shrunk { plan, verdict, .. } = shrunk;
     let outcome = run_plan::<K>(&plan, traced)?;
     outcome.lines.iter().for_each(|line| println!("{line}"));
     let package = env::var("CARGO_PKG_NAME").map(|name| format!(" -p {name}")).unwrap_or_default();
@@ -84,7 +87,7 @@ fn failure<K: Kit>(seed: u64, overrides: &Overrides, traced: bool) -> Result<Opt
     let promise =
         if outcome.promise.is_empty() { String::new() } else { format!("  expected: {}\n", outcome.promise) };
     Ok(Some(format!(
-        "seed {seed} failed: {}\n  {}\n{promise}\n{} of its {steps} steps are enough:\n\n{plan}\n\
+        "seed {seed} failed: {}\n  {}\n{promise}\n{} of its {steps} steps are enough:\n\n{causes}{plan}\n\
          with its trace: {again}\nwith a page:    STANDIN_HTML=run.html {again}\n",
         verdict.signature(),
         verdict.what(),

@@ -99,7 +99,7 @@ pub(crate) fn expand<K: Kit>(kit: &K, setup: Setup, overrides: &Overrides) -> (P
         keep_first(&mut steps, faults as usize);
         aims.truncate(faults as usize - steps.iter().filter(|step| step.family.is_some()).count());
     }
-    (Plan { setup, steps, families, heal_at: until }, aims)
+    (Plan { heal_at: super::heal_time(&steps, until), setup, steps, families }, aims)
 }
 
 fn milliseconds_below(rng: &mut Rng, limit: Duration) -> Duration {

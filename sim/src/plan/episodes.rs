@@ -101,7 +101,7 @@ pub(crate) fn expand<K: Kit>(
         keep_first(&mut steps, most as usize);
         aims.truncate(most as usize - steps.iter().filter(|step| step.family.is_some()).count());
     }
-    (Plan { setup, steps, families, heal_at: until }, aims)
+    (Plan { heal_at: super::heal_time(&steps, until), setup, steps, families }, aims)
 }
 
 fn weight<K: Kit>(family: &Family<K::Action>) -> u64 {
@@ -111,4 +111,42 @@ fn weight<K: Kit>(family: &Family<K::Action>) -> u64 {
 /// A time of whole milliseconds, at least `low`.
 fn milliseconds(rng: &mut Rng, low: Duration, high: Duration) -> Duration {
     Duration::from_millis(rng.between(low.0 / 1_000, high.max(low).0 / 1_000))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::campaign::{draw_as, prepare};
+    use crate::ctdb::CtdbKit;
+    use crate::gossip::GossipKit;
+    use crate::scenario::parse::parse;
+
+    fn draws_valid_plans<K: Kit>() {
+        let general = general::<K::Action>();
+        let known: Vec<_> = general.iter().chain(K::families()).map(|family| family.name).collect();
+        for name in K::EPISODE_WEIGHTS.iter().map(|(name, _)| name).chain(K::WORKLOAD) {
+            assert!(known.contains(name), "there is no family {name}");
+        }
+        for seed in 0..10 {
+            let (_, plan, _) = draw_as::<K>(seed, &Overrides::default(), true).unwrap();
+            parse::<K>(&plan.to_string()).unwrap_or_else(|why| panic!("seed {seed}: {why}"));
+        }
+    }
+
+    #[test]
+    fn episodes_name_real_families_and_print_as_scenarios() {
+        draws_valid_plans::<CtdbKit>();
+        draws_valid_plans::<GossipKit>();
+    }
+
+    #[test]
+    fn a_run_that_is_shorter_than_the_opening_heals_after_it() {
+        for dense in [false, true] {
+            let settings = vec![("start".to_owned(), "fresh".to_owned())];
+            let (hours, families) = (Some(Duration::from_secs(18)), Some(Vec::new()));
+            let short = Overrides { hours, families, settings, dense, ..Overrides::default() };
+            let (_, plan) = prepare::<GossipKit>(1, &short).unwrap();
+            assert_eq!(plan.steps.last().map(|step| step.at), Some(plan.heal_at), "{plan}");
+        }
+    }
 }

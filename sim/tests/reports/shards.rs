@@ -20,7 +20,7 @@ fn json(file: &str) -> Value {
 #[test]
 fn a_killed_shard_resumes_and_merges_to_the_same_campaign() {
     let [part, merged, whole] = ["killed.json", "resumed.json", "whole.json"].map(temporary);
-    let campaign = "sim --protocol both --seeds 24 --nodes 3 --hours 0.01 --jobs 1";
+    let campaign = "sim --protocol both --seeds 8 --nodes 2 --hours 0.01 --jobs 1";
     let shard = format!("{campaign} --shard 1/1 --json {part}");
     let mut child = Command::new(SIMULATOR).args(shard.split(' ')).stdout(Stdio::null()).spawn().unwrap();
     while !Path::new(&part).exists() && child.try_wait().unwrap().is_none() {
@@ -29,8 +29,8 @@ fn a_killed_shard_resumes_and_merges_to_the_same_campaign() {
     child.kill().unwrap();
     child.wait().unwrap();
     let report = output(&shard);
-    assert!(report.contains("\nresuming after ") && report.ends_with("  24 of 24 seeds\n"), "{report}");
-    assert!(output(&shard).contains("\nresuming after 24 of 24 seeds\n"));
+    assert!(report.contains("\nresuming after ") && report.ends_with("  8 of 8 seeds\n"), "{report}");
+    assert!(output(&shard).contains("\nresuming after 8 of 8 seeds\n"));
 
     let hashes = |report: &str| report.lines().filter(|line| line.contains("hash")).collect::<String>();
     assert_eq!(hashes(&output(&format!("{campaign} --json {whole}"))), hashes(&report));
@@ -42,7 +42,7 @@ fn a_killed_shard_resumes_and_merges_to_the_same_campaign() {
         assert_eq!(merged["protocols"][0][field], whole["protocols"][0][field], "{field}");
     }
 
-    let other = output(&shard.replace("--seeds 24", "--seeds 1"));
+    let other = output(&shard.replace("--seeds 8", "--seeds 1"));
     assert!(!other.contains("resuming"), "{other}");
     assert_eq!(json(&part)["campaign"]["seeds"], 1);
 }

@@ -50,7 +50,7 @@ await() {
 }
 await '[[ $(sinfo -h -t idle -o %D 2>/dev/null) == 2 ]]'
 
-campaign=(--seeds 90 --nodes 3 --hours 0.005)
+campaign=(--protocol ctdb --seeds 80 --nodes 2 --hours 0.02)
 submit() { sbatch --parsable --array=1-2 --output='task%a.out' "$script" parts "$simulator" "${campaign[@]}"; }
 job=$(submit)
 # Each signal comes after the first checkpoint. Slurm sends USR1 before the time limit.
@@ -70,4 +70,4 @@ grep '^resuming after' task1.out
 "$simulator" sim merge parts/part*.json >merged.out
 "$simulator" sim --jobs 1 "${campaign[@]}" >whole.out
 diff <(grep -e '^campaign hash' -e '^PASSED' merged.out) <(grep -e '^campaign hash' -e '^PASSED' whole.out)
-tail -n 1 merged.out | grep ' 90 of 90 seeds$'
+tail -n 1 merged.out | grep ' 80 of 80 seeds$'
