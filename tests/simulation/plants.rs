@@ -12,7 +12,8 @@ use standin_sim::scenario::parse::parse;
 use standin_sim::scenario::run::play;
 
 /// Bugs that few seeds find, and where the search begins: it takes minutes to find out that the first do not.
-const RARE: [(&str, u64); 10] = [
+const RARE: [(&str, u64); 12] = [
+    ("timeout-not-compared", 2),
     ("votes-twice", 12),
     ("busy-release-forgiven", 16),
     ("write-not-passed-on", 16),
@@ -22,6 +23,7 @@ const RARE: [(&str, u64); 10] = [
     ("persistent-mixed", 46),
     ("winner-forgets", 127),
     ("stub-stays-master", 150),
+    ("witness-waits-for-disk", 250),
     ("masters-copy-ignored", 347),
 ];
 
