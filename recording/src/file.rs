@@ -191,6 +191,12 @@ impl<'a> Part<'a> {
         self.snapshots.iter().rfind(|(at, _)| *at <= time).map_or(0, |(_, position)| *position)
     }
 
+    /// A section with both this and a `later` recording of the same run, which begins before this one ends.
+    #[must_use]
+    pub fn join(&self, later: &Part<'_>) -> Vec<u8> {
+        [&self.cut(0, later.first)[..], later.frames].concat()
+    }
+
     /// A section with as little of it as covers the time between `from` and `to`.
     #[must_use]
     pub fn cut(&self, from: u64, to: u64) -> Vec<u8> {

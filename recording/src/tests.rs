@@ -75,6 +75,16 @@ fn a_cut_begins_with_a_snapshot_and_has_the_crash_only_at_the_end() {
 }
 
 #[test]
+fn overlapping_recordings_of_one_run_are_joined() {
+    let bytes = section(1);
+    let whole = parts(&bytes).next().unwrap();
+    let (early, late) = (whole.cut(0, 14), whole.cut(12, 99));
+    let joined = parts(&early).next().unwrap().join(&parts(&late).next().unwrap());
+    let part = parts(&joined).next().unwrap();
+    assert!(part.crashed && records(part.frames).filter_map(|(_, record)| record.input_time()).eq(1..=20));
+}
+
+#[test]
 fn a_ring_has_a_snapshot_and_all_later_records_however_often_it_wraps() {
     let path = std::env::temp_dir().join(format!("standin-ring-test-{}", std::process::id()));
     let file = File::options().create(true).truncate(true).read(true).write(true).open(&path).unwrap();

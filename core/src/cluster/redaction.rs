@@ -16,10 +16,8 @@ use super::wire::{Frames, MAGIC, Message};
 use crate::bytes::Framing as _;
 use crate::machine::LinkId;
 
-/// The kinds of frames that may hold such text: `Details`, `CommandResult` and `Relay`.
-const WITH_TEXT: [u8; 3] = [1, 4, 100];
-/// The kind of `Tunnel`, whose answers to CTDB's tools are made from a status.
-const TUNNEL: u8 = 7;
+/// The kinds of frames that may hold such text: `Details`, `CommandResult`, `Tunnel` and `Relay`.
+const WITH_TEXT: [u8; 4] = [1, 4, 7, 100];
 /// The kind of `Copy`, and where the copied frame begins in it.
 const COPY: u8 = 8;
 const COPIED_AT: usize = Frames::HEAD + 1 + 8 + 8 + 4;
@@ -30,6 +28,8 @@ pub struct Redactor {
     key: [u8; 16],
     /// The incomplete frame of each stream from another node.
     streams: BTreeMap<LinkId, Vec<u8>>,
+    /// The streams that have turned out to carry something else: an earlier release's protocol, or garbage.
+    other_streams: BTreeMap<LinkId, CtdbPackets>,
 }
 
 impl core::fmt::Debug for Redactor {
@@ -42,7 +42,7 @@ impl Redactor {
     /// The key must be random and never stored, so that nobody can test guesses against the digests.
     #[must_use]
     pub const fn new(key: [u8; 16]) -> Self {
-        Self { key, streams: BTreeMap::new() }
+        Self { key, streams: BTreeMap::new(), other_streams: BTreeMap::new() }
     }
 
     /// Redacts checks, hooks, claims, and the digests of the file's sections.
@@ -86,10 +86,14 @@ impl Redactor {
     /// A link has been closed, by either end.
     pub fn stream_closed(&mut self, link: LinkId) {
         self.streams.remove(&link);
+        self.other_streams.remove(&link);
     }
 
     /// What stands for the next bytes of a link. Of another node's stream that is the frames which they complete.
     pub fn bytes<'a>(&mut self, link: LinkId, bytes: &'a [u8]) -> Cow<'a, [u8]> {
+        if let Some(packets) = self.other_streams.get_mut(&link) {
+            return packets.blanked(bytes).into();
+        }
         let Some(mut held) = self.streams.remove(&link) else { return bytes.into() };
         held.extend_from_slice(bytes);
         let (mut rest, mut redacted) = (&held[..], Vec::new());
@@ -98,8 +102,7 @@ impl Redactor {
             let is_frame = rest.iter().zip(MAGIC).all(|(byte, magic)| *byte == magic)
                 && length.is_none_or(|length| (Frames::HEAD..=Frames::CEILING).contains(&length));
             if !is_frame {
-                // An earlier release's protocol, or garbage.
-                redacted.extend_from_slice(rest);
+                redacted.extend(self.other_streams.entry(link).or_default().blanked(rest));
                 return redacted.into();
             }
             let Some((frame, after)) = length.and_then(|length| rest.split_at_checked(length)) else { break };
@@ -118,7 +121,7 @@ impl Redactor {
         let frame = if is_copy { sent.get(COPIED_AT..).unwrap_or_default() } else { sent };
         match frame.get(Frames::HEAD) {
             _ if !frame.starts_with(&MAGIC) => &[],
-            Some(kind) if WITH_TEXT.contains(kind) || *kind == TUNNEL => core::slice::from_ref(kind),
+            Some(kind) if WITH_TEXT.contains(kind) => core::slice::from_ref(kind),
             _ => frame,
         }
     }
@@ -142,6 +145,8 @@ impl Redactor {
             details.sections.values_mut().for_each(|digest| self.text(digest));
         } else if let Message::CommandResult { error: Some(error), .. } = &mut message {
             self.text(error);
+        } else if let Message::Tunnel { bytes } = &mut message {
+            *bytes = CtdbPackets::default().blanked(bytes);
         } else if let Message::Relay { bytes } = &mut message {
             bytes.clear();
         } else if let Message::Copy { frame, .. } = &mut message {
@@ -187,6 +192,36 @@ impl Redactor {
     }
 }
 
+/// Follows a stream of CTDB's packets. A reply to a control may have a check's output, and is only passed on to a client.
+#[derive(Clone, Default)]
+struct CtdbPackets {
+    /// The beginning of the current packet, up to its operation.
+    head: [u8; 20],
+    /// The position in that packet.
+    at: usize,
+}
+
+impl CtdbPackets {
+    const REPLY_CONTROL: [u8; 4] = 8_u32.to_le_bytes();
+    /// After the header, the status and two lengths.
+    const PAYLOAD_AT: usize = 44;
+
+    /// The next bytes, with zeros for the payload of each reply.
+    fn blanked(&mut self, bytes: &[u8]) -> Vec<u8> {
+        let next = |byte: &u8| {
+            self.head.get_mut(self.at).into_iter().for_each(|known| *known = *byte);
+            let is_payload = self.at >= Self::PAYLOAD_AT && self.head.ends_with(&Self::REPLY_CONTROL);
+            let [a, b, c, d, ..] = self.head;
+            self.at += 1;
+            if self.at >= self.head.len().max(u32::from_le_bytes([a, b, c, d]) as usize) {
+                self.at = 0;
+            }
+            if is_payload { 0 } else { *byte }
+        };
+        bytes.iter().map(next).collect()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::super::status::CheckStatus;
@@ -199,6 +234,11 @@ mod tests {
         bytes
     }
 
+    fn ctdb_packet(operation: u32, payload: &[u8]) -> Vec<u8> {
+        let words = [44 + payload.len() as u32, 0, 1, 0, operation, 0, 0, 0, 0, payload.len() as u32, 0];
+        words.into_iter().flat_map(u32::to_le_bytes).chain(payload.iter().copied()).collect()
+    }
+
     fn with_secret(secret: &str) -> Vec<Vec<u8>> {
         let check = CheckStatus { name: "web".into(), failure: secret.into(), ..CheckStatus::default() };
         let details = Details { checks: alloc::vec![check], ..Details::default() };
@@ -206,6 +246,7 @@ mod tests {
             Message::Details { details: details.into() },
             Message::CommandResult { id: 1, error: Some(secret.into()) },
             Message::Relay { bytes: secret.into() },
+            Message::Tunnel { bytes: ctdb_packet(8, secret.as_bytes()) },
         ];
         let frames = messages.iter().map(encoded);
         frames
@@ -236,6 +277,19 @@ mod tests {
             assert_eq!(Redactor::unaffected(one), Redactor::unaffected(&other));
             assert_eq!(Redactor::unaffected(one).len(), 1);
         }
+    }
+
+    #[test]
+    fn of_an_earlier_release_only_replies_are_blanked() {
+        let stream = |reply: &[u8]| {
+            [ctdb_packet(5, b"lease"), ctdb_packet(8, reply), ctdb_packet(7, b"drain")].concat()
+        };
+        let mut redactor = Redactor::new([7; 16]);
+        redactor.stream_accepted(LinkId(1));
+        let sent = stream(b"hunter2");
+        let redacted: Vec<_> =
+            sent.chunks(7).flat_map(|piece| redactor.bytes(LinkId(1), piece).into_owned()).collect();
+        assert_eq!(redacted, stream(&[0; 7]));
     }
 
     #[test]

@@ -7,10 +7,10 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use standin_core::cluster::Config;
-use standin_recording::file::{Part, SIZE_MAX, Section, parse};
+use standin_recording::file::{self, Part, SIZE_MAX, Section, parse};
 use standin_recording::player::Player;
 use standin_recording::record::{Collection, Header};
-use standin_recording::{SOURCES, printable, ring};
+use standin_recording::{SOURCES, printable, ring, utc};
 
 use super::play::restore;
 
@@ -157,12 +157,21 @@ impl<'a> Loaded<'a> {
             return problems;
         }
         for (part, first) in usable {
-            match self.parts.iter_mut().find(|(known, _)| known.header == part.header) {
-                Some(known) if part.last - part.first > known.0.last - known.0.first => {
-                    *known = (part, first)
-                }
-                Some(_) => {}
-                None => self.parts.push((part, first)),
+            let Some(known) = self.parts.iter_mut().find(|(known, _)| known.header == part.header) else {
+                self.parts.push((part, first));
+                continue;
+            };
+            if part.first > known.0.last || known.0.first > part.last {
+                let (node, time) = (part.header.node, utc(part.unix(part.first)));
+                problems.push(format!("{node}: the recording from {time} UTC is of another incident, and is ignored: replay it by itself"));
+                continue;
+            }
+            let later =
+                if part.first < known.0.first { std::mem::replace(known, (part, first)).0 } else { part };
+            if later.last > known.0.last {
+                // It is needed until the program ends.
+                let joined: &'static [u8] = known.0.join(&later).leak();
+                file::parts(joined).take(1).for_each(|joined| known.0 = joined);
             }
         }
         self.missing.extend(missing.into_iter().map(|(node, why)| (node, printable(&why))));
