@@ -55,7 +55,7 @@ pub fn encode<M: Recordable>(machine: &M, effects: &[Effect<M>], datagrams: &[Da
     for effect in effects {
         match effect {
             Effect::Listen { port, on: Endpoint::Tcp(on) } => {
-                put(Kind::Listen, new.add(port.0.into()).socket(*on))
+                put(Kind::Listen, new.add(port.0.into()).socket(*on));
             }
             Effect::Listen { port, on: Endpoint::Unix(_) } => put(Kind::Listen, new.add(port.0.into())),
             Effect::Unlisten { port } => put(Kind::Unlisten, new.add(port.0.into())),
@@ -63,7 +63,7 @@ pub fn encode<M: Recordable>(machine: &M, effects: &[Effect<M>], datagrams: &[Da
                 put(Kind::Dial, from.map_or(new, |from| new.address(from)).add(link.0).socket(*to));
             }
             Effect::Send { link, bytes } => {
-                put(Kind::Send, new.add(link.0).bytes(Redactor::unaffected(bytes)))
+                put(Kind::Send, new.add(link.0).bytes(Redactor::unaffected(bytes)));
             }
             Effect::Close { link, how } => put(Kind::Close, new.add(link.0).add(*how as u64)),
             Effect::Start { job, what } => put(Kind::Start, new.add(job.0).job(what)),

@@ -167,7 +167,7 @@ impl<'a> Part<'a> {
             | Record::Bytes { .. }
             | Record::Done { .. }
             | Record::Input { .. } => {
-                self.last = record.input_time().filter(|at| is_in_order(*at)).ok_or(Damage::Invalid)?
+                self.last = record.input_time().filter(|at| is_in_order(*at)).ok_or(Damage::Invalid)?;
             }
         }
         Ok(())

@@ -18,8 +18,8 @@ const fn snapshot(at: u64, state: &[u8]) -> Record<'_> {
 /// Wakes at the times 1 to 20, and snapshots at 0 and 10.
 fn section(run: u64) -> Vec<u8> {
     let mut bytes = begin(&Record::Header(header(run).into()));
-    for at in 0..20 {
-        if at % 10 == 0 {
+    for at in 0..20_u64 {
+        if at.is_multiple_of(10) {
             snapshot(at, b"state").write(&mut bytes);
         }
         Record::Wake { at: at + 1 }.write(&mut bytes);
@@ -95,8 +95,8 @@ fn a_ring_has_a_snapshot_and_all_later_records_however_often_it_wraps() {
     let set = |field: Field, value: u64| file.write_all_at(&value.to_le_bytes(), field.at() as u64).unwrap();
     let (mut writer, capacity, mut rng, mut written) =
         (SnapshotWriter::new(size), ring::records_capacity(size), Rng::new(1, 0), 0);
-    for at in 0..120 {
-        if at % 8 == 0 {
+    for at in 0..120_u64 {
+        if at.is_multiple_of(8) {
             writer.add(&file, written, &snapshot(at, &vec![1; rng.below(20_000) as usize])).unwrap();
         }
         let mut frame = Vec::new();

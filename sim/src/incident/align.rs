@@ -163,7 +163,7 @@ pub(super) fn align(runs: &mut [DaemonRun<'_>], messages: &[Message<'_>]) -> i64
         match clock {
             Some(clock) => runs[run].clock = clock,
             None => {
-                runs[run].clock.by_messages = ends[run].iter().any(|(_, (other, _), _)| !is_placed[*other])
+                runs[run].clock.by_messages = ends[run].iter().any(|(_, (other, _), _)| !is_placed[*other]);
             }
         }
         is_placed[run] = true;

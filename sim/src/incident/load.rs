@@ -96,7 +96,7 @@ pub(crate) fn load(inputs: &[Input], with_other_builds: bool) -> Loaded<'_> {
                 (Section::Part(part), Some((Some(collection), parts)))
                     if parts.len() < collection.parts as usize =>
                 {
-                    parts.push(part)
+                    parts.push(part);
                 }
                 (Section::Part(part), _) => groups.push((None, vec![part])),
             }

@@ -229,7 +229,7 @@ impl<'a> Observed<'a> {
                 self.believed.entry(*changed).or_default().set(at, holders.contains(changed));
             }
             status.nodes.iter().for_each(|node| {
-                self.follows.entry(node.address).or_default().set(at, status.leader == Some(node.number))
+                self.follows.entry(node.address).or_default().set(at, status.leader == Some(node.number));
             });
             (self.last.holders, self.last.next_status) =
                 (holders, at + STATUS_PAUSE * status.addresses.len() as u64);
