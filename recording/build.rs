@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 fn main() {
     let mut files = Vec::new();
     for directory in ["../core/src", "src"] {
-        println!("cargo:rerun-if-changed={directory}");
         find(Path::new(directory), &mut files);
     }
     files.sort();
+    // A new file changes the one that declares its module.
+    files.iter().for_each(|file| println!("cargo:rerun-if-changed={}", file.display()));
     let bytes = files.iter().flat_map(|file| fs::read(file).expect("a source file can be read"));
     // FNV-1a.
     let digest = bytes

@@ -23,7 +23,7 @@ use crate::config::words::joined;
 
 const SECOND: i64 = 1_000_000;
 /// Events belong to one incident if they are at most this far apart, and the first is not older than [`LENGTH_MAX`].
-const GAP_MAX: i64 = 10 * SECOND;
+const GAP_MAX: i64 = 5 * SECOND;
 const LENGTH_MAX: i64 = 300 * SECOND;
 
 /// What to do with the incidents.
@@ -203,7 +203,7 @@ impl Incident {
     }
 
     fn describe(&self) -> String {
-        const SHOWN: usize = 4;
+        const SHOWN: usize = 8;
         let in_words = |(cause, nodes): &(String, BTreeSet<String>)| match cause.as_str() {
             "lease lapsed" | "daemon crashed" if nodes.len() > 3 => {
                 format!("{cause} on {} nodes", nodes.len())
@@ -263,7 +263,7 @@ mod tests {
         let events = [
             (100, "node c lost", "a"),
             (101, "lease lapsed", "c"),
-            (109, "node c lost", "b"),
+            (105, "node c lost", "b"),
             (120, "daemon crashed", "b"),
         ];
         let incidents =

@@ -93,7 +93,7 @@ fn a_partition_and_a_power_loss_are_recorded_collected_and_replayed() {
     sleep(Duration::from_millis(1_500));
     shows(|| log(&bed, 0), "incident-saved");
     let list = standin(&bed, 0, "incident list");
-    assert!(list.contains("node 10.77.0.3 lost") || list.contains(" more"), "{list}");
+    assert!(list.contains("node 10.77.0.3 lost"), "{list}");
     assert!(list.contains("lease lapsed on") && list.contains("10.77.0.3: it is not reachable"), "{list}");
     let (bytes, file) = (save(&bed, 0), bed.folder(0).join("log/incident"));
     assert_eq!(

@@ -142,7 +142,7 @@ fn compare_each(directory: &Path) -> Result<u8, Refusal> {
             let played = play(&part, &mut player, (0, u64::MAX), &mut |_| ());
             (count, decisions) = (count + 1, decisions + played.decisions);
             played.stop.iter().for_each(|stop| {
-                eprintln!("error: {}: after {} inputs: {stop}", file.display(), played.inputs)
+                eprintln!("error: {}: after {} inputs: {stop}", file.display(), played.inputs);
             });
             stops.extend(played.stop);
         }

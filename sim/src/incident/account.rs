@@ -258,7 +258,10 @@ impl Incident<'_> {
         for new in all {
             // Every node logs a move.
             let (is_move, mut recent) = (new.kind == "moved", merged.iter_mut().rev().take(64));
-            let is_alike = |known: &&mut Entry| known.text == new.text && (is_move || known.host == new.host);
+            let is_alike = |known: &&mut Entry| match is_move {
+                true => known.text.split(':').next() == new.text.split(':').next(),
+                false => known.text == new.text && known.host == new.host,
+            };
             match recent.find(is_alike).filter(|known| {
                 !new.addresses.is_empty()
                     && new.at.since(known.at).0 <= TOGETHER * if is_move { 20 } else { 1 }
