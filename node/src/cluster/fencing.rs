@@ -6,6 +6,7 @@ use standin_core::cluster::{Cluster, Fact, Fence};
 use standin_core::machine::{Datagram, Machine as _};
 use standin_core::time::{Duration, Instant};
 use tokio::sync::mpsc::UnboundedSender;
+use tokio::sync::watch;
 use tokio::task::spawn_local;
 
 use crate::net::Net;
@@ -23,6 +24,8 @@ pub(super) struct Fencing {
     clock: Clock,
     guard: Option<GuardSupervisor>,
     packets: Option<Deadline>,
+    /// Whether the packet fence knows all addresses.
+    completeness: watch::Sender<Verdict>,
     lifetimes: Lifetimes,
     /// The [`Cluster::guarded_revision`] that guard and packet fence know.
     revision: Option<u64>,
@@ -43,6 +46,7 @@ impl Fencing {
             clock,
             guard,
             packets: None,
+            completeness: watch::Sender::new(Ok(())),
             lifetimes,
             revision: None,
             scopes,
@@ -58,9 +62,15 @@ impl Fencing {
         let Started { fence, verdict, mut verdicts } = started.map_err(|error| error.to_string())?;
         self.net.put_behind(fence.interfaces());
         (self.packets, self.revision) = (Some(Deadline::new(fence, self.clock)), None);
+        let (mut attached, mut completeness) = (verdict.clone(), self.completeness.subscribe());
         spawn_local(async move {
-            while let Some(verdict) = verdicts.recv().await {
-                let _ = facts.send(Fact::PacketFence(verdict));
+            loop {
+                tokio::select! {
+                    Some(verdict) = verdicts.recv() => attached = verdict,
+                    Ok(()) = completeness.changed() => {}
+                    else => return,
+                }
+                let _ = facts.send(Fact::PacketFence(attached.clone().and(completeness.borrow().clone())));
             }
         });
         verdict
@@ -74,11 +84,12 @@ impl Fencing {
     /// To be called after each input, before its jobs run. If the lease was renewed, returns when it would have ended.
     pub(super) fn follow(&mut self, cluster: &Cluster) -> Option<Instant> {
         let revision = cluster.guarded_revision();
-        if self.revision.replace(revision) != Some(revision) {
+        if self.revision.replace(revision) != Some(revision) || self.completeness.borrow().is_err() {
             self.scopes = LinkScopes(cluster.link_scopes().collect());
             let all: Vec<IpAddr> = self.scopes.apply(cluster.guarded_addresses());
             if let Some(packets) = &mut self.packets {
-                packets.hold(&all);
+                let held = packets.hold(&all);
+                self.completeness.send_if_modified(|known| std::mem::replace(known, held.clone()) != held);
                 let configured = cluster.config().addresses_of(cluster.address());
                 packets.fence.configure(configured.iter().flat_map(|one| &one.interfaces).cloned().collect());
             }
@@ -98,7 +109,7 @@ impl Fencing {
         if let Some(guard) =
             self.guard.as_mut().filter(|_| before.is_none() || self.reliance.1 == Duration::ZERO)
         {
-            guard.follow_lease(self.clock, end, renewed);
+            guard.follow_lease(self.clock, end);
         }
         if renewed && cluster.fence() == Some(Fence::Kernel) {
             let held = || self.scopes.apply(cluster.held_addresses().map(|placed| placed.address));
@@ -118,7 +129,7 @@ impl Fencing {
             && let Some(guard) = &mut self.guard
         {
             // First, or the guard might act on the end of a lease that has been renewed since.
-            end.into_iter().for_each(|end| guard.follow_lease(self.clock, end, true));
+            end.into_iter().for_each(|end| guard.follow_lease(self.clock, end));
             guard.instruct(|told| (told.fence, told.keep) = (fence, keep.as_micros()));
         }
     }

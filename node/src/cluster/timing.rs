@@ -12,6 +12,9 @@ use super::option_values::duration;
 use crate::config::toml_value::{InvalidValue, Value};
 use crate::net::fence::Fence;
 
+/// The stall that address lifetimes survive: they may end after 0.75 s, and are renewed at least every 0.25 s.
+const LIFETIME_STALL: Duration = Duration::from_millis(500);
+
 /// How soon a silent node counts as lost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Profile {
@@ -101,10 +104,12 @@ impl ClusterFile {
             Some(node) => self.to_config().lease_timing(*node, fence_to_config(fence)),
             None => self.timing.timing(),
         };
+        let stall = timing.tolerated_stall();
+        let stall = if fence == Fence::Kernel { stall.min(LIFETIME_STALL) } else { stall };
         Tolerance {
             name: self.timing.to_config().to_string(),
             failover_ms: timing.grant().as_micros().div_ceil(1_000),
-            tolerated_stall_ms: timing.tolerated_stall().as_micros() / 1_000,
+            tolerated_stall_ms: stall.as_micros() / 1_000,
             tolerated_round_trip_ms: timing.tolerated_round_trip().as_micros() / 1_000,
             tolerated_loss_percent: timing.tolerated_loss_percent(),
             fence,
@@ -120,6 +125,12 @@ impl ClusterFile {
                 "with the fence `{}` failover takes {failover_ms} ms instead of {name}, and a stall of more than \
                  {tolerated_stall_ms} ms resets all connections (expected the packet fence, or a longer `timing`)",
                 fence.name()
+            ));
+        }
+        if *fence == Fence::Kernel && self.timing.timing().tolerated_stall() > LIFETIME_STALL {
+            warnings.push(format!(
+                "with the fence `kernel` a stall of more than {tolerated_stall_ms} ms removes the addresses, however \
+                 long `timing` is (expected the packet fence)"
             ));
         }
         if self.nodes.len() == 2 && wanted < Timing::FAST.lease {

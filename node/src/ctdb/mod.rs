@@ -227,7 +227,7 @@ impl HostOps<Ctdb> for CtdbHostOps {
             let before = self.lease_end.replace(end);
             let renewed = before != Some(end);
             if let Some((guard, clock)) = self.guard.as_mut().zip(self.clock) {
-                guard.follow_lease(clock, end, renewed);
+                guard.follow_lease(clock, end);
             }
             if renewed {
                 if let Some((metrics, before)) = self.metrics.as_mut().zip(before) {
@@ -245,7 +245,8 @@ impl HostOps<Ctdb> for CtdbHostOps {
             // holds may have been put here by hand.
             let all: Vec<IpAddr> = machine.public_addresses().map(|public| public.address).collect();
             if let Some(fence) = self.fencing.as_mut().and_then(|fencing| fencing.packets.as_mut()) {
-                fence.hold(&all);
+                // A failure is logged.
+                let _ = fence.hold(&all);
             }
             if let Some(guard) = &self.guard {
                 guard.hold(all);

@@ -87,11 +87,14 @@ pub(crate) struct Deadline {
     end: Option<Instant>,
     /// What this host still has from an earlier lease.
     blocked: BTreeSet<IpAddr>,
+    /// Whether the last [`set`](Self::set) has failed, and the last [`hold`](Self::hold).
+    is_stuck: bool,
+    is_incomplete: bool,
 }
 
 impl Deadline {
     pub(crate) fn new(fence: PacketFence, clock: Clock) -> Self {
-        Self { fence, clock, end: None, blocked: BTreeSet::new() }
+        Self { fence, clock, end: None, blocked: BTreeSet::new(), is_stuck: false, is_incomplete: false }
     }
 
     /// The machine has had an input. The fence is open until its lease ends. What this host still has from a lease
@@ -111,28 +114,41 @@ impl Deadline {
         self.set(end, &blocked);
     }
 
-    /// Opens the fence until `end`, except for the addresses that are `blocked`.
+    /// Opens the fence until `end`, except for the addresses that are `blocked`. If the kernel refuses, the fence is
+    /// closed, and the next call tries again.
     pub(crate) fn set(&mut self, end: Option<Instant>, blocked: &BTreeSet<IpAddr>) {
         let mut moved = Ok(());
-        if *blocked != self.blocked {
+        if *blocked != self.blocked || self.is_stuck {
             moved = self.fence.mark(blocked.clone());
             self.blocked.clone_from(blocked);
         }
-        if end != self.end {
+        if end != self.end || self.is_stuck {
             let deadline = end.map(|end| self.clock.kernel_deadline(end));
             moved = moved.and_then(|()| self.fence.open_until(deadline));
             self.end = end;
         }
+        let was_stuck = std::mem::replace(&mut self.is_stuck, moved.is_err());
         if let Err(errno) = moved {
-            tracing::error!("the packet fence does not move: {}", errno.desc());
+            // This needs no memory.
+            let _ = self.fence.open_until(None);
+            if !was_stuck {
+                tracing::error!("the packet fence does not move: {}", errno.desc());
+            }
         }
     }
 
-    /// The public addresses have changed.
-    pub(crate) fn hold(&mut self, public: &[IpAddr]) {
-        if let Err(errno) = self.fence.hold(public.iter().copied().collect()) {
-            tracing::error!("not all public addresses are behind the packet fence: {}", errno.desc());
-        }
+    /// The public addresses have changed. Fails, and logs that once, unless all are behind the fence.
+    pub(crate) fn hold(&mut self, public: &[IpAddr]) -> Result<(), String> {
+        let held = self.fence.hold(public.iter().copied().collect());
+        let was_incomplete = std::mem::replace(&mut self.is_incomplete, held.is_err());
+        held.map_err(|errno| {
+            format!("not all public addresses are behind the packet fence: {}", errno.desc())
+        })
+        .inspect_err(|why| {
+            if !was_incomplete {
+                tracing::error!("{why}");
+            }
+        })
     }
 }
 

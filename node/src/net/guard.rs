@@ -300,12 +300,17 @@ fn guard(socket: BorrowedFd<'_>) -> io::Result<()> {
 
     let mut held = BTreeSet::new();
     let mut lease: Option<u64> = None;
-    let (mut instructions, mut fence) = (Instructions::default(), None);
+    let (mut instructions, mut fence) = (Instructions::default(), None::<FenceView>);
     // While the fence tells the lease's end: when it is read next, and since when it is closed.
     let (mut next_reading, mut closed_since) = (0, None);
     let mut message = vec![0; MESSAGE_BYTES];
     let is_dead = loop {
         realtime::resume_realtime();
+        // While this fails, the last known end of the lease counts: addresses go early, not late.
+        if let (None, Some(handle)) = (&fence, instructions.fence) {
+            let complain = |error: &io::Error| report(format!("cannot read the packet fence: {error}"));
+            fence = FenceView::open(handle).inspect_err(complain).ok();
+        }
         let keeping = fence.as_ref().filter(|_| instructions.keep > 0);
         let deadline = if keeping.is_some() { Some(next_reading) } else { lease };
         // All that was said is read first: a later end may be waiting.
@@ -338,12 +343,7 @@ fn guard(socket: BorrowedFd<'_>) -> io::Result<()> {
                 let before = (instructions.fence, instructions.keep);
                 instructions.apply(changes)?;
                 if before != (instructions.fence, instructions.keep) {
-                    // Without the fence the last known end of the lease counts, so addresses go early, not late.
-                    fence = instructions.fence.and_then(|handle| {
-                        let complain =
-                            |error: &io::Error| report(format!("cannot read the packet fence: {error}"));
-                        FenceView::open(handle).inspect_err(complain).ok()
-                    });
+                    fence = None;
                     (next_reading, closed_since) = (0, None);
                 }
             }

@@ -27,11 +27,6 @@ const RESTART_INTERVAL: Duration = Duration::from_secs(10);
 /// How long the heartbeat thread waits for a guard whose socket is full, which takes thousands of new addresses.
 const SEND_TIMEOUT: Duration = Duration::from_millis(25);
 
-/// The guard's deadline stays at least this far ahead: a daemon that stalls for less loses no address.
-const GUARD_AHEAD: time::Duration = time::Duration::from_millis(250);
-/// The time between two answered heartbeats.
-const NEXT_RENEWAL: time::Duration = time::Duration::from_millis(105);
-
 /// A guard process and the task that restarts it.
 #[derive(Debug)]
 pub(crate) struct GuardSupervisor {
@@ -65,17 +60,11 @@ impl GuardSupervisor {
         current.tell(|guard| guard.instruct(&instructions));
     }
 
-    /// Tells the guard when the lease ends. Each message wakes the guard, so renewals that it can do without until the
-    /// next are skipped.
-    pub(crate) fn follow_lease(&mut self, clock: Clock, end: time::Instant, renewed: bool) {
-        let ahead = if renewed { GUARD_AHEAD + NEXT_RENEWAL } else { GUARD_AHEAD };
-        let knows_enough = |known: time::Instant| {
-            known == end || known < end && end != time::Instant::NEVER && known.since(clock.now()) > ahead
-        };
-        if self.lease_end.is_some_and(knows_enough) {
+    /// Tells the guard when the lease ends, if that has changed.
+    pub(crate) fn follow_lease(&mut self, clock: Clock, end: time::Instant) {
+        if self.lease_end.replace(end) == Some(end) {
             return;
         }
-        self.lease_end = Some(end);
         let (mut current, until) = (self.current.borrow_mut(), clock.boot_time(end));
         current.until = Some(until);
         current.tell(|guard| guard.hold_until(until));

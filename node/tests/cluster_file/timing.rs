@@ -96,16 +96,20 @@ fn the_guard_keeps_an_address_only_for_a_while_and_only_behind_the_fence() {
     let Some(bed) = hosts("lapse-guard", NODES).filter(|_| has_tcx()) else { return };
     let cluster = Cluster::start(bed, "timing = '300ms'");
     // A second program in front of the fence opens it, so no other host may take over meanwhile.
-    for is_displaced in [false, true] {
+    for way_around in ["none", "a tunnel", "another program"] {
+        if way_around == "a tunnel" {
+            shell(&cluster.bed, 0, "ip tuntap add tun0 mode tun && ip link set tun0 up");
+        }
         ALL.into_iter().rev().for_each(|node| cluster.bed.pause(node, true).unwrap());
         cluster.wait_until_fenced();
         let fenced = Instant::now();
-        if is_displaced {
+        if way_around == "another program" {
             accept_all_by_tcx(&cluster.bed, 0);
         }
         wait_until_safe("the guard removes the address", || !cluster.first_has_address());
         let kept = fenced.elapsed();
-        assert_in_time!(is_displaced == (kept < Duration::from_secs(2)), "kept for {kept:?}");
+        assert_in_time!((way_around == "none") == (kept > Duration::from_secs(2)), "{way_around}: {kept:?}");
+        shell(&cluster.bed, 0, "ip link del tun0 || true");
         ALL.into_iter().for_each(|node| cluster.bed.pause(node, false).unwrap());
         cluster.served_by(&[0]);
     }

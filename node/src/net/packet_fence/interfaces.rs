@@ -40,6 +40,11 @@ impl Interface {
         Ok(all.into_iter().map(|one| (one.link.index, one)).collect())
     }
 
+    /// Whether the host can answer other hosts through it.
+    pub(super) const fn may_answer(&self) -> bool {
+        self.is_enabled && !self.only_relays
+    }
+
     pub(super) fn read(message: &Message<'_>) -> Option<Self> {
         let link = Link::read(message)?;
         let (header, attributes) = message.body.split_first_chunk::<LINK_HEADER>()?;
@@ -74,9 +79,9 @@ impl Scope {
     }
 
     pub(super) fn includes(&self, interface: &Interface, hook: Hook) -> bool {
-        let Interface { link, is_enabled, only_relays, .. } = interface;
+        let link = &interface.link;
         // One that is down is often about to be moved into a container, where a tcx program would stay on it.
-        let may_answer = link.mac.is_some() && *is_enabled && !only_relays && !self.configured.is_empty();
+        let may_answer = link.mac.is_some() && interface.may_answer() && !self.configured.is_empty();
         self.configured.contains(&link.name) && !link.loopback
             || may_answer && (hook == Hook::Tcx || self.neighbouring.contains(&link.index))
     }

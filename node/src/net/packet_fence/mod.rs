@@ -117,10 +117,14 @@ impl PacketFence {
 
     /// Lets no packet of these addresses pass before the deadline either. To be called before it moves.
     pub(crate) fn mark(&mut self, marked: BTreeSet<IpAddr>) -> Result<(), Errno> {
-        for changed in marked.symmetric_difference(&self.marked).filter(|one| self.known.contains(one)) {
-            self.maps.addresses.set(&key(*changed), &[marked.contains(changed).into()])?;
+        // One by one, so that a call after a failure does what is left.
+        for changed in &marked ^ &self.marked {
+            let is_marked = marked.contains(&changed);
+            if self.known.contains(&changed) {
+                self.maps.addresses.set(&key(changed), &[is_marked.into()])?;
+            }
+            let _ = if is_marked { self.marked.insert(changed) } else { self.marked.remove(&changed) };
         }
-        self.marked = marked;
         self.set_state()
     }
 
@@ -133,13 +137,14 @@ impl PacketFence {
 
     /// Says which addresses are public: all of them.
     pub(crate) fn hold(&mut self, all: BTreeSet<IpAddr>) -> Result<(), Errno> {
-        for new in all.difference(&self.known) {
-            self.maps.addresses.set(&key(*new), &[self.marked.contains(new).into()])?;
+        for new in &all - &self.known {
+            self.maps.addresses.set(&key(new), &[self.marked.contains(&new).into()])?;
+            self.known.insert(new);
         }
-        for old in self.known.difference(&all) {
-            self.maps.addresses.remove(&key(*old))?;
+        for old in &self.known - &all {
+            self.maps.addresses.remove(&key(old))?;
+            self.known.remove(&old);
         }
-        self.known = all;
         Ok(())
     }
 

@@ -12,7 +12,7 @@ use super::super::kernel_state::Kernel;
 use super::super::link_scope::is_among;
 use super::attach::{Hook, Programs};
 use super::bpf::Map;
-use super::interfaces::{Interface, Scope};
+use super::interfaces::Interface;
 use crate::runtime::clock;
 
 /// How another process finds a fence.
@@ -55,7 +55,9 @@ impl FenceView {
         Ok(u64::from_ne_bytes(std::array::from_fn(|at| state[at])))
     }
 
-    /// Whether it runs first on all interfaces that need it for those of these addresses that the host has.
+    /// Whether no other host can reach any of these addresses while it is closed: this host has none of them, or the
+    /// fence runs first on every interface that is up. That is more than the daemon demands, which attaches it to no
+    /// tunnel, and before Linux 6.6 only to some interfaces.
     pub(crate) fn covers(&self, kernel: &mut Kernel, addresses: &BTreeSet<IpAddr>) -> io::Result<bool> {
         kernel.refresh()?;
         let present = kernel.state.addresses.keys().filter(|key| is_among(addresses, key.0, key.1));
@@ -63,12 +65,11 @@ impl FenceView {
         if holding.is_empty() {
             return Ok(true);
         }
-        let all = Interface::all(&mut kernel.netlink)?;
-        let configured = holding.iter().filter_map(|index| Some(all.get(index)?.link.name.clone())).collect();
-        let mut scope = Scope { configured, ..Scope::default() };
-        all.values().for_each(|interface| scope.learn(interface));
-        for interface in all.values().filter(|interface| scope.includes(interface, self.programs.hook)) {
-            if !self.programs.run_first(&mut kernel.netlink, interface.link.index)? {
+        for (index, interface) in Interface::all(&mut kernel.netlink)? {
+            if !interface.link.loopback
+                && (interface.may_answer() || holding.contains(&index))
+                && !self.programs.run_first(&mut kernel.netlink, index)?
+            {
                 return Ok(false);
             }
         }
