@@ -115,8 +115,8 @@ const CLUSTER_SEEDS: [(&str, u64); 54] = [
     ("claim-is-verified-once", 3),
     ("refused-claim-is-kept", 39),
     ("claims-are-unbounded", 7),
-    ("lease-revives", 1),
-    ("notice-before-fence", 1),
+    ("lease-revives", 4),
+    ("notice-before-fence", 9),
     ("long-grants-are-forgotten", 1),
     ("forced-list-is-ignored", 19),
 ];
