@@ -4,10 +4,10 @@
 use standin_core::sorted::{SortedMap, SortedSet};
 use std::rc::Rc;
 
-use standin_core::gossip::Gossip;
-use standin_core::gossip::notice::ClusterState;
+use standin_core::gossip::notice::{ClusterState, ForgetCause};
 use standin_core::gossip::slots::SLOTS;
 use standin_core::gossip::types::{Epoch, NodeId};
+use standin_core::gossip::{Gossip, Notice};
 
 use super::super::cluster_setup::Cluster;
 use super::super::facts::{disputed_slot, known, up};
@@ -21,6 +21,8 @@ use crate::world::{News, World};
 #[derive(Debug)]
 pub(super) struct Convergence {
     cluster: Rc<Cluster>,
+    /// Hosts that operators made forget a node.
+    forgot: SortedSet<HostId>,
     looked: u64,
 }
 
@@ -30,7 +32,7 @@ fn broken(what: String) -> Result<(), Violation> {
 
 impl Convergence {
     pub(super) const fn new(cluster: Rc<Cluster>) -> Self {
-        Self { cluster, looked: 0 }
+        Self { cluster, forgot: SortedSet::new(), looked: 0 }
     }
 
     /// Hosts connected by any chain of acquaintance, a list each; hosts that no node met count if it is mutual.
@@ -107,8 +109,8 @@ impl Convergence {
                 circle.iter().any(|one| machines[one].id() == *name && machines[one].table().me().is_master())
             };
             // A node that does not migrate stays with its master unless one other took all its slots, as with Redis;
-            // a hard reset takes that name out of the world.
-            let stays = !machines[host].config().allow_replica_migration;
+            // a hard reset takes that name out of the world. So does one that had forgotten its master's successor.
+            let stays = !machines[host].config().allow_replica_migration || self.forgot.contains(host);
             let gone = |name: &NodeId| machines.values().all(|machine| machine.id() != *name);
             let master = master.filter(|name| !(stays && gone(name)));
             if master.is_some_and(|name| !leads(&name)) {
@@ -125,7 +127,12 @@ impl Checker<Gossip> for Convergence {
         "Healed, every node knows every other, and all agree on the owner of each slot."
     );
 
-    fn news(&mut self, _: &World<Gossip>, _: &News<Gossip>) -> Result<(), Violation> {
+    fn news(&mut self, _: &World<Gossip>, news: &News<Gossip>) -> Result<(), Violation> {
+        if let News::Notice(host, Notice::Forgotten { cause: ForgetCause::Command | ForgetCause::Told, .. }) =
+            news
+        {
+            self.forgot.insert(*host);
+        }
         Ok(())
     }
 
