@@ -16,6 +16,9 @@ const STARTING: u64 = 1_500_000;
 /// The longest silence that a daemon keeps after its start.
 const QUARANTINE_MAX: u64 = 8_000_000;
 
+/// Pairs of a sender and a receiver.
+type Links = BTreeSet<(HostId, HostId)>;
+
 /// A fault, or an operator's action.
 #[derive(Clone, Debug)]
 pub(super) struct Fault {
@@ -189,7 +192,7 @@ fn cuts(incident: &Incident<'_>, known: &[Fault], gap_max: u64) -> Vec<Fault> {
     }
     links.sort_unstable();
     // Links that fail and recover together: when the last was heard, when the first was heard again, and which they are.
-    let mut groups: Vec<(u64, u64, BTreeSet<(HostId, HostId)>)> = Vec::new();
+    let mut groups: Vec<(u64, u64, Links)> = Vec::new();
     for (began, ended, from, to) in links {
         let mut recent = groups.iter_mut().rev().take_while(|group| began.saturating_sub(group.0) <= gap_max);
         match recent.find(|group| group.1.abs_diff(ended) <= gap_max) {
@@ -207,7 +210,7 @@ fn cuts(incident: &Incident<'_>, known: &[Fault], gap_max: u64) -> Vec<Fault> {
 }
 
 /// One partition if the links are all those between two groups of hosts, else a cut for each pair.
-fn cut_faults(at: u64, until: Option<u64>, links: &BTreeSet<(HostId, HostId)>) -> Vec<Fault> {
+fn cut_faults(at: u64, until: Option<u64>, links: &Links) -> Vec<Fault> {
     let new = |hosts: Vec<HostId>, [verb, undo]: [&str; 2], ways: String, words: String| {
         let fault = Fault::on(hosts[0], at, format!("{verb} private {ways}"), words);
         Fault { hosts, ..fault.undone_by(format!("{undo} private {ways}"), until) }

@@ -100,8 +100,8 @@ impl Mapping {
                     .cast::<u8>()
                     .add(HEAD + at)
                     .as_ptr()
-                    .copy_from_nonoverlapping(piece.as_ptr(), piece.len())
-            };
+                    .copy_from_nonoverlapping(piece.as_ptr(), piece.len());
+            }
         }
         self.set(Field::RecordsWritten, self.written);
     }
