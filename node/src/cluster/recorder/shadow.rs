@@ -108,7 +108,7 @@ impl Follower {
             let waiting = backlog.fetch_sub(batch.len(), Ordering::Relaxed) - batch.len();
             // During a burst, a snapshot whose records are being overwritten would be wasted.
             if (self.now >= self.next.0 || self.position >= self.next.1)
-                && (waiting as u64) < self.bytes_between
+                && (waiting as u64) < 3 * self.bytes_between
             {
                 self.snapshot();
             }
