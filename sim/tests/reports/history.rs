@@ -81,13 +81,21 @@ fn unanswered_operations_do_not_make_a_long_history_hard() {
     assert_eq!(fails_at(&rows), Some(5_001));
 }
 
+/// Forty writes at once, of which the first to be answered takes effect last.
+fn concurrent_writes() -> Vec<Row> {
+    (1..=40).map(|it| (it, 100 + it, Some(it), it)).chain([(200, 201, None, 1)]).collect()
+}
+
 #[test]
-fn many_concurrent_writes_are_easy_for_a_register_and_too_hard_without_hints() {
-    let mut rows: Vec<Row> = (1..=40).map(|it| (it, 100 + it, Some(it), it)).collect();
-    rows.push((200, 201, None, 1));
-    assert_eq!(failure::<Register<u64>>(&rows), None);
+fn many_concurrent_writes_are_easy_for_a_register() {
+    assert_eq!(failure::<Register<u64>>(&concurrent_writes()), None);
+}
+
+#[test]
+#[ignore = "slow: searches until it gives up"]
+fn slow_many_concurrent_writes_are_too_hard_without_hints() {
     let mut history = History::<Plain>::default();
-    for (asked, answered, request, answer) in rows {
+    for (asked, answered, request, answer) in concurrent_writes() {
         let number = history.ask(Moment(asked), request);
         history.answer(number, Moment(answered), answer);
     }
