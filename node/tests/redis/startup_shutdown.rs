@@ -23,7 +23,7 @@ fn standind(arguments: &[&str]) -> CommandOutput {
 fn the_template_is_printed_and_taken() {
     let said = standind(&["--gossip-template"]);
     assert_eq!((said.status, said.err.as_str()), (0, ""));
-    assert!(said.out.contains("\nnode-timeout = \"15s\"\n"), "{}", said.out);
+    assert!(said.out.contains("\n#node-timeout = \"15s\"\n"), "{}", said.out);
     assert_eq!(standind(&["--gossip-template", "--strict"]).status, 64);
     assert_eq!(standind(&["--gossip", "x.toml", "--base", "/x"]).status, 64);
 }
