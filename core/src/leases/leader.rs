@@ -4,6 +4,8 @@
 //! node. If there is none, or if a node does not accept its assignment, that node is excluded until its lease has
 //! expired.
 
+mod relative;
+
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -13,7 +15,6 @@ use super::members::Members;
 use super::message::{Addresses, Message, Report, Term};
 use super::own_lease::OwnLease;
 use super::peers::Peers;
-use super::relative::{Count, Renumber, Shift};
 use super::timing::{CONFIRMATION_VALIDITY, CONFIRMATION_VALIDITY_MAX, LONGEST, Timing};
 use super::{Effect, Member, Plant, Plants};
 use crate::time::{Duration, Instant};
@@ -568,46 +569,6 @@ impl Leader {
         }
         for (of, query) in &self.queries {
             assert!(*of != term.leader && query.number <= last, "expiry queries are about other nodes");
-        }
-    }
-}
-
-/// For the model checker: see [`relative`](super::relative).
-impl Leader {
-    pub(super) fn shift(&mut self, shift: &Shift) {
-        for query in self.queries.values_mut() {
-            shift.moment(&mut query.started_at);
-            shift.moment(&mut query.sent);
-        }
-        for blocked in self.blocked.values_mut() {
-            blocked.since.iter_mut().for_each(|at| shift.moment(at));
-            blocked.excluded_until.iter_mut().for_each(|at| shift.deadline(at));
-        }
-        self.since.iter_mut().for_each(|at| shift.moment(at));
-        self.sent.retain(|_, at| shift.is_within(ASSIGNMENT_RESEND, *at));
-        self.sent.values_mut().for_each(|at| shift.moment(at));
-        self.revoked.retain(|(.., at)| shift.is_within(LONGEST, *at));
-        self.revoked.iter_mut().for_each(|(.., at)| shift.moment(at));
-        shift.moment(&mut self.due);
-    }
-
-    pub(super) fn renumber(&mut self, me: Member, new: &mut Renumber<'_>) {
-        self.term.renumber(new);
-        for (member, node) in &mut self.nodes {
-            node.incarnation = node.incarnation.map(|incarnation| new(Count::Life(*member), incarnation));
-            node.accepted = new(Count::Order(me), node.accepted);
-        }
-        for ((member, incarnation), mut assignments) in core::mem::take(&mut self.assignments) {
-            for (number, _) in &mut assignments {
-                *number = new(Count::Order(me), *number);
-            }
-            self.assignments.insert((member, new(Count::Life(member), incarnation)), assignments);
-        }
-        for query in self.queries.values_mut() {
-            query.number = new(Count::Order(me), query.number);
-        }
-        for (member, incarnation, _) in &mut self.revoked {
-            *incarnation = new(Count::Life(*member), *incarnation);
         }
     }
 }

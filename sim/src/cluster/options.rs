@@ -106,7 +106,8 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
         "timing" if value == "normal" => config.timing = TimingProfile::Normal,
         "timing" if value == "fast" => config.timing = TimingProfile::Fast,
         "timing" => {
-            config.timing = TimingProfile::Failover(time(value, Timing::FAILOVER_MIN..=Timing::FAILOVER_MAX)?);
+            config.timing =
+                TimingProfile::Failover(time(value, Timing::FAILOVER_MIN..=Timing::FAILOVER_MAX)?);
         }
         "fence" if value == "auto" => config.fence = None,
         "fence" => config.fence = Some(FENCES.into_iter().find(|(_, name)| *name == value)?.0),
