@@ -27,7 +27,8 @@ impl Node {
         if mounts.contains(" /run/standin fuse") {
             return None;
         }
-        let file = File::open(format!("/proc/{pid1}/root/run/standin/recording")).ok()?;
+        let file =
+            File::open(PathBuf::from(format!("/proc/{pid1}/root")).join("run/standin/recording")).ok()?;
         let (process, count) = (std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
         Some(Ring { file, copy: directory.join(format!("{}-{process}-{count}.ring", self.space())) })
     }
