@@ -53,13 +53,6 @@ fn scripts_keep_their_arguments_and_users() {
 }
 
 #[test]
-fn short_advert_intervals_become_a_timing() {
-    becomes("", "advert_int 0.03", &["timing = \"90ms\""], &["`advert_int` becomes", "split brain"]);
-    becomes("", "advert_int 0.01\ndown_timer_adverts 2", &["timing = \"30ms\""], &[]);
-    assert!(!imported("", ["advert_int 1"; 2]).0.contains("timing"));
-}
-
-#[test]
 fn weights_that_move_nothing_are_kept_and_reported() {
     let top = "vrrp_script s { script /bin/true }";
     becomes(top, "track_script { s weight -20 }", &["weights = { \"s\" = -20 }"], &["weights are smaller"]);

@@ -4,12 +4,10 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use standin_core::leases::lists::exceeded_limit;
-use standin_core::leases::timing::Timing;
-use standin_core::time::Duration;
 
 use super::checks::checks;
 use super::commands::commands;
-use super::draft::{Draft, check_nodes, duration, list, name, quoted, table};
+use super::draft::{Draft, check_nodes, list, name, quoted, table};
 use super::keepalived::host::{Host, Instance};
 use super::nodes::nodes;
 use super::notes::{Kind, Notes, Place, quoted as shown};
@@ -75,29 +73,7 @@ pub(super) fn cluster(hosts: &[Host], named: &[IpAddr], notes: &mut Notes) -> Re
     sections.extend(placement(&scores, notes));
     sections.extend(checks);
     sections.push(commands(hosts, &owners, &firsts, notes));
-    Ok(Draft { timing: timing(hosts, nodes.len(), notes), nodes, sections })
-}
-
-/// Where keepalived was tuned to fail over sooner than the default `timing` does, the cluster is too.
-fn timing(hosts: &[Host], nodes: usize, notes: &mut Notes) -> Option<Duration> {
-    let instances = hosts.iter().flat_map(|host| &host.instances);
-    let (shortest, place) = instances.filter_map(|instance| instance.down_after).min()?;
-    if shortest >= Timing::NORMAL.with_packet_fence().grant() {
-        return None;
-    }
-    let timing = shortest.max(Timing::FAILOVER_MIN);
-    let what = format!(
-        "`advert_int` becomes `timing = {}`, which applies to all addresses: `standin check` shows the stalls and the \
-         packet loss that it tolerates{}",
-        duration(timing),
-        if nodes == 2 {
-            ". As with keepalived, a network outage of that length causes split brain"
-        } else {
-            ""
-        }
-    );
-    notes.add(Kind::Different, place, what);
-    Some(timing)
+    Ok(Draft { nodes, sections })
 }
 
 /// In clouds an instance often has no address, and its `notify_master` claims one through the provider's API.

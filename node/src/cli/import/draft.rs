@@ -57,7 +57,6 @@ impl Section {
 #[derive(Debug)]
 pub(super) struct Draft {
     pub(super) nodes: Vec<IpAddr>,
-    pub(super) timing: Option<Duration>,
     pub(super) sections: Vec<Section>,
 }
 
@@ -70,7 +69,6 @@ impl Draft {
         let top = top(&self.nodes);
         check_nodes(&self.nodes)?;
         let mut text = top.clone();
-        text.extend(self.timing.map(|timing| format!("timing = {}\n", duration(timing))));
         for section in &self.sections {
             let fits = |kept: &[&str]| refused(&(top.clone() + &section.written(kept)));
             let all = section.required.iter().chain(&section.optional).map(String::as_str);

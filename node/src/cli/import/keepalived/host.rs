@@ -49,8 +49,6 @@ pub(in super::super) struct Instance {
     pub(in super::super) preempt_delay: Duration,
     /// The line of `nopreempt` or `preempt_delay`, else that of the instance.
     pub(in super::super) preempt_place: Place,
-    /// For how long adverts must be missing before a backup takes over, and the line of `advert_int`, if there is one.
-    pub(in super::super) down_after: Option<(Duration, Place)>,
     /// This host's address.
     pub(in super::super) own: Option<IpAddr>,
     /// The other hosts' addresses.
@@ -234,12 +232,6 @@ fn instance(block: &Statement, default_interface: &str, notes: &mut Notes) -> In
             _ => {}
         }
     }
-    let adverts =
-        block.last("down_timer_adverts").and_then(|line| line.first().parse::<u8>().ok()).unwrap_or(3);
-    instance.down_after = block.last("advert_int").and_then(|line| {
-        let interval = seconds(line.first()).filter(|interval| *interval > Duration::ZERO)?;
-        Some((interval.times(adverts.into()), line.place))
-    });
     let is_v4 = instance.addresses.first().is_none_or(|first| first.address.is_ipv4());
     let lines = |keyword: &'static str| {
         block.block.iter().filter(move |list| list.keyword() == keyword).flat_map(|list| &list.block)
