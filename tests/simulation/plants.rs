@@ -64,51 +64,47 @@ fn every_bug_planted_in_gossip_is_found_within_its_seeds() {
 }
 
 /// For each bug that is planted in a cluster, a seed that finds it. `sim --protocol cluster --seeds 2000 --plant NAME` names one.
-const CLUSTER_SEEDS: [(&str, u64); 53] = [
-    ("lease-without-margin", 4),
+const CLUSTER_SEEDS: [(&str, u64); 49] = [
+    ("lease-without-margin", 12),
     ("majority-of-the-living", 18),
     ("gives-unheard", 3),
-    ("any-two-voters-are-a-pair", 109),
+    ("any-two-voters-are-a-pair", 959),
     ("failed-write-is-acknowledged", 256),
-    ("grant-shrinks", 225),
-    ("one-file-suffices", 480),
+    ("grant-shrinks", 606),
     ("no-cluster-identity", 489),
-    ("proposal-counts-at-a-start", 200),
-    ("pair-keeps-its-incarnation", 211),
-    ("long-messages-by-udp-only", 689),
-    ("booting-partner-stays", 10),
-    ("stop-releases-at-once", 14),
-    ("silent-node-gets-a-vote", 907),
-    ("first-move-of-a-group-wins", 266),
-    ("clocks-are-not-compared", 61),
-    ("rival-ignores-the-verdict", 68),
-    ("removed-nodes-are-not-heard", 1074),
+    ("pair-keeps-its-incarnation", 288),
+    ("long-messages-by-udp-only", 940),
+    ("booting-partner-stays", 282),
+    ("stop-releases-at-once", 196),
+    ("first-move-of-a-group-wins", 999),
+    ("clocks-are-not-compared", 651),
+    ("rival-ignores-the-verdict", 191),
+    ("removed-nodes-are-not-heard", 1106),
     ("outdated-list-is-revived", 3809),
-    ("stuck-lists-wait", 37),
-    ("removed-node-is-silent", 37),
-    ("other-fence-is-ignored", 280),
-    ("outdated-report-is-a-move", 126),
+    ("stuck-lists-wait", 872),
+    ("removed-node-is-silent", 1022),
+    ("other-fence-is-ignored", 1242),
+    ("outdated-report-is-a-move", 191),
     ("half-open-stream-is-kept", 507),
     ("tentative-address-is-fatal", 31),
-    ("incarnation-is-reused", 35),
-    ("partner-stays-excluded", 348),
-    ("failed-fence-is-trusted", 384),
-    ("unannounced-address-is-kept", 111),
+    ("partner-stays-excluded", 1816),
+    ("failed-fence-is-trusted", 1929),
+    ("unannounced-address-is-kept", 1558),
     ("silence-counts-as-loss", 76),
-    ("stop-counts-as-loss", 115),
+    ("stop-counts-as-loss", 585),
     ("first-path-only", 3),
-    ("pair-leader-keeps-all", 10),
+    ("pair-leader-keeps-all", 282),
     ("unreachable-address-is-kept", 67),
     ("late-peer-gets-no-connections", 144),
-    ("holder-ignores-its-checks", 80),
+    ("holder-ignores-its-checks", 1797),
     ("weights-are-ignored", 90),
-    ("serial-is-used-unconfirmed", 32),
+    ("serial-is-used-unconfirmed", 470),
     ("force-ignores-holders", 233),
     ("absent-partner-skips-no-serials", 1138),
-    ("serial-reserve-is-reused", 7),
-    ("paused-holder-obeys-checks", 711),
+    ("serial-reserve-is-reused", 15),
+    ("paused-holder-obeys-checks", 1402),
     ("returning-node-revives-pause", 201),
-    ("stored-drain-is-ignored", 547),
+    ("stored-drain-is-ignored", 815),
     ("take-counts-as-verified", 40),
     ("take-outlives-lease", 7),
     ("unknown-counts-as-refusal", 25),
@@ -120,10 +116,22 @@ const CLUSTER_SEEDS: [(&str, u64); 53] = [
     ("forced-list-is-ignored", 19),
 ];
 
+/// Bugs for which no such seed is known, and a seed that finds each with `--faults SEQUENCE`.
+const SEQUENCE_SEEDS: [(&str, &str, u64); 4] = [
+    ("one-file-suffices", "wrong-file", 6),
+    ("incarnation-is-reused", "restart-in-the-past", 6),
+    ("proposal-counts-at-a-start", "dead-nodes-file", 34),
+    ("silent-node-gets-a-vote", "add-nodes", 61),
+];
+
 /// Whether a seed breaks a promise with a planted bug, and none without it.
-fn finds_in_cluster(plant: &str, seed: u64) -> bool {
+fn finds_in_cluster(plant: &str, seed: u64, sequence: Option<&str>) -> bool {
     let status = |plant: Option<&str>| {
-        let overrides = Overrides { plant: plant.map(str::to_owned), ..Overrides::default() };
+        let overrides = Overrides {
+            plant: plant.map(str::to_owned),
+            families: sequence.map(|name| vec![name.to_owned()]),
+            ..Overrides::default()
+        };
         run_seed::<ClusterKit>(seed, &overrides, false).expect("it can be planted").verdict.exit_status()
     };
     matches!(status(Some(plant)), 1 | 2) && status(None) == 0
@@ -136,12 +144,16 @@ fn searched_in_cluster() -> Vec<(&'static str, u64)> {
 
 #[test]
 fn every_bug_planted_in_a_cluster_is_found() {
-    assert_eq!(searched_in_cluster().len(), CLUSTER_SEEDS.len());
+    assert_eq!(searched_in_cluster().len(), CLUSTER_SEEDS.len() + SEQUENCE_SEEDS.len());
     parallel::for_each(&searched_in_cluster(), |&(plant, within)| {
+        if let Some(&(_, sequence, seed)) = SEQUENCE_SEEDS.iter().find(|(name, ..)| *name == plant) {
+            assert!(finds_in_cluster(plant, seed, Some(sequence)), "{plant} was not found by {sequence}");
+            return;
+        }
         let (_, first) = *CLUSTER_SEEDS.iter().find(|(name, _)| *name == plant).expect("it has a seed");
         let mut seeds = [first].into_iter().chain(1..=within);
         assert!(
-            seeds.any(|seed| finds_in_cluster(plant, seed)),
+            seeds.any(|seed| finds_in_cluster(plant, seed, None)),
             "{plant} was not found within {within} seeds"
         );
     });
@@ -153,7 +165,7 @@ fn slow_other_seeds_find_every_bug_planted_in_a_cluster() {
     parallel::for_each(&searched_in_cluster(), |&(plant, within)| {
         let mut seeds = 1_000_000..1_000_000 + within;
         assert!(
-            seeds.any(|seed| finds_in_cluster(plant, seed)),
+            seeds.any(|seed| finds_in_cluster(plant, seed, None)),
             "{plant} was not found within {within} seeds"
         );
     });
