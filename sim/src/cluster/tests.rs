@@ -102,7 +102,7 @@ fn words_that_only_ctdb_has_are_refused_with_the_reason() {
     }
     assert!(refusal("set witneses n1\nat 1s look").contains("did you mean `witnesses`?"));
     assert!(refusal("set publicless 7\nat 1s look").contains("`publicless` cannot be `7`"));
-    assert!(refusal("at 1s edit n0 timing slow").contains("`normal` or `fast`"));
+    assert!(refusal("at 1s edit n0 timing slow").contains("`normal`, `fast`, or a time"));
 }
 
 #[test]
