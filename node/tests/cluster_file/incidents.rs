@@ -77,8 +77,11 @@ fn a_partition_and_a_power_loss_are_recorded_collected_and_replayed() {
     let client = Client::asking(&bed, &addresses).unwrap();
     bed.start_all().unwrap();
     client.wait(Instant::now(), LIMIT, |all| all[0].1 == Some(1) && all[1].1 == Some(2)).unwrap();
-    // The shell's complaint quotes the command, and travels to the other nodes. A reload reads the command again.
-    shell(&bed, 1, &format!("touch /run/sick && {STANDIN} reload"));
+    // The shell's complaint quotes the command. A reload reads the command again, and sends the complaint to the other nodes.
+    shell(&bed, 1, "touch /run/sick");
+    shows(|| standin(&bed, 1, "status --json"), SECRET);
+    shell(&bed, 1, &format!("{STANDIN} reload"));
+    shows(|| standin(&bed, 0, "status --json"), SECRET);
     sleep(Duration::from_secs(2));
 
     bed.partition(Network::Private, &[&[1], &[0, 2]]).unwrap();
@@ -135,7 +138,6 @@ fn a_partition_and_a_power_loss_are_recorded_collected_and_replayed() {
     for recorded in [String::from_utf8_lossy(&bytes).into_owned(), trace, states, page] {
         assert!(!recorded.contains(SECRET));
     }
-    assert!(standin(&bed, 0, "status --json").contains(SECRET), "the test's secret has not travelled");
 
     let derived = replay(&file, &["--into-scenario", "incident.scn"]).out;
     let scenario = fs::read_to_string(file.with_file_name("incident.scn")).unwrap();
@@ -198,9 +200,9 @@ fn a_crash_is_saved_by_the_next_start_and_full_file_systems_stop_only_the_record
         wait(LIMIT, || !bed.runs(0).unwrap() && bed.addresses_on(0).unwrap().is_empty(), String::new);
     };
     start();
-    // Some 100 bytes of records for each request fill the ring twice.
+    // The records of these requests are more than the ring holds.
     let requests = "import socket; s = socket.socket(socket.AF_UNIX); s.connect('/run/standin/control.socket'); f = s.makefile('rw')\n\
-                    for _ in range(3000): f.write('{\\\"command\\\":\\\"connections\\\",\\\"address\\\":\\\"10.78.1.1\\\"}\\n'); f.flush(); f.readline()";
+                    for _ in range(3000): f.write('{\\\"version\\\":1,\\\"command\\\":\\\"connections\\\",\\\"address\\\":\\\"10.78.1.1\\\"}\\n'); f.flush(); f.readline()";
     shell(&bed, 0, &format!("python3 -c \"{requests}\""));
     assert_eq!(standin(&bed, 0, "incident list"), "No incident has been recorded.\n");
     assert_eq!(shell(&bed, 0, "ls /var/lib/standin/incidents 2>/dev/null || true"), "");
