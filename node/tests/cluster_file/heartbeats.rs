@@ -132,6 +132,11 @@ fn a_split_pair_leaves_clients_with_the_host_that_served_them() {
     let is_as_before = || (0..2).all(|node| client.answers(addresses[node]) == Some(node));
     wait(LIMIT, is_as_before, || format!("{:?}", client.all()));
     status_shows(&bed, 0, |status| status["well"] == true);
+    // Cut before the first node list is committed, each side commits its own, and one of them gives up all addresses.
+    let list = |node| bed.shell(node, "cat /var/lib/standin/nodes").unwrap().out;
+    let is_committed =
+        || list(0).starts_with("made ") && !list(0).starts_with("made 0 ") && list(0) == list(1);
+    wait(LIMIT, is_committed, || list(0) + &list(1));
     let releases =
         || [0, 1].map(|node| log(&bed, node).matches(&format!("releasing {}", addresses[node])).count());
     let before = releases();
