@@ -70,18 +70,18 @@ fn a_partition_and_a_power_loss_are_recorded_collected_and_replayed() {
         text += &(section(address).replace("\"eth1\"", &format!("['eth1', '{MARKUP}']")) + &prefer(node));
     }
     text += &format!(
-        "[[check]]\nname = 'web'\ncommand = '[ ! -e /run/sick ] || {SECRET}'\ndown-after = 100\n\
+        "[[check]]\nname = 'web'\ncommand = '[ ! -e /run/sick ] || {SECRET}'\nevery = '200ms'\n\
          [commands]\naddress-up = 'echo {SECRET}'\n"
     );
     write(&bed, &text);
     let client = Client::asking(&bed, &addresses).unwrap();
     bed.start_all().unwrap();
     client.wait(Instant::now(), LIMIT, |all| all[0].1 == Some(1) && all[1].1 == Some(2)).unwrap();
-    // The shell's complaint quotes the command. A reload reads the command again, and sends the complaint to the other nodes.
-    shell(&bed, 1, "touch /run/sick");
+    // The shell's complaint quotes the command, and travels to the other nodes. A reload reads the command again.
+    shell(&bed, 0, "touch /run/sick");
     shows(|| standin(&bed, 1, "status --json"), SECRET);
-    shell(&bed, 1, &format!("{STANDIN} reload"));
-    shows(|| standin(&bed, 0, "status --json"), SECRET);
+    shell(&bed, 0, &format!("rm /run/sick && {STANDIN} reload"));
+    shows(|| standin(&bed, 1, "status"), "Cluster healthy");
     sleep(Duration::from_secs(2));
 
     bed.partition(Network::Private, &[&[1], &[0, 2]]).unwrap();
