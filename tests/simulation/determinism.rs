@@ -12,8 +12,8 @@ use standin_sim::scenario::command::{Show, run_text};
 
 /// The hash of a campaign over the first six seeds, and of the other protocol's first three. They change
 /// when the known traces do.
-const CAMPAIGN: u64 = 0x6871_6013_a544_8cd7;
-const CAMPAIGN_GOSSIP: u64 = 0xba8a_2f0c_b9c7_3c7d;
+const CAMPAIGN: u64 = 0x2cdd_a509_9ccb_06d4;
+const CAMPAIGN_GOSSIP: u64 = 0xcec7_b7b2_7210_42c6;
 
 fn hash_of<K: Kit>(seed: u64) -> u64 {
     run_seed::<K>(seed, &Overrides::default(), false).expect("a seed draws settings that can be").hash
