@@ -131,8 +131,9 @@ fn compare_each(directory: &Path) -> Result<u8, Refusal> {
     let (mut stops, mut problems, mut count, mut decisions) = (Vec::new(), Vec::new(), 0, 0);
     for file in files {
         let inputs = [read(&file)?];
-        // A ring whose daemon was killed before its first snapshot.
+        // Its daemon was killed before the first snapshot, or the snapshots fell behind.
         if inputs[0].bytes.is_empty() {
+            eprintln!("warning: {}: skipped, because it has no usable snapshot", file.display());
             continue;
         }
         let loaded = load(&inputs, false);
