@@ -34,11 +34,7 @@ impl Profile {
     /// Its intervals.
     #[must_use]
     pub const fn timing(self) -> Timing {
-        match self {
-            Self::Normal => Timing::NORMAL,
-            Self::Fast => Timing::FAST,
-            Self::Failover(time) => Timing::for_failover(time),
-        }
+        self.to_config().timing()
     }
 
     pub(crate) const fn to_config(self) -> TimingProfile {
