@@ -100,7 +100,7 @@ impl<M: Machine> World<M> {
         }
         let there = &mut self.hosts[host.index()];
         let now = there.clock.read(self.now);
-        // What was due at the end of the lease is not put off.
+        // A removal that is already due at the end of the lease is not delayed.
         if there.guard.due && there.guard.end.is_some_and(|end| end <= now + DEATH_DELAY) {
             return;
         }

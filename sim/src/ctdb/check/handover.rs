@@ -1,4 +1,4 @@
-//! Handover: a leader that is told to stop or is banned first moves its addresses, and leads no longer afterwards.
+//! Handover: on `ctdb stop` or `ctdb ban`, the leader first moves its addresses and then steps down.
 
 use std::rc::Rc;
 
