@@ -219,7 +219,7 @@ proptest! {
     #[test]
     fn every_control_is_answered_once_and_only_root_changes_anything(bytes in any_bytes(), is_root: bool) {
         let mut host = with_client(if is_root { Socket::Control } else { Socket::ReadOnly });
-        let before = host.status();
+        let (before, mut has_changed) = (host.status(), false);
         let opcodes = (0..170).map(Opcode).chain([Opcode::NODE_REPORT, Opcode::DISABLE_NODE_FOR]);
         for opcode in opcodes.filter(|opcode| !is_root || *opcode != Opcode::SHUTDOWN) {
             for data in [0, 4, 8, 24, 28, 32, 56, bytes.len()].into_iter().filter_map(|length| bytes.get(..length)) {
@@ -227,9 +227,11 @@ proptest! {
                 let sent = core::mem::take(&mut host.sent);
                 prop_assert_eq!(sent.len(), 1, "{}", opcode);
                 prop_assert!(matches!(Pdu::decode(&sent[0].1).unwrap().body, Body::ControlReply(_)));
+                // A later control may undo this one.
+                has_changed |= host.status() != before;
             }
         }
-        prop_assert_eq!(host.status() == before, !is_root);
+        prop_assert_eq!(has_changed, is_root);
     }
 
     #[test]
