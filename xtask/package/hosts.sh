@@ -1,0 +1,63 @@
+# shellcheck shell=bash
+# Test hosts, for the trials that `try` runs. A host is a set of namespaces with a copy of this machine's files and a
+# systemd of its own. A trial is the first process of fresh namespaces: its network is the switch, where a client asks.
+# Before it sources this file, it sets `groups` (its control group) and `hosts` (an array of the hosts' numbers).
+# shellcheck disable=SC2154
+set -Eeuo pipefail
+folder=$(dirname "$(realpath "${BASH_SOURCE[0]}")")
+(($$ == 1))
+work=/run
+mount -t tmpfs tmpfs "$work"
+
+say() { printf 'package: %s\n' "$*"; }
+declare -A pid
+end() {
+    local status=$? host
+    if ((status)); then
+        for host in "${hosts[@]}"; do
+            say "host $host:"
+            if [[ ${pid[$host]:-} ]]; then on "$host" journalctl --no-pager --lines 40; else cat "$work/$host.log"; fi || true
+        done >&2
+    fi
+}
+trap end EXIT
+trap 'say "line $LINENO, called from ${BASH_LINENO[*]}, fails: $BASH_COMMAND" >&2' ERR
+
+on() { local host=$1; shift; timeout 120 nsenter -t "${pid[$host]}" -m -n -p -i -u -C -r -w -- "$@"; }
+# COMMAND HOST ARGUMENTS… of all hosts at once.
+each() {
+    local running=() host command=$1; shift
+    for host in "${hosts[@]}"; do "$command" "$host" "$@" & running+=($!); done
+    for host in "${running[@]}"; do wait "$host"; done
+}
+everywhere() { each on "$@"; }
+within() { # SECONDS WHAT COMMAND…
+    local limit=$((SECONDS + $1)) what=$2; shift 2
+    until "$@" >/dev/null 2>&1; do
+        if ((SECONDS >= limit)); then say "not in time: $what"; "$@" || true; return 1; fi
+        sleep 0.2
+    done
+    say "$what"
+}
+
+ip link add lan type bridge
+ip addr add 192.0.2.254/24 dev lan
+ip link set lan up
+
+# Starts host N, whose eth0 has 192.0.2.N.
+boot() {
+    local host=$1 outside
+    mkdir "$work/$host" "$groups/$host"
+    mkfifo "$work/$host.ready"
+    unshare --net --mount --uts --ipc --pid --fork --kill-child --mount-proc \
+        "$folder/host" "$work/$host" "$groups/$host" 3>"$work/$host.ready" >"$work/$host.log" 2>&1 & outside=$!
+    # Nothing enters a namespace before what is inside says that it is there: it would act on this machine.
+    read -r -t 60 _ <"$work/$host.ready"
+    pid[$host]=$(pgrep -P "$outside")
+    within 60 "host $host runs systemd" on "$host" systemctl is-system-running --quiet
+    ip link add "host$host" type veth peer name eth0 netns "${pid[$host]}"
+    ip link set "host$host" master lan up
+    on "$host" ip link set lo up
+    on "$host" ip link set eth0 up
+    on "$host" ip addr add "192.0.2.$host/24" dev eth0
+}
