@@ -53,7 +53,7 @@ impl Leases {
             self.quarantine.restart(now);
             let mut released = Vec::new();
             self.start_incarnation(&mut released);
-            debug_assert!(released.is_empty(), "no address is served without a lease");
+            assert!(released.is_empty(), "no address is served without a lease");
             return true;
         }
         if !self.voters_are_settled(now) || step == self.me {

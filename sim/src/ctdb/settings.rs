@@ -128,7 +128,7 @@ impl Cluster {
         let range = tunable_range(name);
         let expected = format!("a number from {} to {}", range.start(), range.end());
         let set = self.config.tunables.set(name, number(value, range).ok_or_else(|| wrong(&expected))?);
-        debug_assert!(set.is_ok(), "{name} was looked up before");
+        assert!(set.is_ok(), "{name} was looked up before");
         Ok(())
     }
 

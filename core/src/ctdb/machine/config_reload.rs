@@ -318,7 +318,7 @@ impl Daemon {
         let tunables = &mut self.config.tunables;
         let Some(from) = tunables.get(name) else { return };
         let set = tunables.set(name, value);
-        debug_assert!(set.is_ok(), "{name} was looked up before");
+        assert!(set.is_ok(), "{name} was looked up before");
         if from != value {
             out.notice(Notice::TunableSet { name, from, to: value });
         }

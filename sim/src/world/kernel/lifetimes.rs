@@ -80,7 +80,7 @@ impl Kernel {
         for placed in here {
             let options = self.public_options(&placed, expire, public);
             let changed = self.change(&placed, options);
-            debug_assert_eq!(changed, Ok(()), "it is there");
+            assert_eq!(changed, Ok(()), "it is there");
         }
     }
 
