@@ -229,6 +229,17 @@ impl Fence {
             Self::Kernel => "kernel",
         }
     }
+
+    /// The longest stall that costs a node with this fence and timing neither its lease nor its addresses.
+    #[must_use]
+    pub fn tolerated_stall(self, timing: &Timing) -> Duration {
+        /// Address lifetimes may end after 0.75 s, and are renewed at least every 0.25 s.
+        const LIFETIME_STALL: Duration = Duration::from_millis(500);
+        match self {
+            Self::Packets | Self::Guard => timing.tolerated_stall(),
+            Self::Kernel => timing.tolerated_stall().min(LIFETIME_STALL),
+        }
+    }
 }
 
 /// One floating address.

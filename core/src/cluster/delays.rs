@@ -1,5 +1,6 @@
 //! Measures this node's stalls and its round trips to the others, to compare them with what its timing tolerates.
 
+use super::config::Fence;
 use crate::leases::timing::Timing;
 use crate::time::{Duration, Instant};
 
@@ -57,7 +58,7 @@ impl RoundTrip {
 pub struct TimingStatus {
     /// The length of its lease.
     pub lease_ms: u32,
-    /// The longest stall that costs no lease.
+    /// The longest stall that costs neither its lease nor its addresses.
     pub tolerated_stall_ms: u32,
     /// The longest time by which it was late for a heartbeat in the last 60 to 90 seconds.
     pub longest_stall_ms: u32,
@@ -68,10 +69,10 @@ pub struct TimingStatus {
 }
 
 impl TimingStatus {
-    pub(super) fn new(timing: &Timing, stall: Duration, round_trip: Duration) -> Self {
+    pub(super) fn new(timing: &Timing, fence: Fence, stall: Duration, round_trip: Duration) -> Self {
         Self {
             lease_ms: millis(timing.lease),
-            tolerated_stall_ms: millis(timing.tolerated_stall()),
+            tolerated_stall_ms: millis(fence.tolerated_stall(timing)),
             longest_stall_ms: millis(stall),
             tolerated_round_trip_ms: millis(timing.tolerated_round_trip()),
             round_trip_ms: millis(round_trip),

@@ -12,9 +12,6 @@ use super::option_values::duration;
 use crate::config::toml_value::{InvalidValue, Value};
 use crate::net::fence::Fence;
 
-/// The stall that address lifetimes survive: they may end after 0.75 s, and are renewed at least every 0.25 s.
-const LIFETIME_STALL: Duration = Duration::from_millis(500);
-
 /// How soon a silent node counts as lost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Profile {
@@ -100,8 +97,7 @@ impl ClusterFile {
             Some(node) => self.to_config().lease_timing(*node, fence_to_config(fence)),
             None => self.timing.timing(),
         };
-        let stall = timing.tolerated_stall();
-        let stall = if fence == Fence::Kernel { stall.min(LIFETIME_STALL) } else { stall };
+        let stall = fence_to_config(fence).tolerated_stall(&timing);
         Tolerance {
             name: self.timing.to_config().to_string(),
             failover_ms: timing.grant().as_micros().div_ceil(1_000),
@@ -123,7 +119,8 @@ impl ClusterFile {
                 fence.name()
             ));
         }
-        if *fence == Fence::Kernel && self.timing.timing().tolerated_stall() > LIFETIME_STALL {
+        let timing = self.timing.timing();
+        if fence_to_config(*fence).tolerated_stall(&timing) < timing.tolerated_stall() {
             warnings.push(format!(
                 "with the fence `kernel` a stall of more than {tolerated_stall_ms} ms removes the addresses, however \
                  long `timing` is (expected the packet fence)"

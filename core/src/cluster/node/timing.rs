@@ -113,7 +113,12 @@ impl Node {
     pub(super) fn timing_status(&self) -> TimingStatus {
         let round_trip =
             self.peers.iter().filter(|(_, peer)| peer.up).map(|(_, peer)| peer.round_trip.time).max();
-        TimingStatus::new(&self.timing, self.pace.stalls.longest(), round_trip.unwrap_or_default())
+        TimingStatus::new(
+            &self.timing,
+            self.fence.0,
+            self.pace.stalls.longest(),
+            round_trip.unwrap_or_default(),
+        )
     }
 
     pub(super) fn timing_warnings(&self, views: &[View<'_>]) -> Vec<Warning> {
