@@ -42,7 +42,7 @@ notices! {
         "node {at}; {up} of {all} nodes connected";
     /// Heartbeats of a node have stopped.
     "node-dead" Warn NodeDown { node: u32, at: IpAddr, up: u32, all: u32 } [node] =>
-        "node {at} has been silent for too long; {up} of {all} nodes connected";
+        "node {at} has stopped sending heartbeats; {up} of {all} nodes connected";
     /// No TCP connection to a node could be opened for a while. Logged once until there is one.
     "node-unreachable" Warn NodeUnreachable { node: u32, at: SocketAddr, since: Duration, why: Why } [node, why] =>
         "no connection to {at} for {}s: {why}", since.as_secs();
@@ -255,7 +255,7 @@ notices! {
         "at serial {serial} STANDIN_METRIC no longer falls: stop all nodes, remove /var/lib/standin/serial on each, and \
          start them again";
     /// The lease has ended, and an address stays in the kernel behind the packet fence in case it is assigned here again.
-    "address-fenced" Info AddressFenced { address: IpAddr } [address] => "{address} is fenced, and keeps its connections for now";
+    "address-fenced" Info AddressFenced { address: IpAddr } [address] => "{address} is fenced until this node has a lease again";
     /// The guard of a node has reported that its daemon is dead and its addresses are silent.
     "daemon-died" Warn DaemonDied { node: u32, at: IpAddr } [node] => "the daemon of node {at} has died, as its guard reports";
     /// The file that allows long grants cannot be written.

@@ -12,14 +12,14 @@ use crate::net::packet_fence::{Owner, PacketFence, Started, inspect};
 use crate::os::startup_error::{StartupError, system};
 use crate::runtime::clock::Clock;
 
-/// The ways there are.
+/// What keeps addresses off the network after a lease has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Fence {
-    /// The kernel drops their packets, even if all processes hang; a kernel that cannot leaves it to the guard
+    /// The kernel drops their packets, even if all processes hang; falls back to `guard` on kernels without support
     Packets,
-    /// The guard process takes them off
+    /// The guard process removes them
     Guard,
-    /// The kernel takes them off as well; others wait 2.5 s longer for a lost host, and all nodes need the same
+    /// They also expire in the kernel; failover takes 2.5 s longer, and all nodes need this setting
     Kernel,
 }
 
