@@ -1,19 +1,20 @@
-//! Datagrams between nodes that share a key: encrypted, each for one receiver and one time.
+//! Encrypted datagrams between nodes that share a key. Each is valid for one receiver, once.
 //!
-//! A node asks another for a *ticket* and sends by it: the key of a session is derived from the cluster's key, the
-//! ticket, both addresses and the receiver's *life*, 16 random bytes of each start. So what was recorded counts for no other
-//! node, and not after a restart; what a session has counted counts once. Neither side needs a clock or a disk for that.
+//! A sender requests a *ticket* from the receiver, which starts a session in that direction. The session key is derived from
+//! the cluster key, the ticket, both addresses and the receiver's *instance ID* (`life`: 16 random bytes, new at each start).
+//! So a recorded datagram is invalid at any other node and after a restart, and a replay window rejects it within its
+//! session. Neither side needs a clock or a disk. This is our own construction, without outside review: see `SECURITY.md`.
 //!
-//! | message | behind `KEY1`, the key's label and the kind |
+//! | message | after `KEY1`, the key's label and the kind |
 //! |---|---|
-//! | 1 Ask | sender's life, 16 random bytes, HMAC |
-//! | 2 Tell | sender's life, u64 ticket, the bytes of Ask, HMAC |
-//! | 3 Data | u64 ticket, u64 counter, the datagram by ChaCha20-Poly1305 |
+//! | 1 request (`Ask`) | sender's instance ID, a challenge of 16 random bytes, HMAC |
+//! | 2 response (`Tell`) | sender's instance ID, u64 ticket, the challenge, HMAC |
+//! | 3 data | u64 ticket, u64 counter, the datagram encrypted with ChaCha20-Poly1305 |
 //!
 //! The HMAC covers both addresses, too. Numbers are big-endian.
 //!
 //! These addresses are the nodes' identities, whichever path a datagram takes. So two nodes have one session and one replay
-//! window for all their paths, and what was recorded on one path counts on no other.
+//! window for all their paths, and a datagram from one path cannot be replayed on another.
 //!
 //! A death notice is sealed long before it is sent. Its counter is from 2^63 upwards, so it is ahead of the replay window
 //! whenever it arrives, and no nonce is used twice. Receiving it ends the session.
@@ -42,11 +43,11 @@ const DATA: u8 = 3;
 /// The first counter of datagrams that are sealed in advance. No others get that far.
 const IN_ADVANCE: u64 = 1 << 63;
 
-/// Datagrams that wait for a session; heartbeats that are older are not worth it.
+/// Datagrams that wait for a session; older heartbeats are dropped.
 const HELD_MAX: usize = 8;
-/// A node that has said nothing genuine for so long is asked anew: it may have forgotten the session.
+/// After this long without an authentic datagram a new ticket is requested: the peer may have lost the session.
 const SILENT: Duration = Duration::from_millis(300);
-/// Not more often than that.
+/// The minimum interval between requests.
 const ASK_AGAIN: Duration = Duration::from_millis(10);
 /// While a node uses a key that is not our first it is asked for that so often.
 const ASK_FOR_FIRST: Duration = Duration::from_secs(2);
@@ -85,10 +86,10 @@ struct Peer {
     asked: Option<Random>,
     /// When it was last asked, at each of its addresses.
     asked_at: BTreeMap<IpAddr, Instant>,
-    /// The peer has begun a new life, or has other keys.
+    /// The peer has restarted, or has other keys.
     is_new: bool,
     held: Vec<(Instant, Datagram)>,
-    /// When it last said something that no recording can.
+    /// When it last sent something that cannot be a replay.
     heard: Option<Instant>,
     /// Since when it has said only what it has no key of ours for.
     stranger_since: Option<Instant>,
@@ -151,7 +152,7 @@ fn octets(address: IpAddr) -> [u8; 16] {
     }
 }
 
-/// The key of a session: of its receiver's life, and of one ticket of that.
+/// Derives a session key from the receiver's instance ID and one of its tickets.
 fn session_key(key: &Key, life: &Random, ticket: u64, (from, to): (IpAddr, IpAddr)) -> LessSafeKey {
     let parts: [&[u8]; 4] = [life, &ticket.to_be_bytes(), &octets(from), &octets(to)];
     let derived = key.datagrams.expand(&parts, &CHACHA20_POLY1305).expect("the length is the cipher's");
@@ -162,14 +163,14 @@ fn header(label: Label, kind: u8) -> Vec<u8> {
     [&MAGIC[..], &label, &[kind]].concat()
 }
 
-/// Signs a greeting, which has all but its signature.
+/// Appends the HMAC to a handshake message.
 fn sign(key: &Key, mut greeting: Vec<u8>, (from, to): (IpAddr, IpAddr)) -> Vec<u8> {
     let signed = [&greeting[..], &octets(from), &octets(to)].concat();
     greeting.extend_from_slice(hmac::sign(&key.greeting, &signed).as_ref());
     greeting
 }
 
-/// What a greeting says, if its signature is right.
+/// The content of a handshake message, if its HMAC is valid.
 fn signed<'a>(key: &Key, greeting: &'a [u8], (from, to): (IpAddr, IpAddr)) -> Option<&'a [u8]> {
     let (says, mac) = greeting.split_at_checked(greeting.len().checked_sub(MAC)?)?;
     let signed = [says, &octets(from), &octets(to)].concat();
@@ -293,7 +294,7 @@ impl SealedDatagrams {
             _ => None,
         };
         let has = if at == 0 { Has::This } else { Has::Older };
-        // An old question may be a recording.
+        // An old request may be a replay.
         let has = opened.is_some().then_some(has).filter(|_| *kind != ASK);
         Opened { bytes: opened.flatten(), has }
     }
@@ -329,7 +330,7 @@ impl SealedDatagrams {
         Opened { bytes: None, has: long.then_some(has) }
     }
 
-    /// A node asks for a ticket. Nothing is kept for it: it may be a recording.
+    /// Answers a request for a ticket. No state is kept, since it may be a replay.
     fn asked(
         &mut self,
         key: &Key,
@@ -356,7 +357,7 @@ impl SealedDatagrams {
         Some(())
     }
 
-    /// A node gives a ticket.
+    /// Handles a response with a ticket.
     fn told(
         &mut self,
         now: Instant,
