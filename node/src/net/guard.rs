@@ -38,7 +38,7 @@ use nix::sys::socket::{
     AddressFamily, MsgFlags, Shutdown, SockFlag, SockType, recv, send, setsockopt, shutdown, socketpair,
     sockopt,
 };
-use nix::sys::time::TimeVal;
+use nix::sys::time::{TimeVal, time_t};
 use nix::unistd::{chdir, setsid};
 use standin_core::host::Placed;
 
@@ -73,7 +73,7 @@ const NOTICE_REPEATS: u32 = 3;
 const NOTICE_INTERVAL: Duration = Duration::from_millis(3);
 
 /// Seconds the daemon waits for its guard: to be there, and to make room for a message.
-const PATIENCE: i64 = 2;
+const PATIENCE: time_t = 2;
 
 const READY: &[u8] = b"ready";
 const FAREWELL: &[u8] = b"farewell";

@@ -19,7 +19,7 @@ use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::socket::{MsgFlags, recv, setsockopt, sockopt};
-use nix::sys::time::TimeVal;
+use nix::sys::time::{TimeVal, time_t};
 use standin_core::address_options::AddressOptions;
 use standin_core::host::Placed;
 
@@ -29,7 +29,7 @@ use super::link_layers::Layers;
 pub(super) const ANSWER_BYTES: usize = 64 * 1024;
 
 /// Seconds until an answer counts as lost. None ever is; a daemon must not hang on that.
-const PATIENCE: i64 = 2;
+const PATIENCE: time_t = 2;
 
 /// Changes asked for at a time. The kernel makes them in some ten milliseconds, during which this thread does nothing
 /// else, and as many errors have room in the socket.

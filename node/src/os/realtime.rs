@@ -143,7 +143,7 @@ fn has_realtime(thread: libc::pid_t) -> bool {
     // SAFETY: it asks for a number.
     let policy = unsafe { libc::syscall(libc::SYS_sched_getscheduler, thread) };
     // A thread that pauses keeps this mark, which hardly any other program has.
-    policy >= 0 && policy & i64::from(libc::SCHED_RESET_ON_FORK) != 0
+    policy >= 0 && policy & libc::c_long::from(libc::SCHED_RESET_ON_FORK) != 0
 }
 
 /// Locks this process's pages in memory once they are used. Programs that it starts do not inherit it.

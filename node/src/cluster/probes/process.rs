@@ -143,7 +143,7 @@ fn state_of(stat: &[u8], name: &str) -> Option<u8> {
 
 fn watch(id: u32) -> io::Result<AsyncFd<OwnedFd>> {
     // SAFETY: it takes two numbers and returns a new descriptor, or -1.
-    let descriptor = unsafe { libc::syscall(libc::SYS_pidfd_open, libc::c_long::from(id), 0) };
+    let descriptor = unsafe { libc::syscall(libc::SYS_pidfd_open, id.cast_signed(), 0) };
     let descriptor = Errno::result(descriptor)?;
     // SAFETY: the descriptor has just been made, and nothing else owns it.
     let descriptor = unsafe { OwnedFd::from_raw_fd(descriptor as i32) };

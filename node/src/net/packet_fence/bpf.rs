@@ -50,6 +50,11 @@ const fn name(text: &str) -> Name {
     name
 }
 
+/// A pointer in the attributes of a command: 64 bits wide on every architecture.
+fn address<T>(pointer: *const T) -> u64 {
+    pointer.expose_provenance() as u64
+}
+
 /// # Safety
 /// What the attributes point at has to be as the command wants it, until this returns.
 unsafe fn bpf<T>(command: c_int, attributes: &mut T) -> Result<c_int, Errno> {
@@ -76,9 +81,9 @@ pub(super) struct Map<const K: usize, const V: usize>(OwnedFd);
 struct Entry {
     map: c_int,
     _pad: u32,
-    key: *const u8,
+    key: u64,
     /// Or where the next key goes.
-    value: *const u8,
+    value: u64,
     flags: u64,
 }
 
@@ -97,7 +102,7 @@ impl<const K: usize, const V: usize> Map<K, V> {
     }
 
     fn entry(&self, key: &[u8; K], value: *const u8) -> Entry {
-        Entry { map: self.0.as_raw_fd(), _pad: 0, key: key.as_ptr(), value, flags: 0 }
+        Entry { map: self.0.as_raw_fd(), _pad: 0, key: address(key), value: address(value), flags: 0 }
     }
 
     /// Writes an entry, new or not. A hash map replaces it atomically. An array copies it in place, so a program may
@@ -125,7 +130,7 @@ impl<const K: usize, const V: usize> Map<K, V> {
         loop {
             let mut next = [0; K];
             let mut entry = self.entry(&[0; K], next.as_mut_ptr());
-            entry.key = keys.last().map_or(std::ptr::null(), |key| key.as_ptr());
+            entry.key = keys.last().map_or(0, |key| address(key));
             // SAFETY: both are as long as the map's keys; without one it gives the first.
             match unsafe { bpf(MAP_GET_NEXT_KEY, &mut entry) } {
                 Ok(_) => keys.push(next),
@@ -157,11 +162,11 @@ pub(super) fn load(code: &[u64], called: &str) -> io::Result<Program> {
     struct Attributes {
         kind: u32,
         count: u32,
-        code: *const u64,
-        licence: *const i8,
+        code: u64,
+        licence: u64,
         log_level: u32,
         log_size: u32,
-        log: *mut u8,
+        log: u64,
         kernel_version: u32,
         flags: u32,
         name: Name,
@@ -169,11 +174,11 @@ pub(super) fn load(code: &[u64], called: &str) -> io::Result<Program> {
     let mut wanted = Attributes {
         kind: PROG_TYPE_SCHED_CLS,
         count: code.len() as u32,
-        code: code.as_ptr(),
-        licence: LICENCE.as_ptr().cast(),
+        code: address(code.as_ptr()),
+        licence: address(LICENCE.as_ptr()),
         log_level: 0,
         log_size: 0,
-        log: std::ptr::null_mut(),
+        log: 0,
         kernel_version: 0,
         flags: 0,
         name: name(called),
@@ -184,8 +189,8 @@ pub(super) fn load(code: &[u64], called: &str) -> io::Result<Program> {
         other => return Ok(Program::of(other?)?),
     };
     // Asked for only now: a log that does not fit makes a good program fail.
-    let mut log = vec![0; COMPLAINT_BYTES];
-    (wanted.log_level, wanted.log_size, wanted.log) = (1, COMPLAINT_BYTES as u32, log.as_mut_ptr());
+    let mut log = vec![0_u8; COMPLAINT_BYTES];
+    (wanted.log_level, wanted.log_size, wanted.log) = (1, COMPLAINT_BYTES as u32, address(log.as_mut_ptr()));
     // SAFETY: the same, and the log is as long as it is said.
     let _ = unsafe { open(PROG_LOAD, &mut wanted) };
     let log = String::from_utf8_lossy(&log);
@@ -225,7 +230,7 @@ impl Program {
         }
         let mut maps = vec![0_u32; 8];
         let mut found =
-            Info { map_count: maps.len() as u32, map_ids: maps.as_mut_ptr() as u64, ..Info::default() };
+            Info { map_count: maps.len() as u32, map_ids: address(maps.as_mut_ptr()), ..Info::default() };
         // SAFETY: it has room for as many numbers as it says.
         unsafe { info(&descriptor, &mut found)? };
         maps.truncate(found.map_count as usize);
@@ -263,7 +268,7 @@ impl Program {
         struct Attributes(c_int, u32, u32, u32, u64, [u64; 7]);
         let frame = [0_u8; 64];
         let mut wanted =
-            Attributes(self.descriptor(), 0, frame.len() as u32, 0, frame.as_ptr() as u64, [0; 7]);
+            Attributes(self.descriptor(), 0, frame.len() as u32, 0, address(frame.as_ptr()), [0; 7]);
         // SAFETY: the frame is as long as it is said.
         unsafe { bpf(PROG_TEST_RUN, &mut wanted) }.map(drop)
     }
@@ -308,7 +313,7 @@ pub(super) fn tcx_programs(interface: u32, direction: Direction) -> Result<Vec<u
     let mut wanted = Attributes {
         interface,
         attach_type: attach_type(direction),
-        ids: ids.as_mut_ptr() as u64,
+        ids: address(ids.as_mut_ptr()),
         count: ids.len() as u32,
         ..Attributes::default()
     };
@@ -338,8 +343,8 @@ fn by_id(command: c_int, id: u32) -> Result<OwnedFd, Errno> {
 /// What `into` points at has to be as it says.
 unsafe fn info<T>(of: &OwnedFd, into: &mut T) -> Result<(), Errno> {
     #[repr(C)]
-    struct Attributes<T>(c_int, u32, *mut T);
-    let mut wanted = Attributes(of.as_raw_fd(), size_of::<T>() as u32, into);
+    struct Attributes(c_int, u32, u64);
+    let mut wanted = Attributes(of.as_raw_fd(), size_of::<T>() as u32, address(&raw mut *into));
     // SAFETY: it is as long as it is said, and the rest is promised.
     unsafe { bpf(OBJ_GET_INFO_BY_FD, &mut wanted) }.map(drop)
 }

@@ -9,16 +9,16 @@ use std::io;
 use std::os::fd::RawFd;
 use std::time::Duration;
 
-use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use nix::sys::resource::{Resource, getrlimit, rlim_t, setrlimit};
 use tokio::time::Instant;
 
 pub use crate::compat::fd_limit::*;
 
 /// Enough for all that a machine lets in; a host may allow a billion, and a script that goes through
 /// all that it could have open would never end.
-const WANTED: u64 = 65_536;
+const WANTED: rlim_t = 65_536;
 /// Descriptors that clients leave alone.
-const RESERVE_MAX: u64 = 256;
+const RESERVE_MAX: rlim_t = 256;
 /// Shortest time between two lines about the same.
 const LINE_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -48,13 +48,13 @@ pub fn raise() -> io::Result<()> {
 #[must_use]
 pub fn is_crowded(accepted: RawFd, caller: Caller) -> bool {
     // An operator may have changed it with `prlimit`.
-    let limit = getrlimit(Resource::RLIMIT_NOFILE).map_or(u64::MAX, |(soft, _)| soft);
+    let limit = getrlimit(Resource::RLIMIT_NOFILE).map_or(rlim_t::MAX, |(soft, _)| soft);
     // The kernel gives the lowest that is free: all below are in use.
-    u64::try_from(accepted).is_ok_and(|below| below >= allowed(limit, caller))
+    rlim_t::try_from(accepted).is_ok_and(|below| below >= allowed(limit, caller))
 }
 
 /// Descriptors that may be in use when such a caller is let in.
-const fn allowed(limit: u64, caller: Caller) -> u64 {
+const fn allowed(limit: rlim_t, caller: Caller) -> rlim_t {
     let reserve = if limit / 4 < RESERVE_MAX { limit / 4 } else { RESERVE_MAX };
     match caller {
         Caller::Client => limit - reserve,
