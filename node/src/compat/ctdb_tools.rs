@@ -7,7 +7,6 @@ use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
-use nix::fcntl::{AT_FDCWD, RenameFlags, renameat2};
 use standin_core::cluster::{Cluster, WithCtdbTools};
 
 use crate::cluster::start::{self, Extension};
@@ -15,6 +14,7 @@ use crate::cluster::{Address, ClusterFile, RUN};
 use crate::os::daemon::remove_at_exit;
 use crate::os::log::Form;
 use crate::os::startup_error::StartupError;
+use crate::os::syscalls;
 use crate::os::worker::RUN_FILES;
 
 /// The socket for CTDB's tools that only answers questions, next to the daemon's.
@@ -84,7 +84,7 @@ fn write_base(base: &Path, nodes: &str, addresses: &str) -> io::Result<()> {
 
 /// Puts a folder in another's place, at once for programs that read there.
 fn replace(new: &Path, old: &Path) -> io::Result<()> {
-    match renameat2(AT_FDCWD, new, AT_FDCWD, old, RenameFlags::RENAME_EXCHANGE) {
+    match syscalls::exchange(new, old) {
         Ok(()) => remove(new),
         Err(Errno::ENOENT) => fs::rename(new, old),
         // Not every file system can.

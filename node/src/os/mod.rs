@@ -11,6 +11,7 @@ pub mod realtime;
 pub(crate) mod services;
 pub mod startup_error;
 pub(crate) mod supervisor;
+pub(crate) mod syscalls;
 pub mod syslog;
 pub mod systemd;
 pub(crate) mod worker;

@@ -11,7 +11,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering, fence};
 
 use nix::fcntl::{FallocateFlags, fallocate};
-use nix::sys::memfd::{MFdFlags, memfd_create};
 use nix::sys::mman::{MapFlags, ProtFlags, mmap, munmap};
 use nix::sys::statfs::{TMPFS_MAGIC, statfs};
 use nix::sys::statvfs::statvfs;
@@ -63,7 +62,7 @@ impl Mapping {
                     &serde_json::json!({ "problem": error.to_string() }),
                     &text,
                 );
-                allocate(memfd_create("standin-recording", MFdFlags::MFD_CLOEXEC)?.into(), size)?
+                allocate(crate::os::syscalls::memory_file(c"standin-recording")?, size)?
             }
         };
         ring::initialise(&file, size, header)?;
