@@ -205,7 +205,7 @@ fn is_ctdbd() -> bool {
 /// A member of a Redis Cluster, in the foreground.
 fn begin_gossip(file: &Path, form: Form) -> Result<u8, StartupError> {
     let (settings, data_nodes) = gossip::settings::read_all(file).map_err(StartupError::config)?;
-    let state = StateFile::take(&settings.state_file()).map_err(StartupError::config)?;
+    let state = StateFile::take_at_start(&settings.state_file())?;
     let _volume = log::begin(log::To::terminal(form), form, Level::Info);
     daemon::in_runtime(async {
         gossip::serve_with(file, settings, data_nodes, state).await.map_err(system("cannot start"))

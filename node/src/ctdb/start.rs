@@ -113,7 +113,8 @@ fn background_log(paths: &Paths, location: Option<LogLocation>) -> Result<log::T
         None => paths.log_file.clone(),
     };
     log::To::file(&path).map_err(|error| {
-        StartupError::config(format!("{}: {error} (expected a file to log to)", path.display()))
+        let what = format!("{}: {error} (expected a file to log to)", path.display());
+        StartupError::cannot_create(&error, what)
     })
 }
 

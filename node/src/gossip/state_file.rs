@@ -16,6 +16,7 @@ use tokio::sync::Mutex;
 
 use crate::os::blocking::on_file;
 use crate::os::lockfile::{self, LockError};
+use crate::os::startup_error::StartupError;
 use crate::runtime::jobs::files;
 
 /// The state file, locked by this process.
@@ -39,19 +40,28 @@ impl StateFile {
     /// # Errors
     /// What keeps us from it, for a person to read.
     pub fn take(path: &Path) -> Result<Self, String> {
+        Self::take_at_start(path).map_err(|error| error.what)
+    }
+
+    /// [`take`](Self::take), with its errors as reasons not to start.
+    pub(crate) fn take_at_start(path: &Path) -> Result<Self, StartupError> {
         let shown = path.display();
         let was_there = path.exists();
         let how = OpenOptions::new().read(true).append(true).create(true).mode(0o644).clone();
         let held = lockfile::take(path, &how).map_err(|refused| match refused {
-            LockError::Open(error) => format!("cannot open the state file {shown}: {error}"),
-            LockError::Lock(errno) => format!("cannot lock the state file {shown}: {errno}"),
+            LockError::Open(error) => {
+                StartupError::cannot_create(&error, format!("cannot open the state file {shown}: {error}"))
+            }
+            LockError::Lock(errno) => {
+                StartupError::config(format!("cannot lock the state file {shown}: {errno}"))
+            }
             LockError::Held => {
                 let who =
                     holder(path).map_or_else(|| "another process".into(), |pid| format!("process {pid}"));
-                format!(
+                StartupError::config(format!(
                     "{who} holds the state file {shown}: another standind or redis-server is this node \
                      (expected a state-file of its own for each)"
-                )
+                ))
             }
         })?;
         Ok(Self { path: path.into(), held: Mutex::new(held), was_there })

@@ -30,6 +30,13 @@ impl StartupError {
     pub const fn config(what: String) -> Self {
         Self { status: Status::Config, what }
     }
+
+    /// A file that the configuration names cannot be created. A full disk is no mistake of the configuration: the
+    /// service manager may try again.
+    pub(crate) fn cannot_create(error: &io::Error, what: String) -> Self {
+        let is_full = matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
+        Self { status: if is_full { Status::System } else { Status::Config }, what }
+    }
 }
 
 /// An error of the system in our words.
