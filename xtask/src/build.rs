@@ -28,7 +28,14 @@ pub(crate) fn with(
 ) -> Result<PathBuf, String> {
     let mut cargo = cargo(root);
     also(&mut cargo);
-    cargo.arg("build").args(args).arg("--message-format=json-render-diagnostics");
+    run(cargo.arg("build").args(args).arg(JSON_MESSAGES), bin)
+}
+
+/// Makes cargo report the files that it builds.
+pub(crate) const JSON_MESSAGES: &str = "--message-format=json-render-diagnostics";
+
+/// Runs a cargo command that has [`JSON_MESSAGES`], and returns the path of `bin`.
+pub(crate) fn run(cargo: &mut Command, bin: &str) -> Result<PathBuf, String> {
     let built = cargo.stdin(Stdio::null()).stderr(Stdio::inherit()).output().map_err(no_cargo)?;
     if !built.status.success() {
         return Err(format!("{bin} does not build"));

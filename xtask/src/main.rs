@@ -38,7 +38,7 @@ enum Command {
     Releases,
     /// Run the quick tests: no root, two minutes at most. Arguments go to cargo; a word filters tests by name.
     Test(simulator::Args),
-    /// Build a Debian package of standind, standin and standin-sim.
+    /// Build a Debian package, an RPM and a tarball of standind, standin and standin-sim.
     Package(package::Args),
     /// Run all checks in order, stopping at the first failure.
     Ci(ci::Args),

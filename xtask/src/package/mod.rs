@@ -1,0 +1,115 @@
+//! `package`: a Debian package, an RPM and a tarball of the daemon, the command and the simulator.
+//!
+//! All three are made from one directory tree, by `dpkg-deb`, `rpmbuild` and `tar`. Units, scripts and trials are in
+//! `xtask/package`.
+
+mod deb;
+mod glibc;
+mod programs;
+mod rpm;
+mod tarball;
+mod tools;
+mod tree;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use self::tree::Tree;
+use crate::failure::Failure;
+
+/// Options of `package`.
+#[derive(clap::Args)]
+pub struct Args {
+    /// Package debug builds: quick to build, slow to run, and linked against this host's glibc.
+    #[arg(long)]
+    debug: bool,
+    /// The packages' version; by default the workspace's.
+    #[arg(long, value_name = "VERSION", value_parser = version)]
+    version: Option<String>,
+    /// Test the packages: install, run, upgrade and remove them on systemd hosts in namespaces. Requires root. With
+    /// --debug, only the Debian package is built and tested.
+    #[arg(long = "try")]
+    trial: bool,
+}
+
+impl Args {
+    /// As CI tries it.
+    pub(crate) const fn trial() -> Self {
+        Self { debug: true, version: None, trial: true }
+    }
+}
+
+/// The exit status if the packages cannot be tried on this machine.
+pub(crate) const NOT_TRIED: i32 = 77;
+
+const SUMMARY: &str = "virtual IP failover without split brain";
+const DESCRIPTION: &str = "\
+Standin keeps floating IP addresses available when hosts fail. Nodes agree
+by majority which of them serves each address, and fail over within a
+second. It is an alternative to keepalived, can replace ctdbd, and can act
+as a witness in a Redis Cluster. The included deterministic simulator
+shows the effect of each fault on a configuration.";
+
+/// Packs the tree, and returns the path of the package.
+type Format = fn(&Tree) -> io::Result<PathBuf>;
+
+/// Each format, after the program that it needs.
+const FORMATS: [(&str, Format); 3] =
+    [("dpkg-deb", deb::make), ("rpmbuild", rpm::make), ("tar", tarball::make)];
+
+/// Makes the packages and prints their paths, the Debian package's first. Returns the exit status.
+#[must_use]
+pub fn run(root: &Path, args: &Args) -> i32 {
+    make_and_try(root, args)
+        .unwrap_or_else(|why| Failure::cannot_run(format!("cannot build the packages: {why}")).print())
+}
+
+fn make_and_try(root: &Path, args: &Args) -> io::Result<i32> {
+    let version = args.version.as_deref().unwrap_or(env!("CARGO_PKG_VERSION"));
+    let wanted = if args.debug && args.trial { &FORMATS[..1] } else { &FORMATS };
+    let mut formats = Vec::new();
+    for (tool, format) in wanted {
+        match tools::output(Command::new(tool).arg("--version")) {
+            Ok(_) => formats.push(format),
+            Err(error) if args.trial => return Err(error),
+            Err(error) => tools::warn_unless_ci(error, "leaving out the package that it makes")?,
+        }
+    }
+    let programs = programs::build(root, args.debug).map_err(io::Error::other)?;
+    let mut tree = Tree::fill(root, &programs, version, args.debug)?;
+    let mut packages = Vec::new();
+    for format in &formats {
+        let package = format(&tree)?;
+        println!("{}", package.display());
+        packages.push(package);
+    }
+    eprintln!("xtask: the programs need glibc {} or later", tree.glibc);
+    if !args.trial {
+        return Ok(0);
+    }
+    tree.set_version(&format!("{version}+newer"))?;
+    let status = try_out(root, "trial", &[&packages[0], &deb::make(&tree)?])?;
+    match &packages[..] {
+        [_, rpm, tarball] if status == 0 => {
+            try_out(root, "formats-trial", &[rpm, &rpm::make(&tree)?, tarball])
+        }
+        _ => Ok(status),
+    }
+}
+
+/// Runs a trial script: 0, or [`NOT_TRIED`].
+fn try_out(root: &Path, trial: &str, packages: &[&PathBuf]) -> io::Result<i32> {
+    let scripts = root.join("xtask/package");
+    let status =
+        Command::new(scripts.join("try")).arg("--trial").arg(scripts.join(trial)).args(packages).status()?;
+    let code = status.code().filter(|code| matches!(*code, 0 | NOT_TRIED));
+    code.ok_or_else(|| io::Error::other(format!("xtask/package/{trial} failed: {status}")))
+}
+
+/// Accepts what every format can have as a version, and in a file name.
+fn version(text: &str) -> Result<String, &'static str> {
+    let is_valid = text.starts_with(|first: char| first.is_ascii_digit())
+        && text.chars().all(|each| each.is_ascii_alphanumeric() || ".+~-".contains(each));
+    is_valid.then(|| text.to_owned()).ok_or("expected a digit, then letters, digits, `.`, `+`, `~` or `-`")
+}

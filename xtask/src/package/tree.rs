@@ -1,0 +1,150 @@
+//! The files that every package installs: programs, manual pages, completions, units, scripts and the manual.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use super::glibc;
+use super::programs::Program;
+use super::tools::{self, copy, empty_directory, output};
+
+/// Files of `xtask/package`, where they go, and their mode.
+const TEXTS: [(&str, &str, u32); 7] = [
+    ("standin.service", "usr/lib/systemd/system", 0o644),
+    ("standin-ctdb.service", "usr/lib/systemd/system", 0o644),
+    ("standin-witness.service", "usr/lib/systemd/system", 0o644),
+    ("ctdb-node-lost", "usr/lib/standin", 0o755),
+    ("claim-aws", "usr/lib/standin", 0o755),
+    ("witness-files", "usr/lib/standin", 0o755),
+    ("lifecycle", "usr/lib/standin", 0o755),
+];
+
+pub(super) const ZSH_COMPLETIONS: &str = "usr/share/zsh/site-functions";
+pub(super) const LICENSES: &str = "usr/share/licenses/standin";
+pub(super) const DOCS: &str = "usr/share/doc/standin";
+
+/// Where shells look for completions, by file name extension.
+const COMPLETIONS: [(&str, &str); 3] = [
+    ("bash", "usr/share/bash-completion/completions"),
+    ("fish", "usr/share/fish/vendor_completions.d"),
+    ("", ZSH_COMPLETIONS),
+];
+
+/// The files as they are installed, and what a package states about them.
+pub(super) struct Tree {
+    /// The directory that has `usr`.
+    files: PathBuf,
+    /// `xtask/package`.
+    pub(super) sources: PathBuf,
+    /// Where packages are written.
+    pub(super) output: PathBuf,
+    pub(super) version: String,
+    /// The oldest glibc that the programs run with.
+    pub(super) glibc: glibc::Version,
+    /// Whether to compress quickly rather than well.
+    pub(super) is_debug: bool,
+}
+
+impl Tree {
+    pub(super) fn fill(root: &Path, programs: &[Program], version: &str, is_debug: bool) -> io::Result<Self> {
+        let output = crate::target(root).join("package");
+        let mut tree = Self {
+            files: output.join("tree"),
+            sources: root.join("xtask/package"),
+            output,
+            version: String::new(),
+            glibc: glibc::needed_by(&programs.iter().map(|program| &program.built).collect::<Vec<_>>())?,
+            is_debug,
+        };
+        empty_directory(&tree.files)?;
+        for program in programs {
+            tree.add_program(program)?;
+        }
+        for (name, directory, mode) in TEXTS {
+            copy(&tree.sources.join(name), &tree.files.join(directory).join(name), mode)?;
+        }
+        tree.add_documents(root)?;
+        tree.set_version(version)?;
+        Ok(tree)
+    }
+
+    /// Sets the version, which the configuration template also names.
+    pub(super) fn set_version(&mut self, version: &str) -> io::Result<()> {
+        version.clone_into(&mut self.version);
+        let template = output(Command::new(self.files.join("usr/sbin/standind")).arg("--template"))?;
+        let place = "usr/share/standin/standin.toml";
+        let title =
+            format!("# The options of standin {version}. The installed version's template is /{place}.");
+        tools::write(&self.files.join(place), format!("{title}\n\n{template}"), 0o644)
+    }
+
+    /// A new directory with hard links to all files, to which a format can add its own.
+    pub(super) fn stage(&self, format: &str) -> io::Result<PathBuf> {
+        let directory = self.output.join(format);
+        empty_directory(&directory)?;
+        output(Command::new("cp").arg("-al").arg(self.files.join("usr")).arg(&directory))?;
+        Ok(directory)
+    }
+
+    /// Adds a program, its manual pages and its completions.
+    fn add_program(&self, program: &Program) -> io::Result<()> {
+        let installed = self.files.join(&program.installed);
+        copy(&program.built, &installed, 0o755)?;
+        output(Command::new("strip").arg(&installed))?;
+        let manual = self.output.join("manual");
+        empty_directory(&manual)?;
+        output(Command::new(&installed).arg("--write-manual").arg(&manual))?;
+        for page in fs::read_dir(&manual)? {
+            let page = page?.path();
+            let name = page.file_name().unwrap_or_default();
+            if name.to_string_lossy().contains("-help") {
+                // A page for `standin help help` says nothing.
+                continue;
+            }
+            let extension = page.extension().unwrap_or_default().to_string_lossy();
+            if let Some((_, directory)) = COMPLETIONS.iter().find(|(of, _)| *of == extension) {
+                // Bash looks for a file of the program's name.
+                let name = if extension == "bash" { page.file_stem().unwrap_or_default() } else { name };
+                copy(&page, &self.files.join(directory).join(name), 0o644)?;
+            } else {
+                let place = self.files.join(format!("usr/share/man/man{extension}")).join(name);
+                copy(&page, &place, 0o644)?;
+                tools::compress(&place)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the manual, the scenarios that it links to, and the licenses.
+    fn add_documents(&self, root: &Path) -> io::Result<()> {
+        let docs = self.files.join(DOCS);
+        copy_directory(&root.join("docs"), &docs.join("docs"))?;
+        let pages = fs::read_to_string(root.join("scenarios/README.md"))?
+            + &fs::read_to_string(root.join("docs/reference/ctdb-event-scripts.md"))?;
+        for linked in pages.split(['(', ')']).filter(|part| part.ends_with(".scn")) {
+            let linked = Path::new("scenarios").join(linked.trim_start_matches("../../scenarios/"));
+            copy(&root.join(&linked), &docs.join(&linked), 0o644)?;
+        }
+        for name in ["README.md", "CHANGELOG.md", "SECURITY.md", "scenarios/README.md"] {
+            copy(&root.join(name), &docs.join(name), 0o644)?;
+        }
+        for name in ["LICENSE-MIT", "LICENSE-APACHE"] {
+            copy(&root.join(name), &self.files.join(LICENSES).join(name), 0o644)?;
+        }
+        Ok(())
+    }
+}
+
+fn copy_directory(from: &Path, to: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let target = to.join(entry.file_name());
+        if entry.file_type()?.is_dir() {
+            copy_directory(&entry.path(), &target)?;
+        } else {
+            copy(&entry.path(), &target, 0o644)?;
+        }
+    }
+    Ok(())
+}
