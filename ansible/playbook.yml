@@ -1,0 +1,7 @@
+---
+- name: Set up virtual IP failover
+  hosts: standin
+  become: true
+  gather_facts: false
+  roles:
+    - standin
