@@ -116,6 +116,7 @@ mod tests {
     use alloc::vec::Vec;
 
     use super::*;
+    use crate::cluster::TimingProfile;
 
     #[test]
     fn a_stall_is_remembered_for_a_minute() {
@@ -125,6 +126,15 @@ mod tests {
             stalls.longest() == Duration::from_millis(40)
         });
         assert_eq!(remembered.collect::<Vec<_>>(), (29..90).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn address_lifetimes_limit_the_stall_that_a_long_timing_tolerates() {
+        let timing = TimingProfile::Failover(Duration::from_secs(5)).timing();
+        let status = |fence| TimingStatus::new(&timing, fence, Duration::from_secs(1), Duration::ZERO);
+        assert!(status(Fence::Packets).fits() && status(Fence::Guard).fits());
+        assert_eq!(status(Fence::Kernel).tolerated_stall_ms, 500);
+        assert!(!status(Fence::Kernel).fits());
     }
 
     #[test]
