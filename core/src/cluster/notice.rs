@@ -255,7 +255,7 @@ notices! {
         "at serial {serial} STANDIN_METRIC no longer falls: stop all nodes, remove /var/lib/standin/serial on each, and \
          start them again";
     /// The lease has ended, and an address stays in the kernel behind the packet fence in case it is assigned here again.
-    "address-fenced" Info AddressFenced { address: IpAddr } [address] => "{address} is fenced until this node has a lease again";
+    "address-fenced" Info AddressFenced { address: IpAddr } [address] => "{address} is fenced, and will be removed unless it is assigned here again";
     /// The guard of a node has reported that its daemon is dead and its addresses are silent.
     "daemon-died" Warn DaemonDied { node: u32, at: IpAddr } [node] => "the daemon of node {at} has died, as its guard reports";
     /// The file that allows long grants cannot be written.
