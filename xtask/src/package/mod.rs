@@ -107,9 +107,11 @@ fn try_out(root: &Path, trial: &str, packages: &[&PathBuf]) -> io::Result<i32> {
     code.ok_or_else(|| io::Error::other(format!("xtask/package/{trial} failed: {status}")))
 }
 
-/// Accepts what every format can have as a version, and in a file name.
+/// Accepts the characters of a Debian version.
 fn version(text: &str) -> Result<String, &'static str> {
     let is_valid = text.starts_with(|first: char| first.is_ascii_digit())
-        && text.chars().all(|each| each.is_ascii_alphanumeric() || ".+~-".contains(each));
-    is_valid.then(|| text.to_owned()).ok_or("expected a digit, then letters, digits, `.`, `+`, `~` or `-`")
+        && text.chars().all(|each| each.is_ascii_alphanumeric() || ".+~-:".contains(each));
+    is_valid
+        .then(|| text.to_owned())
+        .ok_or("expected a digit, then letters, digits, `.`, `+`, `~`, `-` or `:`")
 }

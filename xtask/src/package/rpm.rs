@@ -11,8 +11,8 @@ use super::{DESCRIPTION, SUMMARY};
 pub(super) fn make(tree: &Tree) -> io::Result<PathBuf> {
     let files = tree.stage("rpm")?;
     tools::make_readable(&files)?;
-    // In an RPM, `-` ends the version, and `~` marks a pre-release.
-    let version = tree.version.replace('-', "~");
+    // In an RPM, `-` ends the version, and `~` marks a pre-release. A Debian epoch becomes the first number.
+    let version = tree.version.replace('-', "~").replace(':', ".");
     let architecture = output(Command::new("rpmbuild").args(["--eval", "%{_target_cpu}"]))?;
     let name = format!("standin-{version}-1.{}.rpm", architecture.trim());
     let mut rpmbuild = Command::new("rpmbuild");
