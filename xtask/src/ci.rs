@@ -64,6 +64,8 @@ struct Step {
 enum Work {
     /// `cargo ARGS…`
     Cargo(&'static [&'static str]),
+    /// A program on the `PATH`, without arguments.
+    Tool(&'static str),
     /// A program as the tests have built it: `--bin` or `--example`, its name, its arguments.
     Run(&'static str, &'static str, &'static [&'static str]),
     /// `cargo test` of these packages and targets, by cargo-nextest where it is installed.
@@ -202,6 +204,8 @@ const STEPS: &[Step] = &[
         slow: true,
         ..STEP
     },
+    Step { name: "workflows", work: Work::Tool("actionlint"), slow: true, ..STEP },
+    Step { name: "packages", work: Work::Cargo(&["xtask", "package", "--try"]), slow: true, ..STEP },
     Step { name: "fuzz", work: Work::Cargo(&["xtask", "fuzz", "--seconds", "10"]), slow: true, ..STEP },
 ];
 
@@ -320,6 +324,10 @@ fn run_step(root: &Path, step: &Step) -> Ended {
     }
     let status = match &step.work {
         Work::Cargo(args) => run_cargo(root, step, args),
+        Work::Tool(name) => match Command::new(name).current_dir(root).status() {
+            Ok(status) => shell_status(status),
+            Err(why) => return Ended::Failed(format!("{name}: {why}")),
+        },
         Work::Run(_, name, args) => match build::with(root, name, AS_TESTED, |_| {}) {
             Ok(program) => simulator::run(root, &program, args.iter().map(OsString::from)),
             Err(why) => return Ended::Failed(why),
@@ -370,6 +378,7 @@ fn command_line(step: &Step) -> String {
     let mut line: String = step.env.iter().map(|(name, value)| format!("{name}='{value}' ")).collect();
     line += &match &step.work {
         Work::Cargo(args) => format!("cargo {}", args.join(" ")),
+        Work::Tool(name) => (*name).into(),
         Work::Tests(args) => format!("cargo test {}", args.join(" ")),
         Work::Run(kind, name, args) => format!("cargo run {kind} {name} -- {}", args.join(" ")),
         Work::Replay => "standin-sim replay --each target/recordings".into(),

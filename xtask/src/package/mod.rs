@@ -28,7 +28,7 @@ pub struct Args {
     #[arg(long, value_name = "VERSION", value_parser = version)]
     version: Option<String>,
     /// Test the packages: install, run, upgrade and remove them on systemd hosts in namespaces. Requires root. With
-    /// --debug, only the Debian package is built and tested.
+    /// --debug, only the Debian package is built and tested, and the Ansible role is not.
     #[arg(long = "try")]
     trial: bool,
 }
@@ -89,10 +89,12 @@ fn make_and_try(root: &Path, args: &Args) -> io::Result<i32> {
         return Ok(0);
     }
     tree.set_version(&format!("{version}+newer"))?;
-    let status = try_out(root, "trial", &[&packages[0], &deb::make(&tree)?])?;
+    let debs = [&packages[0], &deb::make(&tree)?];
+    let status = try_out(root, "trial", &debs)?;
     match &packages[..] {
         [_, rpm, tarball] if status == 0 => {
-            try_out(root, "formats-trial", &[rpm, &rpm::make(&tree)?, tarball])
+            let formats = try_out(root, "formats-trial", &[rpm, &rpm::make(&tree)?, tarball])?;
+            Ok(formats.max(try_out(root, "ansible-trial", &debs)?))
         }
         _ => Ok(status),
     }
