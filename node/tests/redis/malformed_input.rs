@@ -233,7 +233,7 @@ fn endless_meets_create_limited_handshakes() {
             bytes[2248..2250].copy_from_slice(&(30_000 + number).to_be_bytes());
             stream.write_all(&bytes).expect("it reads");
             if number % 100 == 0 {
-                assert!(cluster.is_ok(at));
+                assert_in_time!(cluster.is_ok(at));
             }
         }
         drop(stream);
