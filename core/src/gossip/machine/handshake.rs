@@ -8,7 +8,7 @@ use super::super::types::{NodeFlags, NodeId};
 use super::super::wire::Packet;
 use super::{Gossip, Out, Todo};
 use crate::machine::LinkId;
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 
 /// Handshakes that strangers can have under way with us at a time.
 const STRANGERS_MAX: usize = 1_024;
@@ -29,13 +29,33 @@ impl Gossip {
     /// Adds a node known by its address only, unless we are shaking hands with it already. The next tick
     /// dials it.
     fn start_handshake(&mut self, now: Instant, out: Out<'_>, address: Address, flags: NodeFlags) {
-        let under_way = self.table.iter().any(|(_, node)| node.in_handshake() && node.address == address);
-        let Some(ip) = address.ip.filter(|_| !under_way) else { return };
+        let Some(ip) = address.ip else { return };
+        let under_way = self.table.iter().find(|(_, node)| node.in_handshake() && node.address == address);
+        if let Some(at) = under_way.map(|(at, _)| at) {
+            return self.renew_handshake(now, out, at, flags);
+        }
         let id = NodeId::random(&mut self.rng.ids);
         if self.add_node(out, Node::new(id, flags, address, now)).is_some() {
             self.grew();
             let address = SocketAddr::new(ip, address.bus_port);
             out.notice(Notice::Handshake { address, ours: flags.contains(NodeFlags::MEET) });
+        }
+    }
+
+    /// Gives a handshake its full time again. It may have begun during an outage, and would take this MEET with it
+    /// when it expires. An old connection is replaced, because TCP may not retransmit in time.
+    fn renew_handshake(&mut self, now: Instant, out: Out<'_>, at: Ix, flags: NodeFlags) {
+        let half = Duration(self.config.handshake_timeout().0 / 2);
+        let link = self.table.get(at).outbound.and_then(|link| self.links.get(link));
+        let is_old = link.is_some_and(|link| now.since(link.since) > half);
+        let has_greeted = !is_old && link.is_some_and(|link| link.open);
+        if is_old {
+            self.drop_outbound(now, out, at);
+        }
+        let mut node = self.table.get_mut(at);
+        node.since = now;
+        if !has_greeted {
+            node.flags |= flags;
         }
     }
 
