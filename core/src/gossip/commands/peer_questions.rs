@@ -326,12 +326,15 @@ impl Gossip {
         let needs_login = is_error(hello, "NOAUTH");
         let is_refused = needs_login || is_error(timeout, "NOPERM") || is_error(channels, "NOPERM");
         if self.config.password.is_none() {
-            if is_refused || matches!(channels, Value::Bulk(_)) {
-                self.restrict_anonymous(out, if needs_login { Rights::None } else { Rights::Guest });
+            if !is_refused && !matches!(channels, Value::Bulk(_)) {
+                return;
             }
+            self.restrict_anonymous(out, if needs_login { Rights::None } else { Rights::Guest });
         } else if is_refused && self.is_trusted(connection.to) {
             self.log_refusal(out, connection.to);
-        } else if is_refused {
+        }
+        // Passwords are in use, so warn before the first login fails.
+        if !self.is_trusted(connection.to) {
             self.log_untrusted(out, connection.to);
         }
     }

@@ -211,8 +211,8 @@ notices! {
     "meet-repeated" Debug MeetRepeated { id: NodeId } [id] => "{id:.8} has never connected: sends MEET again";
     /// No master may be sent passwords. The address is that of one of them.
     "data-nodes-missing" Warn DataNodesMissing { master: SocketAddr } [master] =>
-        "cannot check logins or the node timeout, because no master may be sent passwords: list your Redis \
-         nodes, such as {}, in `data-nodes`", master.ip();
+        "refuses the logins of your Redis users, because no master may be sent passwords: list all Redis \
+         nodes, such as {}, in `data-nodes`, and restart this node", master.ip();
     /// A master refuses this node's own login, or its queries.
     "query-refused" Warn QueryRefused { master: SocketAddr } [master] =>
         "{master} refuses this node's queries, so its users may be refused pub/sub here: `data-node-user` must \
