@@ -9,7 +9,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use super::spread::{Algorithm, Board, deterministic, even_numbers, lcp2, nondeterministic};
+use super::spread::{Algorithm, Board, deterministic, even_numbers, lcp2};
 use crate::leases::Member;
 use crate::leases::message::{Addresses, Lists, Report};
 
@@ -74,7 +74,8 @@ impl Policy<'_> {
         match self.algorithm {
             _ if offered > ALGORITHM_ADDRESSES_MAX => even_numbers::run(&mut board, !self.failback),
             Algorithm::Deterministic => deterministic::run(&mut board, &[]),
-            Algorithm::NonDeterministic => nondeterministic::run(&mut board, !self.failback),
+            // Where offers differ, CTDB's algorithm may undo its last result, and every move causes another placement.
+            Algorithm::NonDeterministic => even_numbers::run(&mut board, !self.failback),
             Algorithm::Lcp2 => lcp2::run(&mut board, &[], !self.failback),
         }
         board.into_holders().filter_map(|(address, node)| Some((address, Member(node? as u32)))).collect()

@@ -1,6 +1,6 @@
 //! Algorithms that spread addresses over nodes. Each rearranges a [`Board`].
 //!
-//! Three give the same result as CTDB's, address for address; `even_numbers` is ours, for thousands of addresses.
+//! Three give the same result as CTDB's, address for address; `even_numbers` is ours, for leases and thousands of addresses.
 
 mod board;
 pub(crate) mod deterministic;
