@@ -62,6 +62,12 @@ impl RecoveryDaemon {
             let rejoined = via.daemon.state.node(pnn).and_then(|node| node.rejoined);
             rejoined.is_some_and(|at| at >= started && via.now.since(at) < SETTLING)
         };
+        // A banned or stopped node may claim an address too, and has to be told to release it.
+        let has_one_claim = |address: IpAddr| {
+            let lists = run.known.iter().zip(via.daemon.state.all());
+            let claims = lists.flat_map(|(known, pnn)| known.ips.iter().filter(move |ip| ip.pnn == pnn));
+            claims.filter(|ip| ip.address.0.ip() == address).count() == 1
+        };
         run.plan.retain_mut(|(address, to)| {
             let holders = holders.get(address).map_or(&[][..], Vec::as_slice);
             if holders.iter().any(|(_, pnn)| Some(*pnn) == *to) {
@@ -75,6 +81,7 @@ impl RecoveryDaemon {
             } else if let [(_, pnn)] = holders
                 && offered(*pnn).is_empty()
                 && flags_are_old(*pnn)
+                && has_one_claim(*address)
             {
                 // The holder may only be in recovery mode: the next round knows whether it can serve.
                 self.rounds.balance_at = Some(via.now);
