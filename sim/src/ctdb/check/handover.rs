@@ -55,7 +55,9 @@ impl Handover {
         let has_taker = others.any(|pnn| machine.flags(pnn).is_some_and(|flags| flags.is_empty()))
             && before.flags_changed < world.now();
         let by_runs = self.cluster.config.quorum.is_none() && !self.cluster.config.failover_disabled;
-        if by_runs && has_taker && !before.hands_over && held(world, host).next().is_some() {
+        // As in ctdbd, a request that follows the stop can make the table name this node for an address that it lacks.
+        let serves = held(world, host).any(|address| world.host(host).kernel.holds(address));
+        if by_runs && has_taker && !before.hands_over && serves {
             return fail(
                 "was stopped or banned while it led, and drops addresses that it has not tried to move",
             );
