@@ -31,6 +31,8 @@ use crate::world::{News, World};
 const GRACE: Duration = Duration::from_secs(4);
 /// How long a node waits at most before it tries an address again that its kernel has refused.
 const TRIES_AGAIN: Duration = Duration::from_secs(16);
+/// How long it is a last resort at most. It gets no try meanwhile if the address stays with another that refuses it.
+const WITHHELD_MAX: Duration = Duration::from_secs(160);
 /// After this it is looked again whether an address has to be served: not all that matters is news.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
 /// By how much clocks may run wrong, in parts of a million.
@@ -207,8 +209,8 @@ pub(super) struct Meanwhile {
     /// Kept while there are such addresses, with the time of their last change.
     conditions: (Conditions, Moment),
     leader: Option<HostId>,
-    /// When each host tries again what it could not put on, at the latest.
-    retries: BTreeMap<(HostId, IpAddr), Moment>,
+    /// When each host last failed to add an address.
+    failures: BTreeMap<(HostId, IpAddr), Moment>,
     due: Option<Moment>,
     looked: u64,
     /// How long addresses were out that had to be served.
@@ -219,6 +221,13 @@ impl Meanwhile {
     pub(super) fn new(cluster: Rc<Cluster>) -> Self {
         let public = cluster.public().iter().map(|public| (public.entry.address, public.entry.clone()));
         Self { public: public.collect(), cluster, ..Self::default() }
+    }
+
+    /// When a host tries again an address that it has failed to add, at the latest.
+    fn retry_at(&self, host: HostId, address: IpAddr) -> Option<Moment> {
+        let own = *self.failures.get(&(host, address))?;
+        let last = self.failures.iter().filter(|((_, of), _)| *of == address).map(|(_, at)| *at).max()?;
+        Some((own + WITHHELD_MAX).min(last + TRIES_AGAIN))
     }
 
     /// Notes which addresses are out.
@@ -262,8 +271,8 @@ impl Meanwhile {
             }
             self.looked += 1;
             let scripts_max = self.cluster.tunables().event_script_timeout();
-            let tried = able.iter().map(|host| self.retries.get(&(*host, *address))).min().flatten();
-            let ends = *since.max(&self.conditions.1).max(tried.unwrap_or(since))
+            let tried = able.iter().map(|host| self.retry_at(*host, *address)).min().flatten();
+            let ends = (*since).max(self.conditions.1).max(tried.unwrap_or(*since))
                 + self.conditions.0.grace(world, *address, scripts_max);
             if ends <= now {
                 let majority = listed(&majority);
@@ -290,7 +299,7 @@ impl Checker<Ctdb> for Meanwhile {
             self.leader = Some(*host);
         }
         if let News::Notice(host, Notice::TakeFailed { address, .. }) = news {
-            self.retries.insert((*host, *address), world.now() + TRIES_AGAIN);
+            self.failures.insert((*host, *address), world.now());
         }
         self.look_at_all(world, matches!(news, News::Changed))
     }
