@@ -183,6 +183,12 @@ impl Leases {
             // Send the current term, so that the candidate tries a later one.
             return self.reply(from, 0, 0, out);
         }
+        if from == self.term().leader && !self.is_leaderless(now) {
+            // A leader does not campaign: it has lost the election of that term, or its resignation was lost. It still
+            // gets the first try.
+            self.election.vacate();
+            self.postpone_campaign(now + self.timing.lengthened(VOTE_VALIDITY));
+        }
         // A poorly connected leader would soon have to hand over, unless the last leader chose it.
         let chosen = self.election.successor == Some(from);
         let waited = self.election.leaderless_since.is_some_and(|since| now.since(since) >= PREFER_CONNECTED);
