@@ -216,8 +216,10 @@ impl Leader {
             return false;
         }
         let resuming = self.undoes_lapses && report.is_resuming();
-        if resuming && !known.is_some_and(|node| node.resuming) {
-            // The placement was made without this node, and would make it release what it has kept.
+        let missed_restart = report.leased && known.is_some_and(|node| node.incarnation != Some(report.life));
+        if resuming && !known.is_some_and(|node| node.resuming) || self.undoes_lapses && missed_restart {
+            // The placement was made without this node, and would make it release what it has kept. Or it was made for an
+            // earlier daemon, whose successor may be drained or unhealthy.
             self.goal_outdated |= self.goal.take().is_some();
         }
         self.assignments.retain(|(member, incarnation), _| *member != from || *incarnation >= report.life);
@@ -521,9 +523,13 @@ impl Leader {
             }
         }
         let Some(query) = self.queries.get_mut(&of) else { return };
-        if now.since(query.sent) >= view.timing.shortened(QUERY_RESEND)
-            && now.since(query.started_at) < query.validity
-        {
+        let mut resend = view.timing.shortened(QUERY_RESEND);
+        // A query that overtakes a death notice gets no answer, and nothing else delays this failover.
+        if view.grants.is_dead(of) && query.validity == first && query.sent <= query.started_at {
+            resend = Duration(resend.0 / 6);
+            self.due = self.due.min(now + resend);
+        }
+        if now.since(query.sent) >= resend && now.since(query.started_at) < query.validity {
             query.sent = now;
             let (number, term, validity) = (query.number, self.term, query.validity);
             let others = view.voters.iter().filter(|voter| **voter != view.me && **voter != of);
