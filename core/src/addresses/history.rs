@@ -200,7 +200,20 @@ impl History {
     ) -> Vec<IpAddr> {
         let held = self.holders.iter().filter(|(_, holder)| **holder == Some(node));
         let held: Vec<IpAddr> = held.map(|(address, _)| *address).collect();
+        // A node that has just started cannot recognise a late heartbeat of a peer's previous daemon. If the next daemon is
+        // heard right after that, the address may have left the peer long ago.
+        let is_doubtful = |one: &Pending| {
+            matches!(cause, Obstacle::Lost { .. })
+                && one.unobserved
+                && one.from != Some(node)
+                && now.since(one.changed) < evidence.report_delay()
+        };
         for address in &held {
+            if let Some(one) = self.pending.get_mut(address).filter(|one| is_doubtful(one)) {
+                one.changed = now;
+                self.holders.insert(*address, None);
+                continue;
+            }
             self.observe(now, (*address, None), false, evidence);
             self.backdate(*address, node, (ended, cause));
         }
