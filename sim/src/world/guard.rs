@@ -52,6 +52,7 @@ impl<M: Machine> World<M> {
         } else if there.expires {
             return;
         }
+        let has_packet_fence = self.hosts[host.index()].has_packet_fence();
         let guard = &mut self.hosts[host.index()].guard;
         guard.runs = true;
         if lease.end == Instant::NEVER {
@@ -62,9 +63,11 @@ impl<M: Machine> World<M> {
         let end = Instant(lease.end.0.saturating_add(born.0));
         // A daemon that falls back on a slower fence shortens its lease.
         let is_shortened = self.model.is_some() && guard.end.is_some_and(|known| end < known);
-        if is_shortened || guard.end.is_none_or(|known| known < end) {
+        // A repaired packet fence also closes at the end of the running lease, without waiting for the guard.
+        let is_repaired = has_packet_fence && guard.end == Some(end) && lease.fence < guard.fence;
+        if is_shortened || is_repaired || guard.end.is_none_or(|known| known < end) {
             (guard.end, guard.fence) = (Some(end), lease.fence);
-            if is_shortened || !guard.due {
+            if is_shortened || is_repaired || !guard.due {
                 self.schedule_guard(host);
             }
         }
