@@ -192,6 +192,11 @@ impl<M: Machine> Host<M> {
     pub fn machine(&self) -> Option<&M> {
         self.process.as_ref().map(|process| &process.machine)
     }
+
+    /// Whether its daemon waits for the result of a job.
+    pub(crate) fn has_jobs(&self) -> bool {
+        self.process.as_ref().is_some_and(|process| !process.jobs.is_empty())
+    }
 }
 
 /// How fast a process takes its inputs.

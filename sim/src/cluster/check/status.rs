@@ -50,16 +50,18 @@ fn compare(
     }
     for one in status.addresses.iter().filter(|one| !world.is_added_by_hand(of, one.address)) {
         let (address, is_shown) = (one.address, one.node == Some(node.number));
+        let is_assigned = |machine: &Cluster| machine.assigned_addresses().any(|it| it == address);
+        let is_leaving = || !world.host(of).machine().is_some_and(is_assigned);
         // An address with a claim may wait for that, or be leaving at this moment because it was refused.
         if !is_shown && provider::claimed(&seen.hosts.get(of).file).next().is_some() {
-            let is_assigned = |machine: &Cluster| machine.assigned_addresses().any(|it| it == address);
             let is_unknown = one.claim.is_none() && provider::has_claim(&seen.hosts.get(of).file, address);
-            if is_unknown
-                || one.assigned_to() == Some(node.number)
-                || !world.host(of).machine().is_some_and(is_assigned)
-            {
+            if is_unknown || one.assigned_to() == Some(node.number) || is_leaving() {
                 continue;
             }
+        }
+        // A delayed move, such as a return home, may have begun, and the kernel is just removing the address.
+        if !is_shown && world.host(of).has_jobs() && is_leaving() {
+            continue;
         }
         if is_shown && !world.host(of).kernel.holds(address) {
             return Err(format!("{address} on {of}, whose kernel does not have it"));
