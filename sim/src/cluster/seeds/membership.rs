@@ -9,6 +9,25 @@ pub(super) fn add(it: &mut Script<'_>) {
     change(it, &added, &[]);
 }
 
+/// A node is added while as many as possible are dead, and starts after the others have read the new file.
+pub(super) fn add_to_bare_majority(it: &mut Script<'_>) {
+    let (old, added) = (it.nodes.clone(), it.pick(&it.spares()));
+    let (dead, new) = (it.some(&old, old.len() / 2, old.len() / 2), [&old[..], &[added]].concat());
+    it.each("power-off", &dead);
+    it.wait(3_000, 5_000);
+    let file = it.naming(&new);
+    it.roll_out(&without(&old, &dead), &file);
+    it.wait(2_000, 4_000);
+    it.edit(added, &file, None);
+    it.boot(added);
+    it.wait(3_000, 5_000);
+    for host in dead {
+        it.edit(host, &file, None);
+        it.boot(host);
+    }
+    (it.former_nodes, it.nodes) = (old, new);
+}
+
 pub(super) fn remove(it: &mut Script<'_>) {
     let most = if it.chance(70) { 1 } else { it.nodes.len() - 1 };
     let removed = it.some(&it.nodes.clone(), 1, most);

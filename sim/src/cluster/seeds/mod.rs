@@ -7,6 +7,7 @@ mod address_checks;
 mod claims;
 mod clients;
 mod families;
+mod first;
 mod force;
 mod lost_lists;
 mod maintenance;
@@ -176,7 +177,7 @@ pub(super) fn draw_sequences(
     let mut script = Script::new(layout, time.start);
     force::draw(&mut script, rng.clone().bits(), wanted);
     if script.steps.is_empty() {
-        timings::draw(&mut script, rng.clone().bits(), wanted);
+        first::draw(&mut script, rng.clone().bits(), wanted);
     }
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));

@@ -1,6 +1,5 @@
 //! Sequences that test how fast a failover may be: short stalls, killed daemons, and durations as `timing`.
 
-use standin_core::rng::Rng;
 use standin_core::time::Duration;
 
 use super::script::{Script, joined, without};
@@ -9,25 +8,6 @@ pub(super) const STALL: &str = "short-stalls";
 pub(super) const KILL: &str = "kill-daemons";
 pub(super) const SHORT: &str = "short-timing";
 pub(super) const LONG: &str = "long-timing";
-
-const STREAM: u64 = 68;
-
-/// Perhaps begins a run with one of the sequences; always if no other is wanted.
-pub(super) fn draw(it: &mut Script<'_>, seed: u64, wanted: &[&str]) {
-    type Row = (&'static str, u64, fn(&mut Script<'_>));
-    // In how many of a hundred runs. A second with 30 ms costs as much as twenty with `normal`.
-    const ALL: [Row; 4] =
-        [(STALL, 3, short_stalls), (KILL, 2, kill_daemons), (SHORT, 2, short_timing), (LONG, 2, long_timing)];
-    let mut rng = Rng::new(seed, STREAM);
-    let mut left = rng.below(100);
-    let drawn = ALL.iter().find(|(_, share, _)| left.checked_sub(*share).map(|rest| left = rest).is_none());
-    let drawn = ALL.iter().find(|(name, ..)| wanted == [*name]).or(drawn);
-    if let Some((name, _, write)) = drawn.filter(|(name, ..)| wanted.contains(name) && it.nodes.len() > 1) {
-        it.begin(name, rng);
-        write(it);
-        it.end();
-    }
-}
 
 /// One daemon, all daemons or the whole network stall for about a lease, or for up to as long as addresses are kept.
 pub(super) fn short_stalls(it: &mut Script<'_>) {
@@ -106,10 +86,14 @@ pub(super) fn long_timing(it: &mut Script<'_>) {
     }
     let (last, edit) = (it.node(), [format!("timing {}", it.config().timing)]);
     it.apart(&[last], |it| {
+        // If all restart at once, only their disks remember the long grants.
+        let at_once = it.chance(60);
         for host in without(&nodes, &[last]) {
-            let verb = it.pick(&["restart", "restart", "restart", "reload"]);
+            let verb = if at_once || it.chance(75) { "restart" } else { "reload" };
             it.edit(host, &edit, Some(verb));
-            it.wait(1, 200);
+            if !at_once {
+                it.wait(1, 200);
+            }
         }
         it.now += Duration::from_millis(it.rng.between(1_000, millis + 2_000));
     });

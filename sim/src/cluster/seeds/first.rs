@@ -1,0 +1,48 @@
+//! Sequences that a fixed share of the runs begins with: the costly ones, and those whose bugs show only in an intact cluster.
+
+use standin_core::rng::Rng;
+
+use super::script::Script;
+use super::{lost_lists, maintenance, membership, operations, serials, timings};
+
+const STREAM: u64 = 68;
+
+/// A sequence, in how many of a hundred runs it is drawn, whether it is possible in a cluster, and its steps.
+type Row = (&'static str, u64, fn(&Script<'_>) -> bool, fn(&mut Script<'_>));
+
+const ALL: [Row; 12] = [
+    (timings::STALL, 3, |_| true, timings::short_stalls),
+    (timings::KILL, 2, |_| true, timings::kill_daemons),
+    // A second with 30 ms costs as much as twenty with `normal`.
+    (timings::SHORT, 2, |_| true, timings::short_timing),
+    (timings::LONG, 2, |_| true, timings::long_timing),
+    (
+        "add-nodes",
+        6,
+        |it| it.nodes.len() % 2 == 1 && !it.spares().is_empty(),
+        membership::add_to_bare_majority,
+    ),
+    ("restart-in-the-past", 4, |it| it.nodes.len() > 2, operations::restart_in_the_past),
+    ("dead-nodes-file", 4, |it| it.nodes.len() > 2, membership::dead_nodes_file),
+    ("replace-all", 4, |it| it.nodes.len() == 3 && !it.spares().is_empty(), lost_lists::replace_all),
+    ("start-anew", 2, |it| it.nodes.len() > 2, membership::start_anew),
+    ("serve-in-turn", 4, |it| it.nodes.len() == 2, serials::serve_in_turn),
+    ("persistent-drain", 2, |_| true, maintenance::persistent_drain),
+    ("pause-moves", 3, |it| !it.config().checks.is_empty(), maintenance::pause),
+];
+
+/// Perhaps begins a run with one of the sequences; always if no other is wanted.
+pub(super) fn draw(it: &mut Script<'_>, seed: u64, wanted: &[&str]) {
+    let mut rng = Rng::new(seed, STREAM);
+    let mut left = rng.below(100);
+    let drawn = ALL.iter().find(|(_, share, ..)| left.checked_sub(*share).map(|rest| left = rest).is_none());
+    let Some((name, _, is_possible, write)) = ALL.iter().find(|(name, ..)| wanted == [*name]).or(drawn)
+    else {
+        return;
+    };
+    if wanted.contains(name) && it.nodes.len() > 1 && is_possible(it) {
+        it.begin(name, rng);
+        write(it);
+        it.end();
+    }
+}
