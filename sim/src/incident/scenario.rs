@@ -1,6 +1,7 @@
 //! Turns an incident into a scenario: the same cluster, the inferred faults, and the failovers as expectations.
 
 use std::fmt::Write as _;
+use std::iter::{once, repeat};
 
 use standin_core::cluster::Config;
 use standin_recording::printable;
@@ -23,6 +24,8 @@ const BEGINS_AT: u64 = 19 * SECOND;
 /// So many addresses show what all do.
 const ADDRESSES_MAX: usize = 200;
 const SEEDS: u64 = 4;
+/// So many faults before the incident may be left out.
+const LATER_STARTS: usize = 2;
 
 /// How exactly a scenario expects what has happened.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -37,9 +40,10 @@ impl Incident<'_> {
     /// The scenario, and what its run in the simulator has shown.
     pub(crate) fn scenario(&self) -> (String, String) {
         // Moving an address pins it, so that is only done where the placement differs.
-        let exact = [(1, false)].into_iter().chain((1..=SEEDS).map(|seed| (seed, true)));
-        for (seed, with_moves) in exact {
-            let text = self.write_scenario(seed, with_moves, Expects::Hosts);
+        let variants = [(1, false)].into_iter().chain((1..=SEEDS).map(|seed| (seed, true)));
+        let starts = self.scenario_starts();
+        for (start, (seed, with_moves)) in starts.iter().flat_map(|at| repeat(*at).zip(variants.clone())) {
+            let text = self.write_scenario(start, seed, with_moves, Expects::Hosts);
             if run(&text).is_ok() {
                 let has_moves = text.contains("expect within");
                 return (
@@ -48,7 +52,7 @@ impl Incident<'_> {
                 );
             }
         }
-        let text = self.write_scenario(1, true, Expects::Answers);
+        let text = self.write_scenario(starts[0], 1, true, Expects::Answers);
         let result = match run(&text) {
             Ok(()) => "it fails over too, but not to the same hosts".into(),
             Err(why) => format!("it does NOT go the same way: {}", printable(&why)),
@@ -56,10 +60,21 @@ impl Incident<'_> {
         (text, result)
     }
 
-    fn write_scenario(&self, seed: u64, with_moves: bool, expects: Expects) -> String {
+    /// Where in the recording a scenario may begin, the best first; never empty.
+    ///
+    /// The simulated cluster has long been running by then. A node that recovers in it is held back for a while, but not if
+    /// the real cluster was still starting. So faults that precede the incident may have to be left out.
+    fn scenario_starts(&self) -> Vec<Moment> {
         let settled = self.settled().min(self.focus());
-        let first = self.faults.iter().map(|fault| fault.at).find(|at| *at >= settled && *at > Moment::START);
-        let start = first.map_or(self.end, |first| Moment(first.0.saturating_sub(SECOND).max(settled.0)));
+        let before = |at: Moment| Moment(at.0.saturating_sub(SECOND).max(settled.0));
+        let mut faults =
+            self.faults.iter().map(|fault| fault.at).filter(|at| *at >= settled && *at > Moment::START);
+        let first = faults.next().map_or(self.end, before);
+        let later = faults.take_while(|at| *at <= self.focus()).take(LATER_STARTS).map(before);
+        once(first).chain(later).collect()
+    }
+
+    fn write_scenario(&self, start: Moment, seed: u64, with_moves: bool, expects: Expects) -> String {
         let shifted = |at: Moment| BEGINS_AT + at.since(start).0;
         let config = self.config_at(start);
         let addresses = || {
