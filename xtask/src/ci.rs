@@ -119,7 +119,6 @@ const STEPS: &[Step] = &[
         work: Work::Tests(&["--profile", "sim", "-p", "standin-simulation", "--no-fail-fast"]),
         ..BESIDE
     },
-    Step { name: "madsim", work: Work::Madsim(10), ..BESIDE },
     // Three hosts that mostly wait, and have times to keep: they run while the tests are built.
     Step { name: "package", work: Work::Package, beside: Some(-10), ..STEP },
     Step { name: "verdict", work: Work::Run("--bin", "standin-sim", &["sim", "--seed", "42"]), ..STEP },
@@ -156,20 +155,25 @@ const STEPS: &[Step] = &[
         ..STEP
     },
     Step { name: "api", work: Work::Cargo(&["xtask", "api"]), ..STEP },
+    // Each of these four builds the workspace in another configuration.
+    Step { name: "madsim", work: Work::Madsim(10), slow: true, ..STEP },
     Step {
         name: "doc",
         work: Work::Cargo(&["doc", "--no-deps", "--workspace"]),
         env: &[("RUSTDOCFLAGS", "-D warnings")],
+        slow: true,
         ..STEP
     },
     Step {
         name: "core-bare",
         work: Work::Cargo(&["check", "-p", "standin-sim", "--no-default-features"]),
+        slow: true,
         ..STEP
     },
     Step {
         name: "node-bare",
         work: Work::Cargo(&["check", "-p", "standin-node", "--no-default-features"]),
+        slow: true,
         ..STEP
     },
     Step { name: "releases", work: Work::Cargo(&["xtask", "releases"]), slow: true, ..STEP },
