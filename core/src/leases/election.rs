@@ -195,12 +195,11 @@ impl Leases {
         if self.lease.is_held() && !waited && !chosen && self.reach(now) > reaches {
             return;
         }
-        let may_vote = self.is_leaderless(now) || (self.term().leader == from && !self.leads());
         if self.external.is_active()
             || self.is_quarantined(now)
             || self.voters_are_changing(now)
             || now < self.election.vote_expiry
-            || !may_vote
+            || !self.is_leaderless(now)
         {
             return;
         }

@@ -108,6 +108,17 @@ impl View<'_> {
         member == self.me || self.grants.is_active(self.now, member)
     }
 
+    /// Whether a node has granted a recent heartbeat. Sending is not enough: it may receive everything far too late.
+    fn answers(&self, member: Member) -> bool {
+        member == self.me
+            || self.lease.granted_at(member).is_some_and(|sent| self.now.since(sent) < BLOCKED_MAX)
+    }
+
+    fn has_majority_without(&self, member: Member) -> bool {
+        let others = self.voters.iter().filter(|voter| **voter != member && self.answers(**voter));
+        others.count() > self.voters.len() / 2
+    }
+
     /// A lease holder that reaches the `unreachable` node, and more nodes than the leader does.
     fn better_leader(&self, unreachable: Member) -> Option<Member> {
         let able = |(member, report): &(&Member, &Report)| {
@@ -358,11 +369,11 @@ impl Leader {
             !is_expired && if is_reachable { self.nodes.get(&voter).is_none_or(behind) } else { !is_pair };
         // A stall that the lease would survive is no reason for an exclusion.
         let blocked_max = BLOCKED_MAX.max(view.timing.lease);
+        // Only a majority of the others can confirm its expiry. Without one, an exclusion would never end.
+        let is_needed = || !is_expired && view.timeout.is_none() && !view.has_majority_without(voter);
         let blocked = self.blocked.entry(voter).or_default();
         if let Some(until) = blocked.excluded_until {
-            // Sending is not enough: the node may receive everything far too late.
-            let answers = view.lease.granted_at(voter).is_some_and(|sent| now.since(sent) < BLOCKED_MAX);
-            if now >= until && (is_expired || is_pair) && answers {
+            if view.answers(voter) && (now >= until && (is_expired || is_pair) || is_needed()) {
                 (blocked.excluded_until, blocked.since) = (None, None);
             }
             return false;
@@ -376,7 +387,7 @@ impl Leader {
             return false;
         }
         let waited = now.since(*blocked.since.get_or_insert(now));
-        if waited >= blocked_max && !view.plants.has(Plant::WaitsForEver) {
+        if waited >= blocked_max && !is_needed() && !view.plants.has(Plant::WaitsForEver) {
             blocked.excluded_until =
                 Some(now + EXCLUSION.times(1 << blocked.exclusions.min(EXCLUSION_DOUBLINGS_MAX)));
             blocked.exclusions += 1;
