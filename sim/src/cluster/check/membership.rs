@@ -151,8 +151,10 @@ impl Membership {
                 // Founders that it lists may also give it a majority again, before they have one of their own.
                 can_run(present - strangers, *voters)
                     || present.is_majority_of(*voters) && !((present - founders) & *voters).is_empty()
-                    // A node that was left running offers them its list, which they prefer to their file.
-                    || !(founders & *voters).is_empty() && !((hosts.running - founders) & *voters).is_empty()
+                    // During a change, a node that was left running may offer a list in which they await their vote.
+                    || self.is_changing
+                        && !(founders & *voters).is_empty()
+                        && !((hosts.running - founders) & *voters).is_empty()
             };
             // A daemon that has been part of a cluster need not follow a reloaded file, even before it has stored a list.
             let may_stay = |host: HostId| {

@@ -1,5 +1,6 @@
 //! What operators have asked for, and what they were answered: drains and moves.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use standin_core::cluster::{Cluster, Maintenance, Request};
@@ -8,6 +9,7 @@ use standin_core::time::Duration;
 
 use super::super::host;
 use super::super::settings::Layout;
+use super::placement::group_of;
 use crate::world::World;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
@@ -72,11 +74,18 @@ pub(super) struct Requests {
     hosts: Vec<Host>,
     open: Vec<Open>,
     pub(super) moves: Vec<Move>,
+    /// The addresses that those concerned. A move takes a whole group along, and outlasts that group.
+    moved: BTreeSet<IpAddr>,
 }
 
 impl Requests {
     pub(super) fn new(hosts: usize) -> Self {
-        Self { hosts: vec![Host::default(); hosts], open: Vec::new(), moves: Vec::new() }
+        Self {
+            hosts: vec![Host::default(); hosts],
+            open: Vec::new(),
+            moves: Vec::new(),
+            moved: BTreeSet::new(),
+        }
     }
 
     /// A new daemon is in no maintenance state, unless it starts drained.
@@ -133,6 +142,8 @@ impl Requests {
         let (kind, node, state, seconds) = match *request {
             Request::Move { address, node } => {
                 self.moves.push(Move { address, to: named(node)?, on, asked: world.now(), answer: None });
+                let machines = world.members().filter_map(|host| world.host(host).machine());
+                self.moved.extend(machines.flat_map(|it| group_of(it.config(), address)).chain([address]));
                 return Some(Subject::Move(self.moves.len() - 1));
             }
             Request::Drain { node, state, seconds, .. } => (DRAINS, node, state as usize, seconds),
@@ -211,6 +222,6 @@ impl Requests {
 
     /// Whether an operator has ever asked to move one of these addresses.
     pub(super) fn was_moved(&self, addresses: &[IpAddr]) -> bool {
-        self.moves.iter().any(|one| addresses.contains(&one.address))
+        addresses.iter().any(|address| self.moved.contains(address))
     }
 }

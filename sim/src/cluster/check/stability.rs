@@ -2,6 +2,7 @@
 //! its exit; and without `return-home` an address stays where it is, also when the other node of a pair boots unheard, or
 //! the two have been split.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::rc::Rc;
 
@@ -34,6 +35,8 @@ struct HostState {
     started: Moment,
     /// That daemon could not hear its partner at its start, and their link has changed so often since.
     deaf: Option<(Link, u32)>,
+    /// When that daemon last began to acquire each address.
+    acquired: BTreeMap<IpAddr, Moment>,
 }
 
 #[derive(Default)]
@@ -110,6 +113,8 @@ impl Stability {
                 && Rc::ptr_eq(&there.file, &it.file)
                 && seen.membership.counts(other)
                 && has_served(there.started)
+                // A late heartbeat of the partner's previous daemon may still claim what this node has acquired since.
+                && self.hosts[host.index()].acquired.get(&address).is_none_or(|at| *at <= there.started)
         });
         let was_split =
             self.reunion.served_since(host, address).zip(partner(seen, host)).is_some_and(|(from, other)| {
@@ -214,6 +219,12 @@ impl Rule for Stability {
             Notice::Releasing { address } => {
                 self.looked += 1;
                 self.releasing(seen, world, host, *address)
+            }
+            Notice::Acquiring { address, .. } => {
+                if let Some(state) = self.hosts.get_mut(host.index()) {
+                    state.acquired.insert(*address, world.now());
+                }
+                Ok(())
             }
             Notice::Stopping => {
                 let served = seen.addresses(world).filter(|(address, holders)| {

@@ -54,8 +54,8 @@ struct Standing {
     scripts_fail: bool,
     /// Interfaces on which the node could serve public addresses.
     could_serve_on: Vec<String>,
-    /// How many public addresses are in its file.
-    known: usize,
+    /// The public addresses in its file.
+    known: Vec<IpAddr>,
     /// Interfaces without a link, which its monitor scripts have not told it yet, and how many addresses each has.
     unaware_of: Vec<(String, usize)>,
 }
@@ -82,7 +82,8 @@ impl Standing {
             is_odd: machine.is_some_and(|machine| is_odd(cluster, machine)),
             calm,
             scripts_fail: there.scripts.have_fault(),
-            known: machine.map_or(0, |machine| machine.public_addresses().len()),
+            known: machine
+                .map_or_else(Vec::new, |machine| machine.public_addresses().map(|it| it.address).collect()),
             unaware_of: machine.map_or_else(Vec::new, |machine| unaware_of(world, host, machine)),
             could_serve_on: machine
                 .filter(|_| talks)
