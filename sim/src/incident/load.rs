@@ -66,11 +66,16 @@ pub(crate) struct Loaded<'a> {
 
 /// Whether another build has made this recording. Builds that do not know their commit differ by their sources alone.
 pub(super) fn other_build(header: &Header) -> Option<String> {
-    let commits_differ = header.version != VERSION && header.version.contains('(') && VERSION.contains('(');
-    (header.sources != SOURCES || commits_differ).then(|| {
+    (header.sources != SOURCES || commits_differ(&header.version, VERSION)).then(|| {
         let (version, sources) = (printable(&header.version), printable(&header.sources));
         format!("recorded by another build: {version} with sources {sources}, and this is {VERSION} with sources {SOURCES}")
     })
+}
+
+/// Whether two versions, such as `0.3.0 (a769c123e)`, name different commits. Either may abbreviate its commit.
+fn commits_differ(one: &str, other: &str) -> bool {
+    let (Some(one), Some(other)) = (one.strip_suffix(')'), other.strip_suffix(')')) else { return false };
+    !one.starts_with(other) && !other.starts_with(one)
 }
 
 /// Sorts the files' content. The first cluster in them is the one that is replayed.
@@ -193,5 +198,18 @@ fn other_cluster((known, one): &(Part<'_>, Player), (new, other): &(Part<'_>, Pl
     } else {
         (known.header.node == node && known.header.installation != new.header.installation)
             .then(|| format!("two different hosts have the address {node}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::commits_differ;
+
+    #[test]
+    fn an_abbreviated_commit_is_the_same_build() {
+        let (daemon, simulator) = ("0.3.0 (a769c123e)", "0.3.0 (a769c123e35461d355af8b555ab2272930880a63)");
+        assert!(!commits_differ(daemon, simulator) && !commits_differ(simulator, daemon));
+        assert!(!commits_differ(daemon, "0.3.0"));
+        assert!(commits_differ(simulator, "0.3.0 (908dc8540)"));
     }
 }
