@@ -147,6 +147,9 @@ fn a_partition_and_a_power_loss_are_recorded_collected_and_replayed() {
         "{scenario}"
     );
     drop(client);
+    for option in ["--html", "--into-scenario"] {
+        assert!(!replay(&file, &[option, "incident"]).ok() && fs::read(&file).unwrap() == bytes, "{option}");
+    }
     bad_files_are_replayed_as_far_as_valid(&bytes, &file.with_file_name("bad"));
 }
 

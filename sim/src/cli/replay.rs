@@ -48,6 +48,12 @@ impl Replay {
         if let Some(directory) = &self.each {
             return compare_each(directory);
         }
+        for output in self.html.iter().chain(&self.into_scenario) {
+            let Ok(target) = fs::canonicalize(output) else { continue };
+            if self.files.iter().any(|file| fs::canonicalize(file).is_ok_and(|file| file == target)) {
+                return Err(Refusal::file(output, "this would overwrite the recording"));
+            }
+        }
         let inputs = self.files.iter().map(|file| read(file)).collect::<Result<Vec<_>, _>>()?;
         let loaded = load(&inputs, self.other_build);
         loaded.problems.iter().for_each(|problem| eprintln!("error: {problem}"));

@@ -114,6 +114,20 @@ impl Incident<'_> {
         }) {
             out += "  For a host without a recording, downtime counts from its last heartbeat.\n";
         }
+        let unseen: Vec<_> = self
+            .all_hosts()
+            .filter(|host| {
+                let known = self.covered(*host).iter().chain(self.heard(*host)).map(|(_, to)| to).max();
+                known.is_none_or(|to| to.saturating_add(1_000_000) < self.end.0)
+            })
+            .collect();
+        if !unseen.is_empty() && outages.iter().any(|(_, it)| it.during.is_empty() && it.after.is_none()) {
+            let _ = writeln!(
+                out,
+                "  What is down at the end may be served by a host without a recording: {}.",
+                joined(&unseen)
+            );
+        }
         out + "\n" + &self.verdict() + "\n"
     }
 

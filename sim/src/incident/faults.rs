@@ -183,7 +183,8 @@ fn cuts(incident: &Incident<'_>, known: &[Fault], gap_max: u64) -> Vec<Fault> {
                 if !run.seen.config_at(run.clock.local(Moment(began))).nodes.contains(&node) {
                     continue;
                 }
-                let ended = if ended >= run.end().0 { u64::MAX } else { ended };
+                let ended =
+                    if ended < run.end().0 { ended } else { contact(incident, from, run.host, ended) };
                 links.push((began, ended, from, run.host));
                 // Without its recording, the way back is assumed to fail too.
                 links.extend((!covered.contains(began + gap_max)).then_some((began, ended, run.host, from)));
@@ -207,6 +208,15 @@ fn cuts(incident: &Incident<'_>, known: &[Fault], gap_max: u64) -> Vec<Fault> {
         .iter()
         .flat_map(|(began, ended, links)| cut_faults(*began, (*ended < u64::MAX).then_some(*ended), links))
         .collect()
+}
+
+/// When either host begins to hear the other again after a time. This ends a silence that outlasts its recording.
+fn contact(incident: &Incident<'_>, one: HostId, other: HostId, after: u64) -> u64 {
+    let heard = |by: HostId, of: HostId| {
+        let node = incident.hosts[of.index()].node;
+        incident.runs_of(by).flat_map(move |run| run.heard(node)).map(|(at, _)| at)
+    };
+    heard(one, other).chain(heard(other, one)).filter(|at| *at >= after).min().unwrap_or(u64::MAX)
 }
 
 /// One partition if the links are all those between two groups of hosts, else a cut for each pair.
