@@ -45,7 +45,7 @@ thread_local! {
 pub(crate) fn claim_resources(scheduling: bool, memory: bool, alternative: &str) {
     if scheduling && let Err(error) = enable_realtime() {
         tracing::warn!(
-            "no real-time scheduling, so a busy host can make this node look dead: {} (expected CAP_SYS_NICE{alternative})",
+            "no real-time scheduling, so a busy host can make this node look dead: {} (expected CAP_SYS_NICE and a control group that allows it{alternative})",
             error.desc()
         );
     }
