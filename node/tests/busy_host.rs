@@ -26,7 +26,9 @@ struct Programs(Vec<Process>);
 
 impl Programs {
     fn start() -> Self {
-        let start = |_| Process::start(Command::new("sh").args(["-c", "while :; do :; done"]));
+        // Each in a session of its own, as the daemons are: the kernel may share the processors by session first.
+        let script = "while kill -0 $PPID; do :; done";
+        let start = |_| Process::start(Command::new("setsid").args(["sh", "-c", script]));
         Self((0..PROGRAMS).map(start).collect())
     }
 
