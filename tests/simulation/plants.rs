@@ -52,15 +52,13 @@ fn every_plant_is_found<K: Kit>() {
 }
 
 #[test]
-#[ignore = "slow: minutes of seeds"]
-fn slow_every_planted_bug_is_found_within_its_seeds() {
+fn every_planted_bug_is_found_within_its_seeds() {
     assert_eq!(CtdbKit::PLANTS.len(), 35);
     every_plant_is_found::<CtdbKit>();
 }
 
 #[test]
-#[ignore = "slow: minutes of seeds"]
-fn slow_every_bug_planted_in_gossip_is_found_within_its_seeds() {
+fn every_bug_planted_in_gossip_is_found_within_its_seeds() {
     assert_eq!(GossipKit::PLANTS.len(), 22);
     every_plant_is_found::<GossipKit>();
 }
