@@ -13,6 +13,9 @@ use core::mem;
 use core::ops::Index;
 use core::slice;
 
+/// The most entries that a lookup scans instead of bisecting them.
+const SCANNED_MAX: usize = 8;
+
 /// A map ordered by its keys.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct SortedMap<K, V>(Vec<(K, V)>);
@@ -94,6 +97,19 @@ impl<K: Ord, V> SortedMap<K, V> {
         self.0.binary_search_by(|(one, _)| one.borrow().cmp(key))
     }
 
+    /// Where `key` is. Most maps have an entry for each of a few nodes, and equality is cheaper to test than order.
+    #[inline]
+    fn position<Q: Ord + ?Sized>(&self, key: &Q) -> Option<usize>
+    where
+        K: Borrow<Q>,
+    {
+        if self.len() <= SCANNED_MAX {
+            self.0.iter().position(|(one, _)| one.borrow() == key)
+        } else {
+            self.find(key).ok()
+        }
+    }
+
     /// The value of `key`.
     #[must_use]
     #[inline]
@@ -101,7 +117,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        self.find(key).ok().map(|at| &self.0[at].1)
+        self.position(key).map(|at| &self.0[at].1)
     }
 
     /// The value of `key`, to be changed.
@@ -110,7 +126,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        self.find(key).ok().map(|at| &mut self.0[at].1)
+        self.position(key).map(|at| &mut self.0[at].1)
     }
 
     /// Whether `key` has a value.

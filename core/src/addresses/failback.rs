@@ -59,7 +59,10 @@ impl Failback {
 
     /// This node does not lead, and so does not follow which nodes are eligible.
     pub(crate) fn forget_nodes(&mut self) {
-        self.eligible_since.clear();
+        // A follower gets here with every input.
+        if !self.eligible_since.is_empty() {
+            self.eligible_since.clear();
+        }
         self.sets.values_mut().for_each(|set| set.eligible_since.clear());
     }
 

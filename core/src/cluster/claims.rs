@@ -377,11 +377,11 @@ impl Claims {
             .for_each(|address| self.kill(cx, address));
     }
 
-    pub(super) fn take_changes(&mut self) -> Changes {
-        Changes {
+    pub(super) fn take_changes(&mut self) -> Option<Changes> {
+        (self.failures_changed || !self.changed.is_empty()).then(|| Changes {
             addresses: core::mem::take(&mut self.changed),
             failures: core::mem::take(&mut self.failures_changed),
-        }
+        })
     }
 
     /// The addresses that are left to other nodes.

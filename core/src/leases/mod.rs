@@ -251,7 +251,7 @@ impl Leases {
     /// When this node's lease ends; `None` if it has none.
     #[must_use]
     pub fn lease_end(&self) -> Option<Instant> {
-        self.lease.end(self.grants_needed(Instant::START), self.timing.lease).filter(|_| self.lease.is_held())
+        self.lease.is_held().then(|| self.lease.end(self.grants_needed(Instant::START), self.timing.lease))?
     }
 
     /// Whether a node is this one, or has an unexpired grant from it.
@@ -405,13 +405,19 @@ impl Leases {
             return usize::MAX;
         }
         let others = self.voters.quorum() - 1;
-        if !self.plants.has(Plant::LivingMajority) {
-            return others;
+        if self.plants.has(Plant::LivingMajority) {
+            others.min(self.recently_live(now).max(1))
+        } else {
+            others
         }
+    }
+
+    /// How many voters have been given a grant within half a lease. Only a planted bug asks.
+    #[cold]
+    fn recently_live(&self, now: Instant) -> usize {
         let recent =
             |expiry: Instant| expiry.since(now) + Duration(self.timing.lease.0 / 2) > self.timing.requested();
-        let living = self.voters().iter().filter(|voter| self.grants.expiry(**voter).is_some_and(recent));
-        others.min(living.count().max(1))
+        self.voters().iter().filter(|voter| self.grants.expiry(**voter).is_some_and(recent)).count()
     }
 
     /// Whether this node must not grant, vote, campaign or confirm an expiry yet.

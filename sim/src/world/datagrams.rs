@@ -30,10 +30,10 @@ pub enum DatagramFault {
 
 /// A datagram under way.
 #[derive(Clone, Debug)]
-pub(super) struct InFlight {
+pub(crate) struct InFlight {
     to: HostId,
     on: SocketAddr,
-    datagram: Datagram,
+    pub(super) datagram: Datagram,
 }
 
 /// The socket from which a daemon sends to `to`.
@@ -164,8 +164,8 @@ impl<M: Machine> World<M> {
     }
 
     /// A datagram arrives, if its socket is still there.
-    pub(super) fn datagram_arrives(&mut self, flight: InFlight) {
-        let InFlight { to, on, datagram } = flight;
+    pub(super) fn datagram_arrives(&mut self, flight: Box<InFlight>) {
+        let InFlight { to, on, ref datagram } = *flight;
         let there = &self.hosts[to.index()];
         let takes = |machine: &M| {
             let is_its_path =
@@ -182,12 +182,12 @@ impl<M: Machine> World<M> {
             _ if !there.kernel.usable(on.ip()) => "the receiver has no link",
             Some(process) if process.inbox.len() >= UNREAD_MAX => "the receiver's queue is full",
             Some(process) if takes(&process.machine) => {
-                return self.deliver(to, QueuedInput::Datagram(Box::new(datagram)));
+                return self.deliver(to, QueuedInput::Datagram(flight));
             }
             _ => "no daemon listens",
         };
         if self.now >= self.log_from {
-            self.log_datagram(to, &datagram, Some(why));
+            self.log_datagram(to, datagram, Some(why));
         }
     }
 }

@@ -147,7 +147,8 @@ impl<M: Machine> World<M> {
                 }
                 return self.dispatch(host, true, |machine, now, out| machine.handle(now, Input::Wake, out));
             }
-            QueuedInput::Datagram(datagram) => {
+            QueuedInput::Datagram(flight) => {
+                let datagram = flight.datagram;
                 if self.now >= self.log_from {
                     self.log_datagram(host, &datagram, None);
                 }

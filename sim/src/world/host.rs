@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 
 use standin_core::host::{Done, Fact};
-use standin_core::machine::{Datagram, Endpoint, JobId, LinkId, LinkInput, Machine, PortId, Why};
+use standin_core::machine::{Endpoint, JobId, LinkId, LinkInput, Machine, PortId, Why};
 use standin_core::time::{Duration, Instant};
 
 use super::disk::Disk;
@@ -335,7 +335,7 @@ pub(super) enum QueuedInput<M: Machine> {
     /// An `M::Fact`.
     OwnFact(Attachment),
     Order(Box<M::Order>),
-    Datagram(Box<Datagram>),
+    Datagram(Box<super::datagrams::InFlight>),
 }
 
 impl<M: Machine> QueuedInput<M> {

@@ -462,7 +462,7 @@ impl<M: Machine> World<M> {
             Event::Prober => self.prober_due(),
             Event::InterfaceReturns { host, net } => self.interface_returns(host, net),
             Event::FlapToggles { serial } => self.toggle_flap(serial),
-            Event::Datagram(flight) => self.datagram_arrives(*flight),
+            Event::Datagram(flight) => self.datagram_arrives(flight),
             Event::Guard { host, serial } => self.guard_due(host, serial),
             Event::Kernel { host } => self.kernel_due(host),
             Event::Renewal { host } => self.renewal_due(host),

@@ -105,7 +105,7 @@ impl Node {
         let is_free =
             |address| !is_apart && self.peers.iter().all(|(_, peer)| !peer.lists.holds.contains(&address));
         self.claims.poll(cx, lease, is_free);
-        let changes = self.claims.take_changes();
+        let Some(changes) = self.claims.take_changes() else { return };
         changes.addresses.into_iter().for_each(|address| self.publish_claim(cx, address));
         if changes.failures {
             self.own.mark_offers();

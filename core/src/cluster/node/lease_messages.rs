@@ -91,7 +91,8 @@ impl Node {
         datagram::put_counter(&mut bytes, self.serials.counter());
         if matches!(message, Message::Heartbeat { .. }) {
             let founded = self.quorum.membership.advertisement().founded;
-            let mut trailer = self.own.state().trailer(now, founded).to_vec();
+            let mut trailer = Vec::with_capacity(u8::MAX.into());
+            trailer.extend(self.own.state().trailer(now, founded));
             self.pausing.advertise(now, &mut trailer);
             self.pace.limit.advertised().put(&mut trailer);
             datagram::finish(&mut bytes, &trailer);

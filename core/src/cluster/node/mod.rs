@@ -429,6 +429,9 @@ impl Node {
 
     /// Carries out what the leases and the membership have asked for, and follows a new list of nodes.
     fn apply_lease_effects(&mut self, cx: &mut Context<'_>) {
+        if self.quorum.effects.is_empty() {
+            return self.follow_node_list(cx);
+        }
         let mut effects = core::mem::take(&mut self.quorum.effects);
         for effect in effects.drain(..) {
             match effect {
