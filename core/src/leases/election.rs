@@ -8,7 +8,7 @@ use super::leader::Leader;
 use super::message::{Message, Report, Term};
 use super::relative::{Renumber, Shift};
 use super::timing::{VOTE_VALIDITY, with_drift};
-use super::{Effect, Leases, Member};
+use super::{Effect, Leases, Member, Plant};
 use crate::time::{Duration, Instant};
 
 /// The delay between two nodes' turns to campaign: longer than a message takes.
@@ -183,7 +183,8 @@ impl Leases {
             // Send the current term, so that the candidate tries a later one.
             return self.reply(from, 0, 0, out);
         }
-        if from == self.term().leader && !self.is_leaderless(now) {
+        let is_supposed_leader = from == self.term().leader && !self.is_leaderless(now);
+        if is_supposed_leader && !self.plants.has(Plant::CandidateCountsAsLeader) {
             // A leader does not campaign: it has lost the election of that term, or its resignation was lost. It still
             // gets the first try.
             self.election.vacate();
@@ -199,7 +200,7 @@ impl Leases {
             || self.is_quarantined(now)
             || self.voters_are_changing(now)
             || now < self.election.vote_expiry
-            || !self.is_leaderless(now)
+            || !is_supposed_leader && !self.is_leaderless(now)
         {
             return;
         }

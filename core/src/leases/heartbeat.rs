@@ -137,7 +137,7 @@ impl Leases {
             self.quarantine.stop_deferring();
         }
         let hears_me = self.me.0 >= Members::MAX || report.hears.contains(self.me);
-        if self.voters.one_suffices() {
+        if self.voters.one_suffices() && !self.is_overtaken(now, from, (report.life, number)) {
             self.pair.partner_requests = requested;
             self.resolve_pair_conflict(now, (number, &report), from_leading_partner && !hears_me, out);
         }
@@ -216,8 +216,18 @@ impl Leases {
             (known.leased, known.word) == (report.leased, report.word)
                 && (known.digest == report.digest || known.lists().same_placement_inputs(report.lists()))
         });
+        let missed_restart = report.leased && known.is_some_and(|known| known.life != report.life);
         if known != Some(&report) {
             self.peers.set_report(from, report);
+        }
+        if missed_restart
+            && self.lapses.can_be_undone()
+            && !self.plants.has(Plant::PlacementOutlivesRestart)
+            && let Some(leader) = self.election.as_leader_mut()
+        {
+            // The placement was made for an earlier daemon, whose successor may be drained or unhealthy.
+            leader.clear_goal();
+            self.offers_changed += 1;
         }
         self.offers_changed += u64::from(!same_placement);
         if is_news {

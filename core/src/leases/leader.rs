@@ -1,15 +1,13 @@
 //! The leader's state. It assigns an address only once it knows that no other node has it.
-//!
-//! No node can block it for ever. If a node reaches others but not the leader, leadership moves to a better connected
-//! node. If there is none, or if a node does not accept its assignment, that node is excluded until its lease has
-//! expired.
 
+mod blocking;
 mod relative;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use self::blocking::{Blocked, UNREACHABLE_MAX};
 use super::grants::Grants;
 use super::members::Members;
 use super::message::{Addresses, Message, Report, Term};
@@ -27,13 +25,6 @@ const ASSIGNMENT_RESEND: Duration = Duration::from_millis(50);
 const QUERY_INTERVAL: Duration = Duration::from_millis(250);
 const _: () =
     assert!(QUERY_INTERVAL.0 > CONFIRMATION_VALIDITY.0 * 105 / 100 + Timing::NORMAL.heartbeat.0 * 12 / 10);
-/// How long a node may be reachable only by others before the leader looks for a successor.
-const UNREACHABLE_MAX: Duration = Duration::from_millis(300);
-/// How long a node may fail to report or to accept its assignment before it is excluded.
-const BLOCKED_MAX: Duration = Duration::from_secs(1);
-/// The minimum length of a node's first exclusion. It doubles each time.
-const EXCLUSION: Duration = Duration::from_secs(1);
-const EXCLUSION_DOUBLINGS_MAX: u32 = 6;
 
 /// What the leader knows of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -75,16 +66,6 @@ struct ExpiryQuery {
     confirmed_by: BTreeSet<Member>,
 }
 
-/// Tracks a node that blocks progress.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-struct Blocked {
-    since: Option<Instant>,
-    /// The earliest end of its exclusion, which also lasts until its lease has expired.
-    excluded_until: Option<Instant>,
-    exclusions: u32,
-}
-
 /// The rest of the node's state, as one round of the leader needs it.
 pub(super) struct View<'a> {
     pub(super) now: Instant,
@@ -106,26 +87,6 @@ pub(super) struct View<'a> {
 impl View<'_> {
     fn reaches(&self, member: Member) -> bool {
         member == self.me || self.grants.is_active(self.now, member)
-    }
-
-    /// Whether a node has granted a recent heartbeat. Sending is not enough: it may receive everything far too late.
-    fn answers(&self, member: Member) -> bool {
-        member == self.me
-            || self.lease.granted_at(member).is_some_and(|sent| self.now.since(sent) < BLOCKED_MAX)
-    }
-
-    fn has_majority_without(&self, member: Member) -> bool {
-        let others = self.voters.iter().filter(|voter| **voter != member && self.answers(**voter));
-        others.count() > self.voters.len() / 2
-    }
-
-    /// A lease holder that reaches the `unreachable` node, and more nodes than the leader does.
-    fn better_leader(&self, unreachable: Member) -> Option<Member> {
-        let able = |(member, report): &(&Member, &Report)| {
-            self.reaches(**member) && report.leased && report.reaches.contains(unreachable)
-        };
-        let best = self.peers.reports().iter().filter(able).max_by_key(|(_, report)| report.reaches.len())?;
-        (best.1.reaches.len() > self.reaches.len()).then_some(*best.0)
     }
 }
 
@@ -203,12 +164,6 @@ impl Leader {
         self.replan = true;
     }
 
-    /// The nodes that nobody may grant to.
-    pub(super) fn excluded(&self) -> Members {
-        let excluded = self.blocked.iter().filter(|(_, blocked)| blocked.excluded_until.is_some());
-        excluded.map(|(member, _)| *member).collect()
-    }
-
     /// Records a node's report, and returns whether it changed anything. An assignment counts as held until a later one
     /// is acknowledged.
     pub(super) fn record_report(&mut self, from: Member, report: &Report) -> bool {
@@ -227,10 +182,8 @@ impl Leader {
             return false;
         }
         let resuming = self.undoes_lapses && report.is_resuming();
-        let missed_restart = report.leased && known.is_some_and(|node| node.incarnation != Some(report.life));
-        if resuming && !known.is_some_and(|node| node.resuming) || self.undoes_lapses && missed_restart {
-            // The placement was made without this node, and would make it release what it has kept. Or it was made for an
-            // earlier daemon, whose successor may be drained or unhealthy.
+        if resuming && !known.is_some_and(|node| node.resuming) {
+            // The placement was made without this node, and would make it release what it has kept.
             self.goal_outdated |= self.goal.take().is_some();
         }
         self.assignments.retain(|(member, incarnation), _| *member != from || *incarnation >= report.life);
@@ -350,49 +303,6 @@ impl Leader {
         }
         self.send_assignments(view, out);
         None
-    }
-
-    /// Tracks how long a node has blocked progress, and excludes it if that is too long. Returns whether it has been
-    /// unreachable for long enough to look for a better leader.
-    fn track_blocking(&mut self, view: &View<'_>, voter: Member) -> bool {
-        let (now, is_reachable, is_expired) = (view.now, view.reaches(voter), self.is_expired(voter));
-        let behind = |node: &NodeRecord| {
-            let assignments =
-                node.incarnation.and_then(|incarnation| self.assignments.get(&(voter, incarnation)));
-            node.leased
-                && assignments
-                    .is_some_and(|assignments| assignments.iter().any(|(number, _)| *number > node.accepted))
-        };
-        // The lease of a pair's node needs no grants, so an exclusion does not end it.
-        let is_pair = view.timeout.is_some() && !view.plants.has(Plant::PartnerStaysExcluded);
-        let blocks =
-            !is_expired && if is_reachable { self.nodes.get(&voter).is_none_or(behind) } else { !is_pair };
-        // A stall that the lease would survive is no reason for an exclusion.
-        let blocked_max = BLOCKED_MAX.max(view.timing.lease);
-        // Only a majority of the others can confirm its expiry. Without one, an exclusion would never end.
-        let is_needed = || !is_expired && view.timeout.is_none() && !view.has_majority_without(voter);
-        let blocked = self.blocked.entry(voter).or_default();
-        if let Some(until) = blocked.excluded_until {
-            if view.answers(voter) && (now >= until && (is_expired || is_pair) || is_needed()) {
-                (blocked.excluded_until, blocked.since) = (None, None);
-            }
-            return false;
-        }
-        if is_expired && !is_reachable && view.better_leader(voter).is_some() {
-            // The voter is back but out of this node's reach, and may be the only one that can serve some address.
-            return now.since(*blocked.since.get_or_insert(now)) >= BLOCKED_MAX;
-        }
-        if !blocks {
-            blocked.since = None;
-            return false;
-        }
-        let waited = now.since(*blocked.since.get_or_insert(now));
-        if waited >= blocked_max && !is_needed() && !view.plants.has(Plant::WaitsForEver) {
-            blocked.excluded_until =
-                Some(now + EXCLUSION.times(1 << blocked.exclusions.min(EXCLUSION_DOUBLINGS_MAX)));
-            blocked.exclusions += 1;
-        }
-        !is_reachable && waited >= view.timing.lengthened(UNREACHABLE_MAX)
     }
 
     /// Computes the assignments if necessary, and sends those that are not acknowledged. Until all voters have reported
@@ -536,7 +446,11 @@ impl Leader {
         let Some(query) = self.queries.get_mut(&of) else { return };
         let mut resend = view.timing.shortened(QUERY_RESEND);
         // A query that overtakes a death notice gets no answer, and nothing else delays this failover.
-        if view.grants.is_dead(of) && query.validity == first && query.sent <= query.started_at {
+        if view.grants.is_dead(of)
+            && query.validity == first
+            && query.sent <= query.started_at
+            && !view.plants.has(Plant::EarlyQueryWaits)
+        {
             resend = Duration(resend.0 / 6);
             self.due = self.due.min(now + resend);
         }

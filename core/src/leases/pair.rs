@@ -49,6 +49,14 @@ impl Leases {
         }
     }
 
+    /// Whether a later heartbeat than this one has a running grant. A stream delivers what was sent during a partition long
+    /// after datagrams have begun to pass again.
+    pub(super) fn is_overtaken(&self, now: Instant, partner: Member, heartbeat: (u64, u64)) -> bool {
+        self.grants.is_active(now, partner)
+            && heartbeat < (self.grants.incarnation(partner), self.grants.number(partner))
+            && !self.plants.has(Plant::PairYieldsToStaleHeartbeat)
+    }
+
     /// Releases all addresses if the partner holds some of them too and has the better claim. `number` is that of its
     /// heartbeat; `deaf_leader` means that it leads and does not hear this node.
     pub(super) fn resolve_pair_conflict(

@@ -134,4 +134,18 @@ plants! {
     NoticeBeforeFence "notice-before-fence",
     /// A node that restarts with a shorter timing does not wait out the long grants that it has given.
     LongGrantsAreForgotten "long-grants-are-forgotten",
+    /// The leader excludes a node although no majority is left to confirm the end of its lease.
+    NeededNodeIsExcluded "needed-node-is-excluded",
+    /// The candidate of the latest term counts as its leader, even while it campaigns again.
+    CandidateCountsAsLeader "candidate-counts-as-leader",
+    /// A leader that has missed a node's restart gives the new daemon the addresses that it planned for the old one.
+    PlacementOutlivesRestart "placement-outlives-restart",
+    /// An expiry query that has overtaken a death notice is repeated only after the usual interval.
+    EarlyQueryWaits "early-query-waits",
+    /// A node keeps an uncommitted first list that half of its voters have abandoned.
+    AbandonedListIsKept "abandoned-list-is-kept",
+    /// A removed node prefers its superseded list to that of a cluster which needs its vote.
+    RemovedNodeKeepsItsList "removed-node-keeps-its-list",
+    /// A node of a pair yields to a delayed heartbeat from a partition that has healed.
+    PairYieldsToStaleHeartbeat "pair-yields-to-stale-heartbeat",
 }

@@ -66,6 +66,8 @@ pub(super) struct Files {
     pub(super) saved_list: Option<Vec<u8>>,
     /// How often the stored node list was deleted or replaced by hand.
     pub(super) list_replacements: u32,
+    /// The list that was last deleted or replaced, with the number of daemon starts until then.
+    pub(super) replaced_list: Option<(u32, NodeList)>,
     /// The last serial that a daemon has begun to store.
     pub(super) serial_written: Option<String>,
     /// Where each address went last, according to the history of moves.
@@ -189,6 +191,12 @@ pub(super) fn status(world: &World<Cluster>, host: HostId) -> Option<Status> {
 pub(super) fn stored_list(world: &World<Cluster>, host: HostId) -> Option<NodeList> {
     let bytes = world.host(host).disk.read(NODE_LIST).ok()?;
     node_list_file::parse(std::str::from_utf8(bytes).ok()?).ok()
+}
+
+/// The list that was deleted or replaced under a host's present daemon, which uses it until it stores another.
+pub(super) fn replaced_list(world: &World<Cluster>, host: HostId) -> Option<&NodeList> {
+    let (starts, list) = files(world, host).replaced_list.as_ref()?;
+    (*starts == world.host(host).lives).then_some(list)
 }
 
 /// Whether a disk has the mark of a persistent drain.
@@ -372,6 +380,10 @@ impl HostModel<Cluster> for Layout {
             }
             Job::WriteSerial(ref text) => {
                 files_mut(world, host).serial_written = Some(text.clone());
+                return Some(what);
+            }
+            Job::WriteNodeList(_) => {
+                files_mut(world, host).replaced_list = None;
                 return Some(what);
             }
             Job::ActivateConfig => None,

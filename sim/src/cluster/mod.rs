@@ -135,6 +135,13 @@ impl Kit for ClusterKit {
         (Plant::LeaseRevives.name(), 200),
         (Plant::NoticeBeforeFence.name(), 2_000),
         (Plant::LongGrantsAreForgotten.name(), 2_000),
+        (Plant::NeededNodeIsExcluded.name(), 2_000),
+        (Plant::CandidateCountsAsLeader.name(), 2_000),
+        (Plant::PlacementOutlivesRestart.name(), 2_000),
+        (Plant::EarlyQueryWaits.name(), 2_000),
+        (Plant::AbandonedListIsKept.name(), 2_000),
+        (Plant::RemovedNodeKeepsItsList.name(), 2_000),
+        (Plant::PairYieldsToStaleHeartbeat.name(), 2_000),
     ];
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {

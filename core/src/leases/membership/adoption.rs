@@ -82,9 +82,9 @@ impl Membership {
         let rank = |list: &NodeList, leased: bool| {
             (leased, list.matches(&self.configured), is_settled(list), list.identity.map(Reverse))
         };
+        let agrees = |node: &IpAddr| self.digest_of(now, *node) == Some(self.configured_digest);
         // If no list names the configured nodes and none has a majority, one must give way.
         let is_stuck = || {
-            let agrees = |node: &IpAddr| self.digest_of(now, *node) == Some(self.configured_digest);
             let answers = |node: &IpAddr| self.answers.contains_key(node) && self.peer(now, *node).is_none();
             !has_lease
                 && self.configured.iter().all(|node| agrees(node) || answers(node))
@@ -93,7 +93,14 @@ impl Membership {
                 && !leases.plants.has(Plant::StuckListsWait)
         };
         let joins = own.is_some() && name != self.name && (is_configured || is_stuck());
-        (joins && rank(list, sender_has_lease) > rank(&self.list, has_lease)).then_some(Adoption::Foreign)
+        // No other node can adopt a removed node's list. But it sends no heartbeats, so nobody warns it of a cluster that
+        // serves: only the heartbeats of all configured nodes rule that out.
+        let is_idle = |node: &IpAddr| agrees(node) && self.peer(now, *node).is_none_or(|peer| !peer.leased);
+        let is_superseded = self.is_removed()
+            && self.configured.iter().all(is_idle)
+            && !leases.plants.has(Plant::RemovedNodeKeepsItsList);
+        let ranks_higher = rank(list, sender_has_lease) > rank(&self.list, has_lease);
+        (joins && (ranks_higher || is_superseded && is_stuck())).then_some(Adoption::Foreign)
     }
 
     /// Whether a node without a committed list goes over to the nodes of its changed configuration.
@@ -121,7 +128,9 @@ impl Membership {
         let voters = self.list.voters().count();
         let kept = self.list.voter_addresses().filter(|voter| self.configured.contains(voter)).count();
         let differs_by_one = voters + self.configured.len() == 2 * kept + 1 && kept > 2;
-        let follows = gone_over > voters / 2 || differs_by_one && gone_over > 0 && self.majority_agrees(now);
+        let is_abandoned =
+            2 * gone_over >= voters + usize::from(leases.plants.has(Plant::AbandonedListIsKept));
+        let follows = is_abandoned || differs_by_one && gone_over > 0 && self.majority_agrees(now);
         (is_idle && follows).then_some(Adoption::Foreign)
     }
 

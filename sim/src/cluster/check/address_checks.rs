@@ -104,7 +104,8 @@ pub(super) fn check_holder(
         }
     }
     // A node may have to wait after it has become eligible, but not after a weighted check has changed.
-    let waited = before(from, file.return_home_after).filter(|waited| seen.agreed(*waited).is_some());
+    let waited = before(from, file.return_home_after)
+        .filter(|waited| seen.agreed(*waited).is_some() && seen.membership.was_settled(*waited));
     let Some(waited) = waited.filter(|_| demands.preempt && !seen.requests.was_moved(&demands.group)) else {
         return Ok(());
     };

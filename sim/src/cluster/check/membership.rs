@@ -69,6 +69,8 @@ pub(super) struct Membership {
     is_changing: bool,
     /// When `possible` last grew.
     grown: Moment,
+    /// When the last change was surely complete.
+    completed: Moment,
 }
 
 impl Membership {
@@ -339,6 +341,7 @@ impl Membership {
                     .for_each(|host| self.hosts[host.index()].is_foreign = true);
             }
             self.retire(nodes, concerned & nodes, had_rival);
+            self.completed = hosts.now;
         }
         if self.settled() != Some(nodes) || !concerned.is_majority_of(nodes) || !have_agreed(hosts.reaction())
         {
@@ -360,6 +363,11 @@ impl Membership {
     /// The voters, unless a change may be under way.
     pub(super) fn settled(&self) -> Option<HostSet> {
         (self.possible.len() == 1 && !self.has_rival).then(|| self.possible[0])
+    }
+
+    /// Whether no node may have got its vote since `from`. Addresses fail back to it only some time after that.
+    pub(super) fn was_settled(&self, from: Moment) -> bool {
+        self.settled().is_some() && self.completed <= from
     }
 
     /// Whether the voters have been the same throughout the run, so that every node has kept its number.

@@ -175,7 +175,9 @@ fn have_met(seen: &Observer, world: &World<Cluster>, [one, other]: [HostId; 2], 
             && nodes.value.contains(named)
             && seen.hosts.get(host).disk_fails.was(false, from)
             && host::stored_list(world, host)
-                .is_none_or(|list| list.find(seen.layout.address(named)).is_some())
+                .iter()
+                .chain(host::replaced_list(world, host))
+                .all(|list| list.find(seen.layout.address(named)).is_some())
     };
     let steady = seen.hosts.steady(from);
     steady.contains(one)

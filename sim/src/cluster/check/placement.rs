@@ -94,7 +94,7 @@ impl Placement {
         let Some((_, file)) = seen.calm(from).filter(|(_, file)| file.return_home) else { return Ok(()) };
         let Some(from) = before(from, file.return_home_after) else { return Ok(()) };
         let Some((nodes, _)) = seen.calm(from) else { return Ok(()) };
-        if seen.may_be_paused(nodes, from) {
+        if seen.may_be_paused(nodes, from) || !seen.membership.was_settled(from) {
             return Ok(());
         }
         for one in file.addresses.iter().filter(|one| !one.prefer.is_empty()) {

@@ -67,6 +67,28 @@ fn voters_are_gone(seen: &Observer, world: &World<Cluster>, file: &Config) -> bo
     lists.peek().is_some() && lists.all(lacks_majority)
 }
 
+/// Whether only hosts that the file does not name have the current list, and its unfinished change lacks a majority without
+/// hosts that have lost theirs. By the manual, those do not count.
+fn change_is_stranded(seen: &Observer, world: &World<Cluster>, file: &Config) -> bool {
+    let stored = |node: IpAddr| host::stored_list(world, seen.layout.host_at(node)?);
+    let unnamed = seen.layout.hosts.iter().filter(|host| !file.nodes.contains(host));
+    let is_unserved = file.addresses.iter().all(|one| world.public_holders(one.address).next().is_none());
+    let latest = unnamed.filter_map(|host| stored(*host)).max_by_key(|list| list.made);
+    latest.filter(|_| is_unserved).is_some_and(|list| {
+        let voters = || list.iter().filter(|(_, entry)| entry.votes).map(|(_, entry)| entry.address);
+        let has_no_say = |node: &IpAddr| {
+            stored(*node).is_none_or(|own| {
+                own.is_of_same_cluster(&list) && own.made < list.made && list.find(*node).is_none()
+            })
+        };
+        let founders = file.nodes.iter().filter(|node| stored(**node).is_none()).count();
+        list.iter().any(|(_, entry)| !entry.votes || !entry.stays)
+            && file.nodes.iter().all(has_no_say)
+            && founders <= if file.nodes.len() == 2 { 0 } else { file.nodes.len() / 2 }
+            && voters().filter_map(stored).count() <= voters().count() / 2
+    })
+}
+
 fn check_nodes(world: &World<Cluster>, host: HostId, file: &Config) -> Verdict {
     let nodes = host::status(world, host).map(|status| status.nodes).unwrap_or_default();
     let shown: BTreeSet<_> = nodes.iter().filter(|node| node.votes).map(|node| node.address).collect();
@@ -101,7 +123,10 @@ impl Rule for Recovery {
     fn healed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
         for host in world.members() {
             let file = &host::files(world, host).config;
-            if file.nodes.contains(&seen.layout.address(host)) && !voters_are_gone(seen, world, file) {
+            if file.nodes.contains(&seen.layout.address(host))
+                && !voters_are_gone(seen, world, file)
+                && !change_is_stranded(seen, world, file)
+            {
                 self.check_addresses(seen, world, host, file)?;
                 if !rival_serves(seen, world, file) {
                     check_nodes(world, host, file)?;

@@ -3,7 +3,7 @@
 use standin_core::rng::Rng;
 
 use super::script::Script;
-use super::{lost_lists, maintenance, membership, operations, serials, timings};
+use super::{leaders, lost_lists, maintenance, membership, operations, serials, timings};
 
 const STREAM: u64 = 68;
 
@@ -31,13 +31,27 @@ const ALL: [Row; 12] = [
     ("pause-moves", 3, |it| !it.config().checks.is_empty(), maintenance::pause),
 ];
 
+/// Rows for certain sizes of clusters. They take their share only where they are possible. More than 22 for four
+/// nodes would change seed 42, which the manual shows.
+const BY_SIZE: [Row; 9] = [
+    (leaders::EXCLUDE, 20, |it| it.nodes.len() == 5, leaders::exclude_node),
+    (leaders::SLOW_CANDIDATE, 7, |it| it.nodes.len() == 4, leaders::slow_candidate),
+    (leaders::MISS_RESTART, 3, |it| it.nodes.len() == 3, leaders::miss_restart),
+    (leaders::LATE_STREAM, 20, |it| it.nodes.len() == 2, leaders::late_stream),
+    (lost_lists::ABANDON, 7, |it| it.nodes.len() > 3, lost_lists::abandon_first_list),
+    (lost_lists::NEED_REMOVED, 2, |it| it.nodes.len() == 3, lost_lists::need_removed_node),
+    (timings::KILL, 8, |it| matches!(it.nodes.len(), 3 | 4), timings::kill_in_turn),
+    ("restart-in-the-past", 10, |it| it.nodes.len() == 3, operations::restart_in_the_past),
+    ("mix-fences", 8, |it| it.nodes.len() == 2, operations::mix_fences),
+];
+
 /// Perhaps begins a run with one of the sequences; always if no other is wanted.
 pub(super) fn draw(it: &mut Script<'_>, seed: u64, wanted: &[&str]) {
     let mut rng = Rng::new(seed, STREAM);
     let mut left = rng.below(100);
-    let drawn = ALL.iter().find(|(_, share, ..)| left.checked_sub(*share).map(|rest| left = rest).is_none());
-    let Some((name, _, is_possible, write)) = ALL.iter().find(|(name, ..)| wanted == [*name]).or(drawn)
-    else {
+    let rows = || ALL.iter().chain(BY_SIZE.iter().filter(|(_, _, is_possible, _)| is_possible(it)));
+    let drawn = rows().find(|(_, share, ..)| left.checked_sub(*share).map(|rest| left = rest).is_none());
+    let Some((name, _, is_possible, write)) = rows().find(|(name, ..)| wanted == [*name]).or(drawn) else {
         return;
     };
     if wanted.contains(name) && it.nodes.len() > 1 && is_possible(it) {

@@ -1,6 +1,10 @@
 //! Sequences that leave hosts with node lists that contradict each other.
 
 use super::script::{Script, without};
+use crate::world::ids::HostId;
+
+pub(super) const ABANDON: &str = "abandon-first-list";
+pub(super) const NEED_REMOVED: &str = "need-removed-node";
 
 /// All nodes are replaced while one is down. It is then added again, together with another old host that has lost its list.
 pub(super) fn replace_all(it: &mut Script<'_>) {
@@ -48,12 +52,7 @@ pub(super) fn found_pair_twice(it: &mut Script<'_>) {
     it.wait(1_500, 3_500);
     it.say(&format!("crash {}", pair[0]));
     let nodes = [pair[0], pair[1], third];
-    let file = it.naming(&nodes);
-    for host in nodes {
-        it.edit(host, &file, Some("sighup"));
-        it.boot(host);
-    }
-    it.rest();
+    restart_with(it, &nodes);
     (it.former_nodes, it.nodes) = (pair, nodes.to_vec());
 }
 
@@ -78,4 +77,49 @@ pub(super) fn swap_partner(it: &mut Script<'_>) {
     it.roll_out(&[stays, new], &file);
     it.wait(2_000, 5_000);
     it.say(&format!("stop {new}"));
+}
+
+/// Two nodes lose their lists, and one crashes as it founds a pair with the other. Both then start with a file that names a
+/// third node too.
+pub(super) fn abandon_first_list(it: &mut Script<'_>) {
+    let old = it.nodes.clone();
+    let nodes = it.some(&old, 3, 3);
+    it.each("crash", &old);
+    it.each("delete-node-list", &nodes[..2]);
+    found_pair(it, [nodes[0], nodes[1]], (740, 850));
+    restart_with(it, &nodes);
+    (it.former_nodes, it.nodes) = (old, nodes);
+}
+
+/// One of three nodes learns late that it was removed. The others then lose their lists, and one of them founds a pair with it.
+pub(super) fn need_removed_node(it: &mut Script<'_>) {
+    let (nodes, removed) = (it.nodes.clone(), it.node());
+    let rest = without(&nodes, &[removed]);
+    it.during(&format!("crash {removed}"), |it| {
+        it.roll_out(&rest, &it.naming(&rest));
+        it.wait(2_500, 4_000);
+    });
+    it.wait(200, 1_000);
+    it.each("crash", &rest);
+    it.each("delete-node-list", &rest);
+    found_pair(it, [rest[0], removed], (1_200, 2_500));
+    restart_with(it, &nodes);
+}
+
+/// The first of two hosts starts with a file that names them, and crashes after so many milliseconds.
+fn found_pair(it: &mut Script<'_>, pair: [HostId; 2], (least, most): (u64, u64)) {
+    it.edit(pair[0], &it.naming(&pair), None);
+    it.boot(pair[0]);
+    it.wait(least, most);
+    it.say(&format!("crash {}", pair[0]));
+}
+
+/// These hosts get a file that names them, and start or reload.
+fn restart_with(it: &mut Script<'_>, nodes: &[HostId]) {
+    let file = it.naming(nodes);
+    for &host in nodes {
+        it.edit(host, &file, Some("sighup"));
+        it.boot(host);
+    }
+    it.rest();
 }

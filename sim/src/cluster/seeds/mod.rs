@@ -9,6 +9,7 @@ mod clients;
 mod families;
 mod first;
 mod force;
+mod leaders;
 mod lost_lists;
 mod maintenance;
 mod membership;
@@ -55,7 +56,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 50] = [
+const SEQUENCES: [Sequence; 56] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -154,6 +155,12 @@ const SEQUENCES: [Sequence; 50] = [
     sequence(timings::KILL, |_| 0, timings::kill_daemons),
     sequence(timings::SHORT, |_| 0, timings::short_timing),
     sequence(timings::LONG, |_| 0, timings::long_timing),
+    sequence(leaders::EXCLUDE, |_| 0, leaders::exclude_node),
+    sequence(leaders::SLOW_CANDIDATE, |_| 0, leaders::slow_candidate),
+    sequence(leaders::MISS_RESTART, |_| 0, leaders::miss_restart),
+    sequence(leaders::LATE_STREAM, |_| 0, leaders::late_stream),
+    sequence(lost_lists::ABANDON, |_| 0, lost_lists::abandon_first_list),
+    sequence(lost_lists::NEED_REMOVED, |_| 0, lost_lists::need_removed_node),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];

@@ -42,7 +42,7 @@ fn every_family_and_verb_is_drawn_and_reads_back_as_a_scenario() {
                 prepare::<ClusterKit>(seed, &alone).unwrap_or_else(|wrong| panic!("{name}: {wrong}"));
             plan.steps.iter().any(|step| step.family == Some(name))
         };
-        if !families.contains(name) && (0..20).any(is_drawn) {
+        if !families.contains(name) && (0..50).any(is_drawn) {
             families.insert(name);
         }
     }

@@ -47,6 +47,15 @@ pub(super) fn kill_daemons(it: &mut Script<'_>) {
     });
 }
 
+/// Daemons are killed one after another, each in a calm cluster. Few deaths have their messages reordered.
+pub(super) fn kill_in_turn(it: &mut Script<'_>) {
+    for _ in 0..8 {
+        it.wait(4_000, 4_500);
+        let host = it.node();
+        it.during(&format!("crash {host}"), |it| it.wait(300, 400));
+    }
+}
+
 fn kill(it: &mut Script<'_>) {
     let host = it.node();
     it.during(&format!("crash {host}"), |it| it.wait(300, 800));
