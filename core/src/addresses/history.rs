@@ -190,6 +190,27 @@ impl History {
         }
     }
 
+    /// Forgets that an address was found on a node just after this node's start, and returns whether it was. Nothing showed
+    /// then how old that report was, so the address may have left long ago.
+    pub(crate) fn retract(
+        &mut self,
+        now: Instant,
+        (address, node): (IpAddr, Member),
+        evidence: &dyn Evidence,
+    ) -> bool {
+        let is_holder = self.holder(address) == Some(node);
+        let is_doubtful = |one: &&mut Pending| {
+            is_holder
+                && one.unobserved
+                && one.from != Some(node)
+                && now.since(one.changed) < evidence.report_delay()
+        };
+        let Some(one) = self.pending.get_mut(&address).filter(is_doubtful) else { return false };
+        one.changed = now;
+        self.holders.insert(address, None);
+        true
+    }
+
     /// A node's lease has `ended` for this `cause`, so it has released everything. Returns what it was believed to hold.
     pub(crate) fn lease_ended(
         &mut self,
@@ -200,18 +221,9 @@ impl History {
     ) -> Vec<IpAddr> {
         let held = self.holders.iter().filter(|(_, holder)| **holder == Some(node));
         let held: Vec<IpAddr> = held.map(|(address, _)| *address).collect();
-        // A node that has just started cannot recognise a late heartbeat of a peer's previous daemon. If the next daemon is
-        // heard right after that, the address may have left the peer long ago.
-        let is_doubtful = |one: &Pending| {
-            matches!(cause, Obstacle::Lost { .. })
-                && one.unobserved
-                && one.from != Some(node)
-                && now.since(one.changed) < evidence.report_delay()
-        };
         for address in &held {
-            if let Some(one) = self.pending.get_mut(address).filter(|one| is_doubtful(one)) {
-                one.changed = now;
-                self.holders.insert(*address, None);
+            // The last heartbeat may have been a late one of the peer's previous daemon.
+            if matches!(cause, Obstacle::Lost { .. }) && self.retract(now, (*address, node), evidence) {
                 continue;
             }
             self.observe(now, (*address, None), false, evidence);

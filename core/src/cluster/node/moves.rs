@@ -220,6 +220,15 @@ impl Node {
         self.moves.repaired(cx.now, (self.quorum.me, address), (from, to), downtime);
     }
 
+    /// Reports of a peer are missing between these two, so the one `before` may have been delayed.
+    pub(super) fn report_overtaken(&mut self, now: Instant, peer: Member, before: &Lists, after: &Lists) {
+        self.with_history(now, |history, evidence| {
+            for address in before.holds.iter().filter(|address| !is_served(after, **address)) {
+                history.retract(now, (*address, peer), evidence);
+            }
+        });
+    }
+
     /// Follows a change of what a peer holds and asks for.
     pub(super) fn peer_lists_changed(
         &mut self,

@@ -69,6 +69,7 @@ impl Node {
     ) {
         let Some(peer) = self.peers.get_mut(at) else { return };
         let (incarnation, heard) = (peer.incarnation(), peer.heard);
+        let is_consecutive = peer.is_newest((report.life, number.wrapping_sub(1))) && !peer.lists_outdated;
         let Some(update) = peer.heartbeat(cx.now, number, report, trailer) else { return };
         let (member, node, state) = (peer.member, peer.member.0, peer.state);
         let lists = update.lists_before.map(|before| (before, peer.lists.clone()));
@@ -110,6 +111,10 @@ impl Node {
         }
         self.partner_heard(cx, at, update.returned, lists.as_ref().map(|(before, _)| &**before));
         if let Some((before, after)) = lists {
+            if !is_consecutive && incarnation == report.life && !self.plants.has(Plant::OutdatedReportIsAMove)
+            {
+                self.report_overtaken(cx.now, member, &before, &after);
+            }
             self.peer_lists_changed(cx, member, &before, &after);
         }
     }

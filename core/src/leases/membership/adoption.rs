@@ -128,8 +128,23 @@ impl Membership {
         let voters = self.list.voters().count();
         let kept = self.list.voter_addresses().filter(|voter| self.configured.contains(voter)).count();
         let differs_by_one = voters + self.configured.len() == 2 * kept + 1 && kept > 2;
-        let is_abandoned =
-            2 * gone_over >= voters + usize::from(leases.plants.has(Plant::AbandonedListIsKept));
+        // A node that another cluster has removed sends no heartbeats, but answers them with that cluster's list.
+        let is_elsewhere = |voter: &IpAddr| {
+            let is_foreign = |answer: &Answer| {
+                answer.version != ListVersion::default() && answer.cluster != self.list.identity
+            };
+            self.peer(now, *voter).is_none() && self.answers.get(voter).is_some_and(is_foreign)
+        };
+        let is_awaited = self.configured.iter().any(has_gone_over)
+            && self.hears_configured_majority(now, leases)
+            && !leases.defers_to_foreign_list(now);
+        let left =
+            gone_over + self.list.voter_addresses().filter(|voter| is_awaited && is_elsewhere(voter)).count();
+        let is_abandoned = if leases.plants.has(Plant::AbandonedListIsKept) {
+            gone_over > voters / 2
+        } else {
+            2 * left >= voters
+        };
         let follows = is_abandoned || differs_by_one && gone_over > 0 && self.majority_agrees(now);
         (is_idle && follows).then_some(Adoption::Foreign)
     }

@@ -63,6 +63,12 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
         ("abandoned-list-is-kept", "membership/uncommitted_pair_is_abandoned", out),
         ("removed-node-keeps-its-list", "membership/removed_node_joins_another_cluster", out),
         ("pair-yields-to-stale-heartbeat", "pairs/stream_delivers_stale_heartbeats", "address-stays"),
+        ("abandoned-list-is-kept", "membership/uncommitted_pair_names_a_removed_node", out),
+        (
+            "outdated-report-is-a-move",
+            "history/delayed_first_heartbeat_records_no_move",
+            "recorded-move-happened",
+        ),
         ("lease-revives", "lapses/stalled_node_stays_fenced", split),
         ("notice-before-fence", "deaths/killed_daemons_fail_over_at_once", split),
         ("long-grants-are-forgotten", "timing/restart_waits_out_long_grants", split),
