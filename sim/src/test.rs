@@ -50,7 +50,7 @@ pub fn seeds_with<K: Kit>(seeds: impl IntoIterator<Item = u64>, overrides: &Over
     }
 }
 
-/// Tests the tests: runs seeds from 1 on with each planted bug, until one fails.
+/// Tests the tests: runs seeds from 1 on with each planted bug, until one fails that passes without it.
 ///
 /// # Panics
 /// If a bug is not found within its number of seeds.
@@ -58,8 +58,12 @@ pub fn seeds_with<K: Kit>(seeds: impl IntoIterator<Item = u64>, overrides: &Over
 pub fn plants<K: Kit>() {
     for &(plant, limit) in K::PLANTS {
         let overrides = Overrides { plant: Some(plant.to_owned()), ..Overrides::default() };
-        let run = |seed| run_seed::<K>(seed, &overrides, false).unwrap_or_else(|wrong| panic!("{wrong}"));
-        let is_found = (1..=limit).any(|seed| run(seed).verdict != Verdict::Passed);
+        let passes = |seed, overrides: &Overrides| {
+            run_seed::<K>(seed, overrides, false).unwrap_or_else(|wrong| panic!("{wrong}")).verdict
+                == Verdict::Passed
+        };
+        let is_found =
+            (1..=limit).any(|seed| !passes(seed, &overrides) && passes(seed, &Overrides::default()));
         assert!(is_found, "the planted bug `{plant}` was not found within {limit} seeds");
     }
 }
