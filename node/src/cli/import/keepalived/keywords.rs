@@ -405,7 +405,6 @@ const INSTANCE: &[Row] = &[
             "down_timer_adverts",
             "lower_prio_no_advert",
             "higher_prio_send_advert",
-            "advert_int",
             "accept",
             "skip_check_adv_addr",
             "debug",
@@ -414,6 +413,10 @@ const INSTANCE: &[Row] = &[
             "promote_secondaries",
         ],
         VRRP,
+    ),
+    (
+        &["advert_int"],
+        needless("failover takes half a second; for another time set `timing`, from \"30ms\" to \"5s\""),
     ),
 ];
 
