@@ -181,5 +181,19 @@ mod tests {
         let (packets, guard) = (file.tolerance(None), file.tolerance(Some(Fence::Guard)));
         assert_eq!((packets.failover_ms, file.timing_warnings(&packets).len()), (30, 0));
         assert!(file.timing_warnings(&guard)[0].contains("instead of 30ms"), "{guard}");
+        assert_eq!(
+            packets.to_string(),
+            "30ms; fails over after 30 ms; tolerates stalls of 13 ms, round trips of 13 ms, or 4 % packet loss"
+        );
+    }
+
+    #[test]
+    fn a_long_timing_with_the_kernel_fence_and_a_short_one_in_a_pair_get_warnings() {
+        let warnings = |file: ClusterFile| file.timing_warnings(&file.tolerance(None)).concat();
+        assert!(warnings(file("timing = '5s'\nfence = 'kernel'").unwrap()).contains("removes the addresses"));
+        let pair =
+            |timing| parse(&format!("nodes = ['10.0.0.1', '10.0.0.2']\ntiming = '{timing}'\n")).unwrap();
+        assert!(warnings(pair("100ms")).contains("enough for split brain"));
+        assert_eq!(warnings(pair("1s")), "");
     }
 }

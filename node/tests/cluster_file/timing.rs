@@ -115,6 +115,24 @@ fn the_guard_keeps_an_address_only_for_a_while_and_only_behind_the_fence() {
     }
 }
 
+/// A busy test machine makes such leases lapse all the time, which adds to the faults.
+#[test]
+#[ignore = "slow: debug builds need most of a core for this timing"]
+fn slow_partitions_and_stalls_cause_no_split_brain_with_the_shortest_timing() {
+    let Some(bed) = hosts("shortest", NODES) else { return };
+    let cluster = Cluster::start(bed, "timing = '30ms'");
+    let cut = |is_cut: bool| cluster.bed.mute(if is_cut { &[0] } else { &[] }).unwrap();
+    let stall = |paused| cluster.bed.pause(0, paused).unwrap();
+    for fault in [&cut as &dyn Fn(bool), &stall] {
+        fault(true);
+        cluster.wait_until_fenced();
+        cluster.served_by(&OTHERS_OF_FIRST);
+        fault(false);
+        cluster.served_by(&[0]);
+    }
+    assert_eq!(cluster.observer.ever_twice(), [], "two hosts answered for one address");
+}
+
 /// The peers would wait two seconds for the lease.
 fn kill_the_holder(cluster: &Cluster) {
     wait(
