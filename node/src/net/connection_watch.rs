@@ -4,10 +4,12 @@
 //! thread lists only when the kernel's counters show a change, and pauses in proportion to the processor time that it took.
 
 use std::collections::{BTreeMap, HashSet};
+use std::fs::File;
 use std::net::IpAddr;
+use std::os::unix::fs::FileExt as _;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::{Duration, Instant};
-use std::{fs, io, thread};
+use std::{io, thread};
 
 use nix::errno::Errno;
 use nix::time::ClockId;
@@ -17,6 +19,8 @@ use standin_core::host::Placed;
 use super::tcp_sockets::{AWAITED, LocalEnd, TcpSockets};
 use crate::runtime::clock;
 
+/// The counters of this thread's network namespace. The file stays open, which saves a path lookup at each poll.
+const SNMP: &str = "/proc/thread-self/net/snmp";
 /// The shortest time between two listings.
 const INTERVAL_MIN: Duration = Duration::from_millis(200);
 /// The longest, whatever a listing costs.
@@ -70,6 +74,7 @@ impl ConnectionWatch {
 fn run(requests: &Receiver<(IpAddr, Option<Watched>)>, report: &dyn Fn(Changes)) {
     let (mut all, mut listed_at, mut failure) = (BTreeMap::new(), None, None);
     let (mut due, mut paid_until) = (Instant::now(), Instant::now());
+    let snmp = File::open(SNMP).ok();
     loop {
         let timeout =
             if all.is_empty() { Duration::MAX } else { due.saturating_duration_since(Instant::now()) };
@@ -81,7 +86,7 @@ fn run(requests: &Receiver<(IpAddr, Option<Watched>)>, report: &dyn Fn(Changes))
             Ok((address, None)) => drop(all.remove(&address)),
             Err(RecvTimeoutError::Disconnected) => return,
             Err(RecvTimeoutError::Timeout) => {
-                let (now, counters) = (Instant::now(), counters());
+                let (now, counters) = (Instant::now(), snmp.as_ref().and_then(counters));
                 if counters.is_none() || counters != listed_at {
                     let before = processor_time();
                     let error = list(&mut all, report).err();
@@ -121,8 +126,11 @@ fn list(all: &mut BTreeMap<IpAddr, Watched>, report: &dyn Fn(Changes)) -> Result
 }
 
 /// Counters of which one changes when a TCP connection of this network namespace is opened or closed.
-fn counters() -> Option<Vec<u64>> {
-    counters_in(&fs::read_to_string("/proc/thread-self/net/snmp").ok()?)
+fn counters(snmp: &File) -> Option<Vec<u64>> {
+    // The file usually has 1.5 KiB. Without counters, every poll lists the connections.
+    let mut text = [0; 8 << 10];
+    let length = snmp.read_at(&mut text, 0).ok().filter(|length| *length < text.len())?;
+    counters_in(str::from_utf8(&text[..length]).ok()?)
 }
 
 fn counters_in(snmp: &str) -> Option<Vec<u64>> {
@@ -145,6 +153,14 @@ mod tests {
         let snmp = "Ip: Forwarding\nIp: 1\nTcp: MaxConn ActiveOpens PassiveOpens CurrEstab InSegs\nTcp: -1 7 8 9 10\n";
         assert_eq!(counters_in(snmp), Some(vec![7, 8, 9]));
         assert_eq!(counters_in(&snmp.replace("CurrEstab", "Other")), None);
-        assert!(counters().is_some());
+    }
+
+    #[test]
+    fn the_open_file_shows_a_new_connection() {
+        let snmp = File::open(SNMP).unwrap();
+        let before = counters(&snmp).unwrap();
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let _client = std::net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        assert!(counters(&snmp).unwrap()[0] > before[0]);
     }
 }
