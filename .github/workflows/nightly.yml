@@ -33,6 +33,17 @@ jobs:
       - run: cargo install --locked cargo-deny
       - run: cargo deny --locked check advisories
 
+  armv7:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install && rustup target add armv7-unknown-linux-gnueabihf
+      - run: sudo apt-get update && sudo apt-get install -y gcc-arm-linux-gnueabihf
+      - run: cargo check --locked --target armv7-unknown-linux-gnueabihf -p standin-node -p standin-sim
+
   # `sim merge` accepts only shards of one executable and one range of seeds.
   simulator:
     runs-on: ubuntu-24.04
