@@ -69,7 +69,7 @@ const FIRST_CLUSTER_SEED: u64 = 1_000_000;
 /// For each of them, how many seeds pass before one finds it. `sim --protocol cluster --from 1000000 --seeds 2000 --plant NAME`
 /// names that seed.
 const CLUSTER_SEEDS: [(&str, u64); 61] = [
-    ("abandoned-list-is-kept", 0),
+    ("abandoned-list-is-kept", 1037),
     ("absent-partner-skips-no-serials", 289),
     ("any-two-voters-are-a-pair", 152),
     ("booting-partner-stays", 230),
@@ -77,7 +77,7 @@ const CLUSTER_SEEDS: [(&str, u64); 61] = [
     ("claim-is-verified-once", 9),
     ("claims-are-unbounded", 40),
     ("clocks-are-not-compared", 123),
-    ("early-query-waits", 0),
+    ("early-query-waits", 380),
     ("failed-fence-is-trusted", 4),
     ("failed-write-is-acknowledged", 62),
     ("first-move-of-a-group-wins", 57),
@@ -104,10 +104,10 @@ const CLUSTER_SEEDS: [(&str, u64); 61] = [
     ("outdated-report-is-a-move", 130),
     ("pair-keeps-its-incarnation", 475),
     ("pair-leader-keeps-all", 230),
-    ("pair-yields-to-stale-heartbeat", 0),
+    ("pair-yields-to-stale-heartbeat", 335),
     ("partner-stays-excluded", 136),
     ("paused-holder-obeys-checks", 498),
-    ("placement-outlives-restart", 0),
+    ("placement-outlives-restart", 266),
     ("proposal-counts-at-a-start", 197),
     ("refused-claim-is-kept", 486),
     ("removed-node-is-silent", 71),
@@ -129,7 +129,7 @@ const CLUSTER_SEEDS: [(&str, u64); 61] = [
     ("unannounced-address-is-kept", 139),
     ("unknown-counts-as-refusal", 6),
     ("unreachable-address-is-kept", 649),
-    ("weights-are-ignored", 39),
+    ("weights-are-ignored", 298),
 ];
 
 /// Whether a seed breaks a promise with a planted bug, and none without it.

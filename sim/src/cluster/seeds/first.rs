@@ -33,16 +33,18 @@ const ALL: [Row; 12] = [
 
 /// Rows for certain sizes of clusters. They take their share only where they are possible. More than 22 for four
 /// nodes would change seed 42, which the manual shows.
-const BY_SIZE: [Row; 9] = [
+const BY_SIZE: [Row; 11] = [
     (leaders::EXCLUDE, 20, |it| it.nodes.len() == 5, leaders::exclude_node),
-    (leaders::SLOW_CANDIDATE, 7, |it| it.nodes.len() == 4, leaders::slow_candidate),
+    (leaders::SLOW_CANDIDATE, 12, |it| it.nodes.len() == 4, leaders::slow_candidate),
     (leaders::MISS_RESTART, 3, |it| it.nodes.len() == 3, leaders::miss_restart),
     (leaders::LATE_STREAM, 20, |it| it.nodes.len() == 2, leaders::late_stream),
-    (lost_lists::ABANDON, 7, |it| it.nodes.len() > 3, lost_lists::abandon_first_list),
+    (lost_lists::ABANDON, 2, |it| it.nodes.len() == 4, lost_lists::abandon_first_list),
     (lost_lists::NEED_REMOVED, 2, |it| it.nodes.len() == 3, lost_lists::need_removed_node),
     (timings::KILL, 8, |it| matches!(it.nodes.len(), 3 | 4), timings::kill_in_turn),
     ("restart-in-the-past", 10, |it| it.nodes.len() == 3, operations::restart_in_the_past),
     ("mix-fences", 8, |it| it.nodes.len() == 2, operations::mix_fences),
+    (leaders::SLOW_CANDIDATE, 30, |it| it.nodes.len() == 5, leaders::slow_candidate),
+    (lost_lists::ABANDON, 5, |it| it.nodes.len() == 3, lost_lists::propose_to_removed_node),
 ];
 
 /// Perhaps begins a run with one of the sequences; always if no other is wanted.

@@ -22,11 +22,13 @@ pub(super) fn exclude_node(it: &mut Script<'_>) {
     });
 }
 
-/// Only one of four nodes reaches a majority, by a link so slow that votes arrive too late. Another node learns its term from
+/// Only one of four running nodes reaches a majority, by a link so slow that votes arrive too late. Another node learns its term from
 /// heartbeats before the network heals.
 pub(super) fn slow_candidate(it: &mut Script<'_>) {
     let Some(&slow) = it.nodes.last() else { return };
     let others = without(&it.nodes, &[slow]);
+    let (others, spare) = (others[..3].to_vec(), &others[3..]);
+    it.each("power-off", spare);
     let late = it.pick(&others);
     it.during(&format!("weather private {slow} latency 40ms jitter 18ms"), |it| {
         it.during(&format!("cut private {}", joined(&others, " | ")), |it| {
@@ -34,13 +36,16 @@ pub(super) fn slow_candidate(it: &mut Script<'_>) {
                 let voters = joined(without(&others, &[late]), " ");
                 it.during(&format!("cut private {slow} | {voters}"), |it| it.wait(700, 1_000));
                 it.wait(1_000, 1_600);
-                it.say(&format!("weather private {slow} latency 60ms"));
+                // A round trip must not match a candidate's retry interval, or late votes count for its next attempt.
+                let latency = if spare.is_empty() { 60 } else { 52 };
+                it.say(&format!("weather private {slow} latency {latency}ms"));
                 it.wait(300, 600);
             });
             it.wait(700, 1_200);
         });
         it.wait(4_500, 6_000);
     });
+    it.each("power-on", spare);
 }
 
 /// A node is drained and restarts while another sleeps, for less than a lease.

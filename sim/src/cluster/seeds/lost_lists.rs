@@ -93,6 +93,15 @@ pub(super) fn abandon_first_list(it: &mut Script<'_>) {
 
 /// One of three nodes learns late that it was removed. The others then lose their lists, and one of them founds a pair with it.
 pub(super) fn need_removed_node(it: &mut Script<'_>) {
+    pair_with_removed_node(it, (1_200, 2_500));
+}
+
+/// The same, but the founder crashes before its first list is committed.
+pub(super) fn propose_to_removed_node(it: &mut Script<'_>) {
+    pair_with_removed_node(it, (800, 920));
+}
+
+fn pair_with_removed_node(it: &mut Script<'_>, founder_runs_ms: (u64, u64)) {
     let (nodes, removed) = (it.nodes.clone(), it.node());
     let rest = without(&nodes, &[removed]);
     it.during(&format!("crash {removed}"), |it| {
@@ -102,7 +111,7 @@ pub(super) fn need_removed_node(it: &mut Script<'_>) {
     it.wait(200, 1_000);
     it.each("crash", &rest);
     it.each("delete-node-list", &rest);
-    found_pair(it, [rest[0], removed], (1_200, 2_500));
+    found_pair(it, [rest[0], removed], founder_runs_ms);
     restart_with(it, &nodes);
 }
 
