@@ -42,7 +42,7 @@ const BY_SIZE: [Row; 11] = [
     (lost_lists::NEED_REMOVED, 2, |it| it.nodes.len() == 3, lost_lists::need_removed_node),
     (timings::KILL, 8, |it| matches!(it.nodes.len(), 3 | 4), timings::kill_in_turn),
     ("restart-in-the-past", 10, |it| it.nodes.len() == 3, operations::restart_in_the_past),
-    ("mix-fences", 8, |it| it.nodes.len() == 2, operations::mix_fences),
+    ("mix-fences", 25, |it| it.nodes.len() == 2, operations::mix_fences),
     (leaders::SLOW_CANDIDATE, 30, |it| it.nodes.len() == 5, leaders::slow_candidate),
     (lost_lists::ABANDON, 5, |it| it.nodes.len() == 3, lost_lists::propose_to_removed_node),
 ];
