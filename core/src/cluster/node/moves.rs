@@ -294,6 +294,11 @@ impl Node {
         let is_local = self.local.holds(address) && !is_claiming;
         let is_credulous = self.plants.has(Plant::OutdatedReportIsAMove);
         let last = self.moves.arrivals.get(&address).copied().filter(|_| !is_credulous);
+        // A heartbeat that arrived just after this node acquired the address may have been overtaken by the assignment.
+        let last = last.map(|(holder, at)| {
+            let is_exclusive = holder == self.quorum.me && !self.quorum.membership.is_pair();
+            (holder, if is_exclusive { now.min(at + self.timing.heartbeat) } else { at })
+        });
         // What a peer has reported is outdated once its lease has ended, or another node has acquired the address.
         let serves = |peer: &&Peer| {
             peer.serves(address)

@@ -69,6 +69,7 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
             "history/delayed_first_heartbeat_records_no_move",
             "recorded-move-happened",
         ),
+        ("outdated-report-is-a-move", "history/assignment_overtakes_a_heartbeat", "recorded-move-happened"),
         ("lease-revives", "lapses/stalled_node_stays_fenced", split),
         ("notice-before-fence", "deaths/killed_daemons_fail_over_at_once", split),
         ("long-grants-are-forgotten", "timing/restart_waits_out_long_grants", split),
