@@ -33,7 +33,7 @@ const ALL: [Row; 12] = [
 
 /// Rows for certain sizes of clusters. They take their share only where they are possible. More than 22 for four
 /// nodes would change seed 42, which the manual shows.
-const BY_SIZE: [Row; 11] = [
+const BY_SIZE: [Row; 12] = [
     (leaders::EXCLUDE, 20, |it| it.nodes.len() == 5, leaders::exclude_node),
     (leaders::SLOW_CANDIDATE, 12, |it| it.nodes.len() == 4, leaders::slow_candidate),
     (leaders::MISS_RESTART, 3, |it| it.nodes.len() == 3, leaders::miss_restart),
@@ -45,6 +45,7 @@ const BY_SIZE: [Row; 11] = [
     ("mix-fences", 25, |it| it.nodes.len() == 2, operations::mix_fences),
     (leaders::SLOW_CANDIDATE, 30, |it| it.nodes.len() == 5, leaders::slow_candidate),
     (lost_lists::ABANDON, 5, |it| it.nodes.len() == 3, lost_lists::propose_to_removed_node),
+    ("wrong-clock-rate", 8, |it| it.nodes.len() == 2, operations::wrong_clock_rate),
 ];
 
 /// Perhaps begins a run with one of the sequences; always if no other is wanted.

@@ -34,16 +34,17 @@ fn every_family_and_verb_is_drawn_and_reads_back_as_a_scenario() {
         families.extend(plan.steps.iter().filter_map(|step| step.family));
         words.extend(text.split_whitespace().map(str::to_owned));
     }
-    // A rare sequence is drawn by itself.
+    // A rare sequence is drawn by itself, and so is the one with a rare verb.
     for name in SEQUENCE_NAMES {
         let alone = Overrides { families: Some(vec![name.to_owned()]), ..Overrides::default() };
-        let is_drawn = |seed| {
+        for seed in 0..50 {
+            if families.contains(name) && (name != "replace-disk" || words.contains("copy-node-list")) {
+                break;
+            }
             let (_, plan) =
                 prepare::<ClusterKit>(seed, &alone).unwrap_or_else(|wrong| panic!("{name}: {wrong}"));
-            plan.steps.iter().any(|step| step.family == Some(name))
-        };
-        if !families.contains(name) && (0..50).any(is_drawn) {
-            families.insert(name);
+            families.extend(plan.steps.iter().filter_map(|step| step.family));
+            words.extend(plan.to_string().split_whitespace().map(str::to_owned));
         }
     }
     assert_eq!(families.len(), FAMILIES.len() + SEQUENCES.len(), "{families:?}");
