@@ -19,6 +19,11 @@ use self::metrics::Prometheus;
 fn status_tells_who_serves_what_and_what_is_out() {
     in_namespace(|| {
         let mut cluster = Cluster::start("status", &[]);
+        // Until each node has an address, one may move between two commands.
+        wait_until("the addresses are spread", || {
+            let held = cluster.json(1, "addresses")["addresses"].take();
+            (0..3).all(|node| (0..3).any(|at| held[at]["node"] == node))
+        });
         let said = cluster.standin(1, "status");
         assert_eq!(said.status, 0, "{}{}", said.out, said.err);
         assert!(said.out.ends_with("\nCluster healthy.\n"), "{}", said.out);
