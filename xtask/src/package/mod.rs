@@ -94,7 +94,8 @@ fn make_and_try(root: &Path, args: &Args) -> io::Result<i32> {
     match &packages[..] {
         [_, rpm, tarball] if status == 0 => {
             let formats = try_out(root, "formats-trial", &[rpm, &rpm::make(&tree)?, tarball])?;
-            Ok(formats.max(try_out(root, "ansible-trial", &debs)?))
+            let witness = try_out(root, "witness-trial", &debs)?;
+            Ok(formats.max(witness).max(try_out(root, "ansible-trial", &debs)?))
         }
         _ => Ok(status),
     }
