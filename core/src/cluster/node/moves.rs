@@ -37,7 +37,7 @@ pub(super) struct Moves {
     pub(super) outages: Outages,
     /// Where an operator last moved each address, and when this node learnt of it.
     manual: BTreeMap<IpAddr, (Member, Instant)>,
-    /// The last holder of each address, and when this node learnt of it.
+    /// The last holder of each address, and until when others' claims may predate that.
     arrivals: BTreeMap<IpAddr, (Member, Instant)>,
     /// The addresses that a peer claims which may no longer run, or whose report may be outdated.
     unconfirmed: BTreeSet<IpAddr>,
@@ -171,6 +171,7 @@ impl Evidence for Observer<'_> {
 impl Node {
     /// Follows what reconciling an address on this host has found.
     pub(super) fn address_changed(&mut self, cx: &mut Context<'_>, outcome: Outcome) {
+        let is_exclusive = matches!(outcome, Outcome::Acquired(_)) && !self.quorum.membership.is_pair();
         let address = match outcome {
             Outcome::Pending | Outcome::Present | Outcome::Absent(None) => return,
             Outcome::Acquired(place) => {
@@ -192,6 +193,13 @@ impl Node {
             self.routes.mark();
         }
         self.observe_holder(cx.now, address);
+        if is_exclusive
+            && let Some((holder, at)) = self.moves.arrivals.get_mut(&address)
+            && *holder == self.quorum.me
+        {
+            // The assignment may have overtaken a heartbeat in which the previous holder still claims the address.
+            *at = cx.now + self.timing.heartbeat;
+        }
     }
 
     fn address_hook(&mut self, cx: &mut Context<'_>, place: &Placed, up: bool) {
@@ -294,16 +302,11 @@ impl Node {
         let is_local = self.local.holds(address) && !is_claiming;
         let is_credulous = self.plants.has(Plant::OutdatedReportIsAMove);
         let last = self.moves.arrivals.get(&address).copied().filter(|_| !is_credulous);
-        // A heartbeat that arrived just after this node acquired the address may have been overtaken by the assignment.
-        let last = last.map(|(holder, at)| {
-            let is_exclusive = holder == self.quorum.me && !self.quorum.membership.is_pair();
-            (holder, if is_exclusive { now.min(at + self.timing.heartbeat) } else { at })
-        });
         // What a peer has reported is outdated once its lease has ended, or another node has acquired the address.
         let serves = |peer: &&Peer| {
             peer.serves(address)
                 && (is_credulous || !self.quorum.leases.is_revoked(peer.member, peer.incarnation()))
-                && last.is_none_or(|(holder, at)| holder == peer.member || peer.heard >= Some(at))
+                && last.is_none_or(|(holder, at)| holder == peer.member || peer.heard >= Some(at.min(now)))
         };
         let claims = self.peers.iter().map(|(_, peer)| peer).filter(serves);
         // The last holder keeps it for as long as it says so: another's claim may be an old one that has arrived late.
