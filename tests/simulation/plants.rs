@@ -69,14 +69,14 @@ const FIRST_CLUSTER_SEED: u64 = 1_000_000;
 /// For each of them, how many seeds pass before one finds it. `sim --protocol cluster --from 1000000 --seeds 2000 --plant NAME`
 /// names that seed.
 const CLUSTER_SEEDS: [(&str, u64); 61] = [
-    ("abandoned-list-is-kept", 1037),
-    ("absent-partner-skips-no-serials", 289),
+    ("abandoned-list-is-kept", 48),
+    ("absent-partner-skips-no-serials", 1316),
     ("any-two-voters-are-a-pair", 152),
     ("booting-partner-stays", 230),
-    ("candidate-counts-as-leader", 0),
+    ("candidate-counts-as-leader", 254),
     ("claim-is-verified-once", 9),
     ("claims-are-unbounded", 40),
-    ("clocks-are-not-compared", 123),
+    ("clocks-are-not-compared", 282),
     ("early-query-waits", 380),
     ("failed-fence-is-trusted", 430),
     ("failed-write-is-acknowledged", 62),
@@ -105,7 +105,7 @@ const CLUSTER_SEEDS: [(&str, u64); 61] = [
     ("pair-keeps-its-incarnation", 475),
     ("pair-leader-keeps-all", 230),
     ("pair-yields-to-stale-heartbeat", 335),
-    ("partner-stays-excluded", 136),
+    ("partner-stays-excluded", 313),
     ("paused-holder-obeys-checks", 498),
     ("placement-outlives-restart", 266),
     ("proposal-counts-at-a-start", 197),
