@@ -94,7 +94,7 @@ impl Membership {
         };
         let joins = own.is_some() && name != self.name && (is_configured || is_stuck());
         // No other node can adopt a removed node's list. But it sends no heartbeats, so nobody warns it of a cluster that
-        // serves: only the heartbeats of all configured nodes rule that out.
+        // serves. Heartbeats of all configured nodes show at least that none of them is in one.
         let is_idle = |node: &IpAddr| agrees(node) && self.peer(now, *node).is_none_or(|peer| !peer.leased);
         let is_superseded = self.is_removed()
             && self.configured.iter().all(is_idle)
