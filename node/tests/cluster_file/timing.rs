@@ -117,7 +117,7 @@ fn the_guard_keeps_an_address_only_for_a_while_and_only_behind_the_fence() {
 
 /// A busy test machine makes such leases lapse all the time, which adds to the faults.
 #[test]
-#[ignore = "slow: debug builds need most of a core for this timing"]
+#[ignore = "slow: its heartbeats would take processor time from the other live tests"]
 fn slow_partitions_and_stalls_cause_no_split_brain_with_the_shortest_timing() {
     let Some(bed) = hosts("shortest", NODES) else { return };
     let cluster = Cluster::start(bed, "timing = '30ms'");
