@@ -68,7 +68,7 @@ const FIRST_CLUSTER_SEED: u64 = 1_000_000;
 
 /// For each of them, how many seeds pass before one finds it. `sim --protocol cluster --from 1000000 --seeds 2000 --plant NAME`
 /// names that seed.
-const CLUSTER_SEEDS: [(&str, u64); 61] = [
+const CLUSTER_SEEDS: [(&str, u64); 62] = [
     ("abandoned-list-is-kept", 48),
     ("absent-partner-skips-no-serials", 1316),
     ("any-two-voters-are-a-pair", 152),
@@ -128,6 +128,7 @@ const CLUSTER_SEEDS: [(&str, u64); 61] = [
     ("tentative-address-is-fatal", 152),
     ("unannounced-address-is-kept", 325),
     ("unknown-counts-as-refusal", 6),
+    ("unnamed-voters-are-ignored", 0),
     ("unreachable-address-is-kept", 649),
     ("weights-are-ignored", 298),
 ];

@@ -70,6 +70,8 @@ pub struct Membership {
     peers: BTreeMap<IpAddr, Peer>,
     /// The last heartbeat, if its sender is neither listed nor configured.
     stranger: Option<(IpAddr, Peer)>,
+    /// The last heartbeat of each such host, while this node has no committed list.
+    unnamed: BTreeMap<IpAddr, Peer>,
     /// The committed list that each configured node has sent lately.
     answers: BTreeMap<IpAddr, Answer>,
     /// The nodes that have been sent the committed list since the last poll.
@@ -141,6 +143,7 @@ impl Membership {
             configured_digest: nodes_digest(configured),
             peers: BTreeMap::new(),
             stranger: None,
+            unnamed: BTreeMap::new(),
             answers: BTreeMap::new(),
             informed: BTreeSet::new(),
             removed_nodes: BTreeSet::new(),
@@ -333,6 +336,9 @@ impl Membership {
                     self.peers.insert(from, peer);
                 } else {
                     self.stranger = Some((from, peer));
+                    if self.is_unconfirmed() && self.unnamed.len() < NODES_MAX {
+                        self.unnamed.insert(from, peer);
+                    }
                 }
             }
         }
@@ -536,6 +542,7 @@ impl Membership {
         self.polled_at = now;
         self.informed.clear();
         self.peers.retain(|_, peer| now.since(peer.at) < PEER_TIMEOUT);
+        self.unnamed.retain(|_, peer| now.since(peer.at) < PEER_TIMEOUT);
         self.answers.retain(|_, answer| now.since(answer.at) < PEER_TIMEOUT);
         self.had_lease |= leases.lease_end().is_some();
         self.constrain(leases);

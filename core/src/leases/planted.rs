@@ -148,4 +148,6 @@ plants! {
     RemovedNodeKeepsItsList "removed-node-keeps-its-list",
     /// A node of a pair yields to a delayed heartbeat from a partition that has healed.
     PairYieldsToStaleHeartbeat "pair-yields-to-stale-heartbeat",
+    /// A node without a list withholds its vote from a list whose other voters its configuration does not name.
+    UnnamedVotersAreIgnored "unnamed-voters-are-ignored",
 }

@@ -142,6 +142,7 @@ impl Kit for ClusterKit {
         (Plant::AbandonedListIsKept.name(), 2_000),
         (Plant::RemovedNodeKeepsItsList.name(), 2_000),
         (Plant::PairYieldsToStaleHeartbeat.name(), 2_000),
+        (Plant::UnnamedVotersAreIgnored.name(), 2_000),
     ];
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {

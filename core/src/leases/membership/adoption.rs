@@ -55,7 +55,9 @@ impl Membership {
                 // One from the middle of a change matches the configuration too, but has other majorities.
                 let is_current = is_configured && is_settled(list)
                     || self.hears_configured_majority(now, leases)
-                        && (is_configured || self.can_revive(now, from, list, leases));
+                        && (is_configured
+                            || self.can_revive(now, from, list, leases)
+                            || self.is_last_missing_vote(now, list, leases));
                 is_current && !self.knows_later(list, leases)
                     || sender_has_lease
                     || list.made == self.promised
@@ -198,6 +200,30 @@ impl Membership {
         self.configured.contains(&from)
             && (!leases.defers_to_foreign_list(now) || leases.plants.has(Plant::OutdatedListIsRevived))
             && list.voter_addresses().filter(uses_it).count() > list.voters().count() / 2
+    }
+
+    /// Whether a list lacks only this node's vote, counting hosts that the configuration does not name. Those may be long
+    /// outdated, so this is the last resort: all configured nodes are heard, and too many belong to that cluster to found another.
+    fn is_last_missing_vote(&self, now: Instant, list: &NodeList, leases: &Leases) -> bool {
+        let name = list.name();
+        let uses = |node: &IpAddr, name: u64| {
+            *node == self.me
+                || self.peer(now, *node).or(self.unnamed.get(node)).is_some_and(|peer| peer.list == name)
+        };
+        // A removed node does not count: nobody tells it of later lists.
+        let is_member = |node: &IpAddr| {
+            list.find(*node).is_some()
+                && self.answers.get(node).is_some_and(|answer| {
+                    answer.cluster == list.identity && answer.version != ListVersion::default()
+                })
+        };
+        let members = self.configured.iter().filter(|node| is_member(node)).count();
+        !self.is_pair
+            && 2 * members >= self.configured.len()
+            && self.configured.iter().all(|node| is_member(node) || uses(node, self.name))
+            && !leases.defers_to_foreign_list(now)
+            && list.voter_addresses().filter(|voter| uses(voter, name)).count() > list.voters().count() / 2
+            && !leases.plants.has(Plant::UnnamedVotersAreIgnored)
     }
 }
 

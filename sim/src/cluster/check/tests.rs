@@ -62,6 +62,7 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
         ("early-query-waits", "deaths/query_overtakes_the_death_notice", "death-ends-lease"),
         ("abandoned-list-is-kept", "membership/uncommitted_pair_is_abandoned", out),
         ("removed-node-keeps-its-list", "membership/removed_node_joins_another_cluster", out),
+        ("unnamed-voters-are-ignored", "membership/unnamed_host_needs_a_vote", "served-after-heal"),
         ("pair-yields-to-stale-heartbeat", "pairs/stream_delivers_stale_heartbeats", "address-stays"),
         ("abandoned-list-is-kept", "membership/uncommitted_pair_names_a_removed_node", out),
         (

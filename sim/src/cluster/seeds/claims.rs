@@ -90,3 +90,14 @@ pub(super) fn change_claims(it: &mut Script<'_>) {
     };
     it.roll_out(&it.hosts(), &[edit]);
 }
+
+/// An address is moved to a host that the provider refuses.
+pub(super) fn move_to_refused_host(it: &mut Script<'_>) {
+    let (host, file) = (it.node(), it.config());
+    let Some(address) = address(&mut it.rng, file) else { return };
+    it.during(&format!("provider-refuse {host}"), |it| {
+        it.wait(10, 4_000);
+        it.say(&format!("move {address} {host}"));
+        it.wait(10_000, 45_000);
+    });
+}

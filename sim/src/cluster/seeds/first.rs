@@ -3,7 +3,7 @@
 use standin_core::rng::Rng;
 
 use super::script::Script;
-use super::{leaders, lost_lists, maintenance, membership, operations, serials, timings};
+use super::{claims, leaders, lost_lists, maintenance, membership, operations, serials, timings};
 
 const STREAM: u64 = 68;
 
@@ -33,7 +33,7 @@ const ALL: [Row; 12] = [
 
 /// Rows for certain sizes of clusters. They take their share only where they are possible. More than 22 for four
 /// nodes would change seed 42, which the manual shows.
-const BY_SIZE: [Row; 12] = [
+const BY_SIZE: [Row; 16] = [
     (leaders::EXCLUDE, 20, |it| it.nodes.len() == 5, leaders::exclude_node),
     (leaders::SLOW_CANDIDATE, 12, |it| it.nodes.len() == 4, leaders::slow_candidate),
     (leaders::MISS_RESTART, 3, |it| it.nodes.len() == 3, leaders::miss_restart),
@@ -46,6 +46,15 @@ const BY_SIZE: [Row; 12] = [
     (leaders::SLOW_CANDIDATE, 30, |it| it.nodes.len() == 5, leaders::slow_candidate),
     (lost_lists::ABANDON, 5, |it| it.nodes.len() == 3, lost_lists::propose_to_removed_node),
     ("wrong-clock-rate", 8, |it| it.nodes.len() == 2, operations::wrong_clock_rate),
+    ("serve-in-turn", 6, |it| it.nodes.len() == 2, serials::serve_in_turn),
+    ("lose-uplink", 3, |it| it.nodes.len() == 3, operations::lose_uplink),
+    (
+        lost_lists::NEED_UNNAMED,
+        6,
+        |it| it.nodes.len() == 3 && !it.spares().is_empty(),
+        lost_lists::need_unnamed_host,
+    ),
+    ("provider-fails", 15, |it| it.nodes.len() == 3 && it.has_claims(), claims::move_to_refused_host),
 ];
 
 /// Perhaps begins a run with one of the sequences; always if no other is wanted.

@@ -5,6 +5,7 @@ use crate::world::ids::HostId;
 
 pub(super) const ABANDON: &str = "abandon-first-list";
 pub(super) const NEED_REMOVED: &str = "need-removed-node";
+pub(super) const NEED_UNNAMED: &str = "need-unnamed-host";
 
 /// All nodes are replaced while one is down. It is then added again, together with another old host that has lost its list.
 pub(super) fn replace_all(it: &mut Script<'_>) {
@@ -131,4 +132,29 @@ fn restart_with(it: &mut Script<'_>, nodes: &[HostId]) {
         it.boot(host);
     }
     it.rest();
+}
+
+/// All lists are lost. A spare host founds a pair with a node that is down, and restarts while it adds the others. The nodes
+/// then return to their old file.
+pub(super) fn need_unnamed_host(it: &mut Script<'_>) {
+    let (nodes, absent, spare) = (it.nodes.clone(), it.node(), it.pick(&it.spares()));
+    let all = [&nodes[..], &[spare]].concat();
+    it.each("crash", &all);
+    it.each("delete-node-list", &all);
+    it.edit(spare, &it.naming(&[absent, spare]), None);
+    it.boot(spare);
+    it.wait(1_500, 4_000);
+    let file = it.naming(&all);
+    it.edit(spare, &file, Some("reload"));
+    it.wait(500, 1_500);
+    for host in without(&nodes, &[absent]) {
+        it.edit(host, &file, None);
+        it.boot(host);
+    }
+    it.wait(100, 700);
+    it.say(&format!("restart {spare}"));
+    it.wait(500, 2_000);
+    it.edit(spare, &it.naming(&nodes), Some("sighup"));
+    restart_with(it, &nodes);
+    it.former_nodes = all;
 }

@@ -56,7 +56,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 56] = [
+const SEQUENCES: [Sequence; 58] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -161,6 +161,8 @@ const SEQUENCES: [Sequence; 56] = [
     sequence(leaders::LATE_STREAM, |_| 0, leaders::late_stream),
     sequence(lost_lists::ABANDON, |_| 0, lost_lists::abandon_first_list),
     sequence(lost_lists::NEED_REMOVED, |_| 0, lost_lists::need_removed_node),
+    sequence(lost_lists::NEED_UNNAMED, |_| 0, lost_lists::need_unnamed_host),
+    sequence("lose-uplink", |_| 0, operations::lose_uplink),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];

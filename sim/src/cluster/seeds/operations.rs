@@ -233,3 +233,9 @@ pub(super) fn late_link(it: &mut Script<'_>) {
     it.wait(1, 1_000);
     it.boot(host);
 }
+
+/// A host's bridge loses its uplink for longer than the cluster may take to react.
+pub(super) fn lose_uplink(it: &mut Script<'_>) {
+    let host = it.node();
+    it.during(&format!("uplink-down {host}"), |it| it.wait(5_000, 12_000));
+}

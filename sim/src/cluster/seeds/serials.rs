@@ -19,13 +19,13 @@ pub(super) fn cut_new_holder(it: &mut Script<'_>) {
 
 /// The nodes of a pair serve in turn, and never run together.
 pub(super) fn serve_in_turn(it: &mut Script<'_>) {
-    it.rest();
+    it.wait(3_000, 9_000);
     let second = it.node();
     let first = joined(without(&it.nodes, &[second]), " ");
     it.say(&format!("power-off {second}"));
-    it.wait(2_000, 6_000);
+    it.wait(3_000, 9_000);
     it.say(&format!("restart {first}"));
-    it.wait(500, 3_000);
+    it.wait(1_000, 4_000);
     it.during(&format!("power-off {first}"), |it| {
         it.wait(1, 1_000);
         it.boot(second);
