@@ -304,7 +304,11 @@ impl Leases {
 
     fn count_votes(&mut self, now: Instant, out: &mut Vec<Effect>) {
         let Role::Candidate(campaign) = &mut self.election.role else { return };
-        if campaign.votes.len() + 1 < self.voters.quorum() || campaign.term <= self.election.term {
+        // One voter's heartbeat may bring the candidate its own term before another's vote arrives.
+        let is_echo = (campaign.term, campaign.round) == (self.election.term, Round::Vote)
+            && !self.plants.has(Plant::CandidateCountsAsLeader);
+        let is_overtaken = campaign.term <= self.election.term && !is_echo;
+        if campaign.votes.len() + 1 < self.voters.quorum() || is_overtaken {
             return;
         }
         if campaign.round == Round::PreVote {

@@ -136,7 +136,7 @@ plants! {
     LongGrantsAreForgotten "long-grants-are-forgotten",
     /// The leader excludes a node although no majority is left to confirm the end of its lease.
     NeededNodeIsExcluded "needed-node-is-excluded",
-    /// The candidate of the latest term counts as its leader, even while it campaigns again.
+    /// The candidate of the latest term counts as its leader, even while it still campaigns.
     CandidateCountsAsLeader "candidate-counts-as-leader",
     /// A leader that has missed a node's restart gives the new daemon the addresses that it planned for the old one.
     PlacementOutlivesRestart "placement-outlives-restart",

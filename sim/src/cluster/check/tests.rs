@@ -59,6 +59,7 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
         ("needed-node-is-excluded", "network/excluded_node_is_needed_for_the_majority", out),
         ("candidate-counts-as-leader", "network/slow_candidate_is_not_the_leader", out),
         ("placement-outlives-restart", "drain/leader_misses_a_drain_and_a_restart", "drain-survives-restart"),
+        ("candidate-counts-as-leader", "deaths/heartbeat_overtakes_a_vote", "death-ends-lease"),
         ("early-query-waits", "deaths/query_overtakes_the_death_notice", "death-ends-lease"),
         ("abandoned-list-is-kept", "membership/uncommitted_pair_is_abandoned", out),
         ("removed-node-keeps-its-list", "membership/removed_node_joins_another_cluster", out),
