@@ -33,8 +33,8 @@ fn plays(name: &str) {
     if !test_has(usable().and_then(|()| has_ctdb())) {
         return;
     }
-    // Both scenarios may be played at a time, by one process or by two.
-    let cluster = format!("story-{}{}", std::process::id(), &name[..1]);
+    // The tests may run at the same time, in one process or in several.
+    let cluster = format!("story-{}{}", std::process::id(), name[..1].replace('.', "all"));
     let file = format!("scenarios/real/{name}");
     let status = player().args([&file, "--name", &cluster, "--path"]).arg(standind()).status();
     let status = status.expect("the player starts").code();
