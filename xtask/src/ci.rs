@@ -155,6 +155,21 @@ const STEPS: &[Step] = &[
         ..STEP
     },
     Step { name: "api", work: Work::Cargo(&["xtask", "api"]), ..STEP },
+    Step {
+        name: "slow-sim",
+        work: Work::Tests(&[
+            "--profile",
+            "sim",
+            "-p",
+            "standin-simulation",
+            "--no-fail-fast",
+            "--",
+            "--ignored",
+            "slow_",
+        ]),
+        slow: true,
+        ..BESIDE
+    },
     // Each of these four builds the workspace in another configuration.
     Step { name: "madsim", work: Work::Madsim(10), slow: true, ..STEP },
     Step {
@@ -193,21 +208,6 @@ const STEPS: &[Step] = &[
         ..STEP
     },
     Step { name: "slowreplay", work: Work::Replay, slow: true, ..STEP },
-    Step {
-        name: "slow-sim",
-        work: Work::Tests(&[
-            "--profile",
-            "sim",
-            "-p",
-            "standin-simulation",
-            "--no-fail-fast",
-            "--",
-            "--ignored",
-            "slow_",
-        ]),
-        slow: true,
-        ..STEP
-    },
     Step { name: "workflows", work: Work::Tool("actionlint"), slow: true, ..STEP },
     Step { name: "packages", work: Work::Cargo(&["xtask", "package", "--try"]), slow: true, ..STEP },
     Step { name: "fuzz", work: Work::Cargo(&["xtask", "fuzz", "--seconds", "10"]), slow: true, ..STEP },
@@ -313,10 +313,12 @@ impl Beside {
         (self.name, ended, took)
     }
 
-    /// Ends it.
+    /// Ends it. While cargo-nextest still builds, it does not pass the signal on to cargo.
     fn stop(self) {
         if let Ok((mut child, _)) = self.run {
-            let _ = Command::new("kill").args([child.id().to_string()]).status();
+            let pid = child.id().to_string();
+            let children = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap_or_default();
+            let _ = Command::new("kill").arg(pid).args(children.split_whitespace()).output();
             let _ = child.wait();
         }
     }
