@@ -70,7 +70,7 @@ const FIRST_CLUSTER_SEED: u64 = 1_000_000;
 /// names that seed.
 const CLUSTER_SEEDS: [(&str, u64); 62] = [
     ("abandoned-list-is-kept", 48),
-    ("absent-partner-skips-no-serials", 1316),
+    ("absent-partner-skips-no-serials", 52),
     ("any-two-voters-are-a-pair", 152),
     ("booting-partner-stays", 230),
     ("candidate-counts-as-leader", 254),
@@ -99,7 +99,7 @@ const CLUSTER_SEEDS: [(&str, u64); 62] = [
     ("no-cluster-identity", 372),
     ("notice-before-fence", 22),
     ("one-file-suffices", 468),
-    ("other-fence-is-ignored", 1615),
+    ("other-fence-is-ignored", 136),
     ("outdated-list-is-revived", 135),
     ("outdated-report-is-a-move", 130),
     ("pair-keeps-its-incarnation", 475),
@@ -109,7 +109,7 @@ const CLUSTER_SEEDS: [(&str, u64); 62] = [
     ("paused-holder-obeys-checks", 498),
     ("placement-outlives-restart", 266),
     ("proposal-counts-at-a-start", 197),
-    ("refused-claim-is-kept", 895),
+    ("refused-claim-is-kept", 194),
     ("removed-node-is-silent", 71),
     ("removed-node-keeps-its-list", 80),
     ("removed-nodes-are-not-heard", 138),
@@ -126,10 +126,10 @@ const CLUSTER_SEEDS: [(&str, u64); 62] = [
     ("take-counts-as-verified", 145),
     ("take-outlives-lease", 3),
     ("tentative-address-is-fatal", 152),
-    ("unannounced-address-is-kept", 325),
+    ("unannounced-address-is-kept", 1270),
     ("unknown-counts-as-refusal", 6),
-    ("unnamed-voters-are-ignored", 0),
-    ("unreachable-address-is-kept", 649),
+    ("unnamed-voters-are-ignored", 207),
+    ("unreachable-address-is-kept", 199),
     ("weights-are-ignored", 298),
 ];
 

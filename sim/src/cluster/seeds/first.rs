@@ -33,7 +33,7 @@ const ALL: [Row; 12] = [
 
 /// Rows for certain sizes of clusters. They take their share only where they are possible. More than 22 for four
 /// nodes would change seed 42, which the manual shows.
-const BY_SIZE: [Row; 16] = [
+const BY_SIZE: [Row; 20] = [
     (leaders::EXCLUDE, 20, |it| it.nodes.len() == 5, leaders::exclude_node),
     (leaders::SLOW_CANDIDATE, 12, |it| it.nodes.len() == 4, leaders::slow_candidate),
     (leaders::MISS_RESTART, 3, |it| it.nodes.len() == 3, leaders::miss_restart),
@@ -47,14 +47,23 @@ const BY_SIZE: [Row; 16] = [
     (lost_lists::ABANDON, 5, |it| it.nodes.len() == 3, lost_lists::propose_to_removed_node),
     ("wrong-clock-rate", 8, |it| it.nodes.len() == 2, operations::wrong_clock_rate),
     ("serve-in-turn", 6, |it| it.nodes.len() == 2, serials::serve_in_turn),
-    ("lose-uplink", 3, |it| it.nodes.len() == 3, operations::lose_uplink),
+    ("lose-uplink", 2, |it| it.nodes.len() == 3, operations::lose_uplink),
     (
         lost_lists::NEED_UNNAMED,
         6,
         |it| it.nodes.len() == 3 && !it.spares().is_empty(),
         lost_lists::need_unnamed_host,
     ),
-    ("provider-fails", 15, |it| it.nodes.len() == 3 && it.has_claims(), claims::move_to_refused_host),
+    ("provider-fails", 12, |it| it.nodes.len() == 3 && it.has_claims(), claims::move_to_refused_host),
+    ("remove-nodes", 3, |it| it.nodes.len() == 3, membership::remove_with_full_disks),
+    (
+        "cut-new-holder",
+        3,
+        |it| it.nodes.len() == 3 && !it.config().addresses.is_empty(),
+        serials::cut_new_holder,
+    ),
+    ("drop-announcements", 3, |it| it.nodes.len() == 3, operations::drop_announcements),
+    ("move-group", 10, |it| it.nodes.len() == 3 && !it.group().is_empty(), operations::move_group),
 ];
 
 /// Perhaps begins a run with one of the sequences; always if no other is wanted.

@@ -283,3 +283,19 @@ pub(super) fn undo_removal(it: &mut Script<'_>) {
         it.boot(host);
     }
 }
+
+/// All nodes but one are to be removed while their disks are full. They then restart with the old file, apart from that one.
+pub(super) fn remove_with_full_disks(it: &mut Script<'_>) {
+    let (nodes, stays) = (it.nodes.clone(), it.node());
+    let (full, file) = (without(&nodes, &[stays]), it.naming(&nodes));
+    it.each("disk-full", &full);
+    it.roll_out(&nodes, &it.naming(&[stays]));
+    it.wait(4_000, 8_000);
+    it.apart(&full, |it| {
+        full.iter().for_each(|host| it.edit(*host, &file, None));
+        it.each("restart", &full);
+        it.wait(2_000, 5_000);
+    });
+    it.each("disk-free", &full);
+    it.roll_out(&[stays], &file);
+}
