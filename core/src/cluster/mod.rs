@@ -255,6 +255,12 @@ impl Cluster {
         self.node().map_or(&NONE, Node::blocked)
     }
 
+    /// Grows whenever [`blocked_addresses`](Self::blocked_addresses) changes.
+    #[must_use]
+    pub fn blocked_revision(&self) -> u64 {
+        self.node().map_or(0, Node::blocked_revision)
+    }
+
     /// The addresses that this node of a pair has taken over without hearing its partner, which may still serve them.
     /// The driver must not answer another host's announcements of these.
     #[must_use]

@@ -29,6 +29,8 @@ pub(super) struct Fencing {
     lifetimes: Lifetimes,
     /// The [`Cluster::guarded_revision`] that guard and packet fence know.
     revision: Option<u64>,
+    /// The [`Cluster::blocked_revision`] that the packet fence knows.
+    blocked_revision: Option<u64>,
     scopes: LinkScopes,
     lease_end: Option<Instant>,
     /// What the guard knows: whether other nodes count on the packet fence, and how long addresses stay behind it.
@@ -49,6 +51,7 @@ impl Fencing {
             completeness: watch::Sender::new(Ok(())),
             lifetimes,
             revision: None,
+            blocked_revision: None,
             scopes,
             lease_end: None,
             reliance: (false, Duration::ZERO),
@@ -86,6 +89,7 @@ impl Fencing {
         let revision = cluster.guarded_revision();
         if self.revision.replace(revision) != Some(revision) || self.completeness.borrow().is_err() {
             self.scopes = LinkScopes(cluster.link_scopes().collect());
+            self.blocked_revision = None;
             let all: Vec<IpAddr> = self.scopes.apply(cluster.guarded_addresses());
             if let Some(packets) = &mut self.packets {
                 let held = packets.hold(&all);
@@ -98,7 +102,11 @@ impl Fencing {
             }
         }
         if let Some(packets) = &mut self.packets {
-            packets.set(cluster.lease_end(), &self.scopes.apply(cluster.blocked_addresses().iter().copied()));
+            // Thousands may be blocked after a lapse. Reading them after each input would cause the next one.
+            let revision = cluster.blocked_revision();
+            let blocked = (self.blocked_revision.replace(revision) != Some(revision))
+                .then(|| self.scopes.apply(cluster.blocked_addresses().iter().copied()));
+            packets.set(cluster.lease_end(), blocked);
             packets.fence.rely(cluster.fence() == Some(Fence::Packets));
         }
         self.instruct_guard(cluster);

@@ -111,16 +111,17 @@ impl Deadline {
             _ if opens => unwanted(),
             _ => self.blocked.iter().copied().filter(|one| is_unwanted(*one)).collect(),
         };
-        self.set(end, &blocked);
+        self.set(end, Some(blocked));
     }
 
-    /// Opens the fence until `end`, except for the addresses that are `blocked`. If the kernel refuses, the fence is
-    /// closed, and the next call tries again.
-    pub(crate) fn set(&mut self, end: Option<Instant>, blocked: &BTreeSet<IpAddr>) {
+    /// Opens the fence until `end`, except for the addresses that are `blocked` (`None`: the same as before). If the kernel
+    /// refuses, the fence is closed, and the next call tries again.
+    pub(crate) fn set(&mut self, end: Option<Instant>, blocked: Option<BTreeSet<IpAddr>>) {
         let mut moved = Ok(());
-        if *blocked != self.blocked || self.is_stuck {
-            moved = self.fence.mark(blocked.clone());
-            self.blocked.clone_from(blocked);
+        let has_changed =
+            blocked.is_some_and(|new| std::mem::replace(&mut self.blocked, new) != self.blocked);
+        if has_changed || self.is_stuck {
+            moved = self.fence.mark(&self.blocked);
         }
         if end != self.end || self.is_stuck {
             let deadline = end.map(|end| self.clock.kernel_deadline(end));

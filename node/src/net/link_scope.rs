@@ -31,14 +31,14 @@ pub(crate) struct LinkScopes(pub(crate) BTreeMap<IpAddr, Vec<u32>>);
 
 impl LinkScopes {
     /// These addresses, with each link-local one replaced by its names on its interfaces.
-    pub(crate) fn apply<T: Default + Extend<IpAddr>>(&self, all: impl Iterator<Item = IpAddr>) -> T {
-        let mut names = T::default();
+    pub(crate) fn apply<T: FromIterator<IpAddr>>(&self, all: impl Iterator<Item = IpAddr>) -> T {
+        let mut names = Vec::new();
         for address in all {
             match self.0.get(&address) {
                 Some(indices) => names.extend(indices.iter().map(|index| scoped(address, *index))),
-                None => names.extend([address]),
+                None => names.push(address),
             }
         }
-        names
+        names.into_iter().collect()
     }
 }

@@ -415,11 +415,11 @@ impl HostModel<Cluster> for Layout {
 
     fn fence<'m>(&self, machine: &'m Cluster) -> Fencing<'m> {
         match machine.fence() {
-            Some(Fence::Packets) => Fencing::Packets(machine.blocked_addresses()),
+            Some(Fence::Packets) => Fencing::Packets(machine.blocked_addresses(), machine.blocked_revision()),
             Some(Fence::Kernel) => Fencing::Lifetimes,
             // It stays attached while the daemon does not rely on it.
             _ if machine.fence_fallback() == Some(FENCE_DEFEATED) => {
-                Fencing::Packets(machine.blocked_addresses())
+                Fencing::Packets(machine.blocked_addresses(), machine.blocked_revision())
             }
             _ => Fencing::Guard,
         }

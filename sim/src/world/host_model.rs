@@ -51,8 +51,8 @@ pub(crate) trait HostModel<M: Machine>: Debug {
 pub(crate) enum Fencing<'m> {
     /// Only the guard.
     Guard,
-    /// The kernel drops their packets; those of these addresses even during a lease.
-    Packets(&'m BTreeSet<IpAddr>),
+    /// The kernel drops their packets; those of these addresses even during a lease. The number is their revision.
+    Packets(&'m BTreeSet<IpAddr>, u64),
     /// They have a lifetime in the kernel.
     Lifetimes,
 }

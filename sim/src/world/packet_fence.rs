@@ -15,6 +15,8 @@ pub(super) struct PacketFence {
     open: bool,
     /// Dropped even while the fence is open.
     blocked: Vec<IpAddr>,
+    /// The daemon's life and its revision of `blocked`. Like the real driver, this reads them only when that changes.
+    revision: Option<(u32, u64)>,
 }
 
 impl<M: Machine> Host<M> {
@@ -49,12 +51,17 @@ impl<M: Machine> World<M> {
         match model.fence(&process.machine) {
             Fencing::Guard => {}
             Fencing::Lifetimes => self.start_lifetimes(host),
-            Fencing::Packets(blocked) => {
+            Fencing::Packets(blocked, revision) => {
                 let fence = there.packet_fence.get_or_insert_default();
-                // It closes by itself, with the lag that the lease allows for.
-                if has_lease && !fence.open || !fence.blocked.iter().eq(blocked) {
-                    fence.open |= has_lease;
+                let revision = (there.lives, revision);
+                let differs =
+                    fence.revision.replace(revision) != Some(revision) && !fence.blocked.iter().eq(blocked);
+                if differs {
                     fence.blocked = blocked.iter().copied().collect();
+                }
+                // It closes by itself, with the lag that the lease allows for.
+                if has_lease && !fence.open || differs {
+                    fence.open |= has_lease;
                     self.packet_fence_changed(host);
                 }
             }

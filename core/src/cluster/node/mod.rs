@@ -158,6 +158,8 @@ pub(super) struct Node {
     deferred: Deferred,
     shutdown: Shutdown,
     blocked: BTreeSet<IpAddr>,
+    /// Grows whenever `blocked` changes.
+    blocked_revision: u64,
     /// The held addresses that the partner of a pair may serve too.
     provisional: BTreeSet<IpAddr>,
     had_stored_list: bool,
@@ -234,6 +236,7 @@ impl Node {
             deferred: Deferred::default(),
             shutdown: Shutdown::Running,
             blocked: BTreeSet::new(),
+            blocked_revision: 0,
             provisional: BTreeSet::new(),
             had_stored_list,
             tunneled: Vec::new(),
@@ -475,6 +478,7 @@ impl Node {
         self.follow_quorum_gap(cx.now, changes);
         if changes.acquired {
             self.blocked = self.local.guarded().filter(|address| self.is_unwanted(*address)).collect();
+            self.blocked_revision += 1;
             self.observe_all_holders(cx.now);
         }
         self.follow_fitness(cx);
@@ -539,6 +543,10 @@ impl Node {
 
     pub(super) const fn blocked(&self) -> &BTreeSet<IpAddr> {
         &self.blocked
+    }
+
+    pub(super) const fn blocked_revision(&self) -> u64 {
+        self.blocked_revision
     }
 
     pub(super) fn checks(&self) -> impl Iterator<Item = &CheckStatus> {

@@ -32,7 +32,7 @@ impl Node {
             self.follow_claim(cx, address, &outcome);
             self.after_reconcile(cx, address, &outcome, was_kept.as_ref());
             if !self.blocked.is_empty() && !self.is_unwanted(address) {
-                self.blocked.remove(&address);
+                self.blocked_revision += u64::from(self.blocked.remove(&address));
             }
             let report = match outcome {
                 Outcome::Pending => continue,

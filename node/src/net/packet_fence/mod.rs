@@ -116,9 +116,9 @@ impl PacketFence {
     }
 
     /// Lets no packet of these addresses pass before the deadline either. To be called before it moves.
-    pub(crate) fn mark(&mut self, marked: BTreeSet<IpAddr>) -> Result<(), Errno> {
+    pub(crate) fn mark(&mut self, marked: &BTreeSet<IpAddr>) -> Result<(), Errno> {
         // One by one, so that a call after a failure does what is left.
-        for changed in &marked ^ &self.marked {
+        for changed in marked ^ &self.marked {
             let is_marked = marked.contains(&changed);
             if self.known.contains(&changed) {
                 self.maps.addresses.set(&key(changed), &[is_marked.into()])?;
