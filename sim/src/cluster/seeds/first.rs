@@ -33,7 +33,7 @@ const ALL: [Row; 12] = [
 
 /// Rows for certain sizes of clusters. They take their share only where they are possible. More than 22 for four
 /// nodes would change seed 42, which the manual shows.
-const BY_SIZE: [Row; 20] = [
+const BY_SIZE: [Row; 23] = [
     (leaders::EXCLUDE, 20, |it| it.nodes.len() == 5, leaders::exclude_node),
     (leaders::SLOW_CANDIDATE, 12, |it| it.nodes.len() == 4, leaders::slow_candidate),
     (leaders::MISS_RESTART, 3, |it| it.nodes.len() == 3, leaders::miss_restart),
@@ -64,6 +64,14 @@ const BY_SIZE: [Row; 20] = [
     ),
     ("drop-announcements", 3, |it| it.nodes.len() == 3, operations::drop_announcements),
     ("move-group", 10, |it| it.nodes.len() == 3 && !it.group().is_empty(), operations::move_group),
+    ("wrong-file", 3, |it| matches!(it.nodes.len(), 3 | 5), membership::lone_files),
+    (
+        "start-anew",
+        9,
+        |it| matches!(it.nodes.len(), 3 | 5) && !it.spares().is_empty(),
+        membership::start_anew,
+    ),
+    ("replace-all", 5, |it| it.nodes.len() == 3 && !it.spares().is_empty(), lost_lists::replace_all),
 ];
 
 /// Perhaps begins a run with one of the sequences; always if no other is wanted.

@@ -48,17 +48,20 @@ pub(super) fn slow_candidate(it: &mut Script<'_>) {
     it.each("power-on", spare);
 }
 
-/// A node is drained and restarts while another sleeps, for less than a lease.
+/// Each node in turn sleeps for less than a lease, while another is drained and restarts.
 pub(super) fn miss_restart(it: &mut Script<'_>) {
-    let &[leader, host] = &it.some(&it.nodes.clone(), 2, 2)[..] else { return };
-    it.say(&format!("suspend {leader}"));
-    it.during(&format!("drain-persistently {host} force on {host}"), |it| {
-        it.wait(15, 30);
-        it.say(&format!("restart {host}"));
-        it.wait(20, 120);
-        it.say(&format!("wake {leader}"));
-        it.wait(1_000, 3_000);
-    });
+    for sleeper in it.nodes.repeat(2) {
+        let host = it.pick(&without(&it.nodes, &[sleeper]));
+        it.say(&format!("suspend {sleeper}"));
+        it.during(&format!("drain-persistently {host} force on {host}"), |it| {
+            it.wait(15, 30);
+            it.say(&format!("restart {host}"));
+            it.wait(20, 120);
+            it.say(&format!("wake {sleeper}"));
+            it.wait(1_000, 3_000);
+        });
+        it.wait(1_000, 4_000);
+    }
 }
 
 /// A pair is split for less than the kernel fence's grant, so its streams stay open. Addresses move before those deliver what

@@ -169,7 +169,7 @@ pub(super) fn dead_nodes_file(it: &mut Script<'_>) {
 
 /// Gives the node list a history: elections, then a node with a mistyped address that is taken out again.
 fn age(it: &mut Script<'_>) {
-    for _ in 0..it.rng.between(1, 3) {
+    for _ in 0..it.rng.between(2, 4) {
         it.say("restart-gracefully leader");
         it.wait(1_500, 2_500);
     }
@@ -182,18 +182,19 @@ fn age(it: &mut Script<'_>) {
     }
 }
 
-/// The manual's recovery after most hosts are lost: the others remove their list and start anew. Later an old host is
+/// The manual's recovery after most or all hosts are lost: the others remove their list and start anew. Later an old host is
 /// repaired, and joins with its old disk.
 pub(super) fn start_anew(it: &mut Script<'_>) {
     let old = it.nodes.clone();
-    if it.chance(60) {
+    if it.chance(85) {
         age(it);
     }
-    let left = it.some(&old, 1, old.len() / 2);
+    let all_are_lost = !it.spares().is_empty() && it.chance(75);
+    let left = if all_are_lost { Vec::new() } else { it.some(&old, 1, old.len() / 2) };
     let lost = without(&old, &left);
     it.each("power-off", &lost);
     it.wait(500, 3_000);
-    let mut nodes = [&left[..], &it.some(&it.spares(), 0, 2)].concat();
+    let mut nodes = [&left[..], &it.some(&it.spares(), all_are_lost.into(), 2)].concat();
     let file = it.naming(&nodes);
     it.each("crash", &nodes);
     it.each("delete-node-list", &nodes);
@@ -203,7 +204,7 @@ pub(super) fn start_anew(it: &mut Script<'_>) {
         it.wait(1, 500);
     }
     it.wait(3_500, 7_000);
-    if it.chance(80) {
+    if it.chance(90) {
         let (running, repaired) = (nodes.clone(), it.pick(&lost));
         nodes.push(repaired);
         let file = it.naming(&nodes);
@@ -298,4 +299,18 @@ pub(super) fn remove_with_full_disks(it: &mut Script<'_>) {
     });
     it.each("disk-free", &full);
     it.roll_out(&[stays], &file);
+}
+
+/// Every node, and so the leader too, reads a file that names only itself. One loses power before that is corrected.
+pub(super) fn lone_files(it: &mut Script<'_>) {
+    let nodes = it.nodes.clone();
+    for &host in &nodes {
+        it.edit(host, &it.naming(&[host]), Some("reload"));
+    }
+    it.wait(3_000, 5_000);
+    let lost = it.node();
+    it.during(&format!("power-off {lost}"), |it| {
+        it.roll_out(&nodes, &it.naming(&nodes));
+        it.wait(7_000, 11_000);
+    });
 }
