@@ -1,12 +1,13 @@
 //! The daemon of a node: starting, stopping and killing it, whichever it is.
 
 use std::fs;
+use std::time::Duration;
 
 use crate::node::Node;
 use crate::program::Program;
 use crate::recordings::Ring;
 use crate::shell::{hear, run};
-use crate::{Error, Result, Testbed, files, keepalived};
+use crate::{Error, Result, Testbed, comes_true, files, keepalived};
 
 /// Where a daemon that stays in the foreground is noted; one that goes to the background notes
 /// itself.
@@ -17,6 +18,9 @@ const STOCK_PID: &str = "/run/ctdb/ctdbd.pid";
 
 /// How long a daemon has to stop; ctdbd's own scripts have 60 s.
 const STOP_MAX: &str = "30";
+
+/// How long a start waits for the previous daemon: a killed process exists until it has exited and been reaped.
+const EXIT_MAX: Duration = Duration::from_secs(5);
 
 impl Testbed {
     /// Starts a node's daemon; returns when it is in the background, not when it is healthy.
@@ -110,7 +114,7 @@ impl Testbed {
 
 impl Node {
     fn start(&self) -> Result<()> {
-        if self.runs()? {
+        if self.runs()? && !comes_true(EXIT_MAX, || matches!(self.runs(), Ok(false))) {
             return Err(Error::new(format!("node {} runs {} already", self.number, self.program.name())));
         }
         self.ring().into_iter().for_each(Ring::keep);
