@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use nix::errno::Errno;
 use socket2::{Domain, Socket, Type};
@@ -60,6 +61,9 @@ pub use netlink_monitor::facts_of;
 use packet_fence::FencedInterfaces;
 use request_thread::{Request, RequestThread};
 pub use tcp_sockets::connections_in;
+
+/// How long [`Net::add`] waits for an IPv6 address. Another program may have removed it at once.
+const USABLE_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Whether a TCP listener could be opened there now.
 pub(crate) fn try_to_listen(at: SocketAddr) -> io::Result<()> {
@@ -132,14 +136,32 @@ impl Net {
         }
     }
 
-    /// Puts an address on an interface. An IPv4 address comes with its subnet's broadcast
-    /// address. An IPv6 address comes without a look for duplicates; the kernel makes it usable
-    /// within moments, after this returns, and then it is told.
+    /// Adds an address to an interface. An IPv4 address gets its subnet's broadcast address. An IPv6 address skips
+    /// duplicate address detection; this waits up to a second for the kernel to report it as usable.
     ///
     /// # Errors
     /// As [`AddressError`] says.
     pub async fn add(&self, placed: &Placed) -> Result<(), AddressError> {
-        self.shared.requests.change(true, placed.clone()).await
+        let added = self.shared.requests.change(true, placed.clone()).await;
+        if placed.address.is_ipv6() && matches!(added, Ok(()) | Err(AddressError::Unchanged)) {
+            let _ = tokio::time::timeout(USABLE_WAIT_MAX, self.wait_until_usable(placed)).await;
+        }
+        added
+    }
+
+    /// A kernel worker completes and reports a new IPv6 address, after the request has been answered. Until then the
+    /// caller would take the address for absent, and add it again or skip its removal.
+    async fn wait_until_usable(&self, placed: &Placed) {
+        let is_pending = |state: &KernelState| {
+            state.link(&placed.interface).is_some_and(|link| {
+                !state.at(link.index, placed.address).any(|(_, message)| netlink::is_usable(message))
+            })
+        };
+        let mut pause = Duration::from_millis(1);
+        while self.look_up(is_pending).await == Ok(true) {
+            tokio::time::sleep(pause).await;
+            pause += pause / 4;
+        }
     }
 
     /// If they are to `expire`, has the kernel take these addresses off within 2.25 s unless this is called again, and any
@@ -293,7 +315,7 @@ impl Net {
 
     /// Another host has said that it has an address of ours: the neighbours hear the last word from here, and after a
     /// while are asked whether it still says so. A provisional address is announced only if it no longer does.
-    async fn answer_rival(self, address: IpAddr, interface: String, after: std::time::Duration) {
+    async fn answer_rival(self, address: IpAddr, interface: String, after: Duration) {
         tokio::time::sleep(after).await;
         let (held, shared) = (Arc::clone(&self.shared.held), Arc::downgrade(&self.shared));
         // An address is held from before the kernel has it until after it has gone.

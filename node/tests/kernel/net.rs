@@ -6,7 +6,7 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
 use std::os::fd::AsRawFd;
 use std::process::{Command, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use nix::mount::{MsFlags, mount};
 use nix::net::if_::if_nametoindex;
@@ -114,6 +114,21 @@ fn the_monitor_reports_all_addresses_first_and_then_changes() {
             ip("link set right down");
             facts.until(|fact| interface_of(fact) == Some(("left", false))).await;
         });
+    });
+}
+
+#[test]
+fn an_added_ipv6_address_is_reported_before_the_result() {
+    with_net(|net, mut facts| async move {
+        // The kernel's worker often wins the race, so one address would show little.
+        for number in 1..=500 {
+            let address = placed("left", &format!("fd00::{number}/128"));
+            let begin = Instant::now();
+            assert_eq!(net.add(&address).await, Ok(()));
+            assert!(begin.elapsed() < Duration::from_secs(1), "{LATE}the wait has timed out");
+            net.settle().await;
+            assert!(facts.so_far().contains(&Fact::Appeared(address)), "address {number}");
+        }
     });
 }
 
