@@ -157,6 +157,12 @@ fn may_be_rivals(seen: &Observer, world: &World<Cluster>, hosts: [HostId; 2]) ->
     if !one.is_of_same_cluster(&other) || world.now().since(seen.lists_changed) < LIST_WRITE {
         return true;
     }
+    // Only another list has another majority.
+    let uses_stored = |host: &HostId| host::replaced_list(world, *host).is_none();
+    let is_same = one.made == other.made && one.name() == other.name();
+    if is_same && hosts.iter().all(uses_stored) && seen.lists_changed <= from {
+        return false;
+    }
     let later = if one.made > other.made { one } else { other };
     let voters = later
         .iter()

@@ -73,6 +73,7 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
         ),
         ("outdated-report-is-a-move", "history/assignment_overtakes_a_heartbeat", "recorded-move-happened"),
         ("lease-revives", "lapses/stalled_node_stays_fenced", split),
+        ("lease-revives", "membership/second_cluster_excuses_no_other_split_brain", split),
         ("notice-before-fence", "deaths/killed_daemons_fail_over_at_once", split),
         ("long-grants-are-forgotten", "timing/restart_waits_out_long_grants", split),
         ("failed-fence-is-trusted", "fences/defeated_fence_falls_back_on_the_guard", split),
