@@ -69,6 +69,7 @@ pub(super) struct Observed<'a> {
 struct Last {
     places: BTreeSet<(IpAddr, String)>,
     blocked: BTreeSet<IpAddr>,
+    blocked_revision: Option<u64>,
     holders: BTreeSet<(IpAddr, IpAddr)>,
     status_revision: Option<u64>,
     next_status: u64,
@@ -209,8 +210,8 @@ impl<'a> Observed<'a> {
             let spans = self.heard.entry(peer).or_default();
             spans.touch(heard.0.min(at), self.gap_max);
         }
-        let blocked = cluster.blocked_addresses();
-        if blocked.len() != self.last.blocked.len() {
+        let (blocked, revision) = (cluster.blocked_addresses(), Some(cluster.blocked_revision()));
+        if std::mem::replace(&mut self.last.blocked_revision, revision) != revision {
             for address in self.last.blocked.symmetric_difference(blocked).copied().collect::<Vec<_>>() {
                 let is_blocked = self.last.blocked.insert(address) || !self.last.blocked.remove(&address);
                 self.blocked.entry(address).or_default().set(at, is_blocked);
