@@ -31,6 +31,7 @@ pub(super) fn build(root: &Path, debug: bool) -> Result<Vec<Program>, String> {
             let mut cargo = cargo(root);
             cargo.args([
                 "rustc",
+                "--locked",
                 "--profile",
                 profile,
                 "--package",
