@@ -43,6 +43,8 @@ pub(super) struct Moves {
     unconfirmed: BTreeSet<IpAddr>,
     /// For those: the peer, and since when it claims the address.
     doubted: BTreeMap<IpAddr, (Member, Instant)>,
+    /// The peers that claimed an address in their first report, although another node was last seen with it.
+    contested: BTreeSet<(IpAddr, Member)>,
 }
 
 impl Moves {
@@ -70,6 +72,7 @@ impl Moves {
         for (member, _) in self.manual.values_mut().chain(self.arrivals.values_mut()) {
             *member = new(*member);
         }
+        self.contested = self.contested.iter().map(|(address, peer)| (*address, new(*peer))).collect();
     }
 
     /// The number and the address of a host that the history names.
@@ -258,7 +261,13 @@ impl Node {
         let is_first_report = before.holds.is_empty() && before.offers.is_empty() && before.failed.is_empty();
         let is_up = self.peers.by_member(peer).is_some_and(|(_, peer)| peer.up);
         for address in changed {
-            self.moves.outages.set_found(address, is_first_report && is_served(after, address));
+            let is_found = is_first_report && is_served(after, address);
+            self.moves.outages.set_found(address, is_found);
+            if is_found && self.moves.arrivals.get(&address).is_some_and(|(last, _)| *last != peer) {
+                self.moves.contested.insert((address, peer));
+            } else {
+                self.moves.contested.remove(&(address, peer));
+            }
             if is_served(after, address) {
                 self.offer_clients(cx, peer, address);
             }
@@ -315,7 +324,8 @@ impl Node {
         let holder = is_local.then_some(self.quorum.me).or_else(peer).filter(|_| !is_claiming);
         let doubted = self.moves.doubted.remove(&address).filter(|(peer, _)| Some(*peer) == holder);
         let arrived = doubted.map_or(now, |(_, since)| since);
-        if let Some(holder) = holder.filter(|holder| !is_credulous && self.may_be_gone(now, *holder)) {
+        if let Some(holder) = holder.filter(|holder| !is_credulous && self.may_be_gone(now, *holder, address))
+        {
             self.moves.unconfirmed.insert(address);
             // Outdated lists tell no time.
             if self.peers.by_member(holder).is_some_and(|(_, peer)| !peer.lists_outdated) {
@@ -339,11 +349,13 @@ impl Node {
     }
 
     /// Whether a peer is known only from a few heartbeats, which may have arrived after its exit. It runs if it accepts a
-    /// stream, or outlasts the timeout. Nor are lists believed that it has replaced.
-    fn may_be_gone(&self, now: Instant, member: Member) -> bool {
+    /// stream, or outlasts the timeout. A stream does not confirm a contested claim: the next daemon may have accepted it.
+    /// Nor are lists believed that the peer has replaced.
+    fn may_be_gone(&self, now: Instant, member: Member, address: IpAddr) -> bool {
         self.peers.by_member(member).is_some_and(|(at, peer)| {
             let is_new = now.since(peer.up_since) < self.quorum.leases.peer_timeout().times(2);
-            is_new && !self.streams.is_open(at) || peer.lists_outdated
+            let is_confirmed = self.streams.is_open(at) && !self.moves.contested.contains(&(address, member));
+            is_new && !is_confirmed || peer.lists_outdated
         })
     }
 

@@ -72,6 +72,11 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
             "recorded-move-happened",
         ),
         ("outdated-report-is-a-move", "history/assignment_overtakes_a_heartbeat", "recorded-move-happened"),
+        (
+            "outdated-report-is-a-move",
+            "history/late_heartbeat_of_the_previous_daemon",
+            "recorded-move-happened",
+        ),
         ("lease-revives", "lapses/stalled_node_stays_fenced", split),
         ("lease-revives", "membership/second_cluster_excuses_no_other_split_brain", split),
         ("notice-before-fence", "deaths/killed_daemons_fail_over_at_once", split),
