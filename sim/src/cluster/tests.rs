@@ -143,6 +143,13 @@ fn healing_restarts_a_daemon_that_was_still_shutting_down() {
 }
 
 #[test]
+fn healing_need_not_revive_a_list_whose_voter_is_in_another_cluster() {
+    let text = include_str!("../../../scenarios/cluster/membership/last_voter_founds_another_cluster.scn");
+    let (without_force, _) = text.split_once("at 18s force-quorum").unwrap();
+    assert_eq!(play(without_force).verdict, Verdict::Passed);
+}
+
+#[test]
 fn a_node_logs_the_fault_that_made_an_address_move() {
     // What happens to n0, which has the address; what n0 logs, and what the others do.
     for (fault, own, others) in [

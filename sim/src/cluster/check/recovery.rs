@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use standin_core::cluster::{Cluster, Config, Notice};
-use standin_core::leases::node_list::NodeList;
+use standin_core::leases::node_list::{ListVersion, NodeList};
 use standin_core::time::Duration;
 
 use super::super::host;
@@ -55,12 +55,19 @@ fn rival_serves(seen: &Observer, world: &World<Cluster>, file: &Config) -> bool 
 }
 
 /// Whether every list that the file's nodes have stored lacks a majority, because its voters are hosts that the file no
-/// longer names and that do not run. The manual leaves that to the operator.
+/// longer names, and that do not run or belong to another cluster. The manual leaves that to the operator.
 fn voters_are_gone(seen: &Observer, world: &World<Cluster>, file: &Config) -> bool {
-    let runs = |node: &IpAddr| seen.layout.host_at(*node).is_some_and(|host| world.host(host).runs());
     let lacks_majority = |list: NodeList| {
+        let is_foreign = |own: NodeList| {
+            own.made.min(list.made) != ListVersion::default() && !own.is_of_same_cluster(&list)
+        };
+        let can_vote = |node: &IpAddr| {
+            seen.layout.host_at(*node).is_some_and(|host| {
+                world.host(host).runs() && !host::stored_list(world, host).is_some_and(is_foreign)
+            })
+        };
         let voters = || list.iter().filter(|(_, entry)| entry.votes).map(|(_, entry)| entry.address);
-        voters().filter(|voter| runs(voter) || file.nodes.contains(voter)).count() <= voters().count() / 2
+        voters().filter(|voter| can_vote(voter) || file.nodes.contains(voter)).count() <= voters().count() / 2
     };
     let hosts = file.nodes.iter().filter_map(|node| seen.layout.host_at(*node));
     let mut lists = hosts.filter_map(|host| host::stored_list(world, host)).peekable();
