@@ -72,7 +72,8 @@ impl Moves {
         for (member, _) in self.manual.values_mut().chain(self.arrivals.values_mut()) {
             *member = new(*member);
         }
-        self.contested = self.contested.iter().map(|(address, peer)| (*address, new(*peer))).collect();
+        let contested = self.contested.iter().map(|(address, peer)| (*address, new(*peer)));
+        self.contested = contested.filter(|(_, peer)| peer.0 < DEPARTED).collect();
     }
 
     /// The number and the address of a host that the history names.
