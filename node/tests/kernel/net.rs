@@ -170,6 +170,9 @@ fn an_address_is_placed_as_operators_place_it() {
                     routes = ip(&format!("{family} route show dev left table all"));
                     routes.contains(&format!("local {bare} "))
                 });
+                // The link-local address gets its route whenever duplicate address detection ends.
+                let routes: String =
+                    routes.split_inclusive('\n').filter(|route| !route.starts_with("local fe80:")).collect();
                 ip(&format!("{family} -o addr show dev left scope global")) + &routes
             };
             ip(&format!("addr add {address} {options} dev left"));
