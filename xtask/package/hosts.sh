@@ -10,6 +10,8 @@ work=/run
 mount -t tmpfs tmpfs "$work"
 
 say() { printf 'package: %s\n' "$*"; }
+# Also prints the end of $work/out, where a trial may keep its last command's output.
+fail() { if [[ -e $work/out ]]; then tail -n 40 "$work/out" >&2; fi; say "$*" >&2; exit 1; }
 declare -A pid
 end() {
     local status=$? host
@@ -60,4 +62,19 @@ boot() {
     on "$host" ip link set lo up
     on "$host" ip link set eth0 up
     on "$host" ip addr add "192.0.2.$host/24" dev eth0
+}
+
+# Starts a client of these addresses, for `passed`.
+start_client() { python3 "$folder/client.py" lan "$work/client" "$@" & }
+# Ends a step: all addresses answer, none was on two hosts, and none was down for long.
+passed() {
+    local gap
+    echo step >>"$work/client"
+    answers() { sed -n '/^step/,$p' "$work/client" | grep -q alive; }
+    within 20 "" answers >/dev/null || fail "$1: the addresses do not answer"
+    if grep twice "$work/client"; then fail "$1: an address was on two hosts"; fi
+    gap=$(awk '$1 == "gap" && $3 > most { most = $3 } END { print most + 0 }' "$work/client")
+    ((gap < 5000)) || fail "$1: an address was down for $gap ms"
+    : >"$work/client"
+    say "$1 (after $SECONDS s; the client's longest gap: $( ((gap)) && echo "$gap" || echo "under 100") ms)"
 }
