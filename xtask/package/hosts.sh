@@ -70,8 +70,8 @@ start_client() { python3 "$folder/client.py" lan "$work/client" "$@" & }
 passed() {
     local gap
     echo step >>"$work/client"
-    answers() { sed -n '/^step/,$p' "$work/client" | grep -q alive; }
-    within 20 "" answers >/dev/null || fail "$1: the addresses do not answer"
+    client_is_alive() { sed -n '/^step/,$p' "$work/client" | grep -q alive; }
+    within 20 "" client_is_alive >/dev/null || fail "$1: the addresses do not answer"
     if grep twice "$work/client"; then fail "$1: an address was on two hosts"; fi
     gap=$(awk '$1 == "gap" && $3 > most { most = $3 } END { print most + 0 }' "$work/client")
     ((gap < 5000)) || fail "$1: an address was down for $gap ms"
