@@ -14,7 +14,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::rc::Rc;
 
 use standin_core::ctdb::types::Pnn;
-use standin_core::gossip::config::SPARING_FROM;
+use standin_core::gossip::config::{Role, SPARING_FROM};
 use standin_core::gossip::slots::SLOTS;
 use standin_core::gossip::{Config, Gossip};
 use standin_core::host::{Done, Fact, Job};
@@ -171,6 +171,8 @@ struct Redis {
 impl Boot<Gossip> for Redis {
     fn boot(&self, host: HostId, _: &Disk, seed: u64) -> Gossip {
         let mut config = Config::new(address(host.0), 7_000);
+        // A witness refuses more than one slot.
+        config.role = Role::Register;
         config.require_full_coverage = false;
         config.sparing_from = self.sparing_from;
         Gossip::new(config, seed)
@@ -222,7 +224,7 @@ mod tests {
 
     #[test]
     fn small_clusters_come_to_know_each_other_and_repeat() {
-        for topology in [Topology::List, Topology::Flood, Topology::FewOfMany, Topology::AllToOne] {
+        for topology in Topology::ALL.into_iter().filter(|topology| topology.runs(10)) {
             let once = spread(topology, 10, 7);
             assert!(once.all_know_us.is_some(), "{topology:?}: {once:?}");
             assert_eq!(once, spread(topology, 10, 7), "{topology:?}");
