@@ -7,8 +7,9 @@
 
 use alloc::vec::{self, Vec};
 use core::borrow::Borrow;
+use core::cmp::Ordering;
 use core::fmt::{self, Debug, Formatter};
-use core::iter::Map;
+use core::iter::{self, Map};
 use core::mem;
 use core::ops::Index;
 use core::slice;
@@ -333,6 +334,44 @@ impl<K: Ord> SortedSet<K> {
     }
 }
 
+impl<K: Ord + Copy> SortedSet<K> {
+    /// Adds all keys of `other`, in linear time.
+    pub(crate) fn merge(&mut self, other: &Self) {
+        let mut new = difference(other, &*self).peekable();
+        if new.peek().is_none() {
+            return;
+        }
+        let mut all = Vec::with_capacity(self.len().max(other.len()));
+        for key in &self.0 {
+            all.extend(iter::from_fn(|| new.next_if(|new| *new < key)));
+            all.push(*key);
+        }
+        all.extend(new);
+        self.0 = all;
+    }
+}
+
+/// The keys of `left` that are not in `right`, in linear time. Both must be in ascending order.
+pub(crate) fn difference<K: Ord>(
+    left: impl IntoIterator<Item = K>,
+    right: impl IntoIterator<Item = K>,
+) -> impl Iterator<Item = K> {
+    let mut right = right.into_iter().peekable();
+    left.into_iter().filter(move |key| {
+        while let Some(other) = right.peek() {
+            match other.cmp(key) {
+                Ordering::Less => _ = right.next(),
+                Ordering::Equal => {
+                    right.next();
+                    return false;
+                }
+                Ordering::Greater => break,
+            }
+        }
+        true
+    })
+}
+
 impl<K> Default for SortedSet<K> {
     fn default() -> Self {
         Self::new()
@@ -348,8 +387,10 @@ impl<K: Debug> Debug for SortedSet<K> {
 impl<K: Ord> FromIterator<K> for SortedSet<K> {
     fn from_iter<I: IntoIterator<Item = K>>(all: I) -> Self {
         let mut all: Vec<K> = all.into_iter().collect();
-        all.sort_unstable();
-        all.dedup();
+        if !all.is_sorted_by(|before, after| before < after) {
+            all.sort_unstable();
+            all.dedup();
+        }
         Self(all)
     }
 }
@@ -450,6 +491,17 @@ mod tests {
             }
             prop_assert_eq!(map.clone().into_iter().collect::<SortedMap<_, _>>(), map);
             prop_assert_eq!(set.clone().into_iter().rev().collect::<SortedSet<_>>(), set);
+        }
+
+        #[test]
+        fn difference_and_merge_agree_with_btree_set(
+            left in proptest::collection::btree_set(0_u8..20, 0..12),
+            right in proptest::collection::btree_set(0_u8..20, 0..12),
+        ) {
+            prop_assert!(difference(&left, &right).eq(left.difference(&right)));
+            let mut merged: SortedSet<u8> = left.iter().copied().collect();
+            merged.merge(&right.iter().copied().collect());
+            prop_assert!(merged.iter().eq(left.union(&right)));
         }
     }
 }

@@ -63,8 +63,9 @@ impl Policy<'_> {
         let pinned = self.pinned(&reports);
         reports.retain(|(member, _)| (member.0 as usize) < self.numbers);
         reports.sort_by_key(|(member, _)| *member);
-        let known = reports.iter().flat_map(|(_, report)| offers(report).chain(report.lists().holds.iter()));
-        let mut board = Board::new(self.numbers, known.copied(), self.takeover);
+        let mut known = all_offers(&reports);
+        reports.iter().for_each(|(_, report)| known.merge(&report.lists().holds));
+        let mut board = Board::new(self.numbers, known.into_iter(), self.takeover);
         for (member, report) in &reports {
             let node = member.0 as usize;
             report.lists().holds.iter().for_each(|address| board.claim(node, *address));
@@ -100,11 +101,15 @@ impl Policy<'_> {
         pinned
     }
 
-    /// The preferences by group, in the order of their first addresses. An address without a group is one by itself.
+    /// The preferences by group, in the order of their first addresses. An address without a group is one by itself,
+    /// unless nothing could pin it.
     fn groups(&self) -> Vec<Vec<&Preference>> {
         let mut groups: Vec<Vec<&Preference>> = Vec::new();
         let mut indices = BTreeMap::new();
-        for one in self.preferences {
+        let may_be_pinned = |one: &&Preference| {
+            one.group.is_some() || !one.nodes.is_empty() || self.manual.contains_key(&one.address)
+        };
+        for one in self.preferences.iter().filter(may_be_pinned) {
             let index = one.group.as_ref().map(|name| *indices.entry(name).or_insert(groups.len()));
             match index.and_then(|index| groups.get_mut(index)) {
                 Some(group) => group.push(one),
@@ -153,11 +158,21 @@ fn offers(report: &Report) -> impl Iterator<Item = &IpAddr> {
     report.lists().offers.iter().filter(|_| report.leased)
 }
 
+/// What any of these nodes offers.
+fn all_offers(reports: &[(Member, Report)]) -> Addresses {
+    let mut all = Addresses::new();
+    reports
+        .iter()
+        .filter(|(_, report)| report.leased)
+        .for_each(|(_, report)| all.merge(&report.lists().offers));
+    all
+}
+
 /// Adds to the offers what no node offers: first at degraded nodes, then at those whose kernel has refused it lately.
 /// Also returns how many addresses are offered then.
 fn with_last_resorts(reports: &[(Member, Report)]) -> (Vec<(Member, Report)>, usize) {
     let mut reports = reports.to_vec();
-    let mut offered: Addresses = reports.iter().flat_map(|(_, report)| offers(report)).copied().collect();
+    let mut offered = all_offers(&reports);
     let last_resorts: [fn(&Lists) -> &Addresses; 2] = [|lists| &lists.failed, |lists| &lists.refused];
     for list in last_resorts {
         let leased = reports.iter().filter(|(_, report)| report.leased);
@@ -168,12 +183,11 @@ fn with_last_resorts(reports: &[(Member, Report)]) -> (Vec<(Member, Report)>, us
         }
         for (_, report) in reports.iter_mut().filter(|(_, report)| report.leased) {
             if let Some(lists) = &mut report.lists {
-                let own: Vec<IpAddr> =
-                    list(lists).iter().filter(|one| more.contains(*one)).copied().collect();
-                Arc::make_mut(lists).offers.extend(own);
+                let own = list(lists).iter().filter(|one| more.contains(*one)).copied().collect();
+                Arc::make_mut(lists).offers.merge(&own);
             }
         }
-        offered.extend(more);
+        offered.merge(&more);
     }
     (reports, offered.len())
 }

@@ -15,6 +15,7 @@ use super::own_lease::OwnLease;
 use super::peers::Peers;
 use super::timing::{CONFIRMATION_VALIDITY, CONFIRMATION_VALIDITY_MAX, LONGEST, Timing};
 use super::{Effect, Member, Plant, Plants};
+use crate::sorted::difference;
 use crate::time::{Duration, Instant};
 
 /// The retransmission interval of an expiry query.
@@ -51,6 +52,13 @@ impl NodeRecord {
     fn only_keeps(&self) -> bool {
         self.resuming && self.may_hold.is_empty()
     }
+}
+
+/// An address that a node may have: it is assigned to the node, or is being released there.
+struct Claim {
+    address: IpAddr,
+    member: Member,
+    is_assigned: bool,
 }
 
 /// A running query whether all grants to a node have expired.
@@ -191,7 +199,7 @@ impl Leader {
         let mut may_hold = lists.holds.clone();
         if let Some(assignments) = self.assignments.get_mut(&(from, report.life)) {
             assignments.retain(|(number, _)| *number > report.order);
-            may_hold.extend(assignments.iter().flat_map(|(_, addresses)| addresses).copied());
+            assignments.iter().for_each(|(_, addresses)| may_hold.merge(addresses));
         }
         let Report { life: incarnation, leased, order: accepted, digest, .. } = *report;
         let node = NodeRecord {
@@ -330,49 +338,42 @@ impl Leader {
     }
 
     fn plan(&self, all_reported: bool) -> BTreeMap<Member, Addresses> {
-        // For each address: the first node that it is assigned to, the last node that has it at all, and how many do.
-        let mut holders: BTreeMap<IpAddr, (Option<Member>, Member, u32)> = BTreeMap::new();
+        let mut claims = Vec::new();
         // What a node has merely kept is no reason to take an address from its holder.
-        for (member, node) in self.nodes.iter().filter(|(_, node)| all_reported || !node.only_keeps()) {
-            for (address, keeps) in node
-                .may_hold
-                .iter()
-                .map(|one| (one, true))
-                .chain(node.releasing.iter().map(|one| (one, false)))
-            {
-                let known = holders.entry(*address).or_insert((None, *member, 0));
-                if known.2 == 0 || known.1 != *member {
-                    (known.1, known.2) = (*member, known.2 + 1);
-                }
-                if keeps {
-                    known.0.get_or_insert(*member);
-                }
-            }
+        for (&member, node) in self.nodes.iter().filter(|(_, node)| all_reported || !node.only_keeps()) {
+            claims.extend(node.may_hold.iter().map(|&address| Claim { address, member, is_assigned: true }));
+            claims.extend(node.releasing.iter().map(|&address| Claim {
+                address,
+                member,
+                is_assigned: false,
+            }));
         }
-        let has = |member: Member, address| {
-            self.nodes.get(&member).is_some_and(|node| node.may_hold.contains(address))
-        };
+        // A stable sort merges the nodes' sorted lists, and keeps the claims to each address in the order of the nodes.
+        claims.sort_by_key(|claim| claim.address);
+        let mut by_address = claims.chunk_by(|one, next| one.address == next.address).peekable();
+        let is_one_node = |claims: &[Claim]| claims.iter().all(|claim| claim.member == claims[0].member);
         let mut wanted: BTreeMap<Member, Vec<IpAddr>> = BTreeMap::new();
         if all_reported {
-            for (address, goal) in self.goal.iter().flatten() {
-                let to = match holders.get(address) {
-                    None => Some(*goal),
+            for (&address, &goal) in self.goal.iter().flatten() {
+                while by_address.next_if(|claims| claims[0].address < address).is_some() {}
+                let to = match by_address.next_if(|claims| claims[0].address == address) {
+                    None => Some(goal),
                     // The target keeps it, and any other holder is told to release it.
-                    Some(_) if has(*goal, address) => Some(*goal),
+                    Some(claims) if claims.iter().any(|claim| claim.is_assigned && claim.member == goal) => {
+                        Some(goal)
+                    }
                     // Its holder has to release it first.
-                    Some((_, holder, 1)) => (holder == goal).then_some(*goal),
+                    Some(claims) if is_one_node(claims) => (claims[0].member == goal).then_some(goal),
                     // It stays where it is until the extra holders have released it.
-                    Some((keeps, ..)) => *keeps,
+                    Some(claims) => claims.iter().find(|claim| claim.is_assigned).map(|claim| claim.member),
                 };
                 if let Some(to) = to {
-                    wanted.entry(to).or_default().push(*address);
+                    wanted.entry(to).or_default().push(address);
                 }
             }
         } else {
-            let alone =
-                holders.iter().filter(|(address, (_, holder, count))| *count == 1 && has(*holder, *address));
-            for (address, (_, holder, _)) in alone {
-                wanted.entry(*holder).or_default().push(*address);
+            for claims in by_address.filter(|claims| is_one_node(claims) && claims[0].is_assigned) {
+                wanted.entry(claims[0].member).or_default().push(claims[0].address);
             }
         }
         wanted.into_iter().map(|(member, all)| (member, all.into_iter().collect())).collect()
@@ -389,7 +390,7 @@ impl Leader {
         // The first assignment of a term is sent even if nothing changes: it shows that assignments are in use.
         if *known != wanted || assignments.is_empty() && node.accepted == 0 {
             *view.sequence += 1;
-            node.may_hold.extend(wanted.iter().copied());
+            node.may_hold.merge(&wanted);
             assignments.push((*view.sequence, wanted));
             self.sent.remove(&member);
         }
@@ -472,7 +473,7 @@ impl Leader {
     fn check_plan(&self, plan: &BTreeMap<Member, Addresses>) {
         for (member, addresses) in plan {
             let own = self.nodes.get(member);
-            for address in addresses.iter().filter(|one| own.is_none_or(|own| !own.may_hold.contains(*one))) {
+            for address in difference(addresses, own.into_iter().flat_map(|own| &own.may_hold)) {
                 let has =
                     |node: &NodeRecord| node.may_hold.contains(address) || node.releasing.contains(address);
                 let other = self.nodes.iter().find(|(other, node)| *other != member && has(node));

@@ -2,11 +2,11 @@
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use core::net::IpAddr;
 
 use crate::bytes::{DecodeError, Reader, Writer};
 pub use crate::compat::leases::lists::*;
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::{SortedMap, SortedSet, difference};
 
 /// A set of addresses.
 pub type Addresses = SortedSet<IpAddr>;
@@ -72,6 +72,11 @@ impl Lists {
             == (&other.holds, &other.offers, &other.refused, &other.failed, &other.wants, &other.checks)
     }
 
+    /// The assigned addresses that the host has added, in order.
+    pub(crate) fn served(&self) -> impl Iterator<Item = &IpAddr> {
+        difference(&self.holds, &self.coming)
+    }
+
     /// The digest of the encoded lists.
     #[must_use]
     pub fn digest(&self) -> u64 {
@@ -85,11 +90,12 @@ impl Lists {
     }
 
     pub(super) fn encode(&self, out: &mut Writer<'_>) {
-        let Self { holds, coming, leaving, offers, refused, failed, wants, checks } = self;
+        let Self { holds, coming: _, leaving, offers, refused, failed, wants, checks } = self;
         put_addresses(out, holds);
         // One bit for each address of `holds`.
         let mut bits = alloc::vec![0_u8; holds.len().div_ceil(8)];
-        let coming = holds.iter().enumerate().filter(|(_, address)| coming.contains(*address));
+        let mut served = self.served().peekable();
+        let coming = holds.iter().enumerate().filter(|(_, address)| served.next_if_eq(address).is_none());
         coming.for_each(|(at, _)| bits[at / 8] |= 1 << (at % 8));
         out.bytes(&bits);
         [leaving, offers, refused, failed, wants].into_iter().for_each(|list| put_addresses(out, list));
@@ -149,12 +155,12 @@ pub(super) fn put_addresses(out: &mut Writer<'_>, addresses: &Addresses) {
     let at = out.position();
     out.u32_le(0);
     let mut blocks = 0;
-    let mut left = addresses.iter().map(|address| split(*address)).peekable();
-    while let Some((block, last)) = left.next() {
-        let mut lasts = Vec::from([last]);
-        while let Some((_, last)) = left.next_if(|(next, _)| *next == block) {
-            lasts.push(last);
-        }
+    let mut left = addresses.iter().as_slice();
+    while let Some(first) = left.first() {
+        let block = split(*first).0;
+        let same;
+        (same, left) = left.split_at(left.partition_point(|address| split(*address).0 == block));
+        let lasts = same.iter().map(|address| split(*address).1);
         blocks += 1;
         let (family, shared): (u8, &[u8]) = match &block {
             Block::V4(shared) => (4, shared),
@@ -164,10 +170,10 @@ pub(super) fn put_addresses(out: &mut Writer<'_>, addresses: &Addresses) {
         out.bytes(shared);
         out.u8((lasts.len() - 1) as u8);
         if lasts.len() <= LISTED_MAX {
-            out.bytes(&lasts);
+            lasts.for_each(|last| out.u8(last));
         } else {
             let mut bits = [0_u8; 32];
-            lasts.iter().for_each(|last| bits[usize::from(last / 8)] |= 1 << (last % 8));
+            lasts.for_each(|last| bits[usize::from(last / 8)] |= 1 << (last % 8));
             out.bytes(&bits);
         }
     }
@@ -184,11 +190,15 @@ pub(super) fn take_addresses(from: &mut Reader<'_>) -> Result<Addresses, DecodeE
         };
         let count = usize::from(from.u8()?) + 1;
         if count <= LISTED_MAX {
-            all.extend(from.bytes(count)?.iter().map(|last| block.join(*last)));
+            block.append(from.bytes(count)?, &mut all);
         } else {
             let bits: &[u8; 32] = from.array()?;
-            let is_there = |last: &u8| bits[usize::from(last / 8)] >> (last % 8) & 1 == 1;
-            all.extend((0..=u8::MAX).filter(is_there).map(|last| block.join(last)));
+            let (mut lasts, mut found) = ([0; 256], 0);
+            for last in 0..=u8::MAX {
+                lasts[found] = last;
+                found += usize::from(bits[usize::from(last / 8)] >> (last % 8) & 1);
+            }
+            block.append(&lasts[..found], &mut all);
         }
         if all.len() > ADDRESSES_MAX {
             return Err(DecodeError::BadValue { field: "addresses", value: all.len() as u64 });
@@ -218,20 +228,25 @@ const fn split(address: IpAddr) -> (Block, u8) {
 }
 
 impl Block {
-    fn join(self, last: u8) -> IpAddr {
+    /// Appends the addresses that end in these bytes.
+    fn append(self, lasts: &[u8], all: &mut Vec<IpAddr>) {
         match self {
-            Self::V4([a, b, c]) => Ipv4Addr::new(a, b, c, last).into(),
-            Self::V6(shared) => {
-                let mut octets = [last; 16];
+            Self::V4([a, b, c]) => all.extend(lasts.iter().map(|last| IpAddr::from([a, b, c, *last]))),
+            Self::V6(shared) => all.extend(lasts.iter().map(|last| {
+                let mut octets = [*last; 16];
                 octets[..15].copy_from_slice(&shared);
-                IpAddr::from(Ipv6Addr::from(octets)).to_canonical()
-            }
+                IpAddr::from(octets).to_canonical()
+            })),
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use core::net::{Ipv4Addr, Ipv6Addr};
+
+    use proptest::prelude::*;
+
     use super::*;
 
     #[test]
@@ -242,6 +257,27 @@ mod tests {
         assert!(lists.to_bytes().starts_with(&plain.to_bytes()));
         for one in [plain, lists] {
             assert_eq!(Lists::decode(&one.to_bytes()), Ok((one.digest(), Arc::new(one))));
+        }
+    }
+
+    proptest! {
+        /// Blocks of both families, from empty to full.
+        #[test]
+        fn lists_survive_encoding(
+            holds in proptest::collection::btree_map(0_u32..1_024, any::<bool>(), 0..600),
+            offered in 0_u32..1_024,
+        ) {
+            let address = |number: u32| match number {
+                ..512 => IpAddr::from(Ipv4Addr::from_bits(0x0a00_0000 + number)),
+                _ => IpAddr::from(Ipv6Addr::from_bits(0xfd << 120 | u128::from(number))),
+            };
+            let lists = Lists {
+                holds: holds.keys().copied().map(address).collect(),
+                coming: holds.iter().filter(|(_, comes)| **comes).map(|(one, _)| address(*one)).collect(),
+                offers: (0..=offered).map(address).collect(),
+                ..Lists::default()
+            };
+            prop_assert_eq!(Lists::decode(&lists.to_bytes()), Ok((lists.digest(), Arc::new(lists))));
         }
     }
 

@@ -18,6 +18,8 @@ pub(crate) struct Board {
     can: Vec<bool>,
     /// Whether addresses are given at all.
     giving: bool,
+    /// The place of the address that was last claimed or offered.
+    last: usize,
 }
 
 /// An address as CTDB compares it: IPv4 in the low 32 bits.
@@ -40,6 +42,7 @@ impl Board {
             coverage: vec![0; nodes],
             can: vec![false; keys.len() * nodes],
             giving,
+            last: 0,
             keys,
             addresses,
         }
@@ -47,14 +50,14 @@ impl Board {
 
     /// Records that a node holds an address. The last claim wins.
     pub(crate) fn claim(&mut self, node: usize, address: IpAddr) {
-        if let Some(at) = self.find(address) {
+        if let Some(at) = self.find_next(address) {
             self.give(at, Some(node));
         }
     }
 
     /// Records that a node could serve an address.
     pub(crate) fn offer(&mut self, node: usize, address: IpAddr) {
-        if let Some(at) = self.find(address) {
+        if let Some(at) = self.find_next(address) {
             let nodes = self.nodes();
             self.can[at * nodes + node] = true;
         }
@@ -63,6 +66,13 @@ impl Board {
     /// An address's place in the list.
     pub(crate) fn find(&self, address: IpAddr) -> Option<usize> {
         self.keys.binary_search_by_key(&Reverse(key(address)), |&key| Reverse(key)).ok()
+    }
+
+    /// The same, but without a search if addresses are named in ascending order.
+    fn find_next(&mut self, address: IpAddr) -> Option<usize> {
+        let next = self.last.checked_sub(1).filter(|next| self.keys[*next] == key(address));
+        self.last = next.or_else(|| self.find(address))?;
+        Some(self.last)
     }
 
     /// The addresses' keys, descending.

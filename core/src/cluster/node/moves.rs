@@ -20,6 +20,7 @@ use crate::host::Placed;
 use crate::leases::lists::{CheckResults, Lists};
 use crate::leases::node_list::NodeList;
 use crate::leases::{Member, Plant};
+use crate::sorted::difference;
 use crate::time::{Duration, Instant};
 
 /// The history numbers the hosts that have left the cluster from here, since others may get their numbers.
@@ -235,7 +236,7 @@ impl Node {
     /// Reports of a peer are missing between these two, so the one `before` may have been delayed.
     pub(super) fn report_overtaken(&mut self, now: Instant, peer: Member, before: &Lists, after: &Lists) {
         self.with_history(now, |history, evidence| {
-            for address in before.holds.iter().filter(|address| !is_served(after, **address)) {
+            for address in difference(&before.holds, after.served()) {
                 history.retract(now, (*address, peer), evidence);
             }
         });
@@ -253,12 +254,12 @@ impl Node {
             self.moves.manual_move(cx.now, *address, peer);
         }
         self.moves.checks_changed(cx.now, peer, &before.checks, &after.checks);
-        for address in before.holds.iter().filter(|address| !after.holds.contains(*address)) {
+        for address in difference(&before.holds, &after.holds) {
             self.claims.watch(cx.now, *address);
         }
-        let differs = |address: &&IpAddr| is_served(before, **address) != is_served(after, **address);
-        let changed: BTreeSet<IpAddr> =
-            before.holds.iter().chain(&after.holds).filter(differs).copied().collect();
+        let (lost, gained) =
+            (difference(before.served(), after.served()), difference(after.served(), before.served()));
+        let changed: BTreeSet<IpAddr> = lost.chain(gained).copied().collect();
         let is_first_report = before.holds.is_empty() && before.offers.is_empty() && before.failed.is_empty();
         let is_up = self.peers.by_member(peer).is_some_and(|(_, peer)| peer.up);
         for address in changed {
@@ -434,5 +435,21 @@ impl Node {
 
     pub(super) const fn unix_micros(&self, at: Instant) -> i64 {
         self.host.time_of_day.saturating_add_unsigned(at.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn contested_claims_of_a_removed_node_are_forgotten() {
+        let host = |number| IpAddr::from([10, 0, 0, number]);
+        let address = IpAddr::from([192, 0, 2, 1]);
+        let mut moves = Moves::default();
+        moves.renumber(&NodeList::from_config(&[host(1), host(2), host(3)]));
+        moves.contested = [(address, Member(1)), (address, Member(2))].into();
+        moves.renumber(&NodeList::from_config(&[host(1), host(3)]));
+        assert_eq!(moves.contested, [(address, Member(1))].into());
     }
 }
