@@ -14,6 +14,10 @@ use crate::time::{Duration, Instant};
 
 /// Simultaneous heartbeats of more nodes than this would overflow a socket buffer.
 const ALIGNED_MAX: usize = 16;
+/// With up to so many addresses, a change is reported at once.
+const UNSPACED_MAX: usize = 500;
+/// With more, the least time between two heartbeats.
+const SPACING_PER_ADDRESS: Duration = Duration::from_micros(3);
 
 /// The schedule of this node's heartbeats.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -42,8 +46,15 @@ impl Leases {
     }
 
     /// When the next heartbeat is due.
-    pub(crate) const fn heartbeat_due(&self) -> Instant {
-        self.heartbeats.due
+    ///
+    /// Each change of long lists costs the receivers time, and the leader answers it with assignments that cause more
+    /// changes. So such heartbeats are spaced, though never further apart than retries.
+    pub(crate) fn heartbeat_due(&self) -> Instant {
+        let Heartbeats { due, sent_at, .. } = self.heartbeats;
+        match self.holdings.address_count() {
+            ..=UNSPACED_MAX => due,
+            count => due.max(sent_at + SPACING_PER_ADDRESS.times(count as u64).min(self.timing.retry)),
+        }
     }
 
     /// When one of the recent heartbeats was sent.
@@ -278,5 +289,44 @@ impl Heartbeats {
 
     pub(super) fn renumber(&mut self, heartbeats: Count, new: &mut Renumber<'_>) {
         self.number = new(heartbeats, self.number);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use core::net::Ipv4Addr;
+
+    use super::super::message::Lists;
+    use super::super::timing::Timing;
+    use super::super::{Config, Input, Plants};
+    use super::*;
+
+    /// The time between a heartbeat and the next, if a change follows the first immediately.
+    fn spacing(addresses: u32, timing: Timing) -> Duration {
+        let voters = [0, 1, 2].map(Member).into();
+        let config =
+            Config { me: Member(0), voters, timing, life: 1, pairs: false, plants: Plants::default() };
+        let now = Instant::START + Duration::from_secs(10);
+        let (mut leases, mut out) = (Leases::new(config, Instant::START), Vec::new());
+        let offers = (0..addresses).map(|number| Ipv4Addr::from_bits(number).into()).collect();
+        leases.offer(now, &Lists { offers, ..Lists::default() });
+        leases.handle(now, Input::Wake, &mut out);
+        leases.set_flags(now, 1);
+        loop {
+            let due = leases.next_deadline().max(now);
+            leases.handle(due, Input::Wake, &mut out);
+            if leases.heartbeats.number() == 2 {
+                return due.since(now);
+            }
+        }
+    }
+
+    #[test]
+    fn only_heartbeats_with_long_lists_are_spaced_and_never_beyond_a_retry() {
+        assert_eq!(spacing(500, Timing::NORMAL), Duration::ZERO);
+        assert_eq!(spacing(1_000, Timing::NORMAL), Duration::from_millis(3));
+        assert_eq!(spacing(5_000, Timing::NORMAL), Duration::from_millis(15));
+        let retry = Duration::from_millis(2);
+        assert_eq!(spacing(5_000, Timing { retry, ..Timing::NORMAL }), retry);
     }
 }

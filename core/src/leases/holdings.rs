@@ -9,6 +9,7 @@ use super::lists::Digested;
 use super::message::{Addresses, Lists, Term};
 use super::relative::{Count, Renumber, Shift};
 use super::{Effect, Leases, Member, Plant};
+use crate::sorted::difference;
 use crate::time::Instant;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -141,6 +142,11 @@ impl Holdings {
         self.hosted.get(address)
     }
 
+    /// How many addresses this node offers, or the host has if those are more.
+    pub(super) fn address_count(&self) -> usize {
+        self.lists().offers.len().max(self.hosted.len())
+    }
+
     /// Whether any address is in this state.
     pub(super) const fn any(&self, state: State) -> bool {
         self.hosted.any(state)
@@ -164,14 +170,13 @@ impl Holdings {
     /// Brings the lists up to date and returns them.
     pub(super) fn publish(&mut self) -> Digested {
         if core::mem::replace(&mut self.published_changes, self.changes) != self.changes {
-            let pending = |address: &IpAddr| {
-                self.state(*address) != Some(State::Held) || self.unverified.contains(address)
-            };
-            let coming = self.assigned.iter().copied().filter(pending).collect();
+            let assigned = || self.assigned.iter().copied();
+            let served = difference(self.hosted.all_in(State::Held), self.unverified.iter().copied());
+            let coming = difference(assigned(), served).collect();
             let reported =
                 self.hosted.iter().filter(|(_, state)| *state != State::Kept || !self.kept_omitted);
             let hosted = reported.map(|(address, _)| address);
-            let leaving = hosted.filter(|address| !self.assigned.contains(address)).collect();
+            let leaving = difference(hosted, assigned()).collect();
             let holds = self.assigned.clone();
             self.published = Digested::new(Lists { holds, coming, leaving, ..Lists::clone(self.lists()) });
         }
@@ -326,17 +331,17 @@ impl Holdings {
         self.incomplete = false;
         // Kept addresses answer again only once those that were not assigned have left the host.
         let resumes = !self.any(State::Releasing);
-        for &address in &self.assigned {
-            if self.hosted.get(address).is_none_or(|state| state == State::Kept && resumes) {
-                self.hosted.set(address, State::Acquiring);
-                self.changes += 1;
-                out.push(Effect::PutOn(address));
-            }
+        let present = self.hosted.iter().filter(|(_, state)| *state != State::Kept || !resumes);
+        let missing = difference(self.assigned.iter().copied(), present.map(|(address, _)| address));
+        for address in missing.collect::<Vec<_>>() {
+            self.hosted.set(address, State::Acquiring);
+            self.changes += 1;
+            out.push(Effect::PutOn(address));
         }
     }
 
     fn release_unassigned(&mut self, out: &mut Vec<Effect>) {
-        self.release(self.serving().filter(|address| !self.assigned.contains(address)).collect(), out);
+        self.release(difference(self.serving(), self.assigned.iter().copied()).collect(), out);
     }
 
     fn release(&mut self, addresses: Vec<IpAddr>, out: &mut Vec<Effect>) {

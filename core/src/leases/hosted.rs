@@ -37,6 +37,10 @@ impl Hosted {
         self.all.get(&address).copied()
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.all.len()
+    }
+
     /// Whether any address is in this state.
     pub(super) const fn any(&self, state: State) -> bool {
         self.counts[state as usize] > 0

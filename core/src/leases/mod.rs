@@ -232,7 +232,7 @@ impl Leases {
                 }
             }
         }
-        if now >= self.heartbeats.due() {
+        if now >= self.heartbeat_due() {
             self.send_heartbeat(now, out);
         } else if self.election.as_leader().is_some_and(|leader| now >= leader.due()) {
             self.lead(now, out);
@@ -245,7 +245,7 @@ impl Leases {
     pub fn next_deadline(&self) -> Instant {
         let others =
             [self.lease_end(), self.campaign_deadline(), self.leader_deadline(), self.holdings.kept_until()];
-        others.into_iter().flatten().fold(self.heartbeats.due(), Instant::min)
+        others.into_iter().flatten().fold(self.heartbeat_due(), Instant::min)
     }
 
     /// When this node's lease ends; `None` if it has none.
