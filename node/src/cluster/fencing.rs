@@ -1,5 +1,6 @@
 //! Keeps the guard, the packet fence and the kernel's address lifetimes in step with the machine's lease.
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
 use standin_core::cluster::{Cluster, Fact, Fence};
@@ -31,6 +32,8 @@ pub(super) struct Fencing {
     revision: Option<u64>,
     /// The [`Cluster::blocked_revision`] that the packet fence knows.
     blocked_revision: Option<u64>,
+    /// The addresses of that revision, in order.
+    blocked: Vec<IpAddr>,
     scopes: LinkScopes,
     lease_end: Option<Instant>,
     /// What the guard knows: whether other nodes count on the packet fence, and how long addresses stay behind it.
@@ -52,6 +55,7 @@ impl Fencing {
             lifetimes,
             revision: None,
             blocked_revision: None,
+            blocked: Vec::new(),
             scopes,
             lease_end: None,
             reliance: (false, Duration::ZERO),
@@ -101,11 +105,8 @@ impl Fencing {
                 guard.hold(all);
             }
         }
+        let blocked = self.follow_blocked(cluster);
         if let Some(packets) = &mut self.packets {
-            // Thousands may be blocked after a lapse. Reading them after each input would cause the next one.
-            let revision = cluster.blocked_revision();
-            let blocked = (self.blocked_revision.replace(revision) != Some(revision))
-                .then(|| self.scopes.apply(cluster.blocked_addresses().iter().copied()));
             packets.set(cluster.lease_end(), blocked);
             packets.fence.rely(cluster.fence() == Some(Fence::Packets));
         }
@@ -124,6 +125,32 @@ impl Fencing {
             self.lifetimes.renew(end, || self.scopes.apply(cluster.assigned_addresses()), held);
         }
         before.filter(|_| renewed)
+    }
+
+    /// Unblocks the addresses that are no longer blocked. If anything else has changed, returns all that are.
+    ///
+    /// Thousands may be blocked after a lapse, and leave one by one. Passing on all of them each time would cause the next.
+    fn follow_blocked(&mut self, cluster: &Cluster) -> Option<BTreeSet<IpAddr>> {
+        let packets = self.packets.as_mut()?;
+        let (revision, blocked) = (cluster.blocked_revision(), cluster.blocked_addresses());
+        let known = self.blocked_revision.replace(revision);
+        if known == Some(revision) {
+            return None;
+        }
+        let (mut left, mut gone) = (blocked.iter().peekable(), Vec::new());
+        self.blocked.retain(|address| {
+            let stays = left.next_if_eq(&address).is_some();
+            gone.extend((!stays).then_some(*address));
+            stays
+        });
+        if known.is_some()
+            && left.peek().is_none()
+            && packets.unblock(self.scopes.apply(gone.into_iter())).is_ok()
+        {
+            return None;
+        }
+        self.blocked = blocked.iter().copied().collect();
+        Some(self.scopes.apply(blocked.iter().copied()))
     }
 
     /// Tells the guard of the packet fence while other nodes count on it.

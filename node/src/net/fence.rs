@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::net::IpAddr;
 
+use nix::errno::Errno;
 use standin_core::leases::timing::Timing;
 use standin_core::time::{Duration, Instant};
 
@@ -136,6 +137,16 @@ impl Deadline {
                 tracing::error!("the packet fence does not move: {}", errno.desc());
             }
         }
+    }
+
+    /// Stops blocking these addresses, at a cost that does not depend on how many others are blocked. If the kernel refuses,
+    /// [`set`](Self::set) has to be given all that are.
+    pub(crate) fn unblock(&mut self, addresses: Vec<IpAddr>) -> Result<(), Errno> {
+        for address in addresses {
+            self.fence.unmark(address)?;
+            self.blocked.remove(&address);
+        }
+        Ok(())
     }
 
     /// The public addresses have changed. Fails, and logs that once, unless all are behind the fence.

@@ -119,13 +119,23 @@ impl PacketFence {
     pub(crate) fn mark(&mut self, marked: &BTreeSet<IpAddr>) -> Result<(), Errno> {
         // One by one, so that a call after a failure does what is left.
         for changed in marked ^ &self.marked {
-            let is_marked = marked.contains(&changed);
-            if self.known.contains(&changed) {
-                self.maps.addresses.set(&key(changed), &[is_marked.into()])?;
-            }
-            let _ = if is_marked { self.marked.insert(changed) } else { self.marked.remove(&changed) };
+            self.set_mark(changed, marked.contains(&changed))?;
         }
         self.set_state()
+    }
+
+    /// Lets packets of one marked address pass again.
+    pub(crate) fn unmark(&mut self, address: IpAddr) -> Result<(), Errno> {
+        self.set_mark(address, false)?;
+        self.set_state()
+    }
+
+    fn set_mark(&mut self, address: IpAddr, is_marked: bool) -> Result<(), Errno> {
+        if self.known.contains(&address) {
+            self.maps.addresses.set(&key(address), &[is_marked.into()])?;
+        }
+        let _ = if is_marked { self.marked.insert(address) } else { self.marked.remove(&address) };
+        Ok(())
     }
 
     fn set_state(&self) -> Result<(), Errno> {

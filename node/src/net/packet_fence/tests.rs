@@ -230,7 +230,7 @@ fn behind_a_shut_fence_no_neighbour_is_told_of_an_address() {
         wait_until("one that is not marked is known", || resolved().contains(&PUBLIC[0]));
         thread::sleep(Duration::from_millis(300));
         assert!(!resolved().contains(&PUBLIC[1]), "a marked one is not");
-        fence.mark(&BTreeSet::new()).unwrap();
+        fence.unmark(PUBLIC[1].parse().unwrap()).unwrap();
         wait_until("all addresses are known", || resolved().len() == 4);
     });
 }
