@@ -24,6 +24,9 @@ pub use crate::compat::realtime::*;
 /// The lowest real-time priority, which is above all that is not real-time.
 const PRIORITY: libc::c_int = 1;
 
+/// What background work adds to its nice value: it gets a tenth of an ordinary thread's share.
+const BACKGROUND: libc::c_int = 10;
+
 /// Processor time that a thread may use with real-time scheduling before it has to [`PAUSE`], in microseconds. A thread that
 /// uses it more slowly than that does not pause.
 const SLICE: u64 = 20_000;
@@ -72,7 +75,13 @@ pub fn enable_realtime() -> Result<(), Errno> {
     watch_slices().or_else(|error| schedule(libc::SCHED_OTHER, 0).and(Err(error)))
 }
 
-/// Gives it back to a thread that has paused for long enough; to be called often.
+/// Makes this thread yield to all others, for work that can wait.
+pub(crate) fn run_in_background() {
+    // SAFETY: it takes a number. On Linux it concerns this thread and not its process.
+    unsafe { libc::nice(BACKGROUND) };
+}
+
+/// Gives real-time scheduling back to a thread that has paused for long enough; to be called often.
 pub fn resume_realtime() {
     if let Some(since) = PAUSED.get()
         && now() >= since + PAUSE

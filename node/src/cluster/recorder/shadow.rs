@@ -15,6 +15,7 @@ use standin_recording::player::{Given, Player};
 use standin_recording::record::{Record, records};
 use standin_recording::ring::{SnapshotWriter, records_capacity};
 
+use crate::os::realtime::run_in_background;
 use crate::runtime::metrics::recorder::RecorderCounts;
 
 /// Records go to the thread when there are so many bytes of them, or after this time.
@@ -100,6 +101,8 @@ struct Follower {
 
 impl Follower {
     fn run(mut self, batches: &Receiver<Vec<u8>>, returned: &SyncSender<Vec<u8>>, backlog: &AtomicUsize) {
+        // In a burst it has as much to do as the heartbeat thread, which must not wait for it.
+        run_in_background();
         self.snapshot();
         for mut batch in batches {
             if let Err(problem) = self.follow(&batch) {

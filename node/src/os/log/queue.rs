@@ -17,6 +17,9 @@ use crate::os::realtime;
 /// Lines are dropped while so many bytes wait.
 const BYTES_MAX: usize = 1 << 20;
 
+/// Once the queue is empty, the writer lets lines gather for so long. Waking it for each would slow down a burst.
+const GATHER: Duration = Duration::from_millis(1);
+
 /// All lines that this process has dropped or failed to write.
 pub(super) static DROPPED: AtomicU64 = AtomicU64::new(0);
 
@@ -51,7 +54,7 @@ impl Queue {
         let shared = Arc::clone(&counters);
         // Without the thread every line counts as dropped.
         let _ =
-            thread::Builder::new().name("log".into()).spawn(move || drain(waiting, &shared, write, report));
+            thread::Builder::new().name("log".into()).spawn(move || drain(&waiting, &shared, write, report));
         Self { entries, counters }
     }
 
@@ -88,12 +91,18 @@ impl Counters {
 }
 
 fn drain(
-    waiting: Receiver<Entry>,
+    waiting: &Receiver<Entry>,
     counters: &Counters,
     mut write: impl FnMut(Level, &[u8]) -> io::Result<()>,
     report: impl Fn(u64),
 ) {
-    for entry in waiting {
+    let next = || {
+        waiting.try_recv().ok().or_else(|| {
+            thread::sleep(GATHER);
+            waiting.recv().ok()
+        })
+    };
+    for entry in std::iter::from_fn(next) {
         realtime::resume_realtime();
         let (level, line) = match entry {
             Entry::Line(level, line) => (level, line),
