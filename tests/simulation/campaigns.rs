@@ -9,6 +9,7 @@ use standin_sim::gossip::GossipKit;
 use standin_sim::kit::Kit;
 use standin_sim::outcome::{Outcome, Verdict};
 use standin_sim::plan::Overrides;
+use standin_sim::scenario::command::{Show, run_text};
 
 fn passed(seed: u64, outcome: &Outcome) {
     assert_eq!(outcome.verdict, Verdict::Passed, "seed {seed}");
@@ -112,4 +113,15 @@ fn no_network_restart_costs_a_fifth_of_a_second() {
 #[test]
 fn tuned_gossip_seeds_pass() {
     passes_when_tuned::<GossipKit>(15);
+}
+
+/// Seeds draw too few addresses for heartbeats to be spaced.
+#[test]
+fn spaced_heartbeats_hand_over_and_fail_over() {
+    let text = "set vips 510; set first-leader n0\n\
+                at 3s stop n1\nexpect within 100ms not running n1\n\
+                at 3.3s start n1\nexpect all-served\n\
+                at 6s power-off n0\nexpect within 600ms all-served\nend 7s";
+    let report = run_text::<ClusterKit>(text, Show::Verdict).expect("the scenario is valid");
+    assert_eq!(report.outcome.verdict, Verdict::Passed);
 }

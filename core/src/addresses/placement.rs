@@ -101,8 +101,8 @@ impl Policy<'_> {
         pinned
     }
 
-    /// The preferences by group, in the order of their first addresses. An address without a group is one by itself,
-    /// unless nothing could pin it.
+    /// The preferences by group, in the order of their first addresses. An address without a group forms its own.
+    /// It is left out if it prefers no node and was not moved by hand.
     fn groups(&self) -> Vec<Vec<&Preference>> {
         let mut groups: Vec<Vec<&Preference>> = Vec::new();
         let mut indices = BTreeMap::new();

@@ -16,7 +16,7 @@ use crate::time::{Duration, Instant};
 const ALIGNED_MAX: usize = 16;
 /// With up to so many addresses, a change is reported at once.
 const UNSPACED_MAX: usize = 500;
-/// With more, the least time between two heartbeats.
+/// With more, two heartbeats are at least this far apart for each address.
 const SPACING_PER_ADDRESS: Duration = Duration::from_micros(3);
 
 /// The schedule of this node's heartbeats.
@@ -40,7 +40,7 @@ impl Leases {
             && self.peers.has_acknowledged(other, digest)
     }
 
-    /// Makes the next heartbeat due now.
+    /// Makes the next heartbeat due now, or as soon as [spacing](Self::heartbeat_due) allows.
     pub(crate) const fn hasten_heartbeat(&mut self, now: Instant) {
         self.heartbeats.send_at(now);
     }
@@ -55,6 +55,12 @@ impl Leases {
             ..=UNSPACED_MAX => due,
             count => due.max(sent_at + SPACING_PER_ADDRESS.times(count as u64).min(self.timing.retry)),
         }
+    }
+
+    /// When the heartbeat leaves that would be due by now without spacing, if there is one.
+    pub(crate) fn spaced_heartbeat(&self, now: Instant) -> Option<Instant> {
+        let is_waiting = self.holdings.address_count() > UNSPACED_MAX && self.heartbeats.due <= now;
+        is_waiting.then(|| self.heartbeat_due().max(now))
     }
 
     /// When one of the recent heartbeats was sent.
@@ -100,7 +106,7 @@ impl Leases {
     /// Begins or extends the lease as far as the grants received allow.
     pub(super) fn renew_lease(&mut self, now: Instant, out: &mut Vec<Effect>) {
         let Some(renewed_at) = self.lease.renewed_at(self.grants_needed(now)) else { return };
-        if renewed_at >= self.heartbeats.sent_at {
+        if renewed_at >= self.heartbeats.sent_at && self.spaced_heartbeat(now).is_none() {
             let aligns = self.others().any(|other| self.aligns_with(other) && self.is_live(now, other));
             let wait = if aligns { self.timing.shortened(ALIGN_WAIT) } else { Duration::ZERO };
             self.heartbeats.due = self.heartbeats.sent_at + self.timing.heartbeat + wait;
@@ -301,7 +307,7 @@ mod tests {
     use super::super::{Config, Input, Plants};
     use super::*;
 
-    /// The time between a heartbeat and the next, if a change follows the first immediately.
+    /// The time between a heartbeat and the next, if a change follows the first immediately, and then a grant.
     fn spacing(addresses: u32, timing: Timing) -> Duration {
         let voters = [0, 1, 2].map(Member).into();
         let config =
@@ -312,13 +318,16 @@ mod tests {
         leases.offer(now, &Lists { offers, ..Lists::default() });
         leases.handle(now, Input::Wake, &mut out);
         leases.set_flags(now, 1);
-        loop {
-            let due = leases.next_deadline().max(now);
-            leases.handle(due, Input::Wake, &mut out);
-            if leases.heartbeats.number() == 2 {
-                return due.since(now);
-            }
+        leases.handle(now, Input::Wake, &mut out);
+        for voter in [Member(1), Member(2)] {
+            let grant = Message::Answer { number: 1, life: 1, term: leases.term(), knows: 0 };
+            leases.handle(now, Input::Heard(voter, grant), &mut out);
         }
+        assert!(leases.lease_end().is_some());
+        while leases.heartbeats.number() == 1 {
+            leases.handle(leases.next_deadline().max(now), Input::Wake, &mut out);
+        }
+        leases.heartbeats.sent_at().since(now)
     }
 
     #[test]

@@ -314,7 +314,7 @@ impl Leases {
     }
 
     /// Sets which addresses this node can serve: `offers`, `refused`, `failed`, `wants` and `checks` of `could`. Its
-    /// other fields are ignored. A change is sent immediately.
+    /// other fields are ignored. A change causes an early heartbeat.
     pub fn offer(&mut self, now: Instant, could: &Lists) {
         if self.holdings.offer(could) {
             self.offers_changed += 1;
@@ -322,7 +322,7 @@ impl Leases {
         }
     }
 
-    /// Sets the flags that this node's heartbeats carry for the caller ([`Report::word`]). A change is sent immediately.
+    /// Sets the flags that this node's heartbeats carry for the caller ([`Report::word`]). A change causes an early heartbeat.
     pub const fn set_flags(&mut self, now: Instant, flags: u64) {
         if self.heartbeats.set_flags(flags) {
             self.offers_changed += 1;

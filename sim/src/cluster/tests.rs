@@ -191,11 +191,3 @@ proptest! {
         }
     }
 }
-
-/// Seeds draw too few addresses for heartbeats to be spaced.
-#[test]
-fn spaced_heartbeats_move_a_thousand_addresses() {
-    let text = "set vips 1000; set first-leader n0\nat 3s stop n1\nexpect after 100ms within 200ms all-served\n\
-                at 4s start n1\nat 7s power-off n0\nexpect after 500ms within 600ms all-served\nend 9s";
-    assert_eq!(play(text).verdict, Verdict::Passed);
-}

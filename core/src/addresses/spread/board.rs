@@ -68,7 +68,7 @@ impl Board {
         self.keys.binary_search_by_key(&Reverse(key(address)), |&key| Reverse(key)).ok()
     }
 
-    /// The same, but without a search if addresses are named in ascending order.
+    /// As [`find`](Self::find), but without a search if addresses are named in ascending order.
     fn find_next(&mut self, address: IpAddr) -> Option<usize> {
         let next = self.last.checked_sub(1).filter(|next| self.keys[*next] == key(address));
         self.last = next.or_else(|| self.find(address))?;

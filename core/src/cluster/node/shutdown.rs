@@ -121,7 +121,8 @@ impl Node {
                     self.hooks.abandon(cx);
                     self.record_moves(cx, true);
                     self.resign(cx);
-                    self.shutdown = Shutdown::Lingering { until: cx.now + LINGER };
+                    let last_heartbeat = self.quorum.leases.spaced_heartbeat(cx.now).unwrap_or(cx.now);
+                    self.shutdown = Shutdown::Lingering { until: last_heartbeat + LINGER };
                 }
             }
             Shutdown::Lingering { until } => {
