@@ -129,7 +129,8 @@ impl Fencing {
 
     /// Unblocks the addresses that are no longer blocked. If anything else has changed, returns all that are.
     ///
-    /// Thousands may be blocked after a lapse, and leave one by one. Passing on all of them each time would cause the next.
+    /// Thousands may be blocked after a lapse, and leave one by one. Rebuilding the fence's set for each would take long
+    /// enough to cause another lapse; comparing two sorted lists does not.
     fn follow_blocked(&mut self, cluster: &Cluster) -> Option<BTreeSet<IpAddr>> {
         let packets = self.packets.as_mut()?;
         let (revision, blocked) = (cluster.blocked_revision(), cluster.blocked_addresses());
@@ -143,10 +144,9 @@ impl Fencing {
             gone.extend((!stays).then_some(*address));
             stays
         });
-        if known.is_some()
-            && left.peek().is_none()
-            && packets.unblock(self.scopes.apply(gone.into_iter())).is_ok()
-        {
+        // Two link-local addresses can share a name.
+        let is_simple = left.peek().is_none() && !gone.iter().any(|one| self.scopes.0.contains_key(one));
+        if known.is_some() && is_simple && packets.unblock(gone).is_ok() {
             return None;
         }
         self.blocked = blocked.iter().copied().collect();

@@ -139,8 +139,8 @@ impl Deadline {
         }
     }
 
-    /// Stops blocking these addresses, at a cost that does not depend on how many others are blocked. If the kernel refuses,
-    /// [`set`](Self::set) has to be given all that are.
+    /// Stops blocking these addresses, at a cost that does not depend on how many others are blocked. If the kernel
+    /// refuses, [`set`](Self::set) has to be given all blocked addresses.
     pub(crate) fn unblock(&mut self, addresses: Vec<IpAddr>) -> Result<(), Errno> {
         for address in addresses {
             self.fence.unmark(address)?;

@@ -75,7 +75,7 @@ pub fn enable_realtime() -> Result<(), Errno> {
     watch_slices().or_else(|error| schedule(libc::SCHED_OTHER, 0).and(Err(error)))
 }
 
-/// Makes this thread yield to all others, for work that can wait.
+/// Lowers this thread's priority, for work that can wait.
 pub(crate) fn run_in_background() {
     // SAFETY: it takes a number. On Linux it concerns this thread and not its process.
     unsafe { libc::nice(BACKGROUND) };

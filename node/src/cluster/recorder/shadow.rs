@@ -4,7 +4,7 @@
 use std::fs::File;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::{io, thread};
 
 use standin_core::cluster::Fact;
@@ -46,7 +46,7 @@ impl Shadow {
         unix_offset: i64,
         counts: Arc<RecorderCounts>,
     ) -> io::Result<Self> {
-        let ((batches, received), (returned, spare)) = (channel(), sync_channel(4));
+        let ((batches, received), (returned, spare)) = (channel(), channel());
         let backlog = Arc::<AtomicUsize>::default();
         let follower = Follower {
             player,
@@ -76,7 +76,7 @@ impl Shadow {
         if self.backlog.fetch_add(self.batch.len(), Ordering::Relaxed) > BACKLOG_MAX {
             return Err("the thread that takes snapshots has fallen too far behind");
         }
-        let next = self.spare.try_recv().ok().filter(|buffer| buffer.capacity() <= 4 * BATCH_SIZE);
+        let next = self.spare.try_iter().last().filter(|buffer| buffer.capacity() <= 4 * BATCH_SIZE);
         let batch =
             std::mem::replace(&mut self.batch, next.unwrap_or_else(|| Vec::with_capacity(2 * BATCH_SIZE)));
         self.batches.send(batch).or(Err("the thread that takes snapshots has ended"))
@@ -100,7 +100,7 @@ struct Follower {
 }
 
 impl Follower {
-    fn run(mut self, batches: &Receiver<Vec<u8>>, returned: &SyncSender<Vec<u8>>, backlog: &AtomicUsize) {
+    fn run(mut self, batches: &Receiver<Vec<u8>>, returned: &Sender<Vec<u8>>, backlog: &AtomicUsize) {
         // In a burst it has as much to do as the heartbeat thread, which must not wait for it.
         run_in_background();
         self.snapshot();
@@ -116,7 +116,7 @@ impl Follower {
                 self.snapshot();
             }
             batch.clear();
-            let _ = returned.try_send(batch);
+            let _ = returned.send(batch);
         }
     }
 
