@@ -197,7 +197,8 @@ async fn drive<E: Extension>(
         recorder,
         relay,
     };
-    Ok(daemon::as_task(Driver::new(machine, host, clock, observed, events).run()).await)
+    // Not as a task: heartbeats would queue behind the jobs of thousands of addresses until the lease expired.
+    Ok(Driver::new(machine, host, clock, observed, events).run().await)
 }
 
 /// SIGTERM and SIGINT stop the daemon, SIGHUP reloads its file, and SIGUSR1 is ignored.

@@ -114,13 +114,13 @@ pub fn to_background() -> io::Result<()> {
     nix::unistd::daemon(true, false).map_err(io::Error::from)
 }
 
-/// Runs a daemon on this thread to its end.
+/// Runs a daemon on this thread to its end. When woken, it runs ahead of the tasks that it has spawned.
 ///
 /// # Errors
 /// If there can be no runtime, and whatever the daemon ends with.
 pub fn in_runtime(daemon: impl Future<Output = Result<u8, StartupError>>) -> Result<u8, StartupError> {
     let mut runtime = tokio::runtime::Builder::new_current_thread();
-    // Sockets are looked at after so many tasks. With the usual 61 a heartbeat waits for thousands of addresses' jobs.
+    // Sockets and `daemon` are polled after so many tasks, instead of the usual 61.
     runtime.enable_all().event_interval(8);
     let runtime = runtime.build_local(LocalOptions::default()).map_err(system("cannot start"))?;
     let status = runtime.block_on(daemon);
@@ -129,7 +129,8 @@ pub fn in_runtime(daemon: impl Future<Output = Result<u8, StartupError>>) -> Res
     status
 }
 
-/// Does this as a task of its own: to wake the future that the runtime was given takes a system call each time.
+/// Does this as a task of its own, which waits its turn behind all others. That suits a driver whose heartbeats arrive
+/// through the tasks of its connections.
 pub(crate) async fn as_task<T: 'static>(work: impl Future<Output = T> + 'static) -> T {
     // Ends with this future.
     let mut task = tokio::task::JoinSet::new();
@@ -153,4 +154,32 @@ pub(crate) fn on_signal(kind: SignalKind, mut act: impl FnMut() + 'static) -> io
 pub(crate) fn seed() -> u64 {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_nanos() as u64);
     now ^ u64::from(std::process::id()).rotate_left(40)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::rc::Rc;
+
+    use tokio::net::UnixDatagram;
+
+    use super::*;
+
+    #[test]
+    fn a_datagram_reaches_the_daemon_before_thousands_of_queued_jobs_have_run() {
+        let done = Rc::new(Cell::new(0));
+        let daemon = async {
+            let (peer, socket) = std::os::unix::net::UnixDatagram::pair().unwrap();
+            socket.set_nonblocking(true).unwrap();
+            let socket = UnixDatagram::from_std(socket).unwrap();
+            tokio::task::spawn_local(async move { peer.send(b"heartbeat") });
+            for done in std::iter::repeat_n(Rc::clone(&done), 5_000) {
+                tokio::task::spawn_local(async move { done.set(done.get() + 1) });
+            }
+            socket.recv(&mut [0; 16]).await.unwrap();
+            assert!(done.get() < 20, "{} jobs came first", done.get());
+            Ok(0)
+        };
+        assert_eq!(in_runtime(daemon).ok(), Some(0));
+    }
 }

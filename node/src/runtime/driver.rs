@@ -228,7 +228,8 @@ impl<M: Machine, H: HostOps<M> + ClockFacts<M>> Driver<M, H> {
         }
         self.host.ended();
         self.links.close_all();
-        // What was queued in order is still written.
+        // What was queued in order is still written, even if thousands of other tasks are ahead of the writers.
+        let _ = tokio::task::spawn_local(async {}).await;
         for _ in 0..YIELDS {
             tokio::task::yield_now().await;
         }
