@@ -107,7 +107,7 @@ pub trait ClockFacts<M: Machine> {
 }
 
 /// A wake this late means that this process stood still. What waits on the links comes first, so that peers
-/// are not taken for silent.
+/// are not taken for silent. A driver that runs ahead of other tasks lets only a few hundred of them go first.
 const LATE: Duration = Duration::from_millis(200);
 /// How often the others may run before such a wake, and how much is heard before it.
 const YIELDS: u32 = 32;
