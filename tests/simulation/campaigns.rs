@@ -115,7 +115,7 @@ fn tuned_gossip_seeds_pass() {
     passes_when_tuned::<GossipKit>(15);
 }
 
-/// Seeds draw too few addresses for heartbeats to be spaced.
+/// Only about one seed in a thousand has enough addresses for heartbeats to be spaced.
 #[test]
 fn spaced_heartbeats_hand_over_and_fail_over() {
     let text = "set vips 510; set first-leader n0\n\

@@ -182,13 +182,17 @@ fn nodes(rng: &mut Rng, it: &Cluster<'_>) -> Option<String> {
     (count < hosts).then(|| joined(&it.nodes[..count], " "))
 }
 
-/// A few addresses; now and then so many, each in another network, that lists of them do not fit into a datagram.
+/// A few addresses; now and then so many, each in another network, that lists of them do not fit into a datagram;
+/// and rarely more than 500, with which heartbeats are spaced and placement only evens out the numbers.
 fn vips(rng: &mut Rng, _: &Cluster<'_>) -> Option<String> {
     Some(match rng.below(100) {
         0 | 1 => joined((0..rng.between(150, 220)).map(|network| format!("10.20.{network}.5/24")), ","),
         2 => joined((0..rng.between(70, 110)).map(|network| format!("fd20:{network:x}::5/64")), ","),
         3..20 => format!("{}+{}", rng.below(4), rng.between(1, 3)),
-        _ => rng.between(1, 7).to_string(),
+        _ => {
+            let few = rng.between(1, 7);
+            (if rng.chance(1_000) { 500 + few } else { few }).to_string()
+        }
     })
 }
 
