@@ -183,10 +183,12 @@ impl Node {
         if !self.claims.is_configured(address) {
             return;
         }
-        let holder = views.iter().find(|view| match status.node {
+        let holders = views.iter().filter(|view| match status.node {
             Some(node) => view.name.number == node,
             None => self.is_claiming(view, address),
         });
+        // Both nodes of a pair may be claiming it. This node knows its own kernel; a slow partner may not have added it yet.
+        let holder = holders.min_by_key(|view| view.name.number != self.quorum.me.0);
         let failures = holder.and_then(View::details).map(|details| &details.claims[..]).unwrap_or_default();
         let problem = failures.iter().find(|it| it.address == address).map(|it| it.problem.clone());
         let state = match holder {
