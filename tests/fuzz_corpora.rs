@@ -6,7 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use standin_core::rng::Rng;
 use standin_fuzz::{TARGETS, Target};
-use xtask::fuzz;
+use xtask_tools::fuzz;
 
 /// Bytes all corpora may have together.
 const BYTES_MAX: usize = 1 << 20;

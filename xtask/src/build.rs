@@ -1,13 +1,33 @@
 //! Building a program of the workspace and finding where cargo put it.
 
+use std::ffi::OsString;
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use crate::cargo;
-use crate::failure::no_cargo;
+use crate::failure::{Failure, no_cargo, not_started};
+
+/// The packages and features of every debug build of the tests. Cargo merges the features of the selected packages, so
+/// any other selection would compile the libraries again. Choose among the targets instead.
+pub const WORKSPACE: [&str; 4] = ["--workspace", "--exclude", "standin-simulation", "--all-features"];
+
+/// Builds a program with the same libraries as the tests.
+pub fn tool(root: &Path, name: &str) -> Result<PathBuf, String> {
+    // The features of dev-dependencies count only if a test is among the targets. This is the smallest.
+    with(root, name, &[&WORKSPACE[..], &["--bin", name, "--test", "xtask"]].concat(), |_| {})
+}
+
+/// Replaces this process with a program that has been built. Returns the exit status if that fails.
+pub fn exec(built: Result<PathBuf, String>, args: &[OsString]) -> i32 {
+    match built {
+        Ok(program) => not_started(&program, &Command::new(&program).args(args).exec()),
+        Err(why) => Failure::cannot_run(why).print(),
+    }
+}
 
 /// Builds the simulator in a profile and says where it lies.
-pub(crate) fn simulator(root: &Path, profile: &str) -> Result<PathBuf, String> {
+pub fn simulator(root: &Path, profile: &str) -> Result<PathBuf, String> {
     // Only daemons that keep real times need `core` optimised in a debug build, and it would take twice as long.
     let quickly = "--config=profile.dev.package.standin-core.opt-level=0";
     let args = ["--profile", profile, "--package=standin-sim", "--bin=standin-sim", quickly];
@@ -15,12 +35,12 @@ pub(crate) fn simulator(root: &Path, profile: &str) -> Result<PathBuf, String> {
 }
 
 /// Builds `bin` of `package` in a profile and says where it lies.
-pub(crate) fn program(root: &Path, package: &str, bin: &str, profile: &str) -> Result<PathBuf, String> {
+pub fn program(root: &Path, package: &str, bin: &str, profile: &str) -> Result<PathBuf, String> {
     with(root, bin, &["--profile", profile, "--package", package, "--bin", bin], |_| {})
 }
 
 /// Runs `cargo build ARGS…`, with something more said to cargo, and says where `bin` lies.
-pub(crate) fn with(
+pub fn with(
     root: &Path,
     bin: &str,
     args: &[&str],
@@ -32,10 +52,11 @@ pub(crate) fn with(
 }
 
 /// Makes cargo report the files that it builds.
-pub(crate) const JSON_MESSAGES: &str = "--message-format=json-render-diagnostics";
+pub const JSON_MESSAGES: &str = "--message-format=json-render-diagnostics";
 
 /// Runs a cargo command that has [`JSON_MESSAGES`], and returns the path of `bin`.
-pub(crate) fn run(cargo: &mut Command, bin: &str) -> Result<PathBuf, String> {
+pub fn run(cargo: &mut Command, bin: &str) -> Result<PathBuf, String> {
+    eprintln!("xtask: building {bin}");
     let built = cargo.stdin(Stdio::null()).stderr(Stdio::inherit()).output().map_err(no_cargo)?;
     if !built.status.success() {
         return Err(format!("{bin} does not build"));
@@ -44,22 +65,23 @@ pub(crate) fn run(cargo: &mut Command, bin: &str) -> Result<PathBuf, String> {
         .ok_or_else(|| format!("cargo did not say where {bin} lies"))
 }
 
-/// What cargo says of a thing it has built.
-#[derive(serde::Deserialize)]
-struct Artifact {
-    target: Target,
-    executable: Option<PathBuf>,
-}
-
-#[derive(serde::Deserialize)]
-struct Target {
-    name: String,
-}
-
 /// Finds the program among cargo's messages, wherever the target directory is.
 fn executable(messages: &str, bin: &str) -> Option<PathBuf> {
-    let artifacts = messages.lines().rev().filter_map(|line| serde_json::from_str::<Artifact>(line).ok());
-    artifacts.filter(|artifact| artifact.target.name == bin).find_map(|artifact| artifact.executable)
+    let name = format!(r#""name":"{bin}""#);
+    let mut artifacts = messages.lines().rev().filter(|line| line.contains(&name));
+    artifacts.find_map(|line| json_string(line.split_once(r#""executable":""#)?.1)).map(PathBuf::from)
+}
+
+/// Reads a JSON string without control characters, from after its opening quote.
+fn json_string(text: &str) -> Option<String> {
+    let (mut chars, mut string) = (text.chars(), String::new());
+    loop {
+        string.push(match chars.next()? {
+            '"' => return Some(string),
+            '\\' => chars.next().filter(|escaped| matches!(escaped, '"' | '\\'))?,
+            other => other,
+        });
+    }
 }
 
 #[cfg(test)]
@@ -75,6 +97,12 @@ mod tests {
 "#;
         assert_eq!(executable(messages, "standin-sim"), Some("/t/sim/standin-sim".into()));
         assert_eq!(executable(messages, "standind"), None);
+    }
+
+    #[test]
+    fn a_path_may_contain_quotes_and_backslashes() {
+        let message = r#"{"target":{"name":"a"},"executable":"/é \"b\"\\/a","fresh":true}"#;
+        assert_eq!(executable(message, "a"), Some(r#"/é "b"\/a"#.into()));
     }
 
     #[test]

@@ -21,7 +21,7 @@ impl Failure {
     }
 
     /// Prints every error; 1 if there was any.
-    pub(crate) fn print_all(errors: impl Iterator<Item = impl ToString>) -> i32 {
+    pub fn print_all(errors: impl Iterator<Item = impl ToString>) -> i32 {
         errors.map(|why| Self::from(why).print()).max().unwrap_or(0)
     }
 }
@@ -33,11 +33,16 @@ impl<E: ToString> From<E> for Failure {
 }
 
 /// Puts a path before what went wrong with it.
-pub(crate) fn at(path: &Path) -> impl Fn(io::Error) -> String {
+pub fn at(path: &Path) -> impl Fn(io::Error) -> String {
     move |why| format!("{}: {why}", path.display())
 }
 
 /// The sentence for a cargo that could not be run.
-pub(crate) fn no_cargo(why: io::Error) -> String {
+pub fn no_cargo(why: io::Error) -> String {
     format!("cargo did not start: {why}")
+}
+
+/// Prints why a program did not start, and returns the exit status.
+pub(crate) fn not_started(program: &Path, why: &io::Error) -> i32 {
+    Failure::cannot_run(format!("{} did not start: {why}", program.display())).print()
 }

@@ -1,52 +1,22 @@
-//! The workspace's own commands, as a library so that a test can run [`tidy`] too.
+//! What the launcher shares with the programs that it starts: running cargo, and the exit statuses.
 //!
-//! Reading order: [`simulator`] (build it, hand it the command line), [`cluster`] (real daemons in
-//! namespaces, by hand), [`mod@bench`] (the same, measured; each command has a module), [`madsim`] (the driver in
-//! virtual time), [`fuzz`] (any bytes for every reader), [`tidy`] (what the compiler does not check), [`api`]
-//! (the public items of every release), [`package`] (what people install), [`ci`] (every check in order).
+//! [`simulator`] has the commands that go to the simulator. `tests/bench` has those that run real daemons, and
+//! `xtask/tools` has all others, and the help.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 
-pub mod api;
-pub mod bench;
-mod bench_bgp;
-mod bench_bus;
-mod bench_calm;
-mod bench_checks;
-mod bench_failover;
-mod bench_recorder;
-mod bench_resets;
-mod bench_samba;
-mod bench_status;
-mod bench_timing;
-mod build;
-mod busy;
-pub mod ci;
-pub mod cluster;
+pub mod build;
 pub mod failure;
-pub mod fuzz;
-pub mod madsim;
-pub mod package;
 mod pgo;
-pub mod releases;
 pub mod simulator;
-pub mod tidy;
+
+/// The subcommands of `bench` that measure real daemons. Any other argument is for the simulator.
+pub const DAEMON_BENCHMARKS: [&str; 11] =
+    ["failover", "timing", "calm", "checks", "recorder", "resets", "status", "samba", "bgp", "bus", "deaths"];
 
 /// A command line is not understood: what clap calls 2, which is a status of the simulator's.
 pub const USAGE: i32 = 64;
-
-/// Reads a command line, the program's name first.
-///
-/// # Errors
-/// The exit status, once help or the mistake has been printed.
-pub fn parse<C: clap::Parser>(line: &[std::ffi::OsString]) -> Result<C, i32> {
-    C::try_parse_from(line).map_err(|why| {
-        // Nothing is left to do about a closed terminal.
-        let _ = why.print();
-        if why.use_stderr() { USAGE } else { 0 }
-    })
-}
 
 /// The root of the workspace this was built from.
 pub fn root() -> PathBuf {
@@ -55,7 +25,7 @@ pub fn root() -> PathBuf {
 }
 
 /// Where cargo puts what it builds.
-fn target(root: &Path) -> PathBuf {
+pub fn target(root: &Path) -> PathBuf {
     std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root.join("target"), |folder| root.join(folder))
 }
 
@@ -73,7 +43,7 @@ pub fn cargo(root: &Path) -> Command {
 }
 
 /// Cargo with more flags for the compiler. They change every package, so it builds in a folder of its own.
-fn cargo_with_flags(root: &Path, flags: &str, folder: &Path) -> Command {
+pub fn cargo_with_flags(root: &Path, flags: &str, folder: &Path) -> Command {
     let flags = format!("{} {flags}", std::env::var("RUSTFLAGS").unwrap_or_default());
     let mut cargo = cargo(root);
     // The encoded flags would be heard instead.
@@ -85,7 +55,7 @@ fn cargo_with_flags(root: &Path, flags: &str, folder: &Path) -> Command {
 }
 
 /// A child's end as a shell would put it: its status, or 128 and the signal's number.
-fn shell_status(status: ExitStatus) -> i32 {
+pub fn shell_status(status: ExitStatus) -> i32 {
     #[cfg(unix)]
     if let Some(signal) = std::os::unix::process::ExitStatusExt::signal(&status) {
         return 128 + signal;

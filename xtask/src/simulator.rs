@@ -8,35 +8,24 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::failure::Failure;
+use crate::failure::{Failure, not_started};
 use crate::{build, pgo, shell_status};
 
 /// The simulator could not be built or started.
 pub const CANNOT_RUN: i32 = 70;
 
-/// What another program is given, untouched: its `--help` is its own.
-#[derive(clap::Args)]
-pub struct Args {
-    /// That program's arguments.
-    #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "ARGS")]
-    pub args: Vec<OsString>,
-}
-
 /// Runs `standin-sim VERB ARGS…` at the root; the status is the simulator's own.
-pub fn pass(root: &Path, verb: &str, args: &Args) -> i32 {
-    pass_to(root, build::simulator(root, profile(&args.args)), verb, &args.args)
+pub fn pass(root: &Path, verb: &str, args: &[OsString]) -> i32 {
+    pass_to(root, build::simulator(root, profile(args)), verb, args)
 }
 
 /// The same for `scenario`; `scenario run --on …` goes to the player of scenarios on real daemons.
-pub fn scenario(root: &Path, args: &Args) -> i32 {
-    if !on_real_daemons(&args.args) {
+pub fn scenario(root: &Path, args: &[OsString]) -> i32 {
+    if !on_real_daemons(args) {
         return pass(root, "scenario", args);
     }
     let player = "standin-live-scenarios";
-    match build::program(root, player, player, "dev") {
-        Ok(player) => not_started(&player, &Command::new(&player).args(&args.args[1..]).exec()),
-        Err(why) => Failure::cannot_run(why).print(),
-    }
+    build::exec(build::program(root, player, player, "dev"), &args[1..])
 }
 
 fn on_real_daemons(args: &[OsString]) -> bool {
@@ -71,10 +60,10 @@ fn profile(args: &[OsString]) -> &'static str {
 
 /// The same for `bench`, by a simulator that was trained on itself unless the first
 /// argument is `--untrained` or only help is wanted.
-pub fn bench(root: &Path, args: &Args) -> i32 {
-    let (untrained, rest) = match args.args.split_first() {
+pub fn bench(root: &Path, args: &[OsString]) -> i32 {
+    let (untrained, rest) = match args.split_first() {
         Some((first, rest)) if first == "--untrained" => (true, rest),
-        _ => (false, &args.args[..]),
+        _ => (false, args),
     };
     let help = rest.iter().any(|arg| arg == "--help" || arg == "-h");
     let simulator = match (help, untrained) {
@@ -100,7 +89,7 @@ fn pass_to(root: &Path, simulator: Result<PathBuf, String>, verb: &str, args: &[
 const LARGE_PAGES: (&str, &str) = ("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1");
 
 /// Runs a built simulator at the root, environment and terminal passed on.
-pub(crate) fn run(root: &Path, simulator: &Path, args: impl Iterator<Item = OsString>) -> i32 {
+pub fn run(root: &Path, simulator: &Path, args: impl Iterator<Item = OsString>) -> i32 {
     match prepared(root, simulator, args).status() {
         Ok(status) => shell_status(status),
         Err(why) => not_started(simulator, &why),
@@ -121,16 +110,11 @@ fn prepared(root: &Path, simulator: &Path, args: impl Iterator<Item = OsString>)
 
 /// The commit that the simulator has just been built from, with `-dirty` if files were changed since. Said
 /// when it starts: said to the compiler, it would build everything anew with each commit.
-pub(crate) fn commit(root: &Path) -> Option<String> {
+pub fn commit(root: &Path) -> Option<String> {
     let mut git = Command::new("git");
     git.args(["describe", "--always", "--dirty", "--abbrev=40", "--exclude=*"]).current_dir(root);
     let said = git.output().ok().filter(|said| said.status.success())?;
     String::from_utf8(said.stdout).ok().map(|said| said.trim().to_owned())
-}
-
-fn not_started(simulator: &Path, why: &std::io::Error) -> i32 {
-    eprintln!("xtask: {} did not start: {why}", simulator.display());
-    CANNOT_RUN
 }
 
 #[cfg(test)]

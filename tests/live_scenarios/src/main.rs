@@ -8,11 +8,11 @@ use std::path::PathBuf;
 use std::process::exit;
 
 use clap::{Parser, ValueEnum};
+use standin_bench::cluster::Daemons;
 use standin_core::text::parse_duration;
 use standin_core::time::Duration;
 use standin_sim::scenario::command::{REFUSED, scenarios};
 use standin_testbed::{Options, has_ctdb, usable};
-use xtask::cluster::Daemons;
 use xtask::failure::Failure;
 
 use self::scenario::LiveScenario;
@@ -58,7 +58,8 @@ fn time(word: &str) -> Result<Duration, String> {
 }
 
 fn main() {
-    let args = xtask::parse(&Vec::from_iter(std::env::args_os())).unwrap_or_else(|status| exit(status));
+    let args =
+        standin_bench::parse(&Vec::from_iter(std::env::args_os())).unwrap_or_else(|status| exit(status));
     exit(play_all(&args).unwrap_or_else(Failure::print))
 }
 

@@ -1,20 +1,10 @@
 //! `cargo xtask` keeps its released commands and flags, and the lists themselves work as described.
 
-#[path = "../../tests/frozen/surface/mod.rs"]
-mod surface;
-
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
-use self::surface::{Entries, List};
-
-/// The program with a cargo that builds nothing, so that commands that are passed on print their arguments.
-fn xtask() -> Command {
-    let mut xtask = Command::new(env!("CARGO_BIN_EXE_xtask"));
-    xtask.env("CARGO", concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fake-cargo"));
-    xtask
-}
+use crate::surface::{self, Entries, List};
+use crate::xtask;
 
 #[test]
 fn commands_and_flags_stay() {
@@ -25,6 +15,7 @@ fn commands_and_flags_stay() {
 fn commands_of_other_programs_are_passed_on() {
     for (line, passed) in [
         ("sim --seed 7", "sim --seed 7"),
+        ("sim -- a -h -- -V", "sim -- a -h -- -V"),
         ("scenario list", "scenario list"),
         ("allocate problem.json", "allocate problem.json"),
         ("bench --untrained --quick", "bench --quick"),

@@ -131,7 +131,7 @@ pub(super) fn check(repo: &Repo, found: &mut Vec<Finding>) {
             continue; // lib.rs: the map names everything
         }
         let Some((me, may)) = reach(&module) else {
-            let what = format!("`{}` has no row in the table of xtask/src/tidy/layers.rs", module[0]);
+            let what = format!("`{}` has no row in the table of xtask/tools/src/tidy/layers.rs", module[0]);
             found.push(Finding { file: file.into(), line: 0, check: CHECK, what });
             continue;
         };
@@ -356,7 +356,7 @@ mod tests {
         let said = said(check, &[("core/src/odds.rs", "")]);
         assert_eq!(
             said,
-            ["core/src/odds.rs: layers: `odds` has no row in the table of xtask/src/tidy/layers.rs"]
+            ["core/src/odds.rs: layers: `odds` has no row in the table of xtask/tools/src/tidy/layers.rs"]
         );
     }
 }

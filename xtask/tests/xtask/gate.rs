@@ -46,9 +46,9 @@ struct Outcome {
 /// Runs [`planted`] as `cargo xtask ci` runs a test.
 fn run(plant: &str, adjust: impl FnOnce(&mut Command) -> &mut Command) -> Outcome {
     let file = |kind: &str| format!("{}/gate-{}-{plant}.{kind}", env!("CARGO_TARGET_TMPDIR"), process::id());
-    let mut runner = Command::new(env!("CARGO_BIN_EXE_xtask"));
+    let mut runner = Command::new(&*crate::TOOLS);
     runner.arg("run-test").arg(env::current_exe().unwrap());
-    runner.args(["--exact", "planted", "--nocapture", "--ignored"]);
+    runner.args(["--exact", "gate::planted", "--nocapture", "--ignored"]);
     runner.env(PLANT, plant).env(ATTEMPTS, file("attempts")).env(REPORT, file("report"));
     let output = adjust(runner.env_remove("CI").env_remove("NEXTEST_TEST_NAME")).output().unwrap();
     let take = |kind: &str| {
@@ -89,7 +89,7 @@ fn lateness_is_retried_twice_and_each_retry_is_listed() {
     for plant in ["late", "timeout"] {
         let outcome = run(plant, |runner| runner);
         assert_eq!((outcome.passed, outcome.attempts), (true, 2), "{plant}");
-        assert!(outcome.report.starts_with("retried: planted after attempt 1: LATE: no answer"));
+        assert!(outcome.report.starts_with("retried: gate::planted after attempt 1: LATE: no answer"));
     }
     let outcome = run("always-late", |runner| runner);
     assert_eq!((outcome.passed, outcome.attempts, outcome.report.lines().count()), (false, 3, 2));
@@ -98,7 +98,7 @@ fn lateness_is_retried_twice_and_each_retry_is_listed() {
 #[test]
 fn a_test_that_cannot_run_is_listed_as_skipped_or_fails() {
     let outcome = run("missing", |runner| runner);
-    assert_eq!((outcome.passed, &*outcome.report), (true, "skipped: planted: no such program\n"));
+    assert_eq!((outcome.passed, &*outcome.report), (true, "skipped: gate::planted: no such program\n"));
     assert!(!run("missing", |runner| runner.env("CI", "true")).passed);
     assert!(!run("missing", |runner| runner.env_remove(REPORT)).passed);
 }

@@ -9,8 +9,8 @@ use clap::ValueEnum;
 use standin_testbed::{Error, Program, has_keepalived, usable};
 
 use self::cluster::Cluster;
-use crate::bench_failover::side_by_side;
 use crate::build;
+use crate::failover::side_by_side;
 use crate::failure::Failure;
 
 mod cluster;

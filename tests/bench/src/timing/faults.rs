@@ -8,7 +8,7 @@ use standin_testbed::{Client, Error, Observer, Program};
 
 use super::cluster::Cluster;
 use super::{Args, INTERVAL, Measure, for_each, load_average};
-use crate::bench_failover::spread;
+use crate::failover::spread;
 
 /// Time for a host that has started to become a full member.
 const SETTLE: Duration = Duration::from_secs(2);

@@ -200,7 +200,7 @@ mod tests {
     #[test]
     fn both_ways_of_listing_see_this_file() {
         let root = crate::root();
-        let here = "xtask/src/tidy/mod.rs";
+        let here = "xtask/tools/src/tidy/mod.rs";
         assert!(walked(&root).unwrap().iter().any(|path| path == here));
         assert!(tracked(&root).is_none_or(|paths| paths.iter().any(|path| path == here)));
     }

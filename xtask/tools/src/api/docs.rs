@@ -38,7 +38,9 @@ impl Docs {
         for (index, json) in crates.iter().enumerate() {
             let format = &json["format_version"];
             if format != FORMAT {
-                return Err(format!("rustdoc's JSON has format {format}, and xtask/src/api reads {FORMAT}"));
+                return Err(format!(
+                    "rustdoc's JSON has format {format}, and xtask/tools/src/api reads {FORMAT}"
+                ));
             }
             for (id, summary) in json["paths"].as_object().into_iter().flatten() {
                 if let (Ok(id), true) = (id.parse(), summary["crate_id"] == 0) {

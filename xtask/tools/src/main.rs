@@ -1,0 +1,94 @@
+//! The command line of `cargo xtask`. Commands that the launcher gives to other programs are here for the help.
+
+use std::ffi::OsString;
+use std::process::exit;
+
+use clap::Parser;
+use xtask::USAGE;
+use xtask::failure::Failure;
+use xtask_tools::{api, ci, fuzz, madsim, package, releases, root, tidy};
+
+/// Build, test and simulate Standin.
+#[derive(Parser)]
+#[command(name = "cargo xtask", bin_name = "cargo xtask", after_help = EXIT_STATUS)]
+enum Command {
+    /// Simulate one seed or a campaign; the arguments go to `standin-sim sim`.
+    #[command(disable_help_flag = true)]
+    Sim(PassedOn),
+    /// Run, check, accept or draw scenarios; `scenario run --on namespaces` runs them on real daemons.
+    #[command(disable_help_flag = true)]
+    Scenario(PassedOn),
+    /// Benchmark the simulator, built with profile-guided optimisation unless `--untrained` comes first. `bench
+    /// failover`, `timing`, `calm`, `checks`, `resets`, `samba`, `bgp`, `status`, `bus` and `deaths`
+    /// measure real daemons in network namespaces.
+    #[command(disable_help_flag = true)]
+    Bench(PassedOn),
+    /// Compute CTDB's allocation of public addresses; the arguments go to `standin-sim allocate`.
+    #[command(disable_help_flag = true)]
+    Allocate(PassedOn),
+    /// Create, break and watch a cluster of real daemons in network namespaces.
+    Cluster(PassedOn),
+    /// Test the daemon's driver, links and timers in virtual time.
+    Madsim(madsim::Args),
+    /// Fuzz the parsers and decoders with libFuzzer.
+    Fuzz(fuzz::Args),
+    /// Check what the compiler does not: layers, packages, names, lengths, snapshots.
+    Tidy(tidy::Args),
+    /// Check that the public Rust items of every release are still there, with their signatures.
+    Api(api::Args),
+    /// Build the programs of earlier releases from git, for the upgrade tests of `ci --full`.
+    Releases,
+    /// Run the quick tests: no root, two minutes at most. Arguments go to cargo; a word filters tests by name.
+    Test(PassedOn),
+    /// Build a Debian package, an RPM and a tarball of standind, standin and standin-sim.
+    Package(package::Args),
+    /// Run all checks in order, stopping at the first failure.
+    Ci(ci::Args),
+    /// Run a test program for cargo-nextest, and retry it if it was merely late.
+    #[command(hide = true, disable_help_flag = true)]
+    RunTest(PassedOn),
+}
+
+/// The arguments of another program.
+#[derive(clap::Args)]
+struct PassedOn {
+    /// That program's arguments.
+    #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "ARGS")]
+    args: Vec<OsString>,
+}
+
+const EXIT_STATUS: &str = "\
+Exit status:
+  0   success
+  1   tidy, api or fuzz found a problem, or ci, madsim or cluster failed
+  64  invalid command line
+  70  the simulator, the daemon or the fuzzer could not be built or started
+sim, scenario, bench and allocate otherwise exit with the simulator's status; cluster ctdb,
+cluster shell and test with that of their command, or 128 plus the signal that killed it.";
+
+fn main() {
+    let line: Vec<OsString> = std::env::args_os().collect();
+    let command = Command::try_parse_from(&line).unwrap_or_else(|why| {
+        let _ = why.print();
+        exit(if why.use_stderr() { USAGE } else { 0 })
+    });
+    // Not from clap, which drops a leading `--`.
+    let passed_on = &line[2..];
+    let root = root();
+    exit(match command {
+        Command::Sim(_)
+        | Command::Scenario(_)
+        | Command::Bench(_)
+        | Command::Allocate(_)
+        | Command::Cluster(_) => Failure(USAGE, "run this command through `cargo xtask`".into()).print(),
+        Command::Madsim(args) => madsim::run(&root, &args),
+        Command::Fuzz(args) => fuzz::run(&root, &args),
+        Command::Tidy(args) => tidy::run(&root, &args),
+        Command::Api(args) => api::run(&root, &args),
+        Command::Releases => releases::run(&root),
+        Command::Test(_) => ci::quick(&root, passed_on),
+        Command::Package(args) => package::run(&root, &args),
+        Command::Ci(args) => ci::run(&root, &args),
+        Command::RunTest(_) => ci::run_test(passed_on),
+    })
+}
