@@ -7,10 +7,10 @@
 use std::panic::{self, catch_unwind};
 use std::path::{Path, PathBuf};
 
-use standin_sim::cluster::ClusterKit;
-use standin_sim::ctdb::CtdbKit;
-use standin_sim::gossip::GossipKit;
-use standin_sim::scenario::command::{FOLDER, Protocol, scenarios, snapshot};
+use standin_sim_cluster::ClusterKit;
+use standin_sim_ctdb::CtdbKit;
+use standin_sim_engine::scenario::command::{FOLDER, Protocol, scenarios, snapshot};
+use standin_sim_gossip::GossipKit;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 

@@ -1,12 +1,12 @@
 //! Known seeds leave the traces that are on record, on every machine and in every build: these tests run
 //! in a debug build and in an optimised one.
 
-use standin_sim::campaign::run_seed;
-use standin_sim::cluster::ClusterKit;
-use standin_sim::ctdb::CtdbKit;
-use standin_sim::gossip::GossipKit;
-use standin_sim::kit::Kit;
-use standin_sim::plan::Overrides;
+use standin_sim_cluster::ClusterKit;
+use standin_sim_ctdb::CtdbKit;
+use standin_sim_engine::campaign::run_seed;
+use standin_sim_engine::kit::Kit;
+use standin_sim_engine::plan::Overrides;
+use standin_sim_gossip::GossipKit;
 
 /// Two seeds and their hashes. They may change with a commit that changes what happens in a run: the
 /// machine, the world, a plan's draws. Its message says why. Never with one that only makes a

@@ -5,39 +5,59 @@
 //! (cursor and framing), [`sorted`] (maps and sets), [`text`] (complaints about files), [`plants`]
 //! (bugs planted on purpose), [`leases`] (which node may hold an address, by majority), then the three
 //! machines: [`cluster`] (a cluster configured by `standin.toml`), [`ctdb`] and [`gossip`] (Redis Cluster).
+//!
+//! This crate is a facade: it lists the stable items of the crates below `core/`.
 #![no_std]
-// What only the protocols use.
-#![cfg_attr(not(feature = "protocols"), allow(dead_code, unused_imports, unused_macros))]
 #![forbid(unsafe_code)]
 
-extern crate alloc;
-#[cfg(test)]
-extern crate std;
-
-pub mod address_options;
 #[cfg(feature = "protocols")]
 #[doc(hidden)]
-pub mod address_syntax;
+pub use standin_base::address_syntax;
+#[doc(inline)]
+pub use standin_base::{address_options, bytes, host, machine, plants, rng, sorted, text, time, timers};
+
+/// Majority leases, which decide which node may hold an address.
 #[cfg(feature = "protocols")]
-mod addresses;
-pub mod bytes;
+pub mod leases {
+    pub use standin_leases::{
+        Config, Effect, Input, Leases, Member, Members, Plant, Plants, lists, membership, message, node_list,
+        node_list_file, relative, timing,
+    };
+}
+
+/// The cluster machine: one node of a cluster that `standin.toml` configures.
 #[cfg(feature = "protocols")]
-pub mod cluster;
+pub mod cluster {
+    pub use standin_cluster::{
+        AddressConfig, AddressStatus, Alarm, CONNECTIONS_MAX, CheckConfig, CheckStatus, ClaimAction,
+        ClaimOptions, ClaimResult, ClaimState, ClaimStatus, Cluster, CommandEnd, Config, Connection,
+        ConnectionCounts, Done, Fact, Fence, FileProbe, FlagsCause, HookConfig, HostName, HttpProbe,
+        InterfaceStatus, Job, KeyStatus, LinkConfig, Maintenance, MoveRecord, MoveStage, NodeFlags, NodeName,
+        NodeStatus, Notice, Order, OtherHolder, PATHS_MAX, PEER_PORT, PORT, PRIORITY_DEFAULT, PathStatus,
+        PeerKey, Probe, Problem, ProgramProbe, Redactor, Request, RequestId, RequestOrigin, Response,
+        RouteFailure, RouteSet, SCORES, Score, Startup, Status, TimingProfile, TimingStatus, Warning,
+        is_peer_port, plan, problem_kinds, rounded_up, summarise,
+    };
+    pub use standin_ctdb_tools::WithCtdbTools;
+}
+
+/// The machine that replaces CTDB's `ctdbd`.
 #[cfg(feature = "protocols")]
-mod compat;
+pub mod ctdb {
+    #[expect(deprecated, reason = "a released name")]
+    pub use standin_ctdb::SERVES_LAST;
+    pub use standin_ctdb::{
+        CHECK_OUTPUT, Ctdb, DatabaseView, EVENTS, HOST_STATE, MOVES_OF, Order, PublicView, RecordView,
+        config, files, has_script_place_address, ipalloc, moves, notice, plan_by_leases, plant, tunables,
+        types, wire,
+    };
+}
+
+/// The machine of a Redis Cluster node.
 #[cfg(feature = "protocols")]
-pub mod ctdb;
-#[cfg(feature = "protocols")]
-pub mod gossip;
-pub mod host;
-#[cfg(feature = "protocols")]
-mod kinds;
-#[cfg(feature = "protocols")]
-pub mod leases;
-pub mod machine;
-pub mod plants;
-pub mod rng;
-pub mod sorted;
-pub mod text;
-pub mod time;
-pub mod timers;
+pub mod gossip {
+    pub use standin_gossip::{
+        BUS, CLIENTS, Config, Gossip, Names, Notice, Order, TLS_CLIENTS, config, data_nodes, machine,
+        nodes_conf, notice, password, plant, resp, rules, slots, table, traffic, types, wire,
+    };
+}

@@ -17,56 +17,57 @@
 //! | `incident` | `standin replay`: recordings of real daemons, run again and compared |
 //! | [`membership`] | compares ways for nodes to discover each other |
 //! | [`peer`], [`replayed`], [`history`], [`test`](mod@test) | for your own protocol: a simpler interface, machines that are not `Clone`, linearizability, seeds in `cargo test` |
+//!
+//! This crate lists the stable items of the crates below `sim/`, and has the code that needs several of them.
 
-// What only the command line and the built-in protocols use.
-#![cfg_attr(not(all(feature = "cli", feature = "protocols")), allow(dead_code))]
-
-pub mod branches;
-pub mod campaign;
-pub mod check;
-#[cfg(feature = "cli")]
-pub mod cli;
 #[cfg(feature = "protocols")]
-pub mod cluster;
 mod compat;
-#[cfg(feature = "protocols")]
-pub mod ctdb;
-mod cutoff;
-mod explanation;
-#[cfg(feature = "protocols")]
-pub mod gossip;
-pub mod history;
 #[cfg(all(feature = "cli", feature = "protocols"))]
 mod incident;
-mod interned;
-pub mod kit;
-#[cfg(feature = "protocols")]
-mod kit_helpers;
 #[cfg(feature = "protocols")]
 pub mod membership;
-pub mod outcome;
-pub mod page;
-pub mod panics;
-pub mod peer;
-mod picture;
-pub mod plan;
-pub mod recording;
 #[cfg(feature = "protocols")]
 pub mod rehearsal;
-pub mod replayed;
-mod reruns;
-pub mod run;
-pub mod scenario;
-pub mod shrink;
-pub mod snapshots;
-pub mod test;
-#[cfg(test)]
-mod test_protocol;
-pub mod trace;
-pub mod world;
 
 pub use standin_core;
+#[doc(inline)]
+pub use standin_sim_engine::{
+    branches, campaign, check, history, kit, outcome, page, panics, peer, plan, recording, replayed, run,
+    scenario, shrink, snapshots, test, trace, world,
+};
 
-/// So that a file of tests can be shared with the program, which knows this library by name.
-#[cfg(test)]
-extern crate self as standin_sim;
+/// The command line of a simulator: [`main`](cli::main) is all that a program for your own protocol needs.
+#[cfg(feature = "cli")]
+pub mod cli {
+    pub use standin_sim_engine::cli::{
+        BAD_FILE, CRASH, EXIT_STATUS, Program, Protocol, Refusal, Scenario, Sim, USAGE, campaign, main,
+        option_values, output_file, print, program, report, wall_clock,
+    };
+    #[doc(hidden)]
+    pub use standin_sim_engine::cli::{file, many, show, values, wall};
+
+    #[cfg(feature = "protocols")]
+    pub use crate::incident::command::Replay;
+}
+
+/// The kit for a cluster that `standin.toml` configures.
+#[cfg(feature = "protocols")]
+pub mod cluster {
+    pub use standin_sim_cluster::{Action, ClusterKit, Fact};
+}
+
+/// The kit for CTDB.
+#[cfg(feature = "protocols")]
+pub mod ctdb {
+    pub use standin_sim_ctdb::{
+        Cluster, CtdbKit, Public, check, facts, figures, interface_script, problem, verbs,
+    };
+
+    pub use crate::compat::rehearsal;
+}
+
+/// The kit for Redis Cluster.
+#[cfg(feature = "protocols")]
+pub mod gossip {
+    pub use standin_sim_gossip::{Cluster, GossipKit, check, facts, verbs};
+}

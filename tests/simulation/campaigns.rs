@@ -1,15 +1,16 @@
 //! Every seed of a campaign passes, and leaves the same trace when it is run again.
 
-use super::parallel;
 use standin_core::time::Duration;
-use standin_sim::campaign::{check_determinism, run_seed};
-use standin_sim::cluster::ClusterKit;
-use standin_sim::ctdb::CtdbKit;
-use standin_sim::gossip::GossipKit;
-use standin_sim::kit::Kit;
-use standin_sim::outcome::{Outcome, Verdict};
-use standin_sim::plan::Overrides;
-use standin_sim::scenario::command::{Show, run_text};
+use standin_sim_cluster::ClusterKit;
+use standin_sim_ctdb::CtdbKit;
+use standin_sim_engine::campaign::{check_determinism, run_seed};
+use standin_sim_engine::kit::Kit;
+use standin_sim_engine::outcome::{Outcome, Verdict};
+use standin_sim_engine::plan::Overrides;
+use standin_sim_engine::scenario::command::{Show, run_text};
+use standin_sim_gossip::GossipKit;
+
+use super::parallel;
 
 fn passed(seed: u64, outcome: &Outcome) {
     assert_eq!(outcome.verdict, Verdict::Passed, "seed {seed}");

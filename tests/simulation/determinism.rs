@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use standin_sim::campaign::{Totals, prepare, run_plan, run_seed};
-use standin_sim::cluster::ClusterKit;
-use standin_sim::ctdb::CtdbKit;
-use standin_sim::gossip::GossipKit;
-use standin_sim::kit::Kit;
-use standin_sim::plan::Overrides;
-use standin_sim::scenario::command::{Show, run_text};
+use standin_sim_cluster::ClusterKit;
+use standin_sim_ctdb::CtdbKit;
+use standin_sim_engine::campaign::{Totals, prepare, run_plan, run_seed};
+use standin_sim_engine::kit::Kit;
+use standin_sim_engine::plan::Overrides;
+use standin_sim_engine::scenario::command::{Show, run_text};
+use standin_sim_gossip::GossipKit;
 
 /// The hash of a campaign over the first six seeds, and of the other protocol's first three. They change
 /// when the known traces do.

@@ -1,15 +1,16 @@
 //! The campaign can fail: every planted bug is found within the seeds its kit states.
 
+use standin_sim_cluster::ClusterKit;
+use standin_sim_ctdb::CtdbKit;
+use standin_sim_engine::campaign::run_seed;
+use standin_sim_engine::kit::Kit;
+use standin_sim_engine::outcome::Verdict;
+use standin_sim_engine::plan::Overrides;
+use standin_sim_engine::scenario::parse::parse;
+use standin_sim_engine::scenario::run::play;
+use standin_sim_gossip::GossipKit;
+
 use super::parallel;
-use standin_sim::campaign::run_seed;
-use standin_sim::cluster::ClusterKit;
-use standin_sim::ctdb::CtdbKit;
-use standin_sim::gossip::GossipKit;
-use standin_sim::kit::Kit;
-use standin_sim::outcome::Verdict;
-use standin_sim::plan::Overrides;
-use standin_sim::scenario::parse::parse;
-use standin_sim::scenario::run::play;
 
 /// Bugs that few seeds find, and where the search begins: it takes minutes to find out that the first do not.
 const RARE: [(&str, u64); 12] = [

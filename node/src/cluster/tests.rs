@@ -331,6 +331,6 @@ fn every_option_is_drawn_by_seeds_or_listed_with_a_reason() {
     listed.sort_unstable();
     assert_eq!(
         listed, all,
-        "draw a new option in sim/src/cluster/seeds, and list it in docs/reference/simulator.md"
+        "draw a new option in sim/cluster/src/seeds, and list it in docs/reference/simulator.md"
     );
 }

@@ -304,7 +304,7 @@ fn commands_are_known(mut cluster: Cluster) {
 }
 
 const NEWER_COMMANDS: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/../core/src/gossip/commands/newer_commands.rs");
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../core/gossip/src/commands/newer_commands.rs");
 
 /// Adds commands to the table of those that are done elsewhere.
 fn record(commands: &BTreeMap<String, CommandInfo>) {

@@ -12,6 +12,7 @@
 
 pub(crate) mod account;
 mod align;
+pub(crate) mod command;
 mod faults;
 pub(crate) mod load;
 mod observe;

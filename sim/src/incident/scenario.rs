@@ -5,9 +5,9 @@ use std::iter::{once, repeat};
 
 use standin_core::cluster::Config;
 use standin_recording::printable;
+use standin_sim_cluster::{ClusterKit, settings_of};
 
 use super::{Incident, timeline};
-use crate::cluster::{ClusterKit, settings_of};
 use crate::kit::Kit as _;
 use crate::outcome::Verdict;
 use crate::scenario::parse::parse;

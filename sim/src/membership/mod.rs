@@ -5,10 +5,6 @@ mod dissemination;
 mod searches;
 mod seeker;
 
-pub use self::dissemination::{ENTRY, Silent, Spread, Way};
-pub use self::searches::{Searching, search};
-pub use self::seeker::WAYS;
-
 use std::convert::Infallible;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::rc::Rc;
@@ -21,10 +17,13 @@ use standin_core::host::{Done, Fact, Job};
 use standin_core::machine::{Endpoint, Machine};
 use standin_core::rng::Rng;
 use standin_core::time::Duration;
+use standin_sim_engine::kit_helpers::{pass, setup};
 
+pub use self::dissemination::{ENTRY, Silent, Spread, Way};
+pub use self::searches::{Searching, search};
+pub use self::seeker::WAYS;
 use crate::ctdb::CtdbKit;
 use crate::kit::Kit;
-use crate::kit_helpers::{pass, setup};
 use crate::plan::NODES_MAX;
 use crate::world::disk::Disk;
 use crate::world::ids::{HostId, Net};

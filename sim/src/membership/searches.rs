@@ -2,10 +2,10 @@
 
 use standin_core::rng::Rng;
 use standin_core::time::Duration;
+use standin_sim_engine::kit_helpers::{pass, setup};
 
 use super::seeker::Seeker;
 use crate::kit::{Kit, WrongSetting};
-use crate::kit_helpers::{pass, setup};
 use crate::peer::{HostId, PeerKit, PeerMachine};
 use crate::world::World;
 use crate::world::fault::{Fault, Target};

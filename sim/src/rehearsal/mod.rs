@@ -5,7 +5,10 @@
 //! A kit takes part as [`Rehearsable`].
 
 pub mod advice;
+mod cluster_profile;
+mod ctdb_profile;
 pub mod pages;
+mod rehearsed_checks;
 pub mod report;
 mod timeline;
 pub mod troubles;

@@ -6,11 +6,11 @@ use std::fmt::Write as _;
 use std::io;
 
 use standin_core::time::Duration;
+use standin_sim_engine::explanation::Explanation;
 
 use super::report::{COLUMNS, Figures, Rating, Report, Row};
 use super::troubles::Trouble;
 use super::{Cluster, Rehearsable, Rehearsal, Rehearsed, Seen, seen, timeline};
-use crate::explanation::Explanation;
 use crate::outcome::{Outcome, Verdict};
 use crate::page::{self, ForOperators, Heading, STYLE, Summary, Tone, escaped};
 use crate::world::time::Moment;

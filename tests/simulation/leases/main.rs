@@ -13,6 +13,7 @@ mod every_order;
 mod nodes_change;
 #[path = "../parallel.rs"]
 mod parallel;
+mod states;
 mod world;
 
 use standin_core::leases::timing::Timing;

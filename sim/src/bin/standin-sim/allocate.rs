@@ -5,9 +5,8 @@ use std::path::{Path, PathBuf};
 
 use standin_core::ctdb::ipalloc::{Plan, Problem, allocate};
 use standin_core::ctdb::types::Pnn;
-use standin_sim::ctdb::problem;
-
 use standin_sim::cli::{Refusal, print};
+use standin_sim::ctdb::problem;
 
 /// Compute which node CTDB's allocation would give each public address.
 #[derive(Clone, Debug, clap::Args)]

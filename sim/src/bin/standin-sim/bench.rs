@@ -12,6 +12,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use standin_core::time::Duration;
 use standin_sim::campaign::run_plan;
+use standin_sim::cli::option_values::{Span, hours, small, within};
+use standin_sim::cli::output_file::AtomicFile;
+use standin_sim::cli::report::{Paint, columns, grouped, long, rate, section, spinner};
+use standin_sim::cli::{CRASH, Refusal, print, wall_clock};
 use standin_sim::ctdb::CtdbKit;
 use standin_sim::gossip::GossipKit;
 use standin_sim::kit::{IdleRate, Kit};
@@ -20,11 +24,6 @@ use standin_sim::run::Run;
 use standin_sim::world::fault::{Fault, Target};
 use standin_sim::world::ids::HostId;
 use standin_sim::world::time::Moment;
-
-use standin_sim::cli::option_values::{Span, hours, small, within};
-use standin_sim::cli::output_file::AtomicFile;
-use standin_sim::cli::report::{Paint, columns, grouped, long, rate, section, spinner};
-use standin_sim::cli::{CRASH, Refusal, print, wall_clock};
 
 mod allocation;
 mod baseline;

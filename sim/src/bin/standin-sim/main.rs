@@ -7,15 +7,12 @@ use std::process::ExitCode;
 use clap::{CommandFactory as _, Parser};
 use clap_complete::Shell;
 use standin_sim::cli::{self, Program, Protocol};
-use standin_sim::cluster::ClusterKit;
-use standin_sim::ctdb::CtdbKit;
-use standin_sim::gossip::GossipKit;
 
 mod allocate;
 mod bench;
 mod rehearse;
 #[cfg(test)]
-#[path = "../../test_protocol.rs"]
+#[path = "../../../engine/src/test_protocol.rs"]
 mod test_protocol;
 
 /// Standin's deterministic simulator: runs clusters under faults and checks their invariants.
@@ -30,10 +27,10 @@ enum Cli {
     Replay(cli::Replay),
 }
 
-const OURS: Program<'static> = Program {
-    name: "cargo xtask",
-    protocols: &[Protocol::of::<CtdbKit>(), Protocol::of::<GossipKit>(), Protocol::of::<ClusterKit>()],
-};
+/// The built-in protocols, the default first.
+fn protocols() -> [Protocol; 3] {
+    [standin_sim_ctdb::protocol(), standin_sim_gossip::protocol(), standin_sim_cluster::protocol()]
+}
 
 fn main() -> ExitCode {
     let line: Vec<_> = std::env::args_os().collect();
@@ -49,8 +46,8 @@ fn main() -> ExitCode {
         };
     }
     // Started by cargo, it is `cargo xtask` that runs a seed again.
-    let name = if std::env::var_os("CARGO").is_some() { OURS.name } else { "standin-sim" };
-    let program = Program { name, ..OURS };
+    let name = if std::env::var_os("CARGO").is_some() { "cargo xtask" } else { "standin-sim" };
+    let program = Program { name, protocols: &protocols() };
     program.run(|program, asked| match asked {
         Cli::Sim(args) => program.sim(&args),
         Cli::Scenario(args) => program.scenario(&args),
@@ -99,7 +96,8 @@ mod tests {
     use super::*;
 
     fn parse(line: &str) -> Result<Cli, clap::Error> {
-        OURS.parse(["standin-sim"].into_iter().chain(line.split_whitespace()))
+        Program { name: "cargo xtask", protocols: &protocols() }
+            .parse(["standin-sim"].into_iter().chain(line.split_whitespace()))
     }
 
     #[test]

@@ -94,8 +94,10 @@ impl Docs {
         let mut found = Vec::new();
         for (index, json) in self.crates.iter().enumerate() {
             let root = self.resolve(index, &json["root"]);
-            let name = text(&self.item(root)["name"]).trim_start_matches("standin_");
-            self.walk(&mut vec![root], name, 0, &mut found);
+            let name = text(&self.item(root)["name"]);
+            if !super::INTERNAL.contains(&name.replace('_', "-").as_str()) {
+                self.walk(&mut vec![root], name.trim_start_matches("standin_"), 0, &mut found);
+            }
         }
         found
     }
@@ -162,6 +164,8 @@ pub(super) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
+/// An item with `#[doc(hidden, alias = "internal")]` is `pub` only so that our other crates can use it.
 pub(super) fn is_public(item: &Value) -> bool {
-    item["visibility"] == "public"
+    let is_mark = |attribute: &Value| text(&attribute["other"]).contains(r#"alias = "internal""#);
+    item["visibility"] == "public" && !list(&item["attrs"]).iter().any(is_mark)
 }

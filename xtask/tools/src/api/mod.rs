@@ -20,7 +20,21 @@ mod signature;
 #[cfg(test)]
 mod tests;
 
+/// The crates whose public paths are stable.
 const PACKAGES: &[&str] = &["standin-core", "standin-sim", "standin-node"];
+/// The crates whose items count only where one of `PACKAGES` re-exports them.
+const INTERNAL: &[&str] = &[
+    "standin-base",
+    "standin-leases",
+    "standin-cluster",
+    "standin-ctdb-tools",
+    "standin-ctdb",
+    "standin-gossip",
+    "standin-sim-engine",
+    "standin-sim-cluster",
+    "standin-sim-ctdb",
+    "standin-sim-gossip",
+];
 /// The folder with `RELEASE.api` for each release.
 const LISTS: &str = "tests/frozen/api";
 const EXCEPTIONS: &str = "exceptions.txt";
@@ -96,9 +110,13 @@ fn releases(folder: &Path) -> Result<Vec<Release>, Failure> {
 
 /// Runs rustdoc on the crates of a checkout.
 fn document(root: &Path, checkout: &Path) -> Result<Api, Failure> {
+    // Checkouts of earlier releases have no internal crates.
+    let lock = read(&checkout.join("Cargo.lock"))?;
+    let packages =
+        PACKAGES.iter().chain(INTERNAL).filter(|name| lock.contains(&format!("name = \"{name}\"")));
     let mut cargo = crate::cargo(checkout);
     cargo.args(["doc", "--quiet", "--no-deps", "--lib", "--all-features"]);
-    cargo.args(PACKAGES.iter().flat_map(|package| ["--package", package]));
+    cargo.args(packages.clone().flat_map(|package| ["--package", package]));
     cargo
         .env("RUSTDOC", root.join(RUSTDOC))
         .env("RUSTDOCFLAGS", FLAGS)
@@ -107,7 +125,7 @@ fn document(root: &Path, checkout: &Path) -> Result<Api, Failure> {
         return Err(Failure::cannot_run("rustdoc could not read the crates"));
     }
     let folder = crate::target(checkout).join("doc");
-    Ok(load(PACKAGES.iter().map(|package| folder.join(package.replace('-', "_") + ".json")))?)
+    Ok(load(packages.map(|package| folder.join(package.replace('-', "_") + ".json")))?)
 }
 
 /// Parses the files side by side: they are tens of megabytes, and this program is not optimised.

@@ -48,6 +48,7 @@ const BREAKING: &[Case] = &[
 
 #[rustfmt::skip]
 const COMPATIBLE: &[Case] = &[
+    (r#"pub struct S; impl S { #[doc(hidden, alias = "internal")] pub fn f() {} } #[doc(hidden, alias = "internal")] pub use self::S as Z;"#, "pub struct S;", &[]),
     ("pub struct S; pub fn f(_: S) {}", "mod m { pub struct S; pub fn f(_: S) {} } pub use self::m::*;", &[]),
     ("pub mod m { pub struct S; pub fn f(_: &[S]) {} }", "pub mod a { pub mod b { pub struct N; pub use self::N as S; pub fn f(_: &[N]) {} } } #[doc(hidden)] pub use self::a::b as m;", &[]),
     ("pub struct S<T> { pub a: T } pub fn f(_: S<u8>) {}", "pub struct N<U> { pub a: U } pub type S<T> = N<T>; pub fn f(_: N<u8>) {}", &[]),

@@ -9,7 +9,7 @@ use super::rust_tokens::{Token, code, tokens};
 use super::{Finding, Repo};
 
 const CHECK: &str = "circles";
-const MACHINES: &[&str] = &["core/src/ctdb/machine/", "core/src/gossip/machine/"];
+const MACHINES: &[&str] = &["core/ctdb/src/machine/", "core/gossip/src/machine/"];
 
 /// A call from one file into another.
 struct Call<'a> {
@@ -95,8 +95,8 @@ mod tests {
     use super::*;
     use crate::tidy::said;
 
-    const A: &str = "core/src/gossip/machine/a.rs";
-    const B: &str = "core/src/gossip/machine/b.rs";
+    const A: &str = "core/gossip/src/machine/a.rs";
+    const B: &str = "core/gossip/src/machine/b.rs";
 
     #[test]
     fn two_files_that_call_each_other_are_found_with_the_way_back() {

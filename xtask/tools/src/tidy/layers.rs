@@ -1,4 +1,5 @@
-//! Which module may name which inside `core`: paths through `crate::` and `super::` against a table.
+//! Which module may name which inside a crate of `core`: paths through `crate::` and `super::` against a table.
+//! The manifests decide which crate may use which.
 //!
 //! Comments and strings do not count; test modules do. A module that the table does not know
 //! is a finding too: a new module gets its row when it is made.
@@ -8,16 +9,12 @@ use super::{Finding, Repo};
 
 const CHECK: &str = "layers";
 
-/// A module of `core/src` and what it may use besides itself.
+/// A module, named with its crate's directory, and what it may use besides itself.
 struct Row {
     /// `ctdb::wire`; `ctdb::*` is any module of that folder without a row of its own.
     module: &'static str,
     may: &'static [&'static [&'static str]],
 }
-
-/// What lies below every protocol.
-const BELOW: &[&str] =
-    &["time", "rng", "kinds", "plants", "machine", "host", "timers", "bytes", "sorted", "text"];
 
 /// What the parts of the CTDB machine share; they meet nowhere else but in `machine`.
 const SHARED: &[&str] = &[
@@ -52,82 +49,62 @@ const WORDS: &[&str] = &[
 
 /// The layers, lowest first.
 const TABLE: &[Row] = &[
-    Row { module: "time", may: &[] },
-    Row { module: "rng", may: &[&["time"]] },
-    Row { module: "machine", may: &[&["time"]] },
-    Row { module: "kinds", may: &[&["machine"]] },
-    Row { module: "plants", may: &[] },
-    Row { module: "host", may: &[&["time", "machine"]] },
-    Row { module: "address_options", may: &[] },
-    Row { module: "address_syntax", may: &[&["text"]] },
-    Row { module: "timers", may: &[&["machine", "time"]] },
-    Row { module: "bytes", may: &[] },
-    Row { module: "sorted", may: &[] },
-    Row { module: "text", may: &[&["time"]] },
-    // What the machine that lives by leases drives.
-    Row { module: "leases", may: &[&["plants", "rng", "time", "bytes", "sorted", "text", "compat"]] },
-    // What both machines that hold addresses by leases do with them.
-    Row { module: "addresses", may: &[BELOW, &["leases"]] },
-    Row { module: "cluster", may: &[BELOW, &["address_options", "leases", "addresses", "compat"]] },
+    Row { module: "base::rng", may: &[&["base::time"]] },
+    Row { module: "base::machine", may: &[&["base::time"]] },
+    Row { module: "base::kinds", may: &[&["base::machine"]] },
+    Row { module: "base::host", may: &[&["base::time", "base::machine"]] },
+    Row { module: "base::address_syntax", may: &[&["base::text"]] },
+    Row { module: "base::timers", may: &[&["base::machine", "base::time"]] },
+    Row { module: "base::text", may: &[&["base::time"]] },
+    Row { module: "base::*", may: &[] },
+    Row { module: "leases", may: &[] },
+    Row { module: "cluster", may: &[] },
+    Row { module: "recording", may: &[] },
+    Row { module: "ctdb-tools", may: &[] },
+    Row { module: "ctdb-tools::types", may: &[] },
+    Row { module: "ctdb-tools::wire", may: &[&["ctdb-tools::types"]] },
     // The rooms of the machine, where the parts meet: they see the whole folder.
-    Row { module: "ctdb", may: &[BELOW, &["compat"]] },
-    Row { module: "ctdb::machine", may: &[BELOW, &["ctdb", "leases", "addresses", "compat"]] },
-    Row { module: "ctdb::types", may: &[BELOW] },
-    Row { module: "ctdb::wire", may: &[&["bytes", "ctdb::types"]] },
+    Row { module: "ctdb::machine", may: &[&["ctdb"]] },
     // Pure arithmetic over what a leader has gathered.
-    Row { module: "ctdb::ipalloc", may: &[&["ctdb::types", "addresses"]] },
-    Row { module: "ctdb::tunables", may: &[&["text", "time"]] },
+    Row { module: "ctdb::ipalloc", may: &[&["ctdb::types"]] },
+    Row { module: "ctdb::tunables", may: &[] },
     // The file of tunables is read against their table.
-    Row {
-        module: "ctdb::files",
-        may: &[&["address_syntax", "compat", "kinds", "sorted", "text", "time", "ctdb::tunables", "leases"]],
-    },
-    Row { module: "ctdb::config", may: &[BELOW, SHARED, &["leases", "addresses", "compat"]] },
-    Row { module: "ctdb::notice", may: &[BELOW, SHARED] },
-    Row { module: "ctdb::state", may: &[BELOW, SHARED] },
-    Row { module: "ctdb::pending_requests", may: &[BELOW, SHARED] },
+    Row { module: "ctdb::files", may: &[&["ctdb::compat", "ctdb::tunables"]] },
+    Row { module: "ctdb::config", may: &[SHARED, &["ctdb::compat"]] },
     // A job's beginning goes into the machine's outbox.
-    Row { module: "ctdb::jobs", may: &[BELOW, SHARED, &["ctdb::machine"]] },
+    Row { module: "ctdb::jobs", may: &[SHARED, &["ctdb::machine"]] },
     // The context names the machine, whose outbox it is.
-    Row { module: "ctdb::context", may: &[BELOW, SHARED, &["ctdb::machine"]] },
-    Row { module: "ctdb::public_addresses", may: &[BELOW, SHARED, &["addresses"]] },
+    Row { module: "ctdb::context", may: &[SHARED, &["ctdb::machine"]] },
     // The tests of events read the machine's outbox.
-    Row { module: "ctdb::events", may: &[BELOW, SHARED, &["ctdb::machine"]] },
+    Row { module: "ctdb::events", may: &[SHARED, &["ctdb::machine"]] },
     // The record of moves looks at the machine from outside.
-    Row { module: "ctdb::moves", may: &[BELOW, SHARED, &["ctdb::machine", "addresses", "leases"]] },
+    Row { module: "ctdb::moves", may: &[SHARED, &["ctdb::machine"]] },
     // How an event ended is what the monitor counts.
-    Row { module: "ctdb::monitor", may: &[BELOW, SHARED, &["ctdb::events"]] },
+    Row { module: "ctdb::monitor", may: &[SHARED, &["ctdb::events"]] },
     // Controls about databases are answered as any other.
-    Row { module: "ctdb::database_stub", may: &[BELOW, SHARED, &["ctdb::control_answers"]] },
-    Row { module: "ctdb::simulated_databases", may: &[BELOW, SHARED, &["ctdb::control_answers"]] },
-    Row { module: "ctdb::*", may: &[BELOW, SHARED] },
-    Row {
-        module: "compat",
-        may: &[BELOW, &["address_options", "address_syntax", "cluster", "ctdb", "gossip", "leases"]],
-    },
-    Row { module: "gossip", may: &[BELOW] },
-    Row { module: "gossip::machine", may: &[BELOW, &["gossip"]] },
-    Row { module: "gossip::commands", may: &[BELOW, &["gossip"]] },
-    Row { module: "gossip::types", may: &[BELOW] },
-    Row { module: "gossip::slots", may: &[BELOW, &["gossip::types"]] },
-    Row { module: "gossip::wire", may: &[&["bytes", "gossip::types", "gossip::slots", "compat"]] },
-    Row { module: "gossip::resp", may: &[BELOW, &["compat"]] },
-    Row { module: "gossip::notice", may: &[BELOW, WORDS, &["compat"]] },
-    // The file is text; its tests draw on the codecs' few cases.
-    Row {
-        module: "gossip::nodes_conf",
-        may: &[&["sorted", "text", "bytes", "gossip::types", "gossip::slots"]],
-    },
+    Row { module: "ctdb::database_stub", may: &[SHARED, &["ctdb::control_answers"]] },
+    Row { module: "ctdb::simulated_databases", may: &[SHARED, &["ctdb::control_answers"]] },
+    Row { module: "ctdb::*", may: &[SHARED] },
+    Row { module: "ctdb::compat", may: &[&["ctdb"]] },
+    Row { module: "gossip::compat", may: &[&["gossip"]] },
+    Row { module: "gossip::machine", may: &[&["gossip"]] },
+    Row { module: "gossip::commands", may: &[&["gossip"]] },
+    Row { module: "gossip::types", may: &[] },
+    Row { module: "gossip::slots", may: &[&["gossip::types"]] },
+    Row { module: "gossip::wire", may: &[&["gossip::types", "gossip::slots", "gossip::compat"]] },
+    Row { module: "gossip::resp", may: &[&["gossip::compat"]] },
+    Row { module: "gossip::notice", may: &[WORDS, &["gossip::compat"]] },
+    Row { module: "gossip::nodes_conf", may: &[&["gossip::types", "gossip::slots"]] },
     // Names and streams are found by their hashes.
-    Row { module: "gossip::table", may: &[BELOW, WORDS, &["gossip::hash_index"]] },
-    Row { module: "gossip::bus_links", may: &[BELOW, WORDS, &["gossip::hash_index"]] },
-    Row { module: "gossip::*", may: &[BELOW, WORDS] },
+    Row { module: "gossip::table", may: &[WORDS, &["gossip::hash_index"]] },
+    Row { module: "gossip::bus_links", may: &[WORDS, &["gossip::hash_index"]] },
+    Row { module: "gossip::*", may: &[WORDS] },
 ];
 
 pub(super) fn check(repo: &Repo, found: &mut Vec<Finding>) {
     for (file, text) in repo.below(ROOT, ".rs") {
         let module = module_of(file);
-        if module.is_empty() {
+        if module.len() < 2 {
             continue; // lib.rs: the map names everything
         }
         let Some((me, may)) = reach(&module) else {
@@ -141,18 +118,19 @@ pub(super) fn check(repo: &Repo, found: &mut Vec<Finding>) {
             }
             let may = if may.is_empty() { "nothing".into() } else { may.join(", ") };
             let what =
-                format!("`crate::{}` is out of reach: `{me}` may use itself and {may}", path.join("::"));
+                format!("`crate::{}` is out of reach: `{me}` may use itself and {may}", path[1..].join("::"));
             found.push(Finding { file: file.into(), line, check: CHECK, what });
         }
     }
 }
 
-const ROOT: &str = "core/src/";
+const ROOT: &str = "core/";
 
-/// `core/src/ctdb/wire/mod.rs` is `ctdb::wire`.
+/// `core/gossip/src/wire/mod.rs` is `gossip::wire`. A file outside the sources of an inner crate is no module.
 fn module_of(file: &str) -> Vec<&str> {
     let inside = file.trim_start_matches(ROOT).trim_end_matches(".rs");
-    let mut module: Vec<&str> = inside.split('/').collect();
+    let Some((package, path)) = inside.split_once("/src/") else { return Vec::new() };
+    let mut module: Vec<&str> = [package].into_iter().chain(path.split('/')).collect();
     if matches!(module.last(), Some(&"mod" | &"lib")) {
         module.pop();
     }
@@ -202,7 +180,7 @@ fn uses(tokens: &[Token<'_>], module: &[&str]) -> Vec<Use> {
         }
         let inline = braces.iter().flatten();
         let here: Vec<String> = match token.text {
-            "crate" => Vec::new(),
+            "crate" => vec![module[0].into()],
             _ => module.iter().chain(inline).map(|&name| name.into()).collect(),
         };
         let mut next = if token.text == "crate" { at + 2 } else { at };
@@ -232,7 +210,7 @@ fn tree(tokens: &[Token<'_>], at: &mut usize, mut path: Vec<String>, found: &mut
                 *at += 1;
                 return;
             }
-            "super" => drop(path.pop()),
+            "super" => path.truncate(path.len().max(2) - 1),
             "self" => {}
             step if step == "*" || step.starts_with(super::rust_tokens::in_word) => path.push(step.into()),
             _ => break, // `::<` and the like: the path ends before it
@@ -259,104 +237,90 @@ mod tests {
 
     #[test]
     fn a_finding_names_the_line_the_use_and_what_is_allowed() {
-        let said = said(check, &[("core/src/rng.rs", "//! Streams.\n\nuse crate::host::Job;\n")]);
-        let line =
-            "core/src/rng.rs:3: layers: `crate::host::Job` is out of reach: `rng` may use itself and time";
+        let said = said(check, &[("core/base/src/rng.rs", "//! Streams.\n\nuse crate::host::Job;\n")]);
+        let line = "core/base/src/rng.rs:3: layers: `crate::host::Job` is out of reach: `base::rng` may use itself and base::time";
         assert_eq!(said, [line]);
     }
 
     #[test]
     fn arrows_point_up_the_page_only() {
         assert_eq!(
-            refused("core/src/time.rs", "use crate::machine::Deadline;"),
+            refused("core/base/src/time.rs", "use crate::machine::Deadline;"),
             ["crate::machine::Deadline"]
         );
-        assert_eq!(refused("core/src/machine.rs", "use crate::time::Instant;"), [""; 0]);
+        assert_eq!(refused("core/base/src/machine.rs", "use crate::time::Instant;"), [""; 0]);
         assert_eq!(
-            refused("core/src/bytes/reader.rs", "use crate::bytes::Short; use super::Short;"),
+            refused("core/base/src/bytes/reader.rs", "use crate::bytes::Short; use super::Short;"),
             [""; 0]
         );
-        assert_eq!(refused("core/src/bytes/reader.rs", "use crate::text::Span;"), ["crate::text::Span"]);
-    }
-
-    #[test]
-    fn the_two_machines_are_strangers() {
-        assert_eq!(refused("core/src/gossip/bus_links.rs", "use crate::ctdb::types::Pnn;").len(), 1);
-        assert_eq!(
-            refused("core/src/ctdb/mod.rs", "use crate::gossip;\nuse crate::time;"),
-            ["crate::gossip"]
-        );
-        assert_eq!(
-            refused("core/src/gossip/mod.rs", "use crate::gossip::links; use crate::rng::Rng;").len(),
-            0
-        );
+        assert_eq!(refused("core/base/src/bytes/reader.rs", "use crate::text::Span;"), ["crate::text::Span"]);
     }
 
     #[test]
     fn parts_meet_in_the_state_and_not_each_other() {
-        let part = "core/src/ctdb/keepalive.rs";
-        assert_eq!(refused(part, "use crate::ctdb::{state::State, context::Cx, wire};"), [""; 0]);
-        assert_eq!(refused(part, "use crate::ctdb::node_links::Link;"), ["crate::ctdb::node_links::Link"]);
-        assert_eq!(refused(part, "use super::node_links::Link;"), ["crate::ctdb::node_links::Link"]);
-        assert_eq!(refused(part, "use crate::ctdb::Ctdb;"), ["crate::ctdb::Ctdb"]);
-        assert_eq!(refused("core/src/ctdb/mod.rs", "use crate::ctdb::node_links::Link;"), [""; 0]);
+        let part = "core/ctdb/src/keepalive.rs";
+        assert_eq!(refused(part, "use crate::{state::State, context::Cx, wire};"), [""; 0]);
+        assert_eq!(refused(part, "use crate::node_links::Link;"), ["crate::node_links::Link"]);
+        assert_eq!(refused(part, "use super::node_links::Link;"), ["crate::node_links::Link"]);
+        assert_eq!(refused(part, "use crate::Ctdb;"), ["crate::Ctdb"]);
+        assert_eq!(refused("core/ctdb/src/lib.rs", "use crate::node_links::Link;"), [""; 0]);
     }
 
     #[test]
     fn the_gossip_machines_parts_share_types_only() {
-        let text = "use super::{slots::SlotSet, wire::Packet, table::Table}; use crate::rng::Rng;";
-        assert_eq!(refused("core/src/gossip/bus_links.rs", text), [""; 0]);
+        let text = "use super::{slots::SlotSet, wire::Packet, table::Table};";
+        assert_eq!(refused("core/gossip/src/bus_links.rs", text), [""; 0]);
         assert_eq!(
-            refused("core/src/gossip/bus_links.rs", "use super::votes::Vote;"),
-            ["crate::gossip::votes::Vote"]
+            refused("core/gossip/src/bus_links.rs", "use super::votes::Vote;"),
+            ["crate::votes::Vote"]
         );
-        assert_eq!(refused("core/src/gossip/commands/meet.rs", "use crate::gossip::votes::Vote;"), [""; 0]);
-        assert_eq!(refused("core/src/gossip/wire/packet.rs", "use crate::gossip::slots::Bitmap;"), [""; 0]);
-        assert_eq!(refused("core/src/gossip/wire/packet.rs", "use crate::gossip::resp::Out;").len(), 1);
+        assert_eq!(refused("core/gossip/src/commands/meet.rs", "use crate::votes::Vote;"), [""; 0]);
+        assert_eq!(refused("core/gossip/src/wire/packet.rs", "use crate::slots::Bitmap;"), [""; 0]);
+        assert_eq!(refused("core/gossip/src/wire/packet.rs", "use crate::resp::Out;").len(), 1);
     }
 
     #[test]
     fn a_part_in_a_folder_sees_its_own_folder() {
-        let file = "core/src/ctdb/leader/election.rs";
-        assert_eq!(refused(file, "use crate::ctdb::leader::lease; use super::survey;"), [""; 0]);
-        assert_eq!(refused(file, "use super::super::node_links;"), ["crate::ctdb::node_links"]);
+        let file = "core/ctdb/src/leader/election.rs";
+        assert_eq!(refused(file, "use crate::leader::lease; use super::survey;"), [""; 0]);
+        assert_eq!(refused(file, "use super::super::node_links;"), ["crate::node_links"]);
     }
 
     #[test]
     fn files_and_codecs_know_less_than_parts() {
-        assert_eq!(refused("core/src/ctdb/wire/header.rs", "use crate::ctdb::types::Pnn;"), [""; 0]);
-        assert_eq!(refused("core/src/ctdb/wire/header.rs", "use crate::ctdb::state::State;").len(), 1);
-        assert_eq!(refused("core/src/ctdb/files/nodes.rs", "use crate::text::Span;"), [""; 0]);
-        assert_eq!(refused("core/src/ctdb/files/tunables.rs", "use crate::ctdb::tunables::TABLE;"), [""; 0]);
-        assert_eq!(refused("core/src/ctdb/tunables.rs", "use crate::ctdb::files::nodes;").len(), 1);
-        assert_eq!(refused("core/src/ctdb/files/nodes.rs", "use crate::ctdb::types::Pnn;").len(), 1);
+        assert_eq!(refused("core/ctdb-tools/src/wire/header.rs", "use crate::types::Pnn;"), [""; 0]);
+        assert_eq!(refused("core/ctdb-tools/src/wire/header.rs", "use crate::state::State;").len(), 1);
+        assert_eq!(refused("core/ctdb/src/files/nodes.rs", "use standin_base::text::Span;"), [""; 0]);
+        assert_eq!(refused("core/ctdb/src/files/tunables.rs", "use crate::tunables::TABLE;"), [""; 0]);
+        assert_eq!(refused("core/ctdb/src/tunables.rs", "use crate::files::nodes;").len(), 1);
+        assert_eq!(refused("core/ctdb/src/files/nodes.rs", "use crate::types::Pnn;").len(), 1);
     }
 
     #[test]
     fn groups_expressions_and_globs_are_read() {
         let text = "use crate::{time::{self, Instant as I}, host::*};\nfn a() { crate::machine::b::<u8>() }";
-        assert_eq!(refused("core/src/rng.rs", text), ["crate::host::*", "crate::machine::b"]);
+        assert_eq!(refused("core/base/src/rng.rs", text), ["crate::host::*", "crate::machine::b"]);
     }
 
     #[test]
     fn comments_strings_and_visibility_are_no_uses() {
         let text = "// use crate::host;\nconst A: &str = \"crate::host\";\npub(in crate::ctdb) struct A;";
-        assert_eq!(refused("core/src/rng.rs", text), [""; 0]);
+        assert_eq!(refused("core/base/src/rng.rs", text), [""; 0]);
     }
 
     #[test]
     fn a_test_module_sees_the_file_around_it() {
-        let file = "core/src/ctdb/links.rs";
+        let file = "core/ctdb/src/links.rs";
         assert_eq!(refused(file, "mod tests {\n use super::*;\n use super::super::keepalive;\n}").len(), 1);
-        assert_eq!(refused(file, "fn a() {}\nuse super::*;"), ["crate::ctdb::*"]);
+        assert_eq!(refused(file, "fn a() {}\nuse super::*;"), ["crate::*"]);
     }
 
     #[test]
     fn a_module_without_a_layer_is_found() {
-        let said = said(check, &[("core/src/odds.rs", "")]);
+        let said = said(check, &[("core/odds/src/a.rs", "")]);
         assert_eq!(
             said,
-            ["core/src/odds.rs: layers: `odds` has no row in the table of xtask/tools/src/tidy/layers.rs"]
+            ["core/odds/src/a.rs: layers: `odds` has no row in the table of xtask/tools/src/tidy/layers.rs"]
         );
     }
 }

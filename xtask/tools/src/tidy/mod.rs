@@ -88,7 +88,7 @@ impl Repo {
         self.files.get(path).map(String::as_str)
     }
 
-    /// Files below a folder (`core/src/`) with an ending (`.rs`), in order of path.
+    /// Files below a folder (`core/`) with an ending (`.rs`), in order of path.
     fn below<'a>(&'a self, folder: &'a str, ending: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
         self.files
             .iter()
@@ -192,9 +192,9 @@ mod tests {
     fn findings_come_by_file_and_line() {
         let leftover = concat!("\n// FIX", "ME\n");
         let late = format!("fn a() {{}}\n{leftover}");
-        let found = check(&Repo::of(&[("b.rs", leftover), ("a.rs", &late), ("core/src/a.rs", "")]));
+        let found = check(&Repo::of(&[("b.rs", leftover), ("a.rs", &late), ("core/odds/src/a.rs", "")]));
         let places: Vec<_> = found.iter().map(|finding| (finding.file.as_str(), finding.line)).collect();
-        assert_eq!(places, [("a.rs", 3), ("b.rs", 2), ("core/src/a.rs", 0)]);
+        assert_eq!(places, [("a.rs", 3), ("b.rs", 2), ("core/odds/src/a.rs", 0)]);
     }
 
     #[test]

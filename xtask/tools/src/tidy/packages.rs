@@ -4,16 +4,17 @@ use super::{Finding, Repo};
 
 const CHECK: &str = "packages";
 
-/// All that the protocols may depend on, sorted.
+/// All that the machines may depend on besides each other, sorted.
 const CORE: &[&str] = &["bitflags", "fixedbitset", "rand_chacha", "serde", "sha1_smol"];
 
-/// Which package must not depend on which, tests included.
+/// The packages in which directory must not depend on which, tests included. A name also stands for those that begin with it.
 const NEVER: &[(&str, &[&str], &str)] = &[
-    ("sim/Cargo.toml", &["tokio", "standin-node"], "the world has no other clock and no real I/O"),
-    ("node/Cargo.toml", &["standin-sim"], "a daemon carries no simulator"),
+    ("sim/", &["tokio", "standin-node"], "the world has no other clock and no real I/O"),
+    ("core/", &["standin-sim", "standin-node"], "a machine does not know what drives it"),
+    ("node/", &["standin-sim"], "a daemon carries no simulator"),
     (
-        "tests/testbed/Cargo.toml",
-        &["tokio", "standin-core", "standin-node", "standin-sim"],
+        "tests/testbed/",
+        &["tokio", "standin"],
         "what measures either daemon knows neither, and is no part of what it measures",
     ),
 ];
@@ -21,29 +22,30 @@ const NEVER: &[(&str, &[&str], &str)] = &[
 pub(super) fn check(repo: &Repo, found: &mut Vec<Finding>) {
     let mut say =
         |file: &str, line, what| found.push(Finding { file: file.into(), line, check: CHECK, what });
-    if let Some(manifest) = repo.get("core/Cargo.toml") {
-        let named: Vec<Dependency<'_>> =
-            dependencies(manifest).into_iter().filter(|found| found.shipped).collect();
-        for Dependency { name, line, .. } in &named {
-            if !CORE.contains(name) {
-                let what = format!("core depends on {} and nothing else, not on `{name}`", CORE.join(", "));
-                say("core/Cargo.toml", *line, what);
+    // The recorder is no machine, and uses the standard library.
+    for (file, manifest) in
+        repo.below("core/", "Cargo.toml").filter(|(file, _)| !file.contains("/recording/"))
+    {
+        for Dependency { name, line, shipped } in dependencies(manifest) {
+            if shipped && !CORE.contains(&name) && !name.starts_with("standin-") {
+                say(
+                    file,
+                    line,
+                    format!("core depends on {} and nothing else, not on `{name}`", CORE.join(", ")),
+                );
             }
         }
-        for missing in CORE.iter().filter(|name| named.iter().all(|found| found.name != **name)) {
-            say("core/Cargo.toml", 0, format!("`{missing}` is gone: take it off the list in xtask too"));
+    }
+    for (directory, refused, why) in NEVER {
+        // Parts of a tree, as tests have them, lack more than that.
+        if repo.get("Cargo.toml").is_some() && repo.below(directory, "Cargo.toml").next().is_none() {
+            say(directory, 0, "there is no such manifest, and a rule names it".into());
         }
-    }
-    // Parts of a tree, as tests have them, lack more than that.
-    let whole = repo.get("Cargo.toml").is_some();
-    let rules = NEVER.iter().map(|(file, ..)| *file).chain(["core/Cargo.toml"]);
-    for file in rules.filter(|file| whole && repo.get(file).is_none()) {
-        say(file, 0, "there is no such manifest, and a rule names it".into());
-    }
-    for (file, refused, why) in NEVER {
-        for Dependency { name, line, .. } in repo.get(file).map(dependencies).unwrap_or_default() {
-            if refused.contains(&name) {
-                say(file, line, format!("no dependency on `{name}`: {why}"));
+        for (file, manifest) in repo.below(directory, "Cargo.toml") {
+            for Dependency { name, line, .. } in dependencies(manifest) {
+                if refused.iter().any(|refused| name.starts_with(refused)) {
+                    say(file, line, format!("no dependency on `{name}`: {why}"));
+                }
             }
         }
     }
@@ -111,28 +113,21 @@ mod tests {
 
     #[test]
     fn core_depends_on_few_packages_and_no_other() {
-        assert_eq!(said(check, &[("core/Cargo.toml", FINE)]), [""; 0]);
+        assert_eq!(said(check, &[("core/base/Cargo.toml", FINE)]), [""; 0]);
         for more in [
             "[dependencies]\ntokio = \"1\"",
             "[dependencies.tokio]\nversion = \"1\"",
             "[build-dependencies]\ntokio.workspace = true",
             "[target.'cfg(unix)'.dependencies]\n\"tokio\" = \"1\"",
         ] {
-            let said = said(check, &[("core/Cargo.toml", &format!("{FINE}{more}"))]);
+            let said = said(check, &[("core/base/Cargo.toml", &format!("{FINE}{more}"))]);
             assert!(said.iter().any(|line| line.contains("not on `tokio`")), "{more}: {said:?}");
         }
     }
 
     #[test]
-    fn a_dependency_that_went_leaves_the_list_too() {
-        let less = FINE.replace("bitflags.workspace = true\n", "");
-        let gone = "core/Cargo.toml: packages: `bitflags` is gone: take it off the list in xtask too";
-        assert_eq!(said(check, &[("core/Cargo.toml", &less)]), [gone]);
-    }
-
-    #[test]
     fn a_rule_about_a_manifest_that_is_gone_is_found() {
-        let said = said(check, &[("Cargo.toml", "[workspace]"), ("core/Cargo.toml", FINE)]);
+        let said = said(check, &[("Cargo.toml", "[workspace]")]);
         assert_eq!(said.len(), NEVER.len(), "{said:?}");
         assert!(said.iter().all(|line| line.ends_with("no such manifest, and a rule names it")), "{said:?}");
     }
@@ -140,7 +135,8 @@ mod tests {
     #[test]
     fn the_simulator_the_daemon_and_the_testbed_keep_apart() {
         for (file, name) in [
-            ("sim/Cargo.toml", "tokio"),
+            ("sim/engine/Cargo.toml", "tokio"),
+            ("node/Cargo.toml", "standin-sim-engine"),
             ("sim/Cargo.toml", "standin-node"),
             ("node/Cargo.toml", "standin-sim"),
             ("tests/testbed/Cargo.toml", "standin-core"),

@@ -49,7 +49,7 @@ fn notices(repo: &Repo, found: &mut Vec<Finding>) {
     let excused: Vec<Excuse<'_>> = repo.get(UNSEEN).map(excuses).unwrap_or_default();
     let mut known = BTreeSet::new();
     // Wherever they are declared: a file that is moved or split must not escape.
-    for (file, text) in repo.below("core/src/", ".rs") {
+    for (file, text) in repo.below("core/", ".rs") {
         if text.contains("impl Noticed for") {
             say(
                 file,
@@ -57,7 +57,7 @@ fn notices(repo: &Repo, found: &mut Vec<Finding>) {
                 "notices are declared in a table `notices! {…}`, where their names are found".into(),
             );
         }
-        let prefix = if file.starts_with("core/src/cluster/") { CLUSTER } else { "" };
+        let prefix = if file.starts_with("core/cluster/src/") { CLUSTER } else { "" };
         for (line, kind) in kinds(text) {
             let kind = format!("{prefix}{kind}");
             known.insert(kind.clone());
@@ -152,7 +152,7 @@ mod tests {
         said(
             check,
             &[
-                ("core/src/ctdb/notice.rs", NOTICE),
+                ("core/ctdb/src/notice.rs", NOTICE),
                 ("scenarios/ctdb/a.scn", ""),
                 ("scenarios/ctdb/a.snap", snapshot),
                 (UNSEEN, unseen),
@@ -191,7 +191,7 @@ mod tests {
             story(" 1.000  n0  # .  link-up n1\n 2.000  n0  # .  link-lost n1 (reset)\n", ""),
             [""; 0]
         );
-        let unseen = "core/src/ctdb/notice.rs:5: notices: no scenario shows `link-lost`: tell its story, or say \
+        let unseen = "core/ctdb/src/notice.rs:5: notices: no scenario shows `link-lost`: tell its story, or say \
             why in scenarios/unseen.txt";
         assert_eq!(story("link-up n1\nlink-lost-twice\n", ""), [unseen]);
     }
@@ -228,7 +228,7 @@ mod tests {
     fn only_its_own_scenarios_show_the_notices_of_the_cluster_machine() {
         let story = |protocol: &str, unseen: &str| {
             let snapshot = format!("# {protocol}, nodes 3\nlink-up\n");
-            let notices = ("core/src/cluster/notice.rs", NOTICE);
+            let notices = ("core/cluster/src/notice.rs", NOTICE);
             said(
                 check,
                 &[notices, ("scenarios/a.scn", ""), ("scenarios/a.snap", &snapshot), (UNSEEN, unseen)],
@@ -244,8 +244,8 @@ mod tests {
 
     #[test]
     fn notices_without_a_table_are_found() {
-        let said = said(check, &[("core/src/gossip/notice.rs", "impl Noticed for Notice {}")]);
-        let found = "core/src/gossip/notice.rs: notices: notices are declared in a table `notices! {…}`, where \
+        let said = said(check, &[("core/gossip/src/notice.rs", "impl Noticed for Notice {}")]);
+        let found = "core/gossip/src/notice.rs: notices: notices are declared in a table `notices! {…}`, where \
             their names are found";
         assert_eq!(said, [found]);
     }

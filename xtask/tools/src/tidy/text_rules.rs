@@ -85,7 +85,7 @@ fn abroad(repo: &Repo, found: &mut Vec<Finding>) {
 }
 
 fn protocols(repo: &Repo, found: &mut Vec<Finding>) {
-    for (file, line, text) in lines(repo.below("sim/src/world/", ".rs")) {
+    for (file, line, text) in lines(repo.below("sim/engine/src/world/", ".rs")) {
         for name in
             names(&text.replace(KERNEL, "")).into_iter().filter(|name| PROTOCOLS.contains(&name.as_str()))
         {
@@ -190,9 +190,12 @@ mod tests {
         for text in
             ["// as CTDB does", "use standin_core::ctdb;", "fn pnn_of()", "struct PnnMap;", "\"Redis\""]
         {
-            assert_eq!(said(check, &[("sim/src/world/a.rs", text)]).len(), 1, "{text}");
-            assert_eq!(said(check, &[("sim/src/ctdb/a.rs", text)]), [""; 0]);
+            assert_eq!(said(check, &[("sim/engine/src/world/a.rs", text)]).len(), 1, "{text}");
+            assert_eq!(said(check, &[("sim/ctdb/src/a.rs", text)]), [""; 0]);
         }
-        assert_eq!(said(check, &[("sim/src/world/a.rs", "a gossiping keep-alive, SO_KEEPALIVE")]), [""; 0]);
+        assert_eq!(
+            said(check, &[("sim/engine/src/world/a.rs", "a gossiping keep-alive, SO_KEEPALIVE")]),
+            [""; 0]
+        );
     }
 }

@@ -6,7 +6,6 @@ use std::time::Duration;
 use serde::Serialize;
 use standin_core::ctdb::ipalloc::{Algorithm, NodeView, Plan, Problem, allocate};
 use standin_core::ctdb::types::Pnn;
-
 use standin_sim::cli::report::Paint;
 use standin_sim::cli::{print, wall_clock};
 

@@ -9,6 +9,8 @@ use standin_core::gossip::{Gossip, Notice};
 use standin_core::machine::{Input, LinkInput, Machine as _, Outbox};
 use standin_core::rng::Rng;
 use standin_core::time::{Duration, Instant};
+use standin_sim::cli::report::{Paint, grouped, section};
+use standin_sim::cli::{print, wall_clock};
 use standin_sim::gossip::GossipKit;
 use standin_sim::kit::Kit;
 use standin_sim::plan::Setup;
@@ -16,9 +18,6 @@ use standin_sim::world::fault::{Fault, Target};
 use standin_sim::world::ids::HostId;
 use standin_sim::world::time::Moment;
 use standin_sim::world::{News, World};
-
-use standin_sim::cli::report::{Paint, grouped, section};
-use standin_sim::cli::{print, wall_clock};
 
 use super::{Cell, Measured, table, with_spinner};
 

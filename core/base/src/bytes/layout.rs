@@ -1,0 +1,167 @@
+//! Codecs from tables: a row names a record's fields in their order on the wire, and is both its encoder and its
+//! decoder.
+//!
+//! ```text
+//! layouts! {
+//!     DbEntry { id, flags => pad 3 }
+//!     DbMap { databases: List(8) }
+//! }
+//! ```
+//!
+//! A field is written in the [`Form`] that stands behind its colon, or else in the [`Usual`] one. `pad 3` is three
+//! bytes behind the field: written as zeros, and not read. A row that leaves a field out does not compile.
+
+use super::{DecodeError, Reader, Wire, Writer};
+
+/// A way to write values of a type, and to read them.
+pub trait Form<T> {
+    fn put(&self, out: &mut Writer<'_>, value: &T);
+    fn take(&self, from: &mut Reader<'_>) -> Result<T, DecodeError>;
+}
+
+/// The form that two functions make.
+pub struct By<T>(pub fn(&mut Writer<'_>, &T), pub fn(&mut Reader<'_>) -> Result<T, DecodeError>);
+
+impl<T> Form<T> for By<T> {
+    #[inline(always)]
+    fn put(&self, out: &mut Writer<'_>, value: &T) {
+        self.0(out, value);
+    }
+
+    #[inline(always)]
+    fn take(&self, from: &mut Reader<'_>) -> Result<T, DecodeError> {
+        self.1(from)
+    }
+}
+
+/// A [`Wire`] value as its codec has it, and a number in little endian.
+pub struct Usual;
+
+impl<T: Wire> Form<T> for Usual {
+    #[inline]
+    fn put(&self, out: &mut Writer<'_>, value: &T) {
+        value.encode(out);
+    }
+
+    #[inline]
+    fn take(&self, from: &mut Reader<'_>) -> Result<T, DecodeError> {
+        T::decode(from)
+    }
+}
+
+macro_rules! numbers {
+    ($($number:ty: $method:ident),*) => {$(
+        impl Form<$number> for Usual {
+            #[inline]
+            fn put(&self, out: &mut Writer<'_>, value: &$number) {
+                out.$method(*value);
+            }
+
+            #[inline]
+            fn take(&self, from: &mut Reader<'_>) -> Result<$number, DecodeError> {
+                from.$method()
+            }
+        }
+    )*};
+}
+
+numbers! { u8: u8, u16: u16_le, u32: u32_le, u64: u64_le, i32: i32_le, i64: i64_le, f64: f64_le }
+
+impl<const N: usize> Form<[u32; N]> for Usual {
+    fn put(&self, out: &mut Writer<'_>, numbers: &[u32; N]) {
+        numbers.iter().for_each(|number| out.u32_le(*number));
+    }
+
+    fn take(&self, from: &mut Reader<'_>) -> Result<[u32; N], DecodeError> {
+        let mut numbers = [0; N];
+        for number in &mut numbers {
+            *number = from.u32_le()?;
+        }
+        Ok(numbers)
+    }
+}
+
+/// The form that a row names for a field, or the usual one.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __form {
+    () => {
+        $crate::bytes::layout::Usual
+    };
+    ($form:expr) => {
+        $form
+    };
+}
+
+/// Implements [`Wire`] for the struct of each row. The only field of a newtype is called `0`.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __layouts {
+    ($($name:ident { $($field:tt $(: $form:expr)? $(=> pad $pad:literal)?),* })*) => {$(
+        const _: () = {
+            use $crate::bytes::layout::{Form, form};
+            use $crate::bytes::{DecodeError, Reader, Wire, Writer};
+
+            impl Wire for $name {
+                #[inline]
+                fn encode(&self, out: &mut Writer<'_>) {
+                    $(form!($($form)?).put(out, &self.$field); $(out.zeros($pad);)?)*
+                }
+
+                #[inline]
+                fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+                    Ok(Self { $($field: {
+                        let value = form!($($form)?).take(from)?;
+                        $(from.skip($pad)?;)?
+                        value
+                    }),* })
+                }
+            }
+        };
+    )*};
+}
+
+/// Declares a [`Form`] of an enum: a variant's number (u32), then its fields as in `layouts!`.
+///
+/// `lacks` gives values to the fields that this form has no room for, and `never` names variants of which nothing
+/// is written. An unknown number is an error about the field that is named behind `by`.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __variants {
+    (
+        $visible:vis struct $form_name:ident for $name:ident by $number_name:literal $(, never $($unwritten:ident),*)?;
+        $($number:tt => $variant:ident { $($field:ident $(: $form:expr)?),* }
+            $(lacks { $($lacked:ident: $value:expr),* })?;)*
+    ) => {
+        $visible struct $form_name;
+
+        const _: () = {
+            use $crate::bytes::layout::{Form, form};
+            use $crate::bytes::{DecodeError, Reader, Writer};
+
+            impl Form<$name> for $form_name {
+                fn put(&self, out: &mut Writer<'_>, value: &$name) {
+                    match value {
+                        $($name::$variant { $($field,)* $($($lacked: _,)*)? } => {
+                            out.u32_le($number);
+                            $(form!($($form)?).put(out, $field);)*
+                        })*
+                        $($($name::$unwritten { .. })|* => {})?
+                    }
+                }
+
+                fn take(&self, from: &mut Reader<'_>) -> Result<$name, DecodeError> {
+                    match from.u32_le()? {
+                        $($number => Ok($name::$variant {
+                            $($field: form!($($form)?).take(from)?,)*
+                            $($($lacked: $value,)*)?
+                        }),)*
+                        other => Err(DecodeError::BadValue { field: $number_name, value: other.into() }),
+                    }
+                }
+            }
+        };
+    };
+}
+
+pub use {__form as form, __layouts as layouts, __variants as variants};

@@ -1,0 +1,24 @@
+//! What all machines share: the sans-IO interface, time, random streams, codecs and parse errors.
+//!
+//! **This crate is internal, and promises no stability.** Depend on `standin-core`, which re-exports its stable items.
+#![no_std]
+#![forbid(unsafe_code)]
+
+extern crate alloc;
+#[cfg(test)]
+extern crate std;
+
+pub mod address_options;
+#[doc(hidden)]
+pub mod address_syntax;
+pub mod bytes;
+pub mod host;
+#[doc(hidden)]
+pub mod kinds;
+pub mod machine;
+pub mod plants;
+pub mod rng;
+pub mod sorted;
+pub mod text;
+pub mod time;
+pub mod timers;

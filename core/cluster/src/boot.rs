@@ -1,0 +1,230 @@
+//! From the first input until the node takes part: read the stored node list, choose the fence, open the port.
+
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::SocketAddr;
+
+use standin_base::host::FileError;
+use standin_base::machine::{Deadline, Effect, Endpoint, Input, Why};
+use standin_base::time::{Duration, Instant};
+use standin_leases::node_list::NodeList;
+use standin_leases::{Plant, node_list_file};
+
+use super::config::{Fence, Startup};
+use super::context::{Context, Purpose};
+use super::control::{Request, Response};
+use super::host::{Done, Fact, Job, Order};
+use super::listeners::Listeners;
+use super::node::Node;
+use super::notice::Notice;
+use super::{Cluster, PEER_PORT};
+
+/// The exit status of a refused start (`EX_CONFIG`).
+const EXIT_CONFIG: u8 = 78;
+/// An IPv6 address cannot be bound during duplicate address detection: how often that is retried, and how soon.
+const LISTEN_RETRIES: u32 = 20;
+const LISTEN_RETRY: Duration = Duration::from_millis(250);
+/// A request for the status waits this long for the start to end: less than `standin` takes a daemon for hung.
+const STATUS_WAIT: Duration = Duration::from_secs(1);
+
+/// A node that is starting.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Boot {
+    startup: Startup,
+    begun: bool,
+    exited: bool,
+    list_read: bool,
+    stored: Option<NodeList>,
+    fence: Option<Fence>,
+    listen_retries: u32,
+    listen_at: Option<Instant>,
+    /// What has arrived meanwhile, for the running node.
+    facts: Vec<Fact>,
+    orders: Vec<Order>,
+    /// When the requests for the status among those are refused.
+    status_due: Option<Instant>,
+}
+
+impl Boot {
+    pub(super) const fn new(startup: Startup) -> Self {
+        Self {
+            startup,
+            begun: false,
+            exited: false,
+            list_read: false,
+            stored: None,
+            fence: None,
+            listen_retries: 0,
+            listen_at: None,
+            facts: Vec::new(),
+            orders: Vec::new(),
+            status_due: None,
+        }
+    }
+
+    pub(super) const fn startup(&self) -> &Startup {
+        &self.startup
+    }
+
+    pub(super) fn next_deadline(&self) -> Option<Deadline> {
+        self.listen_at
+            .into_iter()
+            .chain(self.status_due)
+            .min()
+            .filter(|_| !self.exited)
+            .map(|at| Deadline { at, why: "listen" })
+    }
+
+    /// Takes one input, and returns the node once it takes part.
+    pub(super) fn handle(&mut self, cx: &mut Context<'_>, input: Input<'_, Cluster>) -> Option<Node> {
+        if !self.exited && self.status_due.take_if(|due| cx.now >= *due).is_some() {
+            self.refuse_status(cx);
+        }
+        match input {
+            _ if self.exited => {}
+            Input::Wake if !self.begun => self.begin(cx),
+            Input::Wake if self.listen_at.is_some_and(|at| cx.now >= at) => self.listen(cx),
+            Input::Wake | Input::Link(..) => {}
+            Input::Fact(fact) => self.facts.push(fact),
+            Input::Order(Order::Stop) => {
+                cx.notice(Notice::Stopping);
+                self.exit(cx, 0);
+            }
+            Input::Order(order) => {
+                if matches!(order, Order::Request(_, Request::Status)) {
+                    self.status_due.get_or_insert(cx.now + STATUS_WAIT);
+                }
+                self.orders.push(order);
+            }
+            Input::Job(job, done) => {
+                match (cx.jobs.finish(job)?, done) {
+                    (Purpose::ReadNodeList, Done::Read(read)) => self.list_read(cx, read),
+                    (Purpose::PacketFence, Done::PacketFence(Ok(()))) => {
+                        self.use_fence(cx, Fence::Packets, None);
+                    }
+                    (Purpose::PacketFence, Done::PacketFence(Err(why))) => {
+                        // Before any later report about the fence.
+                        self.facts.insert(0, Fact::PacketFence(Err(why.clone())));
+                        self.use_fence(cx, Fence::Guard, Some(why));
+                    }
+                    _ => return None,
+                }
+                if self.list_read && self.fence.is_some() {
+                    self.listen(cx);
+                }
+            }
+            // The first address may be missing while its link is down; the other paths do not wait for it.
+            Input::Port(_, Err(Why::NoAddress)) if self.has_several_addresses() => {
+                return self.join(cx, false);
+            }
+            Input::Port(_, Err(Why::NoAddress))
+                if self.startup.address.is_ipv6()
+                    && self.listen_retries < LISTEN_RETRIES
+                    && !self.startup.plants.has(Plant::TentativeAddressIsFatal) =>
+            {
+                self.listen_retries += 1;
+                self.listen_at = Some(cx.now + LISTEN_RETRY);
+            }
+            Input::Port(_, Err(why)) => {
+                self.refuse(cx, format!("cannot listen on {}: {why}", self.endpoint()));
+            }
+            Input::Port(_, Ok(_)) => return self.join(cx, true),
+        }
+        None
+    }
+
+    fn begin(&mut self, cx: &mut Context<'_>) {
+        self.begun = true;
+        cx.start(Purpose::ReadNodeList, Job::ReadNodeList);
+        match self.startup.config.fence {
+            Some(fence @ (Fence::Guard | Fence::Kernel)) => self.use_fence(cx, fence, None),
+            Some(Fence::Packets) | None => {
+                let addresses = self.startup.config.addresses_of(self.startup.address);
+                let interfaces: BTreeSet<&String> =
+                    addresses.iter().flat_map(|one| &one.interfaces).collect();
+                cx.start(
+                    Purpose::PacketFence,
+                    Job::AttachPacketFence { interfaces: interfaces.into_iter().cloned().collect() },
+                );
+            }
+        }
+    }
+
+    /// Tells those who wait for the status what the start is waiting for.
+    fn refuse_status(&mut self, cx: &mut Context<'_>) {
+        let waits_for = match () {
+            () if !self.list_read => "the disk with /var/lib/standin/nodes".into(),
+            () if self.fence.is_none() => "the packet fence".into(),
+            () => format!("its address {} to be usable", self.startup.address),
+        };
+        self.orders.retain(|order| {
+            let Order::Request(id, Request::Status) = order else { return true };
+            let reason = format!("the daemon is still starting: it is waiting for {waits_for}");
+            cx.run(Job::Respond(*id, Response::Refused { reason }));
+            false
+        });
+    }
+
+    fn listen(&mut self, cx: &mut Context<'_>) {
+        self.listen_at = None;
+        cx.out.push(Effect::Listen { port: PEER_PORT, on: Endpoint::Tcp(self.endpoint()) });
+    }
+
+    fn use_fence(&mut self, cx: &mut Context<'_>, fence: Fence, packets_failed: Option<String>) {
+        self.fence = Some(fence);
+        cx.notice(Notice::FenceChosen {
+            fence,
+            packets_failed,
+            required: self.startup.config.fence.is_some(),
+        });
+    }
+
+    /// A list that cannot be read is no reason to fall back on the file: a minority could be a majority of that.
+    fn list_read(&mut self, cx: &mut Context<'_>, read: Result<Vec<u8>, FileError>) {
+        let problem = match read.map(|text| node_list_file::parse(&String::from_utf8_lossy(&text))) {
+            Ok(Ok(list)) => return (self.list_read, self.stored) = (true, Some(list)),
+            Err(FileError::Missing) => return self.list_read = true,
+            Ok(Err(problem)) => format!("is damaged in line {}", problem.line),
+            Err(error) => format!("cannot be read: {error}"),
+        };
+        let remedy =
+            "copy it from another node, or remove it if the `nodes` of standin.toml are the cluster's";
+        self.refuse(cx, format!("the stored node list (/var/lib/standin/nodes) {problem}: {remedy}"));
+    }
+
+    fn join(&mut self, cx: &mut Context<'_>, is_listening: bool) -> Option<Node> {
+        let (facts, listeners) =
+            (core::mem::take(&mut self.facts), Listeners::new(cx.now, self.endpoint(), is_listening));
+        let Some(mut node) =
+            Node::start(cx, &self.startup, self.fence?, self.stored.take(), facts, listeners)
+        else {
+            self.refuse(cx, format!("{} is not one of the nodes", self.startup.address));
+            return None;
+        };
+        for order in self.orders.drain(..) {
+            node.turn(cx, |node, cx| node.input(cx, Input::Order(order)));
+        }
+        Some(node)
+    }
+
+    fn has_several_addresses(&self) -> bool {
+        self.startup.config.additional_addresses.contains_key(&self.startup.address)
+    }
+
+    const fn endpoint(&self) -> SocketAddr {
+        SocketAddr::new(self.startup.address, self.startup.port)
+    }
+
+    fn refuse(&mut self, cx: &mut Context<'_>, reason: String) {
+        cx.notice(Notice::StartRefused(reason));
+        self.exit(cx, EXIT_CONFIG);
+    }
+
+    fn exit(&mut self, cx: &mut Context<'_>, status: u8) {
+        self.exited = true;
+        cx.out.push(Effect::Exit { status });
+    }
+}

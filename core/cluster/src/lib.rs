@@ -1,0 +1,446 @@
+//! The cluster machine: one node of a cluster that `standin.toml` configures.
+//!
+//! It holds floating addresses by [majority leases](standin_leases), and makes every decision of the daemon: when checks
+//! run and what their results mean, the order of hooks, which fence is used, what a reload changes, and when routes are
+//! retried. A driver only carries out [`Job`]s and reports [`Fact`]s.
+//!
+//! | files | job |
+//! |---|---|
+//! | `config` `host` `control` `status` `notice` | the public types |
+//! | `problems` `problem_counts` | the kinds of problems that status, metrics and alert rules share |
+//! | `plan` | a dry run of the placement, from a status |
+//! | `redaction` | removes the text and output of commands from inputs, for the flight recorder |
+//! | `criteria` | the checks and scores of single addresses |
+//! | `boot` | from the first input until the node takes part |
+//! | `node` | the running node: routes each input to a part, then settles what follows from it |
+//! | `node/*` | what concerns several parts: lease messages, offers, the fence, commands, reloads, moves, outages, warnings, losses, snapshots, shutdown |
+//! | `quorum` `assignment` | parts: this node's leases and node list; the leader's placement |
+//! | `grant_limit` `delays` | parts: the stored limit for long timings; measured stalls and round trips |
+//! | `peers` `heartbeat` `datagram` `streams` `wire` | parts: what other nodes report, and how it travels |
+//! | `paths` `listeners` | parts: the heartbeat paths of nodes that have several addresses, and their ports |
+//! | `local` `routes` `connections` | parts: addresses on this host, and what follows them |
+//! | `resets` `client_lists` | part: the connections of clients, which the next holder of their address resets |
+//! | `claims` `claim_types` | part: the calls that make a provider route an address to this host |
+//! | `serials` `serial_file` | parts: the numbers that rise with each move of an address, and their storage |
+//! | `checks` `hooks` `drains` | parts: health, hooks and maintenance |
+//! | `pause` `paused_placement` `stored` | the pause of automatic moves, the leader's part in it, and small values on disk |
+//!
+//! Each part owns its state, and calls no other.
+//!
+//! **This crate is internal, and promises no stability.** Depend on `standin-core`, which re-exports its stable items.
+#![no_std]
+#![forbid(unsafe_code)]
+
+extern crate alloc;
+#[cfg(test)]
+extern crate std;
+
+mod assignment;
+mod boot;
+mod checks;
+mod claim_types;
+mod claims;
+mod client_lists;
+mod config;
+mod connections;
+mod context;
+mod control;
+mod criteria;
+mod datagram;
+mod delays;
+mod drains;
+mod grant_limit;
+mod heartbeat;
+mod hooks;
+mod host;
+mod host_name;
+mod listeners;
+mod local;
+mod node;
+mod notice;
+mod paths;
+mod pause;
+mod paused_placement;
+mod peers;
+mod plan;
+mod probe;
+mod problem_counts;
+mod problems;
+mod quorum;
+mod redaction;
+mod resets;
+mod routes;
+mod serial_file;
+mod serials;
+mod status;
+mod stored;
+mod streams;
+mod wire;
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+use core::net::{IpAddr, SocketAddr};
+
+use standin_base::host::Placed;
+use standin_base::machine::{
+    AddressLease, Datagram, DatagramPath, Deadline, Depth, Input, Level, Machine, Outbox, PortId,
+};
+use standin_base::time::{Duration, Instant};
+use standin_leases::Leases;
+use standin_leases::node_list::NodeList;
+
+use self::boot::Boot;
+pub use self::claim_types::{ClaimAction, ClaimOptions, ClaimResult, ClaimState, ClaimStatus};
+pub use self::config::{
+    AddressConfig, Alarm, CheckConfig, Config, Fence, HookConfig, LinkConfig, PATHS_MAX, PORT,
+    PRIORITY_DEFAULT, Probe, SCORES, Startup, TimingProfile,
+};
+use self::context::{Context, Jobs};
+pub use self::control::{Maintenance, Request, RequestId, Response};
+pub use self::delays::TimingStatus;
+pub use self::heartbeat::{FlagsCause, NodeFlags, RequestOrigin};
+pub use self::host::{
+    CommandEnd, Connection, Done, Fact, Job, MoveRecord, MoveStage, Order, RouteFailure, RouteSet,
+};
+pub use self::host_name::HostName;
+use self::node::Node;
+pub use self::notice::Notice;
+pub use self::plan::plan;
+pub use self::probe::{FileProbe, HttpProbe, ProgramProbe};
+pub use self::problem_counts::problem_kinds;
+pub use self::redaction::Redactor;
+pub use self::resets::{CONNECTIONS_MAX, ConnectionCounts};
+pub use self::status::{
+    AddressStatus, CheckStatus, InterfaceStatus, KeyStatus, NodeName, NodeStatus, OtherHolder, PathStatus,
+    PeerKey, Problem, Score, Status, Warning, rounded_up, summarise,
+};
+
+/// The port on which the machine accepts other nodes' streams at its first address.
+pub const PEER_PORT: PortId = PortId(0);
+
+/// Whether a port is one on which the machine accepts other nodes' streams, at any of its addresses.
+#[must_use]
+pub const fn is_peer_port(port: PortId) -> bool {
+    port.0 == PEER_PORT.0 || port.0 >= listeners::FIRST_ADDITIONAL_PORT
+}
+
+/// One node of a cluster that `standin.toml` configures.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub struct Cluster {
+    jobs: Jobs,
+    stage: Stage,
+}
+
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+enum Stage {
+    Booting(Box<Boot>),
+    Running(Box<Node>),
+}
+
+impl Cluster {
+    /// A node that has not started yet.
+    #[must_use]
+    pub fn new(startup: Startup) -> Self {
+        Self { jobs: Jobs::default(), stage: Stage::Booting(Box::new(Boot::new(startup))) }
+    }
+
+    /// The active configuration.
+    #[must_use]
+    pub fn config(&self) -> &Config {
+        match &self.stage {
+            Stage::Booting(boot) => &boot.startup().config,
+            Stage::Running(node) => node.config(),
+        }
+    }
+
+    /// This node's own address.
+    #[must_use]
+    pub fn address(&self) -> IpAddr {
+        match &self.stage {
+            Stage::Booting(boot) => boot.startup().address,
+            Stage::Running(node) => node.endpoint().ip(),
+        }
+    }
+
+    /// A snapshot of the cluster; without nodes until this one takes part. Its cost grows with nodes times addresses.
+    #[must_use]
+    pub fn status(&self, now: Instant) -> Status {
+        self.node().map(|node| node.status(now)).unwrap_or_default()
+    }
+
+    /// Grows whenever [`status`](Self::status) may have changed, other than by the passing of time.
+    #[must_use]
+    pub fn status_revision(&self) -> u64 {
+        self.node().map_or(0, Node::status_revision)
+    }
+
+    /// The list of nodes that this node uses.
+    #[must_use]
+    pub fn node_list(&self) -> Option<&NodeList> {
+        self.node().map(|node| node.quorum().membership.list())
+    }
+
+    /// When this node's lease ends; none without one.
+    #[must_use]
+    pub fn lease_end(&self) -> Option<Instant> {
+        self.node()?.quorum().leases.lease_end()
+    }
+
+    /// Whether this node assigns the addresses.
+    #[must_use]
+    pub fn is_leader(&self) -> bool {
+        self.node().map(Node::quorum).is_some_and(|quorum| quorum.leader() == Some(quorum.me))
+    }
+
+    /// When the last heartbeat of each other node has arrived, by UDP or TCP.
+    pub fn last_heard(&self) -> impl Iterator<Item = (IpAddr, Instant)> {
+        self.node().into_iter().flat_map(Node::last_heard)
+    }
+
+    /// Whether this node knows of a pause of automatic moves.
+    #[must_use]
+    pub fn is_paused(&self) -> bool {
+        self.node().is_some_and(Node::is_paused)
+    }
+
+    /// The fence that this node relies on now; none until it takes part.
+    #[must_use]
+    pub fn fence(&self) -> Option<Fence> {
+        self.node().map(Node::fence)
+    }
+
+    /// Why this node relies on the guard although it would use the packet fence.
+    #[must_use]
+    pub fn fence_fallback(&self) -> Option<&str> {
+        self.node()?.fence_fallback()
+    }
+
+    /// The addresses that the guard and the packet fence must know before any job of this input runs.
+    pub fn guarded_addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.node().into_iter().flat_map(|node| node.local().guarded())
+    }
+
+    /// The guarded addresses that are link-local, each with the indices of its interfaces. On any other interface the
+    /// same address is the host's own, and must not be fenced.
+    pub fn link_scopes(&self) -> impl Iterator<Item = (IpAddr, Vec<u32>)> {
+        self.node().into_iter().flat_map(|node| node.local().link_scopes())
+    }
+
+    /// Grows whenever [`guarded_addresses`](Self::guarded_addresses) or [`link_scopes`](Self::link_scopes) changes.
+    #[must_use]
+    pub fn guarded_revision(&self) -> u64 {
+        self.node().map_or(0, |node| node.local().guarded_revision())
+    }
+
+    /// How long after the end of the lease the guard must leave the addresses in the kernel, provided that the daemon lives
+    /// and the packet fence works. They keep their connections, and may be served again.
+    #[must_use]
+    pub fn keeps_addresses_for(&self) -> Duration {
+        self.leases().map_or(Duration::ZERO, Leases::keeps_for)
+    }
+
+    /// The datagrams that let the other nodes take over at once, one for each path to each. They may be sent only after this
+    /// process has ended, and none of its addresses can answer any more. Outdated ones do no harm.
+    #[must_use]
+    pub fn death_notice(&self) -> Vec<Datagram> {
+        self.node().map(Node::death_notice).unwrap_or_default()
+    }
+
+    /// Changes whenever [`death_notice`](Self::death_notice) does.
+    #[must_use]
+    pub fn death_notice_revision(&self) -> u64 {
+        self.node().map_or(0, Node::death_notice_revision)
+    }
+
+    /// Addresses left from an earlier lease. Another node may serve them by now, so the packet fence must keep them
+    /// blocked although it is open.
+    #[must_use]
+    pub fn blocked_addresses(&self) -> &BTreeSet<IpAddr> {
+        static NONE: BTreeSet<IpAddr> = BTreeSet::new();
+        self.node().map_or(&NONE, Node::blocked)
+    }
+
+    /// Grows whenever [`blocked_addresses`](Self::blocked_addresses) changes.
+    #[must_use]
+    pub fn blocked_revision(&self) -> u64 {
+        self.node().map_or(0, Node::blocked_revision)
+    }
+
+    /// The addresses that this node of a pair has taken over without hearing its partner, which may still serve them.
+    /// The driver must not answer another host's announcements of these.
+    #[must_use]
+    pub fn provisional_addresses(&self) -> &BTreeSet<IpAddr> {
+        static NONE: BTreeSet<IpAddr> = BTreeSet::new();
+        self.node().map_or(&NONE, Node::provisional)
+    }
+
+    /// The addresses that the leader has assigned to this node, whether the kernel has them yet or not.
+    pub fn assigned_addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.node().into_iter().flat_map(|node| node.quorum().leases.serving())
+    }
+
+    /// The addresses that this node has acquired and not released.
+    pub fn held_addresses(&self) -> impl Iterator<Item = &Placed> {
+        self.node().into_iter().flat_map(|node| node.local().held())
+    }
+
+    /// The same, with an entry for each interface of an address that is on several.
+    pub fn held_places(&self) -> impl Iterator<Item = Placed> {
+        let local = self.node().map(Node::local).into_iter();
+        local.flat_map(|local| local.held().flat_map(|place| local.held_places(place.address)))
+    }
+
+    /// Grows whenever [`held_addresses`](Self::held_addresses) or [`held_places`](Self::held_places) changes.
+    #[must_use]
+    pub fn held_revision(&self) -> u64 {
+        self.node().map_or(0, |node| node.local().held_revision())
+    }
+
+    /// How many client connections this node knows, and has reset.
+    #[must_use]
+    pub fn connection_counts(&self) -> ConnectionCounts {
+        self.node().map(Node::connection_counts).unwrap_or_default()
+    }
+
+    /// This node's health checks, in the order of the file.
+    pub fn checks(&self) -> impl Iterator<Item = &CheckStatus> {
+        self.node().into_iter().flat_map(Node::checks)
+    }
+
+    /// Whether the next node may be restarted: this one is healthy, has a lease and grants leases to others. After ten
+    /// seconds it counts as ready anyway, since it may be the first of its cluster.
+    #[must_use]
+    pub fn is_ready(&self) -> bool {
+        self.node().is_some_and(Node::is_ready)
+    }
+
+    /// The level at which to log a notice of the last input. What is a step of an ordinary procedure is no warning, such as
+    /// a missing node that has not been started yet. If it lasts too long, the notice is repeated as a warning.
+    #[must_use]
+    pub fn log_level(&self, notice: &Notice) -> Level {
+        if self.node().is_some_and(|node| node.is_expected(notice)) { Level::Info } else { notice.severity() }
+    }
+
+    fn node(&self) -> Option<&Node> {
+        match &self.stage {
+            Stage::Booting(_) => None,
+            Stage::Running(node) => Some(node),
+        }
+    }
+
+    /// Gives the running node one input, and settles what follows from it.
+    fn turn<R>(
+        &mut self,
+        now: Instant,
+        out: &mut Outbox<Self>,
+        input: impl FnOnce(&mut Node, &mut Context<'_>) -> R,
+    ) -> Option<R> {
+        let Stage::Running(node) = &mut self.stage else { return None };
+        node.turn(&mut Context { now, out, jobs: &mut self.jobs }, input)
+    }
+}
+
+/// For adapters that wrap the machine.
+impl Cluster {
+    /// This node's state in the lease protocol.
+    #[doc(hidden, alias = "internal")]
+    pub fn leases(&self) -> Option<&Leases> {
+        self.node().map(|node| &node.quorum().leases)
+    }
+
+    /// Whether the host has, or may have, an address that is not assigned to this node.
+    #[doc(hidden, alias = "internal")]
+    pub fn is_unwanted(&self, address: IpAddr) -> bool {
+        self.node().is_some_and(|node| node.is_unwanted(address))
+    }
+
+    /// Sends bytes to the adapter on another node. Returns false if there is no stream to it.
+    #[doc(hidden, alias = "internal")]
+    pub fn send_tunnel(&mut self, now: Instant, to: IpAddr, bytes: Vec<u8>, out: &mut Outbox<Self>) -> bool {
+        self.turn(now, out, |node, cx| node.send_tunnel(cx, to, bytes)) == Some(true)
+    }
+
+    /// What the adapters of other nodes have sent with the last input.
+    #[doc(hidden, alias = "internal")]
+    pub fn take_tunneled(&mut self) -> Vec<(IpAddr, Vec<u8>)> {
+        match &mut self.stage {
+            Stage::Booting(_) => Vec::new(),
+            Stage::Running(node) => node.take_tunneled(),
+        }
+    }
+
+    /// Whether datagrams for a node must go by TCP too, and if so whether this node misses that node's datagrams.
+    #[doc(hidden, alias = "internal")]
+    pub fn stream_needed(&self, now: Instant, peer: IpAddr) -> Option<bool> {
+        self.node()?.stream_needed(now, peer)
+    }
+
+    /// Handles a lease datagram that has arrived by TCP.
+    #[doc(hidden, alias = "internal")]
+    pub fn receive_by_stream(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        misses_udp: bool,
+        bytes: &[u8],
+        out: &mut Outbox<Self>,
+    ) {
+        self.turn(now, out, |node, cx| node.lease_by_stream(cx, from, misses_udp, bytes));
+    }
+}
+
+impl AsRef<Self> for Cluster {
+    fn as_ref(&self) -> &Self {
+        self
+    }
+}
+
+impl Machine for Cluster {
+    type Job = Job;
+    type Done = Done;
+    type Fact = Fact;
+    type Order = Order;
+    type Notice = Notice;
+
+    fn handle(&mut self, now: Instant, input: Input<'_, Self>, out: &mut Outbox<Self>) {
+        if let Stage::Booting(boot) = &mut self.stage {
+            if let Some(node) = boot.handle(&mut Context { now, out, jobs: &mut self.jobs }, input) {
+                self.stage = Stage::Running(Box::new(node));
+            }
+        } else {
+            self.turn(now, out, |node, cx| node.input(cx, input));
+        }
+    }
+
+    fn datagrams_at(&self) -> Option<SocketAddr> {
+        self.node().map(Node::endpoint)
+    }
+
+    fn datagram_paths(&self) -> &[DatagramPath] {
+        self.node().map_or(&[], Node::additional_paths)
+    }
+
+    fn datagram(&mut self, now: Instant, datagram: &Datagram, out: &mut Outbox<Self>) {
+        self.turn(now, out, |node, cx| node.lease_by_udp(cx, datagram));
+    }
+
+    fn address_lease(&self) -> Option<AddressLease> {
+        Some(AddressLease { end: self.lease_end()?, fence: self.node()?.timing().fence })
+    }
+
+    fn next_deadline(&self) -> Option<Deadline> {
+        match &self.stage {
+            Stage::Booting(boot) => boot.next_deadline(),
+            Stage::Running(node) => node.next_deadline(),
+        }
+    }
+
+    fn check(&self, depth: Depth) {
+        if let (Depth::Whole, Some(node)) = (depth, self.node()) {
+            node.check();
+        }
+    }
+}

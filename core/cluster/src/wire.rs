@@ -1,0 +1,518 @@
+//! The messages on the stream from one node to another.
+//!
+//! A frame is the magic, a u32 length of the whole frame, a u8 kind and the message's fields, little-endian. Frames of
+//! an unknown kind and bytes after the last field are ignored, so later releases can add both.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::{IpAddr, SocketAddr};
+
+use standin_base::bytes::{DecodeError, Framing, Reader, Writer};
+
+use super::client_lists::{Client, ListId};
+use super::config::Fence;
+use super::control::Maintenance;
+use super::delays::Misfit;
+use super::host::Connection;
+use super::status::{CheckStatus, InterfaceStatus, OtherHolder};
+
+pub(super) const MAGIC: [u8; 4] = *b"STDN";
+
+/// How the stream is cut into frames.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Frames;
+
+impl Framing for Frames {
+    const HEAD: usize = 8;
+    const CEILING: usize = 4 << 20;
+
+    fn frame_length(head: &[u8]) -> Result<usize, DecodeError> {
+        let mut from = Reader::new(head);
+        let magic = from.u32_le()?;
+        if magic.to_le_bytes() != MAGIC {
+            return Err(DecodeError::BadValue { field: "magic", value: magic.into() });
+        }
+        Ok(from.u32_le()? as usize)
+    }
+}
+
+/// What a node reports of itself beyond its heartbeats. Sent when a stream opens, and after each change.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Details {
+    pub(super) checks: Vec<CheckStatus>,
+    pub(super) interfaces: Vec<InterfaceStatus>,
+    /// How many addresses its configuration has.
+    pub(super) addresses: u32,
+    pub(super) sections: BTreeMap<String, String>,
+    /// When its drain ends, in microseconds from the sending of this message.
+    pub(super) drain_left: Option<u64>,
+    /// The other node from which it was drained.
+    pub(super) drained_from: Option<IpAddr>,
+    /// The nodes whose heartbeats reach it by TCP only.
+    pub(super) udp_blocked: Vec<IpAddr>,
+    pub(super) other_holders: Vec<OtherHolder>,
+    /// The fence that it relies on, and why that is not the packet fence.
+    pub(super) fence: Option<Fence>,
+    pub(super) fence_fallback: Option<String>,
+    /// The addresses that it withholds because its kernel has dropped their announcements.
+    pub(super) unannounced: Vec<IpAddr>,
+    pub(super) silent_paths: Vec<SilentPath>,
+    /// The addresses that it withholds because their routes or rules have failed, and why for the first.
+    pub(super) unrouted: Vec<IpAddr>,
+    pub(super) route_problem: String,
+    pub(super) failed_checks: Vec<FailedCheck>,
+    pub(super) claims: Vec<ClaimFailure>,
+    pub(super) timing_misfit: Option<Misfit>,
+}
+
+/// An address whose claim fails on the reporting node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct ClaimFailure {
+    pub(super) address: IpAddr,
+    /// The node leaves it to others.
+    pub(super) withheld: bool,
+    pub(super) problem: String,
+}
+
+/// The last time that a check went down, in microseconds by the clock in the reporting node's heartbeats.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct FailedCheck {
+    pub(super) name: String,
+    /// When its service was last known to work.
+    pub(super) passed: u64,
+    /// When it counted as down.
+    pub(super) down: u64,
+}
+
+/// A path on which nothing of `node` arrives, although another works. `local` is the reporting node's end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct SilentPath {
+    pub(super) node: IpAddr,
+    pub(super) local: IpAddr,
+    pub(super) remote: IpAddr,
+}
+
+/// The serial under which a node holds an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct AddressSerial {
+    pub(super) address: IpAddr,
+    pub(super) serial: u64,
+}
+
+/// An operator's request, as the node that carries it out gets it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Command {
+    Drain { state: Maintenance, seconds: Option<u32> },
+    Undrain { state: Maintenance },
+    MoveHere { address: IpAddr },
+    DrainPersistently,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Message {
+    Details {
+        details: Box<Details>,
+    },
+    /// A lease datagram, where UDP does not pass. `misses_udp`: the sender receives no datagrams from the receiver.
+    Lease {
+        misses_udp: bool,
+        datagram: Vec<u8>,
+    },
+    Command {
+        id: u64,
+        command: Command,
+    },
+    /// Answers the command with this id.
+    CommandResult {
+        id: u64,
+        error: Option<String>,
+    },
+    /// Connections have been registered, or closed.
+    Connections {
+        open: bool,
+        connections: Vec<Connection>,
+    },
+    /// Changes of a list of connections. With `replace` the receiver empties its copy first.
+    Clients {
+        list: ListId,
+        replace: bool,
+        opened: Vec<Client>,
+        closed: Vec<Client>,
+    },
+    /// The sender has a copy of a list whose address the receiver serves.
+    ClientsOffered {
+        list: ListId,
+        digest: u64,
+    },
+    /// Requests an offered list.
+    ClientsWanted {
+        list: ListId,
+    },
+    /// A list is no longer needed.
+    ClientsReset {
+        list: ListId,
+    },
+    /// The sender has restored an address, or moved it between its interfaces, after so many microseconds.
+    Repaired {
+        address: IpAddr,
+        from: String,
+        to: String,
+        downtime: u64,
+    },
+    /// The serials of all addresses of the sender.
+    Serials {
+        serials: Vec<AddressSerial>,
+    },
+    /// Bytes between adapters that wrap the machine.
+    Tunnel {
+        bytes: Vec<u8>,
+    },
+    /// Bytes between the drivers of two nodes.
+    Relay {
+        bytes: Vec<u8>,
+    },
+    /// The frame of a message that is sent on several paths. `number` grows with each message of one `run` of the daemon.
+    Copy {
+        run: u64,
+        number: u64,
+        frame: Vec<u8>,
+    },
+}
+
+impl Message {
+    /// Appends the message's frame.
+    pub(super) fn encode(&self, bytes: &mut Vec<u8>) {
+        let mut out = Writer::new(bytes);
+        out.bytes(&MAGIC);
+        out.u32_le(0);
+        self.put(&mut out);
+        out.patch_count_le(MAGIC.len(), out.position());
+    }
+
+    /// Decodes a whole frame; none if a later release has defined it.
+    pub(super) fn decode(frame: &[u8]) -> Result<Option<Self>, DecodeError> {
+        let mut from = Reader::new(frame);
+        from.skip(Frames::HEAD)?;
+        match Self::take(&mut from) {
+            Err(DecodeError::BadValue { field: "variant", .. }) => Ok(None),
+            decoded => decoded.map(Some),
+        }
+    }
+}
+
+/// A value with one encoding on the stream. Each takes at least one byte.
+trait Field: Sized {
+    fn put(&self, out: &mut Writer<'_>);
+    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError>;
+}
+
+/// Encodes each struct as its fields in this order, after their length. Fields that a later release has appended are
+/// skipped. A field after `+` is one that earlier releases lack. A field after `;` is not sent.
+macro_rules! records {
+    ($($name:ident { $($field:ident),* $(+ $later:ident)* $(; $unsent:ident)? })*) => {$(
+        impl Field for $name {
+            fn put(&self, out: &mut Writer<'_>) {
+                let start = out.position();
+                out.u32_le(0);
+                $(self.$field.put(out);)*
+                $(self.$later.put(out);)*
+                out.patch_count_le(start, out.position() - start - 4);
+            }
+
+            fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+                let from = &mut Reader::new(from.counted_le()?);
+                Ok(Self {
+                    $($field: Field::take(from)?,)*
+                    $($later: if from.is_empty() { Default::default() } else { Field::take(from)? },)*
+                    $($unsent: Default::default())?
+                })
+            }
+        }
+    )*};
+}
+
+/// Encodes each enum as a variant's number, then its fields in this order.
+macro_rules! choices {
+    ($($name:ident { $($number:literal => $variant:ident { $($field:ident),* })* })*) => {$(
+        impl Field for $name {
+            fn put(&self, out: &mut Writer<'_>) {
+                match self {
+                    $(Self::$variant { $($field),* } => {
+                        out.u8($number);
+                        $($field.put(out);)*
+                    })*
+                }
+            }
+
+            fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+                match from.u8()? {
+                    $($number => Ok(Self::$variant { $($field: Field::take(from)?),* }),)*
+                    other => Err(DecodeError::BadValue { field: "variant", value: other.into() }),
+                }
+            }
+        }
+    )*};
+}
+
+macro_rules! numbers {
+    ($($number:ty: $method:ident),*) => {$(
+        impl Field for $number {
+            fn put(&self, out: &mut Writer<'_>) {
+                out.$method(*self);
+            }
+
+            fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+                from.$method()
+            }
+        }
+    )*};
+}
+
+records! {
+    Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
+        fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks
+        + timing_misfit }
+    ClaimFailure { address, withheld, problem }
+    Misfit { stall, measured_ms, tolerated_ms }
+    SilentPath { node, local, remote }
+    FailedCheck { name, passed, down }
+    CheckStatus { name, up, serves_last, failures, successes, failure; for_addresses }
+    InterfaceStatus { name, up, problem }
+    OtherHolder { address, mac }
+    AddressSerial { address, serial }
+    Connection { server, client }
+    ListId { address, node, serial }
+    Client { address, port, server_port }
+}
+
+choices! {
+    Message {
+        1 => Details { details }
+        2 => Lease { misses_udp, datagram }
+        3 => Command { id, command }
+        4 => CommandResult { id, error }
+        5 => Connections { open, connections }
+        6 => Repaired { address, from, to, downtime }
+        7 => Tunnel { bytes }
+        8 => Copy { run, number, frame }
+        9 => Clients { list, replace, opened, closed }
+        10 => ClientsOffered { list, digest }
+        11 => ClientsWanted { list }
+        12 => ClientsReset { list }
+        40 => Serials { serials }
+        100 => Relay { bytes }
+    }
+    Command {
+        1 => Drain { state, seconds }
+        2 => Undrain { state }
+        3 => MoveHere { address }
+        10 => DrainPersistently {}
+    }
+    Fence {
+        1 => Packets {}
+        2 => Guard {}
+        3 => Kernel {}
+    }
+    Maintenance {
+        1 => Drained {}
+        2 => Stopped {}
+        3 => Banned {}
+    }
+}
+
+numbers! { u8: u8, u16: u16_le, u32: u32_le, u64: u64_le }
+
+impl Field for bool {
+    fn put(&self, out: &mut Writer<'_>) {
+        out.u8((*self).into());
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(from.u8()? != 0)
+    }
+}
+
+/// A peer's text ends up in logs and terminals: control characters are replaced.
+impl Field for String {
+    fn put(&self, out: &mut Writer<'_>) {
+        out.count_le(self.len());
+        out.bytes(self.as_bytes());
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(Self::from_utf8_lossy(from.counted_le()?).replace(char::is_control, "\u{fffd}"))
+    }
+}
+
+impl Field for IpAddr {
+    fn put(&self, out: &mut Writer<'_>) {
+        self.is_ipv6().put(out);
+        match self {
+            Self::V4(address) => out.bytes(&address.octets()),
+            Self::V6(address) => out.bytes(&address.octets()),
+        }
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(if bool::take(from)? { (*from.array::<16>()?).into() } else { (*from.array::<4>()?).into() })
+    }
+}
+
+impl Field for SocketAddr {
+    fn put(&self, out: &mut Writer<'_>) {
+        self.ip().put(out);
+        self.port().put(out);
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(Self::new(Field::take(from)?, Field::take(from)?))
+    }
+}
+
+impl<T: Field> Field for Box<T> {
+    fn put(&self, out: &mut Writer<'_>) {
+        T::put(self, out);
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        T::take(from).map(Self::new)
+    }
+}
+
+impl<T: Field> Field for Option<T> {
+    fn put(&self, out: &mut Writer<'_>) {
+        self.is_some().put(out);
+        self.iter().for_each(|value| value.put(out));
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        bool::take(from)?.then(|| T::take(from)).transpose()
+    }
+}
+
+impl<T: Field> Field for Vec<T> {
+    fn put(&self, out: &mut Writer<'_>) {
+        out.count_le(self.len());
+        self.iter().for_each(|value| value.put(out));
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        (0..from.u32_le()?).map(|_| T::take(from)).collect()
+    }
+}
+
+impl Field for BTreeMap<String, String> {
+    fn put(&self, out: &mut Writer<'_>) {
+        out.count_le(self.len());
+        self.iter().flat_map(<[_; 2]>::from).for_each(|text| text.put(out));
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        (0..from.u32_le()?).map(|_| Ok((String::take(from)?, String::take(from)?))).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn frame(message: &Message) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        message.encode(&mut bytes);
+        bytes
+    }
+
+    fn samples() -> Vec<Message> {
+        let (address, text) = (IpAddr::from([192, 0, 2, 10]), || String::from("wéb"));
+        let details = Details {
+            checks: [CheckStatus { name: text(), up: Some(false), failures: 2, ..CheckStatus::default() }]
+                .into(),
+            interfaces: [InterfaceStatus { name: text(), up: true, problem: Some(text()) }].into(),
+            addresses: 3,
+            sections: [(text(), text())].into(),
+            drain_left: Some(7),
+            drained_from: "fd00::1".parse().ok(),
+            udp_blocked: [address].into(),
+            other_holders: [OtherHolder::new(address, text())].into(),
+            fence: Some(Fence::Guard),
+            fence_fallback: Some(text()),
+            unannounced: [address].into(),
+            silent_paths: [SilentPath { node: address, local: address, remote: address }].into(),
+            unrouted: [address].into(),
+            route_problem: text(),
+            failed_checks: [FailedCheck { name: text(), passed: 1, down: 2 }].into(),
+            claims: [ClaimFailure { address, withheld: true, problem: text() }].into(),
+            timing_misfit: Some(Misfit { stall: true, measured_ms: 40, tolerated_ms: 13 }),
+        };
+        let end = SocketAddr::new(address, 445);
+        let (list, client) =
+            (ListId { address, node: address, serial: 7 }, Client::of(&Connection::new(end, end)));
+        Vec::from([
+            Message::Clients { list, replace: true, opened: [client].into(), closed: [client].into() },
+            Message::ClientsOffered { list, digest: 8 },
+            Message::ClientsWanted { list },
+            Message::ClientsReset { list },
+            Message::Details { details: details.into() },
+            Message::Lease { misses_udp: true, datagram: [1, 2].into() },
+            Message::Command {
+                id: 1,
+                command: Command::Drain { state: Maintenance::Banned, seconds: Some(9) },
+            },
+            Message::Command { id: 2, command: Command::MoveHere { address } },
+            Message::Command { id: 3, command: Command::DrainPersistently },
+            Message::CommandResult { id: 2, error: Some(text()) },
+            Message::Connections { open: true, connections: [Connection::new(end, end)].into() },
+            Message::Repaired { address, from: text(), to: text(), downtime: 5 },
+            Message::Serials { serials: [AddressSerial { address, serial: 6 }].into() },
+            Message::Tunnel { bytes: [0].into() },
+            Message::Copy { run: 3, number: 4, frame: [0].into() },
+        ])
+    }
+
+    #[test]
+    fn messages_round_trip_and_may_grow() {
+        for message in samples() {
+            let bytes = frame(&message);
+            assert_eq!(Frames::frame_length(&bytes[..Frames::HEAD]), Ok(bytes.len()));
+            assert_eq!(Message::decode(&[&bytes[..], &[9, 9]].concat()), Ok(Some(message)));
+        }
+        assert_eq!(Message::decode(b"STDN\x09\0\0\0\xf0"), Ok(None));
+    }
+
+    #[test]
+    fn details_of_an_earlier_release_end_before_the_timing() {
+        let message = Message::Details { details: Details::default().into() };
+        let mut bytes = frame(&message);
+        bytes.pop();
+        // The lengths of the frame and of the record.
+        bytes[4] -= 1;
+        bytes[Frames::HEAD + 1] -= 1;
+        assert_eq!(Message::decode(&bytes), Ok(Some(message)));
+    }
+
+    #[test]
+    fn a_peers_text_has_no_control_characters() {
+        let result = |text: &str| Message::CommandResult { id: 1, error: Some(text.into()) };
+        assert_eq!(Message::decode(&frame(&result("a\x1b[2J"))), Ok(Some(result("a\u{fffd}[2J"))));
+    }
+
+    proptest! {
+        #[test]
+        fn a_damaged_frame_is_an_error_or_a_message_that_round_trips(sample in 0..samples().len(), at: usize, byte: u8) {
+            let mut bytes = frame(&samples()[sample]);
+            let at = at % bytes.len();
+            bytes[at] = byte;
+            if let Ok(Some(message)) = Message::decode(&bytes) {
+                prop_assert_eq!(Message::decode(&frame(&message)), Ok(Some(message)));
+            }
+        }
+    }
+}

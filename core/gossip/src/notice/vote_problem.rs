@@ -1,0 +1,68 @@
+//! What can be wrong with a witness, each with its remedy.
+
+use core::net::SocketAddr;
+
+use standin_base::kinds::problems;
+use standin_base::time::Duration;
+
+problems! {
+    /// A problem of a witness. Its text ends with the remedy.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+    #[non_exhaustive]
+    pub enum VoteProblem {
+        /// The cluster has another node in this one's place.
+        "state-lost" StateLost =>
+            "the cluster remembers another node in its place, so its state file was probably lost. Run CLUSTER \
+             FORGET with the old ID (marked noaddr in CLUSTER NODES) on every node, then CLUSTER ADDSLOTS with \
+             its slot and CLUSTER MEET here";
+        /// It knows no other node.
+        "not-joined" NotJoined => "it is in no cluster. Add it with `redis-cli --cluster add-node`";
+        /// Only masters with slots vote.
+        "no-slot" NoSlot => "it owns no slot. Give it an empty one with CLUSTER SETSLOT";
+        /// It and the masters that it reaches are no majority.
+        "isolated" Isolated => "it reaches too few masters. Check that they run, and that their bus ports are open";
+        /// A node answers, but does not connect to this one.
+        "not-known" NotKnown {
+            /// The client address of one such node.
+            node: SocketAddr,
+        } => "{node} does not connect to it. Open this node's bus port and check `announce-ip`; if that does not \
+              help, run CLUSTER MEET {} {} here", node.ip(), node.port();
+        /// The last write of the state file failed.
+        "cannot-save" CannotSave => "its state file cannot be written. Free disk space, or repair `dir`";
+        /// A write of the state file takes half as long as an election may.
+        "slow-disk" SlowDisk => "writing its state file takes too long for an election. Move `dir` to a faster disk";
+        /// No master that was asked has this node's timeout.
+        "node-timeout" NodeTimeout {
+            /// This node's.
+            own: Duration,
+            /// The longest of the masters'.
+            masters: Duration,
+        } => "its node timeout is {own}, but the masters have {masters}. Remove `node-timeout` from its file and \
+              restart it, or run CONFIG SET cluster-node-timeout {} and CONFIG REWRITE here", masters.0 / 1_000;
+        /// It owns more than one slot.
+        "extra-slots" ExtraSlots {
+            /// How many it owns.
+            slots: u32,
+        } => "it owns {slots} slots, in which no keys can be stored. Move {} of them to other masters with \
+              `redis-cli --cluster reshard`", slots.saturating_sub(1);
+    }
+}
+
+impl VoteProblem {
+    /// Whether a failover that needs this witness would fail, or be late.
+    #[must_use]
+    pub fn costs_the_vote(&self) -> bool {
+        match self {
+            Self::StateLost
+            | Self::NotJoined
+            | Self::NoSlot
+            | Self::Isolated
+            | Self::NotKnown { .. }
+            | Self::CannotSave
+            | Self::SlowDisk => true,
+            Self::NodeTimeout { own, masters } => own > masters,
+            Self::ExtraSlots { .. } => false,
+        }
+    }
+}

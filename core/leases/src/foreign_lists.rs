@@ -1,0 +1,99 @@
+//! Nodes whose voter list differs from this node's, because their configuration does. Their majority and ours may be
+//! disjoint, so a node without a lease defers while they serve, and warns the nodes that share its list.
+
+use alloc::vec::Vec;
+
+use standin_base::time::Instant;
+
+use super::message::Message;
+use super::timing::{EXTERNAL_GRANT, with_drift};
+use super::{Effect, Leases, Member, Plant};
+
+impl Leases {
+    /// Handles a message from a node with a foreign voter list, and returns the reply.
+    ///
+    /// `from` is the sender's number in this node's list, if it has one. If both nodes hold the same address, after a
+    /// simultaneous start or a healed partition, one must yield: `wins` is the caller's tie-break between the lists.
+    pub fn handle_foreign(
+        &mut self,
+        now: Instant,
+        (from, message): (Option<Member>, &Message),
+        wins: bool,
+        out: &mut Vec<Effect>,
+    ) -> Option<Message> {
+        self.poll_lease(now, out);
+        let sender_serves = match message {
+            Message::Heartbeat { asks, number, report, .. } => {
+                let stale = from.is_some_and(|from| self.grants.is_superseded(from, (report.life, *number)));
+                // Addresses that an external mechanism has placed are not held under a lease.
+                if stale || *asks >= EXTERNAL_GRANT {
+                    return None;
+                }
+                if self.lease.is_held()
+                    && !self.external.is_active()
+                    && self.holdings.overlaps(&report.lists().holds)
+                {
+                    if wins {
+                        return Some(Message::Over { life: report.life });
+                    }
+                    self.yield_to_foreign_list(now, out);
+                }
+                // The sender may omit its lists for a node that is not one of its voters.
+                report.lists.as_ref().map_or(report.leased, |lists| !lists.holds.is_empty())
+            }
+            Message::Over { life } => {
+                let obeys = !wins && !self.plants.has(Plant::RivalIgnoresTheVerdict);
+                if *life == self.incarnation && self.lease.is_held() && obeys {
+                    self.yield_to_foreign_list(now, out);
+                }
+                return None;
+            }
+            Message::ServedElsewhere { by_sender } => *by_sender,
+            Message::Answer { .. }
+            | Message::HasEnded { .. }
+            | Message::Ended { .. }
+            | Message::Gone { .. }
+            | Message::Candidate { .. }
+            | Message::Vote { .. }
+            | Message::Resigned { .. }
+            | Message::Order { .. }
+            | Message::Nodes { .. }
+            | Message::Kept { .. } => false,
+        };
+        if sender_serves {
+            self.defer_to_foreign_list(now, true);
+        }
+        let is_heartbeat = matches!(message, Message::Heartbeat { .. });
+        let established = self.lease.is_held() && !self.external.is_active() && !self.is_quarantined(now);
+        (is_heartbeat && established).then_some(Message::ServedElsewhere { by_sender: true })
+    }
+
+    /// Whether this node is silent because it has learnt first-hand that nodes with a foreign voter list are serving.
+    #[must_use]
+    pub fn defers_to_foreign_list(&self, now: Instant) -> bool {
+        self.is_quarantined(now) && self.quarantine.saw_foreign_within(now, with_drift(self.longest_grant()))
+    }
+
+    /// Warns a node with the same list. Only recent first-hand knowledge is passed on, so warnings cannot echo.
+    pub(super) fn warn_of_foreign_list(&self, now: Instant, to: Member, out: &mut Vec<Effect>) {
+        if self.quarantine.saw_foreign_within(now, self.timing.lease) {
+            out.push(Effect::Send(to, Message::ServedElsewhere { by_sender: false }));
+        }
+    }
+
+    /// Extends the silence, unless this node is an established lease holder: then it is the others that defer.
+    pub(super) fn defer_to_foreign_list(&mut self, now: Instant, first_hand: bool) {
+        if self.external.is_active() || self.lease.is_held() && !self.is_quarantined(now) {
+            return;
+        }
+        self.quarantine.defer(now, &self.timing, first_hand);
+    }
+
+    /// Releases everything and starts over.
+    fn yield_to_foreign_list(&mut self, now: Instant, out: &mut Vec<Effect>) {
+        self.resign(out);
+        self.start_incarnation(out);
+        self.holdings.release_kept(out);
+        self.quarantine.restart_behind_foreign(now);
+    }
+}

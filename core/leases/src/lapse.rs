@@ -1,0 +1,104 @@
+//! Undoing a lapse. Behind a packet fence an address is silent without being removed, so a node whose lease has ended may
+//! keep it, with its connections.
+//!
+//! The old lease is never revived. The node starts a new incarnation, and a kept address is served again only with a new
+//! lease and a new assignment that names it. Heartbeats report kept addresses as not released, except while the fence has
+//! cut them off and the node has no lease. From that report the leader knows where they are best placed.
+
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::time::{Duration, Instant};
+
+use super::hosted::State;
+use super::message::Report;
+use super::{Effect, Leases, Plant};
+
+/// What a node does about lapses.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Lapses {
+    /// How long addresses are kept; `None` in a cluster in which no node keeps any.
+    keep_for: Option<Duration>,
+    /// Whether the last lease has lapsed, and no other has begun.
+    lapsed: bool,
+}
+
+impl Lapses {
+    /// Whether any node may keep addresses.
+    pub(super) const fn can_be_undone(&self) -> bool {
+        self.keep_for.is_some()
+    }
+}
+
+impl Leases {
+    /// Sets how long after the end of a lease its addresses stay on the host; zero releases those that are kept now.
+    /// The two-node rule overrides this.
+    ///
+    /// Any other time requires a fence that silences each address from the end of the lease until its next
+    /// [`Effect::PutOn`], even after a new lease has begun. The caller must ask [`keeps`](Self::keeps) at each
+    /// [`Effect::TakeOff`].
+    pub fn keep_addresses(&mut self, span: Duration, out: &mut Vec<Effect>) {
+        self.lapses.keep_for = Some(span);
+        if self.keeps_for() == Duration::ZERO && self.holdings.any(State::Kept) {
+            self.holdings.release_kept(out);
+        }
+    }
+
+    /// Whether an address is to stay on the host, fenced. Another [`Effect::TakeOff`] or an [`Effect::PutOn`] ends that.
+    #[must_use]
+    pub fn keeps(&self, address: IpAddr) -> bool {
+        self.holdings.state(address) == Some(State::Kept)
+    }
+
+    /// How long addresses would be kept if the lease ended now.
+    #[doc(hidden, alias = "internal")]
+    pub fn keeps_for(&self) -> Duration {
+        let may_keep = !self.voters.one_suffices() && !self.external.is_active();
+        self.lapses.keep_for.filter(|_| may_keep).unwrap_or_default()
+    }
+
+    /// The lease has expired: stops serving, and starts a new incarnation.
+    pub(super) fn lapse(&mut self, now: Instant, out: &mut Vec<Effect>) {
+        let until = self.lease_end().unwrap_or(now).min(now) + self.keeps_for();
+        let keeps = now < until;
+        self.lease.lose();
+        if keeps {
+            self.holdings.keep(until, out);
+        }
+        self.release_all(out);
+        let revives = self.plants.has(Plant::LeaseRevives);
+        if keeps || !revives {
+            self.start_incarnation(out);
+        }
+        if keeps && revives {
+            self.holdings.revive_kept();
+        }
+        self.election.step_down();
+        self.holdings.expect_fence(now + self.timing.fence);
+        self.lapses.lapsed = self.lapses.can_be_undone() && !self.voters.one_suffices();
+    }
+
+    /// Releases the kept addresses when their time is up.
+    pub(super) fn poll_kept(&mut self, now: Instant, out: &mut Vec<Effect>) {
+        if self.holdings.kept_until().is_some_and(|until| now >= until) {
+            self.holdings.release_kept(out);
+        }
+    }
+
+    /// After a stall of the whole network all nodes return together. A leader that was elected before the last of them
+    /// has its lease would move that one's addresses.
+    pub(super) fn lease_began(&mut self, now: Instant) {
+        if core::mem::take(&mut self.lapses.lapsed) {
+            self.postpone_campaign(now + self.timing.retry.times(2));
+        }
+    }
+}
+
+impl Report {
+    /// Whether the node has a lease and waits for its first assignment, with addresses that it has not released.
+    #[doc(hidden, alias = "internal")]
+    pub fn is_resuming(&self) -> bool {
+        self.leased && self.order == 0 && self.lists().holds.is_empty() && !self.lists().leaving.is_empty()
+    }
+}

@@ -1,0 +1,47 @@
+//! Tests of the leader's assignments.
+
+use alloc::sync::Arc;
+
+use super::*;
+use crate::message::Lists;
+
+#[test]
+fn a_node_that_lost_assigned_addresses_is_assigned_them_again() {
+    let (me, other) = (Member(0), Member(1));
+    let address = IpAddr::from([10, 0, 0, 1]);
+    let mut leader = Leader::new(Term { number: 1, leader: me, life: 1 }, false);
+    let (mut grants, peers, mut sequence) = (Grants::default(), Peers::default(), 0);
+    grants.request(Instant::START, other, (1, 1), Duration::from_secs(1), true);
+    let mut assignments = |order: u64, holds: &[IpAddr]| {
+        let lists = Lists { holds: holds.iter().copied().collect(), ..Lists::default() };
+        let own = Report { life: 1, order: 9, leased: true, ..Report::default() };
+        let digest = lists.digest();
+        leader.record_report(me, &own);
+        leader.record_report(other, &Report { order, digest, lists: Some(Arc::new(lists)), ..own });
+        leader.set_goal(BTreeMap::from([(address, other)]));
+        let mut out = Vec::new();
+        let mut view = View {
+            now: Instant::START,
+            me,
+            voters: &[me, other],
+            timing: Timing::NORMAL,
+            timeout: None,
+            reaches: Members::default(),
+            peers: &peers,
+            lease: &OwnLease::default(),
+            grants: &mut grants,
+            sequence: &mut sequence,
+            plants: Plants::default(),
+        };
+        leader.poll(&mut view, &mut out);
+        let number = |effect| {
+            let Effect::Send(_, Message::Order { number, .. }) = effect else { return None };
+            Some(number)
+        };
+        out.into_iter().filter_map(number).collect::<Vec<_>>()
+    };
+    assert_eq!(assignments(0, &[]), [1]);
+    assert_eq!(assignments(1, &[address]), []);
+    // The node used external placement meanwhile, and holds nothing.
+    assert_eq!(assignments(1, &[]), [2]);
+}

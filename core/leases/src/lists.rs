@@ -1,0 +1,298 @@
+//! The address lists that a node reports. They are sent when they change; otherwise a heartbeat carries their digest.
+
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::bytes::{DecodeError, Reader, Writer};
+use standin_base::sorted::{SortedMap, SortedSet, difference};
+
+pub use crate::compat::lists::*;
+
+/// A set of addresses.
+pub type Addresses = SortedSet<IpAddr>;
+
+/// Whether health checks are up, by the [`digest`] of their names.
+pub type CheckResults = SortedMap<u64, bool>;
+
+/// The most addresses that a cluster can serve by leases.
+pub const SERVED_MAX: usize = 5_000;
+
+/// The most addresses in one list.
+const ADDRESSES_MAX: usize = 20_000;
+/// The most bytes of lists that fit into a datagram beside its other fields.
+const ENCODED_MAX: usize = 64_000;
+
+/// If these addresses do not fit into a heartbeat, the limit that they exceed, worded to follow "expected".
+#[must_use]
+pub fn exceeded_limit(addresses: &Addresses) -> Option<&'static str> {
+    if addresses.len() > SERVED_MAX {
+        Some("at most 5000")
+    } else if !Lists::fit_datagram(addresses) {
+        Some("at most 1700 IPv6 addresses, unless they differ only in the last byte")
+    } else {
+        None
+    }
+}
+
+/// A node's address lists.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub struct Lists {
+    /// Its assignment: the addresses that it holds or may still acquire.
+    pub holds: Addresses,
+    /// The assigned addresses that the host has not added yet, or whose claim is not verified.
+    pub coming: Addresses,
+    /// Unassigned addresses that the host has not removed yet.
+    pub leaving: Addresses,
+    /// The addresses that it can serve now.
+    pub offers: Addresses,
+    /// Addresses that the host failed to add. It is given them only if no other node can serve them.
+    pub refused: Addresses,
+    /// Addresses that it can serve although a hook or health check failed. It is given them if no node offers them.
+    pub failed: Addresses,
+    /// Addresses that an operator has moved to it.
+    pub wants: Addresses,
+    /// The results of the checks that placement depends on. Earlier releases ignore them.
+    pub checks: CheckResults,
+}
+
+impl Lists {
+    /// Whether a heartbeat has room to hold and offer all of these addresses. Adjacent addresses take less room.
+    #[must_use]
+    fn fit_datagram(addresses: &Addresses) -> bool {
+        let holds = addresses.clone();
+        let all = Self { coming: holds.clone(), offers: holds.clone(), holds, ..Self::default() };
+        addresses.len() <= ADDRESSES_MAX && all.to_bytes().len() <= ENCODED_MAX
+    }
+
+    /// Whether both lead to the same placement. The progress of acquiring and releasing does not matter.
+    pub(super) fn same_placement_inputs(&self, other: &Self) -> bool {
+        let Self { holds, coming: _, leaving: _, offers, refused, failed, wants, checks } = self;
+        (holds, offers, refused, failed, wants, checks)
+            == (&other.holds, &other.offers, &other.refused, &other.failed, &other.wants, &other.checks)
+    }
+
+    /// The assigned addresses that the host has added, in order.
+    #[doc(hidden, alias = "internal")]
+    pub fn served(&self) -> impl Iterator<Item = &IpAddr> {
+        difference(&self.holds, &self.coming)
+    }
+
+    /// The digest of the encoded lists.
+    #[must_use]
+    pub fn digest(&self) -> u64 {
+        digest(&self.to_bytes())
+    }
+
+    pub(super) fn to_bytes(&self) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        self.encode(&mut Writer::new(&mut bytes));
+        bytes
+    }
+
+    pub(super) fn encode(&self, out: &mut Writer<'_>) {
+        let Self { holds, coming: _, leaving, offers, refused, failed, wants, checks } = self;
+        put_addresses(out, holds);
+        // One bit for each address of `holds`.
+        let mut bits = alloc::vec![0_u8; holds.len().div_ceil(8)];
+        let mut served = self.served().peekable();
+        let coming = holds.iter().enumerate().filter(|(_, address)| served.next_if_eq(address).is_none());
+        coming.for_each(|(at, _)| bits[at / 8] |= 1 << (at % 8));
+        out.bytes(&bits);
+        [leaving, offers, refused, failed, wants].into_iter().for_each(|list| put_addresses(out, list));
+        if !checks.is_empty() {
+            out.count_le(checks.len());
+            for (name, up) in checks {
+                out.u64_le(*name);
+                out.u8((*up).into());
+            }
+        }
+    }
+
+    /// Decodes what [`encode`](Self::encode) wrote, and returns it with its digest.
+    pub(super) fn decode(bytes: &[u8]) -> Result<(u64, Arc<Self>), DecodeError> {
+        let mut from = Reader::new(bytes);
+        let holds = take_addresses(&mut from)?;
+        let bits = from.bytes(holds.len().div_ceil(8))?;
+        let comes = |at: &usize| bits[at / 8] >> (at % 8) & 1 == 1;
+        let coming = holds.iter().enumerate().filter(|(at, _)| comes(at)).map(|(_, address)| *address);
+        let coming = coming.collect();
+        let mut next = || take_addresses(&mut from);
+        let (leaving, offers, refused, failed, wants) = (next()?, next()?, next()?, next()?, next()?);
+        let count = if from.is_empty() { 0 } else { from.u32_le()? };
+        let checks = (0..count).map(|_| Ok((from.u64_le()?, from.u8()? != 0)));
+        let checks = checks.collect::<Result<_, DecodeError>>()?;
+        Ok((digest(bytes), Arc::new(Self { holds, coming, leaving, offers, refused, failed, wants, checks })))
+    }
+}
+
+/// [`Lists`] with their digest, shared between a node's state and its messages.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Digested {
+    pub(super) digest: u64,
+    #[cfg_attr(feature = "serde", serde(with = "super::serde_as::lists"))]
+    pub(super) lists: Arc<Lists>,
+}
+
+impl Digested {
+    pub(super) fn new(lists: Lists) -> Self {
+        Self { digest: lists.digest(), lists: Arc::new(lists) }
+    }
+}
+
+/// The 64-bit FNV-1a hash of these bytes.
+#[must_use]
+pub fn digest(bytes: &[u8]) -> u64 {
+    let add = |sum: u64, byte: &u8| (sum ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
+    bytes.iter().fold(0xcbf2_9ce4_8422_2325, add)
+}
+
+/// Above this many addresses in a block, a bitmap is shorter than one byte each.
+const LISTED_MAX: usize = 32;
+
+/// Encodes addresses in blocks of 256: the shared prefix, the count, then either the last byte of each or a bitmap.
+pub(super) fn put_addresses(out: &mut Writer<'_>, addresses: &Addresses) {
+    let at = out.position();
+    out.u32_le(0);
+    let mut blocks = 0;
+    let mut left = addresses.iter().as_slice();
+    while let Some(first) = left.first() {
+        let block = split(*first).0;
+        let same;
+        (same, left) = left.split_at(left.partition_point(|address| split(*address).0 == block));
+        let lasts = same.iter().map(|address| split(*address).1);
+        blocks += 1;
+        let (family, shared): (u8, &[u8]) = match &block {
+            Block::V4(shared) => (4, shared),
+            Block::V6(shared) => (6, shared),
+        };
+        out.u8(family);
+        out.bytes(shared);
+        out.u8((lasts.len() - 1) as u8);
+        if lasts.len() <= LISTED_MAX {
+            lasts.for_each(|last| out.u8(last));
+        } else {
+            let mut bits = [0_u8; 32];
+            lasts.for_each(|last| bits[usize::from(last / 8)] |= 1 << (last % 8));
+            out.bytes(&bits);
+        }
+    }
+    out.patch_count_le(at, blocks);
+}
+
+pub(super) fn take_addresses(from: &mut Reader<'_>) -> Result<Addresses, DecodeError> {
+    let mut all = Vec::new();
+    for _ in 0..from.u32_le()? {
+        let block = match from.u8()? {
+            4 => Block::V4(*from.array()?),
+            6 => Block::V6(*from.array()?),
+            kind => return Err(DecodeError::BadValue { field: "address family", value: kind.into() }),
+        };
+        let count = usize::from(from.u8()?) + 1;
+        if count <= LISTED_MAX {
+            block.append(from.bytes(count)?, &mut all);
+        } else {
+            let bits: &[u8; 32] = from.array()?;
+            let (mut lasts, mut found) = ([0; 256], 0);
+            for last in 0..=u8::MAX {
+                lasts[found] = last;
+                found += usize::from(bits[usize::from(last / 8)] >> (last % 8) & 1);
+            }
+            block.append(&lasts[..found], &mut all);
+        }
+        if all.len() > ADDRESSES_MAX {
+            return Err(DecodeError::BadValue { field: "addresses", value: all.len() as u64 });
+        }
+    }
+    Ok(all.into_iter().collect())
+}
+
+/// An address without its last byte.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Block {
+    V4([u8; 3]),
+    V6([u8; 15]),
+}
+
+const fn split(address: IpAddr) -> (Block, u8) {
+    match address {
+        IpAddr::V4(four) => {
+            let [a, b, c, last] = four.octets();
+            (Block::V4([a, b, c]), last)
+        }
+        IpAddr::V6(six) => {
+            let [shared @ .., last] = six.octets();
+            (Block::V6(shared), last)
+        }
+    }
+}
+
+impl Block {
+    /// Appends the addresses that end in these bytes.
+    fn append(self, lasts: &[u8], all: &mut Vec<IpAddr>) {
+        match self {
+            Self::V4([a, b, c]) => all.extend(lasts.iter().map(|last| IpAddr::from([a, b, c, *last]))),
+            Self::V6(shared) => all.extend(lasts.iter().map(|last| {
+                let mut octets = [*last; 16];
+                octets[..15].copy_from_slice(&shared);
+                IpAddr::from(octets).to_canonical()
+            })),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use core::net::{Ipv4Addr, Ipv6Addr};
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn check_results_follow_the_lists_of_earlier_releases() {
+        let plain =
+            Lists { offers: [IpAddr::from([192, 0, 2, 1])].into_iter().collect(), ..Lists::default() };
+        let lists = Lists { checks: [(7, true), (9, false)].into_iter().collect(), ..plain.clone() };
+        assert!(lists.to_bytes().starts_with(&plain.to_bytes()));
+        for one in [plain, lists] {
+            assert_eq!(Lists::decode(&one.to_bytes()), Ok((one.digest(), Arc::new(one))));
+        }
+    }
+
+    proptest! {
+        /// Blocks of both families, from empty to full.
+        #[test]
+        fn lists_survive_encoding(
+            holds in proptest::collection::btree_map(0_u32..1_024, any::<bool>(), 0..600),
+            offered in 0_u32..1_024,
+        ) {
+            let address = |number: u32| match number {
+                ..512 => IpAddr::from(Ipv4Addr::from_bits(0x0a00_0000 + number)),
+                _ => IpAddr::from(Ipv6Addr::from_bits(0xfd << 120 | u128::from(number))),
+            };
+            let lists = Lists {
+                holds: holds.keys().copied().map(address).collect(),
+                coming: holds.iter().filter(|(_, comes)| **comes).map(|(one, _)| address(*one)).collect(),
+                offers: (0..=offered).map(address).collect(),
+                ..Lists::default()
+            };
+            prop_assert_eq!(Lists::decode(&lists.to_bytes()), Ok((lists.digest(), Arc::new(lists))));
+        }
+    }
+
+    #[test]
+    fn thousands_of_addresses_fit_into_a_datagram() {
+        let four = |number: u32, apart: u32| IpAddr::from(Ipv4Addr::from_bits(0x0a00_0000 + number * apart));
+        assert!(Lists::fit_datagram(&(0..20_000).map(|number| four(number, 1)).collect()));
+        assert!(!Lists::fit_datagram(&(0..20_001).map(|number| four(number, 1)).collect()));
+        assert!(Lists::fit_datagram(&(0..5_000).map(|number| four(number, 256)).collect()));
+        let six = |number: u128| IpAddr::from(Ipv6Addr::from_bits(0xfd << 120 | number << 64));
+        assert!(Lists::fit_datagram(&(0..1_700).map(six).collect()));
+        assert!(!Lists::fit_datagram(&(0..1_800).map(six).collect()));
+        let expected = |count, apart| exceeded_limit(&(0..count).map(|at| four(at, apart)).collect());
+        assert_eq!((expected(5_000, 256), expected(5_001, 1)), (None, Some("at most 5000")));
+    }
+}

@@ -1,0 +1,107 @@
+//! Forcing a quorum: an operator makes the surviving nodes the only voters, without a majority's consent.
+//!
+//! The forced list begins a new [generation](NodeList::generation), which is later than every list that the lost nodes
+//! can have committed. They stay in it as non-voters. One that returns adopts it like any later list, releases
+//! everything, and is promoted like a new node. Only a majority of them that reaches no survivor can still serve.
+
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::time::Instant;
+
+use super::Membership;
+use super::adoption::Adoption;
+use crate::message::{Message, Term};
+use crate::node_list::{GENERATION_SHIFT, Identity, ListVersion, NodeList};
+use crate::{Effect, Leases, Member, Plant};
+
+/// The latest time of day that counts, in 2097. A clock that is further ahead leaves room for later generations.
+const SECONDS_MAX: u64 = 0xf000_0000;
+
+/// Why a quorum is not to be forced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Refusal {
+    /// This node reaches a majority of the voters.
+    HasMajority,
+    /// It reaches a majority, or a lease holder, of a list that was forced.
+    AlreadyForced,
+    /// Another node has a lease: the one with this address, if that is known.
+    ServedElsewhere(Option<IpAddr>),
+    /// The cluster has removed this node.
+    Removed,
+}
+
+impl Membership {
+    /// Why a quorum is not to be forced now; `None` if, as far as this node can tell, no node has one.
+    #[doc(hidden, alias = "internal")]
+    pub fn force_refusal(&self, now: Instant, leases: &Leases) -> Option<Refusal> {
+        let has_majority = leases.lease_end().is_some() || self.hears_own_majority(now);
+        let leased = self.peers.keys().find_map(|node| {
+            self.peer(now, *node).filter(|peer| peer.leased).map(|peer| (*node, peer.list == self.name))
+        });
+        let is_served = has_majority || leased.is_some_and(|(_, same_list)| same_list);
+        match leased {
+            _ if self.is_removed() => Some(Refusal::Removed),
+            _ if is_served && self.list.is_forced() => Some(Refusal::AlreadyForced),
+            _ if has_majority => Some(Refusal::HasMajority),
+            Some((node, _)) => Some(Refusal::ServedElsewhere(Some(node))),
+            None => leases.defers_to_foreign_list(now).then_some(Refusal::ServedElsewhere(None)),
+        }
+    }
+
+    /// Switches to a list whose only voters are this node and the voters that it exchanges heartbeats with. The start-up
+    /// silence begins again, and outlasts any lease of the earlier list. The list need not be stored to be used.
+    #[doc(hidden, alias = "internal")]
+    pub fn force(&mut self, now: Instant, unix_seconds: u64, leases: &mut Leases, out: &mut Vec<Effect>) {
+        // A node without a committed list follows only a leader with a lease, so it gets its vote afterwards.
+        let follows = |node: IpAddr| {
+            !self.is_unconfirmed()
+                && self.peer(now, node).is_some_and(|peer| peer.list == self.name && peer.hears_me)
+        };
+        let mut list = self.list.clone();
+        list.force(|entry| entry.address == self.me || entry.votes && follows(entry.address));
+        let latest = self.list.made.term.max(self.promised.term).max(leases.term());
+        let number = first_term(latest.number, unix_seconds, leases.me);
+        list.made =
+            ListVersion { term: Term { number, leader: leases.me, life: leases.incarnation }, number: 0 };
+        list.identity = list.identity.or_else(|| Some(Identity::of_first(&list)));
+        self.activate(now, list, Adoption::First, leases, out);
+    }
+
+    /// Whether a force lies between this node's list and `list`, so that leases of the one mean nothing under the other.
+    pub(super) fn is_other_generation(&self, list: &NodeList) -> bool {
+        !self.is_unconfirmed() && list.generation() != self.list.generation()
+    }
+
+    /// Whether a planted bug drops a host's message.
+    pub(super) fn ignores(&self, now: Instant, host: IpAddr, message: &Message, leases: &Leases) -> bool {
+        let own = self.list.generation();
+        leases.plants.has(Plant::ForcedListIsIgnored)
+            && (self.peer(now, host).is_some_and(|peer| peer.generation > own)
+                || matches!(message, Message::Nodes { list, .. } if list.generation() > own))
+    }
+}
+
+/// The first term of a new generation. Its upper half is the time of day, so that the latest force prevails even over one
+/// that this node has never learnt of. The node's number tells apart two in the same second.
+fn first_term(latest: u64, unix_seconds: u64, node: Member) -> u64 {
+    let seconds = unix_seconds.min(SECONDS_MAX).max((latest >> 32) + 1);
+    seconds.saturating_mul(1 << 32) | u64::from(node.0 % 256) << GENERATION_SHIFT
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_generation_is_later_than_the_last_whatever_the_clock_says() {
+        let first = first_term(917, 1_800_000_000, Member(2));
+        assert!(first_term(0, 1_800_000_001, Member(0)) > first + 917);
+        assert_ne!(first_term(0, 1_800_000_000, Member(1)) >> GENERATION_SHIFT, first >> GENERATION_SHIFT);
+        for clock in [0, 1_800_000_000, u64::MAX] {
+            let second = first_term(first + 5, clock, Member(0));
+            assert!(second >> GENERATION_SHIFT > first >> GENERATION_SHIFT);
+            assert!(first_term(second, clock, Member(0)) > second);
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! When the two nodes of a pair meet again, both may be serving. The one that has the clients should keep them.
+
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::time::{Duration, Instant};
+
+use super::message::{Addresses, Report};
+use super::relative::Shift;
+use super::{Effect, Leases, Member, Plant};
+
+/// What a node of a pair knows of its contact with the other.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Pair {
+    /// Whether a report of the partner has arrived since this node started.
+    has_met: bool,
+    /// When the partner's messages last began to arrive after a silence.
+    resumed_at: Option<Instant>,
+    /// While both nodes hold some addresses: those that the partner has held since before they lost each other.
+    senior: Addresses,
+    /// The grant length in the partner's last heartbeat.
+    pub(super) partner_requests: Duration,
+}
+
+impl Leases {
+    /// Whether the partner keeps an address that both nodes hold, because it has served it since before the split.
+    #[doc(hidden, alias = "internal")]
+    pub fn partner_keeps(&self, address: IpAddr) -> bool {
+        self.pair.senior.contains(&address)
+    }
+
+    /// Whether a partner whose incarnation was revoked may go on with it. It has held its lease throughout, since in a
+    /// pair it needs no grant, and a revocation would end its clients' connections.
+    pub(super) fn spares_partner(&self, is_excluded: bool) -> bool {
+        self.voters.one_suffices() && !is_excluded && !self.plants.has(Plant::PairLeaderKeepsAll)
+    }
+
+    /// Compares a granted report of the partner with the last one. `was_live`: the grant for that one had not expired.
+    pub(super) fn compare_claims(&mut self, partner: Member, was_live: bool, report: &Report) {
+        let is_contested = || self.holdings.overlaps(&report.lists().holds);
+        if was_live && self.pair.senior.is_empty() {
+            return;
+        }
+        match self.report_of(partner).filter(|last| last.life == report.life && is_contested()) {
+            None => self.pair.senior.clear(),
+            Some(last) if !was_live && self.pair.senior.is_empty() => {
+                self.pair.senior = last.lists().holds.clone();
+            }
+            Some(_) => {}
+        }
+    }
+
+    /// Whether a later heartbeat than this one has a running grant. A stream delivers what was sent during a partition long
+    /// after datagrams have begun to pass again.
+    pub(super) fn is_overtaken(&self, now: Instant, partner: Member, heartbeat: (u64, u64)) -> bool {
+        self.grants.is_active(now, partner)
+            && heartbeat < (self.grants.incarnation(partner), self.grants.number(partner))
+            && !self.plants.has(Plant::PairYieldsToStaleHeartbeat)
+    }
+
+    /// Releases all addresses if the partner holds some of them too and has the better claim. `number` is that of its
+    /// heartbeat; `deaf_leader` means that it leads and does not hear this node.
+    pub(super) fn resolve_pair_conflict(
+        &mut self,
+        now: Instant,
+        (number, report): (u64, &Report),
+        deaf_leader: bool,
+        out: &mut Vec<Effect>,
+    ) {
+        let planted = self.plants.has(Plant::BootingPartnerStays);
+        // Heartbeats are numbered from the start: the partner was serving when this node came up without hearing it.
+        let came_later = !core::mem::replace(&mut self.pair.has_met, true)
+            && number > self.heartbeats.number()
+            && !planted;
+        // An asymmetric partition: the leader serves everything and cannot be told otherwise. Right after a silence it
+        // has merely not heard this node yet.
+        let is_one_way = deaf_leader
+            && (planted || self.pair.resumed_at.is_none_or(|at| now.since(at) >= self.timing.lease));
+        if (came_later || is_one_way) && self.lease.is_held() && self.holdings.overlaps(&report.lists().holds)
+        {
+            self.start_incarnation(out);
+            self.heartbeats.send_at(now);
+        }
+    }
+
+    /// A leader that has placed the addresses without its partner must not take them from it before it has placed again.
+    pub(super) fn partner_reported(&mut self, partner: Member) {
+        if let Some(leader) =
+            self.election.as_leader_mut().filter(|leader| leader.unreachable().contains(&partner))
+        {
+            leader.clear_goal();
+            self.offers_changed += 1;
+        }
+    }
+}
+
+impl Pair {
+    pub(super) const fn contact_resumed(&mut self, now: Instant) {
+        self.resumed_at = Some(now);
+    }
+
+    /// For the model checker: see [`relative`](super::relative).
+    pub(super) fn shift(&mut self, shift: &Shift) {
+        self.resumed_at = self.resumed_at.filter(|at| shift.is_within(shift.lease, *at));
+        self.resumed_at.iter_mut().for_each(|at| shift.moment(at));
+    }
+}

@@ -1,0 +1,153 @@
+//! Deliberate bugs, each of which the tests must find.
+
+use standin_base::plants::plants;
+
+/// Which bug is planted, if any.
+pub type Plants = standin_base::plants::Plants<Plant>;
+
+plants! {
+    /// A lease counts from when the grant arrived.
+    CountsFromAnswer "lease-counts-from-answer",
+    /// A grant covers neither clock drift nor the fence.
+    NoMargin "lease-without-margin",
+    /// A majority of the live voters is a quorum.
+    LivingMajority "majority-of-the-living",
+    /// A node skips its start-up silence.
+    NewcomerSpeaks "newcomer-speaks",
+    /// A late grant revives an expired lease. Kept addresses answer again without a new assignment.
+    LeaseRevives "lease-revives",
+    /// A node keeps granting to a node whose expiry it has confirmed.
+    VoucherAnswers "voucher-answers",
+    /// A new leader assigns addresses before all voters have reported.
+    GivesUnheard "gives-unheard",
+    /// An assignment that arrives before the lease is kept for later.
+    EarlyOrderKept "early-order-kept",
+    /// A stale assignment is accepted.
+    LateOrderObeyed "late-order-obeyed",
+    /// The fence's deadline includes the time that fencing itself takes.
+    GuardWaits "guard-waits",
+    /// Two voters are added or removed in one step.
+    TwoVotersAtOnce "two-voters-at-once",
+    /// A node grants to a peer that does not receive its messages.
+    OneWayCounts "one-way-counts",
+    /// A starting node takes its voters from the configuration instead of the stored list.
+    FileCounts "file-counts-at-a-start",
+    /// The leader never excludes a node that blocks it.
+    WaitsForEver "waits-for-ever",
+    /// The two-node rule applies to any two voters, and old votes go before new ones come.
+    AnyTwoVotersAreAPair "any-two-voters-are-a-pair",
+    /// A list is acknowledged although it could not be stored.
+    FailedWriteIsAcknowledged "failed-write-is-acknowledged",
+    /// A request for a short grant cuts a longer one short.
+    GrantShrinks "grant-shrinks",
+    /// The leader's configuration changes the list without a majority's.
+    OneFileSuffices "one-file-suffices",
+    /// The versions of different clusters' lists are compared.
+    NoClusterIdentity "no-cluster-identity",
+    /// A proposal is stored like a committed list, and is made although its voters are down.
+    ProposalCountsAtAStart "proposal-counts-at-a-start",
+    /// A node of a pair ignores that its partner knows a later incarnation of it.
+    PairKeepsItsIncarnation "pair-keeps-its-incarnation",
+    /// A message that needs IP fragments is not sent by TCP too.
+    LongMessagesByUdpOnly "long-messages-by-udp-only",
+    /// A node of a pair that has started without hearing its partner keeps the addresses when they meet.
+    BootingPartnerStays "booting-partner-stays",
+    /// A node that stops releases all addresses first, even those that no other can take.
+    StopReleasesAtOnce "stop-releases-at-once",
+    /// A node gets its vote during its start-up silence.
+    SilentNodeGetsAVote "silent-node-gets-a-vote",
+    /// A manual move pins only the address that it names, so an earlier move of its group wins.
+    FirstMoveOfAGroupWins "first-move-of-a-group-wins",
+    /// The clocks of other nodes are not compared with the own.
+    ClocksAreNotCompared "clocks-are-not-compared",
+    /// A node goes on serving when a node of an older cluster tells it to stop.
+    RivalIgnoresTheVerdict "rival-ignores-the-verdict",
+    /// A node without a list waits for heartbeats of nodes that have been removed, and send none.
+    RemovedNodesAreNotHeard "removed-nodes-are-not-heard",
+    /// The leader of a pair excludes a silent partner until its lease expires, which it never does once that is back.
+    PartnerStaysExcluded "partner-stays-excluded",
+    /// A node uses a serial before a majority knows it.
+    SerialIsUsedUnconfirmed "serial-is-used-unconfirmed",
+    /// A node that starts continues at its stored serial, although it may have known later ones.
+    SerialReserveIsReused "serial-reserve-is-reused",
+    /// A node of a pair that starts alone skips none of the serials that its partner may have used.
+    AbsentPartnerSkipsNoSerials "absent-partner-skips-no-serials",
+    /// A node keeps the packet fence's short grants although that fence has failed.
+    FailedFenceIsTrusted "failed-fence-is-trusted",
+    /// A node keeps an address whose announcements its own kernel drops.
+    UnannouncedAddressIsKept "unannounced-address-is-kept",
+    /// Lease messages that arrive on an additional heartbeat path are ignored.
+    FirstPathOnly "first-path-only",
+    /// When a split pair meets again the leader keeps every address, whoever served it before.
+    PairLeaderKeepsAll "pair-leader-keeps-all",
+    /// The hook `node-lost` runs as soon as a peer is silent, without a majority's confirmation.
+    SilenceCountsAsLoss "silence-counts-as-loss",
+    /// The hook `node-lost` runs for a node that was stopped gracefully.
+    StopCountsAsLoss "stop-counts-as-loss",
+    /// A node keeps an address whose routes fail, or whose interface clients cannot reach.
+    UnreachableAddressIsKept "unreachable-address-is-kept",
+    /// A peer whose stream opens is not sent the client connections that exist already.
+    LatePeerGetsNoConnections "late-peer-gets-no-connections",
+    /// A node keeps offering an address that it holds, although a check that this requires is down.
+    HolderIgnoresItsChecks "holder-ignores-its-checks",
+    /// A node reports the checks of addresses as up, so that only priorities rank it.
+    WeightsAreIgnored "weights-are-ignored",
+    /// A node whose check fails gives its addresses up during a pause.
+    PausedHolderObeysChecks "paused-holder-obeys-checks",
+    /// A node that has missed a `resume` pauses the cluster again when it returns.
+    ReturningNodeRevivesPause "returning-node-revives-pause",
+    /// A persistent drain is stored, but the next daemon does not start drained.
+    StoredDrainIsIgnored "stored-drain-is-ignored",
+    /// A node without a list gives its vote to a list that a running node has superseded.
+    OutdatedListIsRevived "outdated-list-is-revived",
+    /// A node joins another cluster only if that has the configured nodes, although no cluster has a majority.
+    StuckListsWait "stuck-lists-wait",
+    /// A removed node sends nothing, although its configuration names it.
+    RemovedNodeIsSilent "removed-node-is-silent",
+    /// A node ignores the heartbeats of one that has another fence: in a pair too, and although it leads.
+    OtherFenceIsIgnored "other-fence-is-ignored",
+    /// A peer's outdated report that it holds an address is recorded as a move.
+    OutdatedReportIsAMove "outdated-report-is-a-move",
+    /// After a peer's quick reboot, a command is the first thing to be written to its old stream.
+    HalfOpenStreamIsKept "half-open-stream-is-kept",
+    /// A daemon exits if its own IPv6 address is still tentative.
+    TentativeAddressIsFatal "tentative-address-is-fatal",
+    /// After a start with an earlier time of day, a node continues right after the incarnation that a peer knows.
+    IncarnationIsReused "incarnation-is-reused",
+    /// An address counts as served once `take` has succeeded.
+    TakeCountsAsVerified "take-counts-as-verified",
+    /// A running `take` is not killed when its address is lost.
+    TakeOutlivesLease "take-outlives-lease",
+    /// A call that is throttled or times out counts as a "no".
+    UnknownCountsAsRefusal "unknown-counts-as-refusal",
+    /// A claim is not verified again, so a late call is never repaired.
+    ClaimIsVerifiedOnce "claim-is-verified-once",
+    /// A node keeps an address that the provider refuses to route to it.
+    RefusedClaimIsKept "refused-claim-is-kept",
+    /// Every call of a claim starts as soon as it is due.
+    ClaimsAreUnbounded "claims-are-unbounded",
+    /// A node ignores the nodes whose quorum was forced without it.
+    ForcedListIsIgnored "forced-list-is-ignored",
+    /// A quorum is forced although another host answers for an address.
+    ForceIgnoresHolders "force-ignores-holders",
+    /// The guard sends the death notice before it has silenced the addresses.
+    NoticeBeforeFence "notice-before-fence",
+    /// A node that restarts with a shorter timing does not wait out the long grants that it has given.
+    LongGrantsAreForgotten "long-grants-are-forgotten",
+    /// The leader excludes a node although no majority is left to confirm the end of its lease.
+    NeededNodeIsExcluded "needed-node-is-excluded",
+    /// The candidate of the latest term counts as its leader, even while it still campaigns.
+    CandidateCountsAsLeader "candidate-counts-as-leader",
+    /// A leader that has missed a node's restart gives the new daemon the addresses that it planned for the old one.
+    PlacementOutlivesRestart "placement-outlives-restart",
+    /// An expiry query that has overtaken a death notice is repeated only after the usual interval.
+    EarlyQueryWaits "early-query-waits",
+    /// A node keeps an uncommitted first list that half of its voters have abandoned.
+    AbandonedListIsKept "abandoned-list-is-kept",
+    /// A removed node prefers its superseded list to that of a cluster which needs its vote.
+    RemovedNodeKeepsItsList "removed-node-keeps-its-list",
+    /// A node of a pair yields to a delayed heartbeat from a partition that has healed.
+    PairYieldsToStaleHeartbeat "pair-yields-to-stale-heartbeat",
+    /// A node without a list withholds its vote from a list whose other voters its configuration does not name.
+    UnnamedVotersAreIgnored "unnamed-voters-are-ignored",
+}

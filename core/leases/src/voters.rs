@@ -1,0 +1,161 @@
+//! The voters, and how a running node switches to another set of them.
+
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+
+use standin_base::time::Instant;
+
+use super::grants::Grants;
+use super::peers::Peers;
+use super::relative::Shift;
+use super::timing::with_drift;
+use super::{Effect, Leases, Member, Plant};
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Voters {
+    /// In ascending order.
+    all: Vec<Member>,
+    /// Whether either of exactly two voters is a quorum.
+    two_node_rule: bool,
+    /// Whether that rule is suspended, because two voters are only a stage of a change.
+    suspended: bool,
+    /// Whether leases granted by an earlier set have to be waited out.
+    changed: bool,
+    /// When a quorum of this set first renewed this node's lease.
+    active_since: Option<Instant>,
+}
+
+impl Leases {
+    /// The voters, in ascending order. Nodes accept each other's messages only if their lists are equal.
+    #[must_use]
+    pub fn voters(&self) -> &[Member] {
+        &self.voters.all
+    }
+
+    /// The voters other than this node.
+    pub fn others(&self) -> impl Iterator<Item = Member> {
+        self.voters.all.iter().copied().filter(|voter| *voter != self.me)
+    }
+
+    /// Takes one step towards `wanted`, for clusters without a [`Membership`](super::membership::Membership). Returns
+    /// whether the voters changed.
+    ///
+    /// A step adds or removes one voter, so that old and new majorities intersect. The next step waits until all leases
+    /// granted by the old set have expired.
+    pub fn step_voters(&mut self, now: Instant, wanted: &BTreeSet<Member>) -> bool {
+        let differs = |member: &Member| self.voters.contains(*member) != wanted.contains(member);
+        let Some(step) = self.voters.all.iter().chain(wanted).copied().filter(differs).min() else {
+            return false;
+        };
+        if !self.lease.is_held() {
+            // No majority shares this node's list, so it adopts the new one as if it had just started.
+            self.voters = Voters::new(wanted.clone(), self.voters.two_node_rule);
+            self.quarantine.restart(now);
+            let mut released = Vec::new();
+            self.start_incarnation(&mut released);
+            assert!(released.is_empty(), "no address is served without a lease");
+            return true;
+        }
+        if !self.voters_are_settled(now) || step == self.me {
+            return false;
+        }
+        let mut voters = self.voters.all.clone();
+        match voters.binary_search(&step) {
+            _ if self.plants.has(Plant::TwoVotersAtOnce) => voters = wanted.iter().copied().collect(),
+            Ok(at) => drop(voters.remove(at)),
+            Err(at) => voters.insert(at, step),
+        }
+        self.switch_voters(now, voters);
+        self.voters.changed = true;
+        true
+    }
+
+    /// Adopts this node's number and the voters from a committed list. With `renumbered`, numbers now stand for other
+    /// nodes, so this node forgets its peers and starts over.
+    pub(super) fn adopt_voters(
+        &mut self,
+        now: Instant,
+        (me, voters): (Member, Vec<Member>),
+        renumbered: bool,
+        out: &mut Vec<Effect>,
+    ) {
+        if renumbered {
+            self.resign(out);
+            self.start_incarnation(out);
+            self.holdings.release_kept(out);
+            (self.me, self.peers, self.grants) = (me, Peers::default(), Grants::default());
+            self.election.forget_terms();
+            self.quarantine.restart(now);
+        }
+        let is_removed = |voter: &Member| voters.binary_search(voter).is_err();
+        self.voters.changed =
+            !renumbered && (self.voters_are_changing(now) || self.voters.all.iter().any(is_removed));
+        self.switch_voters(now, voters);
+    }
+
+    /// Whether all leases granted by an earlier set of voters have expired.
+    pub(super) fn voters_are_settled(&self, now: Instant) -> bool {
+        self.voters.active_since.is_some_and(|at| now >= at + with_drift(self.longest_grant()))
+    }
+
+    /// Whether a removed voter may still have a lease.
+    pub(super) fn voters_are_changing(&self, now: Instant) -> bool {
+        self.voters.changed && !self.voters_are_settled(now)
+    }
+
+    /// The current lease keeps its end, but only the new voters can renew it.
+    fn switch_voters(&mut self, now: Instant, voters: Vec<Member>) {
+        let end = self.lease_end().map(|end| end.min(now + self.timing.lease));
+        (self.voters.all, self.voters.active_since) = (voters, None);
+        self.lease.carry_over(end);
+        self.election.discard_tallies();
+        self.heartbeats.send_at(now);
+    }
+}
+
+impl Voters {
+    pub(super) fn new(all: BTreeSet<Member>, two_node_rule: bool) -> Self {
+        Self {
+            all: all.into_iter().collect(),
+            two_node_rule,
+            suspended: false,
+            changed: false,
+            active_since: None,
+        }
+    }
+
+    pub(super) fn all(&self) -> &[Member] {
+        &self.all
+    }
+
+    pub(super) fn contains(&self, member: Member) -> bool {
+        self.all.contains(&member)
+    }
+
+    /// How many voters make a quorum.
+    pub(super) const fn quorum(&self) -> usize {
+        let count = self.all.len();
+        if self.two_node_rule && !self.suspended && count == 2 { 1 } else { count / 2 + 1 }
+    }
+
+    /// Sets whether two voters are a pair, if the two-node rule is enabled.
+    pub(super) const fn set_pair(&mut self, is_pair: bool) {
+        self.suspended = !is_pair;
+    }
+
+    /// Whether a single node is a quorum.
+    pub(super) const fn one_suffices(&self) -> bool {
+        self.quorum() == 1
+    }
+
+    /// A quorum of these voters has renewed this node's lease.
+    pub(super) fn renewed(&mut self, now: Instant) {
+        self.active_since.get_or_insert(now);
+    }
+
+    /// For the model checker: see [`relative`](super::relative).
+    pub(super) fn shift(&mut self, shift: &Shift) {
+        self.active_since.iter_mut().for_each(|at| shift.moment(at));
+    }
+}

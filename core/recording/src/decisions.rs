@@ -1,0 +1,166 @@
+//! Decisions as they are recorded: for each its kind, and a digest of all of it that is not redacted text.
+//!
+//! The decisions on one input are its effects, then its datagrams, then the end of the lease with the next deadline.
+
+use std::net::{IpAddr, SocketAddr};
+
+use standin_base::machine::{Datagram, Effect, Endpoint, Noticed as _};
+use standin_cluster::{Job, Notice, Redactor, Response};
+
+use crate::player::Recordable;
+use crate::record::checksum;
+
+/// A kind, and 32 bits of the digest.
+const SIZE: usize = 5;
+
+/// The first byte of a decision.
+#[derive(Clone, Copy)]
+enum Kind {
+    Listen,
+    Unlisten,
+    Dial,
+    Send,
+    Close,
+    Start,
+    Cancel,
+    Notice,
+    Exit,
+    Datagram,
+    Times,
+}
+
+/// In the order of [`Kind`].
+const KIND_NAMES: [&str; 11] = [
+    "open a port",
+    "close a port",
+    "open a connection",
+    "send on a connection",
+    "close a connection",
+    "start a job",
+    "cancel a job",
+    "log",
+    "exit",
+    "send a datagram",
+    "wait, with the lease's end and the next deadline",
+];
+
+/// Replaces `out` by the decisions on one input.
+pub fn encode<M: Recordable>(machine: &M, effects: &[Effect<M>], datagrams: &[Datagram], out: &mut Vec<u8>) {
+    out.clear();
+    let mut put = |kind: Kind, Digest(sum): Digest| {
+        out.push(kind as u8);
+        out.extend_from_slice(&((sum >> 32) as u32).to_le_bytes());
+    };
+    let new = Digest::default();
+    for effect in effects {
+        match effect {
+            Effect::Listen { port, on: Endpoint::Tcp(on) } => {
+                put(Kind::Listen, new.add(port.0.into()).socket(*on));
+            }
+            Effect::Listen { port, on: Endpoint::Unix(_) } => put(Kind::Listen, new.add(port.0.into())),
+            Effect::Unlisten { port } => put(Kind::Unlisten, new.add(port.0.into())),
+            Effect::Dial { link, from, to } => {
+                put(Kind::Dial, from.map_or(new, |from| new.address(from)).add(link.0).socket(*to));
+            }
+            Effect::Send { link, bytes } => {
+                put(Kind::Send, new.add(link.0).bytes(Redactor::unaffected(bytes)));
+            }
+            Effect::Close { link, how } => put(Kind::Close, new.add(link.0).add(*how as u64)),
+            Effect::Start { job, what } => put(Kind::Start, new.add(job.0).job(what)),
+            Effect::Cancel { job } => put(Kind::Cancel, new.add(job.0)),
+            Effect::Notice(notice) => put(Kind::Notice, new.notice(notice)),
+            Effect::Exit { status } => put(Kind::Exit, new.add((*status).into())),
+        }
+    }
+    datagrams.iter().for_each(|one| put(Kind::Datagram, new.socket(one.peer).bytes(&one.bytes)));
+    let cluster = machine.as_ref();
+    let (lease, deadline) = (cluster.lease_end(), machine.next_deadline());
+    let times = new.add(lease.map_or(0, |end| end.0)).add(deadline.map_or(0, |next| next.at.0));
+    put(Kind::Times, times.add(cluster.blocked_addresses().len() as u64));
+}
+
+/// How many decisions these are.
+#[must_use]
+pub const fn count(encoded: &[u8]) -> usize {
+    encoded.len() / SIZE
+}
+
+/// The position of the first decision that differs.
+#[must_use]
+pub fn first_difference(one: &[u8], other: &[u8]) -> Option<usize> {
+    (one != other)
+        .then(|| one.chunks(SIZE).zip(other.chunks(SIZE)).take_while(|(one, other)| one == other).count())
+}
+
+/// What is known of the decision at a position.
+#[must_use]
+pub fn describe(encoded: &[u8], position: usize) -> String {
+    let Some(&[kind, a, b, c, d]) = encoded.chunks(SIZE).nth(position) else { return "nothing".into() };
+    let event = Notice::KINDS.get(usize::from(a)).filter(|_| kind == Kind::Notice as u8);
+    let (name, digest) =
+        (KIND_NAMES.get(usize::from(kind)).unwrap_or(&"unknown"), u32::from_le_bytes([a, b, c, d]));
+    format!("{name}{} (digest {digest:08x})", event.map(|event| format!(" {event}")).unwrap_or_default())
+}
+
+/// Its upper half is recorded.
+#[derive(Clone, Copy, Default)]
+struct Digest(u64);
+
+impl Digest {
+    const fn add(self, word: u64) -> Self {
+        Self((self.0.rotate_left(29) ^ word).wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15))
+    }
+
+    fn bytes(self, bytes: &[u8]) -> Self {
+        self.add(checksum(bytes).into())
+    }
+
+    fn address(self, address: IpAddr) -> Self {
+        match address {
+            IpAddr::V4(address) => self.add(address.to_bits().into()),
+            IpAddr::V6(address) => self.bytes(&address.octets()),
+        }
+    }
+
+    fn socket(self, at: SocketAddr) -> Self {
+        self.address(at.ip()).add(at.port().into())
+    }
+
+    /// The lowest byte that is recorded is the notice's kind.
+    fn notice(mut self, notice: &Notice) -> Self {
+        notice.words(&mut |word| self = self.add(word));
+        Self(self.0 & !(0xff << 32) | (notice.kind() as u64 & 0xff) << 32)
+    }
+
+    /// A reason may quote the output of a check.
+    fn environment(self, variables: &[(String, String)]) -> Self {
+        let compared = variables.iter().filter(|(name, _)| !name.ends_with("REASON"));
+        compared.fold(self, |sum, (name, value)| sum.bytes(name.as_bytes()).bytes(value.as_bytes()))
+    }
+
+    #[expect(clippy::wildcard_enum_match_arm, reason = "most jobs hold no text of commands")]
+    fn job(self, job: &Job) -> Self {
+        match job {
+            Job::Check { name, timeout, .. } => self.add(1).bytes(name.as_bytes()).add(timeout.0),
+            Job::Hook { name, environment, timeout, .. } => {
+                self.add(2).bytes(name.as_bytes()).environment(environment).add(timeout.0)
+            }
+            Job::Claim { address, action, environment, timeout, .. } => {
+                self.add(3).address(*address).add(*action as u64).environment(environment).add(timeout.0)
+            }
+            Job::RecordMoves(moves) => moves.iter().fold(self.add(4), |sum, one| {
+                let nodes = [one.from_address, one.to_address].into_iter().flatten();
+                let sum = nodes.fold(sum.address(one.address), Self::address).bytes(one.cause.as_bytes());
+                sum.add(one.downtime.map_or(0, |time| time.0))
+            }),
+            Job::Respond(id, response) => {
+                self.add(5).add(id.0).add(matches!(response, Response::Refused { .. }).into())
+            }
+            Job::Relayed { from, .. } => self.add(6).address(*from),
+            Job::Tickle { connections, .. } => {
+                connections.iter().fold(self.add(7), |sum, one| sum.socket(one.client))
+            }
+            other => self.bytes(&serde_json::to_vec(other).unwrap_or_default()),
+        }
+    }
+}

@@ -1,0 +1,291 @@
+//! Carries out actions, and undoes them all.
+
+use std::sync::Arc;
+
+use standin_cluster::{Cluster, Fact, Maintenance, Order, Request, RequestId};
+use standin_sim_engine::kit_helpers::{able, hosts};
+use standin_sim_engine::world::fault::{Fault, Target};
+use standin_sim_engine::world::ids::HostId;
+use standin_sim_engine::world::scripts::ScriptFault;
+use standin_sim_engine::world::time::Moment;
+use standin_sim_engine::world::{News, World};
+
+use super::host::{self, Faults, NODE_LIST};
+use super::settings::Layout;
+use super::verbs::{Action, Edit, Verb, Whom};
+use super::{clients, options, provider};
+
+pub(super) fn act(layout: &Layout, world: &mut World<Cluster>, action: &Action) {
+    for verb in &action.0 {
+        for host in targets(world, verb) {
+            act_on(layout, world, host, verb);
+        }
+    }
+}
+
+/// The hosts that a verb is done to.
+fn targets(world: &World<Cluster>, verb: &Verb) -> Vec<HostId> {
+    match verb {
+        Verb::Drain { whom, .. }
+        | Verb::DrainPersistently { whom, .. }
+        | Verb::Undrain { whom, .. }
+        | Verb::Stop(whom)
+        | Verb::RestartGracefully(whom) => match whom {
+            Whom::Leader => host::leaders(world).take(1).collect(),
+            Whom::Hosts(who) => hosts(world, *who),
+        },
+        Verb::Move { to: host, .. }
+        | Verb::PauseMoves(host, _)
+        | Verb::ResumeMoves(host)
+        | Verb::Connection(host, ..)
+        | Verb::PointProvider(_, host)
+        | Verb::ListConnections(host, _)
+        | Verb::CopyNodeList(_, host) => {
+            vec![*host]
+        }
+        Verb::ClientsConnect(address, ..) | Verb::ClientsClose(address, _) => {
+            world.members().filter(|host| world.host(*host).answers_for(*address)).take(1).collect()
+        }
+        Verb::Restart(who)
+        | Verb::StartDrained(who, _)
+        | Verb::Edit(who, _)
+        | Verb::Reconfigure(who, _)
+        | Verb::Reload(who)
+        | Verb::Sighup(who)
+        | Verb::DeleteNodeList(who)
+        | Verb::SaveNodeList(who)
+        | Verb::RestoreNodeList(who)
+        | Verb::Status(who)
+        | Verb::ForceQuorum(who, _)
+        | Verb::Check(who, ..)
+        | Verb::Hook(who, ..)
+        | Verb::Service(who, ..)
+        | Verb::HangService(who, _)
+        | Verb::Routes(who, _)
+        | Verb::FlushRoutes(who)
+        | Verb::Provider(who, _)
+        | Verb::KillGuard(who)
+        | Verb::Log(who, _)
+        | Verb::Fence(who, _)
+        | Verb::Announcements(who, _)
+        | Verb::Uplink(who, _)
+        | Verb::Udp(who, _) => hosts(world, *who),
+    }
+}
+
+fn act_on(layout: &Layout, world: &mut World<Cluster>, host: HostId, verb: &Verb) {
+    // A request names the host by its number at the daemon that is asked.
+    let about = |world: &mut World<Cluster>, on: HostId, request: &dyn Fn(u32) -> Request| {
+        if let Some(node) = host::number_at(world, on, layout.address(host)) {
+            ask(world, on, request(node));
+        }
+    };
+    match verb {
+        &Verb::Drain { state, seconds, force, on, .. } => {
+            about(world, on.unwrap_or(host), &|node| Request::Drain { node, state, seconds, force });
+        }
+        &Verb::DrainPersistently { force, on, .. } => {
+            about(world, on.unwrap_or(host), &|node| Request::DrainPersistently { node, force });
+        }
+        &Verb::PauseMoves(_, seconds) => ask(world, host, Request::Pause { seconds }),
+        Verb::ResumeMoves(_) => ask(world, host, Request::Resume),
+        &Verb::Undrain { state, on, .. } => {
+            about(world, on.unwrap_or(host), &|node| Request::Undrain { node, state });
+        }
+        &Verb::Move { address, on, .. } => {
+            let on = on.or_else(|| world.members().find(|host| able(world, *host))).unwrap_or(host);
+            about(world, on, &|node| Request::Move { address, node });
+        }
+        Verb::Stop(_) => {
+            world.restart_after_exit(host, false);
+            world.order(host, Order::Stop);
+        }
+        Verb::RestartGracefully(_) => world.restart_by(host, Order::Stop),
+        Verb::Restart(_) => world.inject(&Fault::Restart(Target::One(host))),
+        Verb::StartDrained(_, drained) => host::files_mut(world, host).drained = *drained,
+        Verb::Edit(_, change) => edit(layout, world, host, change),
+        Verb::Reconfigure(_, change) => {
+            edit(layout, world, host, change);
+            ask(world, host, Request::Reload);
+        }
+        Verb::Reload(_) => ask(world, host, Request::Reload),
+        Verb::Sighup(_) => world.order(host, Order::Reload),
+        Verb::DeleteNodeList(_) => replace_node_list(world, host, None),
+        Verb::CopyNodeList(from, _) => replace_node_list(world, host, node_list(world, *from)),
+        Verb::SaveNodeList(_) => host::files_mut(world, host).saved_list = node_list(world, host),
+        Verb::RestoreNodeList(_) => {
+            replace_node_list(world, host, host::files(world, host).saved_list.clone());
+        }
+        Verb::Status(_) => ask(world, host, Request::Status),
+        &Verb::ForceQuorum(_, no_probe) => {
+            ask(world, host, Request::ForceQuorum { dry_run: false, no_probe });
+        }
+        Verb::Connection(_, connection, true) => ask(world, host, Request::AddConnection(*connection)),
+        Verb::Connection(_, connection, false) => ask(world, host, Request::RemoveConnection(*connection)),
+        &Verb::ListConnections(_, address) => ask(world, host, Request::Connections { address }),
+        &Verb::ClientsConnect(address, count, unlisted) => {
+            clients::connect(world, host, address, count, unlisted);
+        }
+        &Verb::ClientsClose(address, count) => clients::close(world, host, address, count),
+        Verb::Check(_, name, fault) | Verb::Hook(_, name, fault) => {
+            let Faults { checks, hooks, .. } = host::faults_mut(world, host);
+            let all = if matches!(verb, Verb::Check(..)) { checks } else { hooks };
+            all.remove(name);
+            all.extend(fault.map(|fault| (name.clone(), fault)));
+        }
+        Verb::Service(_, name, runs) => service(world, host, name, *runs),
+        Verb::HangService(_, name) => hang_service(world, host, name),
+        Verb::Routes(_, accepts) => host::faults_mut(world, host).refuses_routes = !accepts,
+        Verb::FlushRoutes(_) => {
+            host::activity_mut(world, host).routes.clear();
+            world.report(host, Fact::RoutesChanged);
+        }
+        Verb::Log(_, is_read) => host::faults_mut(world, host).log_stalled = !is_read,
+        Verb::Provider(_, fault) => host::faults_mut(world, host).provider = *fault,
+        Verb::PointProvider(address, _) => provider::meddle(world, *address, host),
+        Verb::KillGuard(_) => world.set_guard_killed(host, true),
+        Verb::Fence(_, works) => {
+            if world.set_fence_defeated(host, !works) {
+                world.report(host, Fact::PacketFence(host::packet_fence_state(layout, world, host)));
+            }
+        }
+        Verb::Announcements(_, pass) => host::faults_mut(world, host).drops_announcements = !pass,
+        Verb::Uplink(_, works) => {
+            if std::mem::replace(&mut host::faults_mut(world, host).lacks_uplink, !works) == *works {
+                world.report(host, host::interface_problems(layout, !works));
+            }
+        }
+        Verb::Udp(_, passes) => world.drop_datagrams(Target::One(host), !passes),
+    }
+}
+
+fn node_list(world: &World<Cluster>, host: HostId) -> Option<Vec<u8>> {
+    world.host(host).disk.read(NODE_LIST).ok().map(<[u8]>::to_vec)
+}
+
+fn replace_node_list(world: &mut World<Cluster>, host: HostId, list: Option<Vec<u8>>) {
+    if list == node_list(world, host) {
+        return;
+    }
+    if host::replaced_list(world, host).is_none() {
+        let replaced = host::stored_list(world, host).map(|list| (world.host(host).lives, list));
+        host::files_mut(world, host).replaced_list = replaced;
+    }
+    match list {
+        Some(list) => world.disk(host).edit(NODE_LIST, &list),
+        None => drop(world.disk(host).remove(NODE_LIST)),
+    }
+    host::files_mut(world, host).list_replacements += 1;
+    world.news.push(News::Changed);
+}
+
+/// Sends a request of the control protocol to a host's daemon, if it runs.
+fn ask(world: &mut World<Cluster>, host: HostId, request: Request) {
+    if able(world, host) {
+        let activity = host::activity_mut(world, host);
+        (activity.last_request, activity.response) = (activity.last_request + 1, None);
+        let id = RequestId(activity.last_request);
+        activity.unanswered.insert(id);
+        activity.requests.push((request.clone(), None));
+        world.order(host, Order::Request(id, request));
+    }
+}
+
+fn edit(layout: &Layout, world: &mut World<Cluster>, host: HostId, edit: &Edit) {
+    let (files, original) = (host::files_mut(world, host), &layout.files[host.index()]);
+    files.broken = false;
+    match edit {
+        Edit::Broken => files.broken = true,
+        Edit::Original => files.config = original.clone(),
+        Edit::Set(option, value) => {
+            let config = Arc::make_mut(&mut files.config);
+            if (*option, value.as_str()) == ("vips", "original") {
+                config.addresses.clone_from(&original.addresses);
+            } else {
+                // The value was read without knowing the hosts' own addresses, with which it may collide.
+                files.broken = options::apply(config, layout.scope(host), option, value).is_none();
+            }
+            options::digest_sections(config);
+            let addresses: Vec<_> = config.addresses.iter().map(|one| one.address).collect();
+            addresses.into_iter().for_each(|address| world.watch(address));
+        }
+    }
+    provider::follow_files(world);
+}
+
+fn service(world: &mut World<Cluster>, host: HostId, check: &str, runs: bool) {
+    let Faults { stopped, hung, checks, .. } = host::faults_mut(world, host);
+    let changed = if runs { stopped.remove(check) } else { stopped.insert(check.to_owned()) };
+    if hung.remove(check) {
+        checks.remove(check);
+    }
+    show_services_to_clients(world, host);
+    let mut checks = host::active_config(world, host).checks.iter();
+    if changed && !runs && checks.any(|one| one.name == check && one.probe.watches_process()) {
+        world.report(host, Fact::ProcessExited(check.to_owned()));
+    }
+}
+
+fn hang_service(world: &mut World<Cluster>, host: HostId, check: &str) {
+    let mut checks = host::active_config(world, host).checks.iter();
+    let times_out = checks.any(|one| one.name == check && options::awaits_an_answer(one));
+    let faults = host::faults_mut(world, host);
+    faults.hung.insert(check.to_owned());
+    faults.checks.extend(times_out.then(|| (check.to_owned(), ScriptFault::Hangs)));
+    show_services_to_clients(world, host);
+}
+
+fn show_services_to_clients(world: &mut World<Cluster>, host: HostId) {
+    let (faults, config) = (host::faults(world, host), host::active_config(world, host));
+    let failed = || faults.stopped.iter().chain(&faults.hung);
+    let is_down = failed().any(|check| !options::is_for_addresses(config, check));
+    let served = config.addresses.iter().filter(|one| failed().any(|check| options::names(one, check)));
+    let addresses: Vec<_> = served
+        .flat_map(|one| options::members_of_group(config, one.address))
+        .map(|one| one.address)
+        .collect();
+    world.set_service_down(host, is_down);
+    world.set_addresses_without_service(host, addresses);
+}
+
+/// Restores every file and undoes every fault; then all daemons reload, and are undrained and resumed.
+pub(super) fn heal(layout: &Layout, world: &mut World<Cluster>) {
+    for host in world.members() {
+        edit(layout, world, host, &Edit::Original);
+        host::files_mut(world, host).drained = false;
+        host::files_mut(world, host).drain_removed |= world.disk(host).remove(host::DRAINED);
+        act_on(layout, world, host, &Verb::Uplink(Target::One(host), true));
+        *host::faults_mut(world, host) = Faults::default();
+        world.set_service_down(host, false);
+        world.set_addresses_without_service(host, Vec::new());
+        world.set_guard_killed(host, false);
+        act_on(layout, world, host, &Verb::Fence(Target::One(host), true));
+        // It may be on its way out.
+        world.restart_after_exit(host, true);
+    }
+    provider::apply_calls(world, Moment::NEVER);
+    world.drop_datagrams(Target::All, false);
+    world.inject(&Fault::Heal);
+    let is_paused = |host: &HostId| world.host(*host).machine().is_some_and(Cluster::is_paused);
+    if let Some(host) = world.members().find(is_paused) {
+        ask(world, host, Request::Resume);
+    }
+    for host in world.members() {
+        let original = &layout.files[host.index()];
+        let options = host::status(world, host).map(|it| (it.configured_fence, it.configured_port));
+        if options.is_some_and(|options| options != (original.fence, original.port)) {
+            world.inject(&Fault::Restart(Target::One(host)));
+        }
+        // It may be in the middle of a graceful shutdown.
+        world.restart_after_exit(host, true);
+        world.order(host, Order::Reload);
+        for state in [Maintenance::Drained, Maintenance::Stopped, Maintenance::Banned] {
+            act_on(
+                layout,
+                world,
+                host,
+                &Verb::Undrain { whom: Whom::Hosts(Target::One(host)), state, on: None },
+            );
+        }
+    }
+}

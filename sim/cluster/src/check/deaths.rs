@@ -1,0 +1,89 @@
+//! When a daemon of a calm cluster dies and its guard lives, the others do not wait for its lease, whatever the timing.
+
+use standin_base::time::Duration;
+use standin_cluster::{Cluster, Notice};
+use standin_sim_engine::check::Violation;
+use standin_sim_engine::world::World;
+use standin_sim_engine::world::ids::HostId;
+use standin_sim_engine::world::time::Moment;
+
+use super::host_set::HostSet;
+use super::observer::{Daemon, Observer};
+use super::{Rule, Verdict};
+
+/// How soon the addresses are free for other nodes.
+const WITHIN: Duration = Duration::from_millis(30);
+
+#[derive(Default)]
+pub(super) struct Deaths {
+    /// The nodes that were calm at the last tick, and the steps of the run until then.
+    calm: Option<(HostSet, u64)>,
+    /// The daemon whose lease is to end, and when it died.
+    dead: Option<(HostId, Moment)>,
+    looked: u64,
+}
+
+impl Deaths {
+    /// The only one of the calm nodes whose daemon has just died, if the others can go on.
+    fn victim(seen: &Observer, world: &World<Cluster>, nodes: HostSet) -> Option<HostId> {
+        let dead = nodes.iter().find(|host| seen.hosts.get(*host).daemon.value == Daemon::Down)?;
+        let (survivors, voters) = (nodes.without(dead), seen.membership.settled()?);
+        let is_well = |host: HostId| {
+            let there = world.host(host);
+            there.awake() && !there.drops_datagrams() && there.datagram_fault().is_none()
+        };
+        let applies = seen.hosts.running == survivors
+            && seen.hosts.are_well
+            && nodes.iter().all(is_well)
+            && seen.hosts.get(dead).stopping.is_none()
+            && !world.is_guard_killed(dead)
+            && (survivors.is_majority_of(voters) || voters.len() == 2 && !survivors.is_empty());
+        applies.then_some(dead)
+    }
+}
+
+impl Rule for Deaths {
+    const NAME: &'static str = "deaths";
+    const PROMISE: &'static str = "The lease of a killed daemon ends within 30 ms.";
+
+    fn changed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+        if let Some((nodes, _)) =
+            self.calm.filter(|(_, steps)| seen.steps == steps + 1 && seen.stepped == world.now())
+        {
+            self.dead = Self::victim(seen, world, nodes).map(|host| (host, world.now()));
+        }
+        Ok(())
+    }
+
+    fn notice(&mut self, seen: &Observer, world: &World<Cluster>, _: HostId, notice: &Notice) -> Verdict {
+        if let (Notice::LeaseEnded { at, .. }, Some((host, died))) = (notice, self.dead)
+            && *at == seen.layout.address(host)
+            && world.now().since(died) <= WITHIN
+        {
+            self.looked += 1;
+            self.dead = None;
+        }
+        Ok(())
+    }
+
+    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+        let now = world.now();
+        if self.dead.is_some_and(|(_, died)| now.since(died) <= WITHIN) {
+            return Ok(());
+        }
+        if let Some(((host, died), (_, steps))) = self.dead.take().zip(self.calm)
+            && seen.steps == steps + 1
+        {
+            let what =
+                format!("the daemon of {host} was killed at {died}, and its lease has outlasted {WITHIN}");
+            return Err(Violation::liveness("death-ends-lease", what));
+        }
+        let from = seen.horizon(now).filter(|from| seen.changed.max(seen.stepped) <= *from);
+        self.calm = from.and_then(|from| seen.calm(from)).map(|(nodes, _)| (nodes, seen.steps));
+        Ok(())
+    }
+
+    fn looked(&self) -> u64 {
+        self.looked
+    }
+}

@@ -1,0 +1,233 @@
+//! The invariants of a cluster. They follow the manual, and judge by files, faults, requests, kernels and disks; none
+//! relies on a machine's own idea of its leases or voters.
+//!
+//! One [`Observer`] follows the run for all of them, with `eligibility`, `requests`, `pauses` and `membership`. Each of the other
+//! files has one family of promises, as a [`Rule`].
+
+mod address_checks;
+mod announced;
+mod claims;
+mod clients;
+mod clocks;
+mod deaths;
+mod downtime;
+mod eligibility;
+mod forced;
+mod history;
+mod host_set;
+mod lapses;
+mod losses;
+mod maintenance;
+mod membership;
+mod observer;
+mod one_holder;
+mod paths;
+mod pauses;
+mod placement;
+mod reachable;
+mod recovery;
+mod requests;
+mod reunion;
+mod serials;
+mod served;
+mod stability;
+mod status;
+#[cfg(test)]
+mod tests;
+mod timeline;
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use standin_base::time::Duration;
+use standin_cluster::{Cluster, Notice};
+use standin_sim_engine::check::{Checker, Promise, Violation};
+use standin_sim_engine::world::ids::HostId;
+use standin_sim_engine::world::time::Moment;
+use standin_sim_engine::world::{News, World};
+
+pub(super) use self::clocks::COMPARISON;
+use self::observer::Observer;
+use super::settings::Layout;
+
+/// Every invariant: its name, its checker, and where the manual promises it.
+pub(super) const PROMISES: &[Promise] = &[
+    ("no-split-brain", "one-holder", "docs/reference/leases.md, Guarantees"),
+    ("served-by-majority", "availability", "docs/reference/leases.md, Guarantees"),
+    ("force-is-refused", "forced-quorum", "docs/reference/standin-command.md, `force-quorum`"),
+    ("served-after-heal", "recovery", "docs/reference/leases.md, Guarantees"),
+    ("nodes-follow-files", "recovery", "docs/guides/change-nodes.md, What happens during a change"),
+    ("routes-follow-address", "recovery", "docs/guides/addresses.md, Routes, rules and labels"),
+    ("request-is-answered", "recovery", "docs/guides/maintenance.md, Change the configuration"),
+    ("start-waits-for-address", "recovery", "docs/reference/configuration.md, Errors"),
+    ("lease-is-kept", "stability", "docs/guides/change-nodes.md, What happens during a change"),
+    ("served-until-exit", "stability", "docs/reference/leases.md, Guarantees"),
+    ("address-stays", "stability", "docs/reference/configuration.md, All options"),
+    ("stall-removes-nothing", "lapses", "docs/reference/leases.md, Guarantees"),
+    ("fenced-address-goes", "lapses", "docs/reference/leases.md, Guarantees"),
+    ("death-ends-lease", "deaths", "docs/reference/leases.md, Guarantees"),
+    ("group-on-one-node", "placement", "docs/reference/configuration.md, All options"),
+    ("preferred-node-serves", "placement", "docs/reference/configuration.md, All options"),
+    ("ineligible-node-is-idle", "placement", "docs/guides/health-checks.md, Watch a process"),
+    ("required-check-is-up", "placement", "docs/guides/health-checks.md, Checks for one address"),
+    ("highest-score-serves", "placement", "docs/guides/health-checks.md, Priorities and weights"),
+    ("alarm-follows-checks", "placement", "docs/guides/health-checks.md, Checks for one address"),
+    ("move-arrives", "placement", "docs/reference/configuration.md, All options"),
+    ("paused-address-stays", "maintenance", "docs/guides/maintenance.md, Pause automatic moves"),
+    ("pause-lasts-as-ordered", "maintenance", "docs/guides/maintenance.md, Pause automatic moves"),
+    ("drain-survives-restart", "maintenance", "docs/guides/maintenance.md, Work on a host"),
+    ("status-matches-kernels", "status", "docs/reference/standin-command.md, `status`"),
+    ("recorded-move-happened", "history", "docs/reference/configuration.md, Files"),
+    ("reported-downtime-is-true", "downtime", "docs/reference/standin-command.md, `why`"),
+    ("lost-node-is-silent", "losses", "docs/guides/addresses.md, When another node is lost"),
+    ("survivors-run-node-lost", "losses", "docs/guides/addresses.md, When another node is lost"),
+    ("serial-rises", "serials", "docs/reference/serials.md, What is promised"),
+    ("holder-has-serial", "serials", "docs/reference/serials.md, Where it appears"),
+    ("clock-drift-is-logged", "clocks", "docs/reference/leases.md, Limits"),
+    ("holder-can-announce", "announcements", "docs/reference/fencing.md, Dropped announcements"),
+    ("holder-is-reachable", "reachability", "docs/guides/addresses.md, When clients cannot reach a host"),
+    ("served-is-verified", "claims", "docs/internals/claims.md, Guarantees"),
+    ("claim-converges", "claims", "docs/internals/claims.md, Guarantees"),
+    ("refused-claim-moves", "claims", "docs/internals/claims.md, Guarantees"),
+    ("unknown-moves-nothing", "claims", "docs/internals/claims.md, Guarantees"),
+    ("take-needs-lease", "claims", "docs/internals/claims.md, Guarantees"),
+    ("calls-are-bounded", "claims", "docs/internals/claims.md, Guarantees"),
+    ("client-is-reset", "clients", "docs/guides/client-connections.md, What to expect"),
+    ("resets-can-be-disabled", "clients", "docs/reference/configuration.md, All options"),
+];
+
+/// How often rules look at what has lasted for a while.
+const TICK: Duration = Duration::from_millis(250);
+
+type Verdict = Result<(), Violation>;
+
+/// One family of promises.
+#[expect(unused_variables, reason = "defaults name what they are given")]
+trait Rule: Default {
+    const NAME: &'static str;
+    const PROMISE: &'static str;
+
+    /// A host, a kernel or a network has changed.
+    fn changed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+        Ok(())
+    }
+
+    /// A daemon has logged something.
+    fn notice(&mut self, seen: &Observer, world: &World<Cluster>, host: HostId, notice: &Notice) -> Verdict {
+        Ok(())
+    }
+
+    /// Called every [`TICK`].
+    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+        Ok(())
+    }
+
+    /// The run is over, and every fault was healed long ago.
+    fn healed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+        Ok(())
+    }
+
+    /// How often the preconditions of a promise were met.
+    fn looked(&self) -> u64;
+
+    /// As [`Checker::exceptions`].
+    fn exceptions(&self) -> Vec<&'static str> {
+        Vec::new()
+    }
+}
+
+pub(super) fn all(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<Cluster>>> {
+    let observer = Rc::new(RefCell::new(Observer::new(layout.clone())));
+    vec![
+        RuleChecker::<one_holder::OneHolder>::boxed(&observer, true),
+        RuleChecker::<served::Served>::boxed(&observer, false),
+        RuleChecker::<recovery::Recovery>::boxed(&observer, false),
+        RuleChecker::<stability::Stability>::boxed(&observer, false),
+        RuleChecker::<placement::Placement>::boxed(&observer, false),
+        RuleChecker::<maintenance::Maintenance>::boxed(&observer, false),
+        RuleChecker::<status::TrueStatus>::boxed(&observer, false),
+        RuleChecker::<history::History>::boxed(&observer, false),
+        RuleChecker::<downtime::Downtime>::boxed(&observer, false),
+        RuleChecker::<losses::Losses>::boxed(&observer, false),
+        RuleChecker::<serials::Serials>::boxed(&observer, false),
+        RuleChecker::<clocks::Clocks>::boxed(&observer, false),
+        RuleChecker::<announced::Announced>::boxed(&observer, false),
+        RuleChecker::<reachable::Reachable>::boxed(&observer, false),
+        RuleChecker::<clients::ClientsAreReset>::boxed(&observer, false),
+        RuleChecker::<claims::Claims>::boxed(&observer, false),
+        RuleChecker::<forced::Refusals>::boxed(&observer, false),
+        RuleChecker::<lapses::Lapses>::boxed(&observer, false),
+        RuleChecker::<deaths::Deaths>::boxed(&observer, false),
+    ]
+}
+
+struct RuleChecker<R> {
+    rule: R,
+    observer: Rc<RefCell<Observer>>,
+    /// Checkers are called in order, and the first one updates the observer.
+    is_first: bool,
+    due: Moment,
+}
+
+impl<R: Rule + 'static> RuleChecker<R> {
+    fn boxed(observer: &Rc<RefCell<Observer>>, is_first: bool) -> Box<dyn Checker<Cluster>> {
+        Box::new(Self { rule: R::default(), observer: observer.clone(), is_first, due: Moment::START + TICK })
+    }
+
+    fn update(&self, update: impl FnOnce(&mut Observer)) {
+        if self.is_first {
+            update(&mut self.observer.borrow_mut());
+        }
+    }
+}
+
+impl<R: Rule + 'static> Checker<Cluster> for RuleChecker<R> {
+    fn name(&self) -> &'static str {
+        R::NAME
+    }
+
+    fn promise(&self) -> &'static str {
+        R::PROMISE
+    }
+
+    fn news(&mut self, world: &World<Cluster>, news: &News<Cluster>) -> Verdict {
+        match news {
+            News::Changed => {
+                self.update(|observer| observer.refresh(world));
+                self.rule.changed(&self.observer.borrow(), world)
+            }
+            News::Notice(host, notice) => {
+                self.update(|observer| observer.notice(world, *host, notice));
+                self.rule.notice(&self.observer.borrow(), world, *host, notice)
+            }
+            News::Started(_) | News::Exited(..) | News::Spins(..) | News::Meddled(..) => Ok(()),
+        }
+    }
+
+    fn stepped(&mut self, world: &World<Cluster>) {
+        self.update(|observer| observer.stepped(world));
+    }
+
+    fn due(&self) -> Option<Moment> {
+        Some(self.due)
+    }
+
+    fn look(&mut self, world: &World<Cluster>) -> Verdict {
+        self.due = world.now() + TICK;
+        self.update(|observer| observer.tick(world));
+        self.rule.tick(&self.observer.borrow(), world)
+    }
+
+    fn end(&mut self, world: &World<Cluster>, settled: bool) -> Verdict {
+        self.update(|observer| observer.refresh(world));
+        if settled { self.rule.healed(&self.observer.borrow(), world) } else { Ok(()) }
+    }
+
+    fn looked(&self) -> u64 {
+        self.rule.looked()
+    }
+
+    fn exceptions(&self) -> Vec<&'static str> {
+        self.rule.exceptions()
+    }
+}

@@ -1,0 +1,468 @@
+//! What can be seen of a cluster from outside, and since when: daemons, their files, links and the holders of addresses.
+
+use std::net::IpAddr;
+use std::rc::Rc;
+
+use standin_base::time::Duration;
+use standin_cluster::{Cluster, Config, Fence, Notice};
+use standin_leases::timing::KERNEL_FENCE;
+use standin_sim_engine::world::World;
+use standin_sim_engine::world::datagrams::DatagramFault;
+use standin_sim_engine::world::ids::HostId;
+use standin_sim_engine::world::time::Moment;
+
+use super::super::host;
+use super::super::settings::{Layout, long_timing};
+use super::eligibility::Eligibility;
+use super::forced::Forced;
+use super::host_set::HostSet;
+use super::membership::Membership;
+use super::paths::{self, Paths};
+use super::pauses::Pauses;
+use super::requests::Requests;
+use super::timeline::{Since, before};
+
+/// How wrong a clock may run, in parts per million.
+pub(super) const DRIFT_MAX: u32 = 10_000;
+/// The time in which a cluster gets over a fault: a start-up silence, an election and the end of a lease.
+const REACTION: Duration = Duration::from_secs(3);
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Daemon {
+    #[default]
+    Down,
+    /// It hangs, is slow or asleep, or its clock runs wrong.
+    Unreliable,
+    Running,
+}
+
+/// The way between two hosts, or one of their heartbeat paths, from the best to the worst.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Link {
+    #[default]
+    Clear,
+    /// TCP works, but all datagrams or the large ones are dropped.
+    Narrow,
+    /// It is slow or lossy, or works one way only.
+    Impaired,
+    Severed,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Host {
+    life: u32,
+    clock_jumps: u32,
+    /// A restart and a jump of the clock count as changes.
+    pub(super) daemon: Since<Daemon>,
+    pub(super) started: Moment,
+    /// When its daemon was told to stop.
+    pub(super) stopping: Option<Moment>,
+    pub(super) has_kernel_fence: bool,
+    /// The file that its last daemon has loaded, and when.
+    pub(super) file: Rc<Config>,
+    pub(super) loaded: Moment,
+    /// The nodes of that file.
+    pub(super) nodes: Since<HostSet>,
+    pub(super) disk_fails: Since<bool>,
+    /// The best that each of its paths can be.
+    ports: [Link; 2],
+    pub(super) eligibility: Eligibility,
+}
+
+/// The hosts that answer for an address.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Holders {
+    #[default]
+    None,
+    One(HostId),
+    Several,
+}
+
+/// The hosts and the network.
+#[derive(Debug, Default)]
+pub(super) struct Hosts {
+    pub(super) now: Moment,
+    all: Vec<Host>,
+    pub(super) running: HostSet,
+    /// A row for each host, with the links to the hosts before it.
+    links: Vec<Vec<(Since<Link>, Paths)>>,
+    /// Grows when a link or a daemon's state changes.
+    pub(super) revision: u64,
+    /// When a daemon last ended or changed its pace, or a link between two daemons changed. A start is no disturbance.
+    pub(super) disturbed: Moment,
+    /// All running daemons are reliable, and their links clear.
+    pub(super) are_well: bool,
+    /// The longest [long timing](long_timing) that any daemon has loaded.
+    pub(super) long_timing: Duration,
+}
+
+impl Hosts {
+    pub(super) fn get(&self, host: HostId) -> &Host {
+        &self.all[host.index()]
+    }
+
+    pub(super) fn link(&self, one: HostId, other: HostId) -> Since<Link> {
+        let (low, high) = (one.index().min(other.index()), one.index().max(other.index()));
+        self.links[high].get(low).map(|(link, _)| *link).unwrap_or_default()
+    }
+
+    /// Whether two hosts have been able to talk ever since `from`.
+    pub(super) fn are_linked(&self, one: HostId, other: HostId, from: Moment) -> bool {
+        let link = self.link(one, other);
+        link.value <= Link::Narrow
+            && link.since <= from
+            && self.get(one).has_kernel_fence == self.get(other).has_kernel_fence
+    }
+
+    /// The daemons that have run reliably ever since `from`.
+    pub(super) fn steady(&self, from: Moment) -> HostSet {
+        let is_steady = |it: &Host| it.daemon.was(Daemon::Running, from) && it.stopping.is_none();
+        self.running.filter(|host| is_steady(self.get(host)))
+    }
+
+    /// `first`, and as many of `among` as a greedy search finds, that have all been linked ever since `from`.
+    pub(super) fn clique(&self, first: HostId, among: HostSet, from: Moment) -> HostSet {
+        among.iter().fold(HostSet::default().with(first), |clique, host| {
+            let fits = clique.iter().all(|member| self.are_linked(host, member, from));
+            if fits { clique.with(host) } else { clique }
+        })
+    }
+
+    /// The time in which the cluster gets over a fault.
+    pub(super) fn reaction(&self) -> Duration {
+        let is_slow = self.all.iter().any(|host| host.has_kernel_fence);
+        REACTION + (self.long_timing + if is_slow { KERNEL_FENCE } else { Duration::ZERO }).times(2)
+    }
+}
+
+/// Everything that the rules share.
+#[derive(Debug)]
+pub(super) struct Observer {
+    pub(super) layout: Rc<Layout>,
+    pub(super) hosts: Hosts,
+    pub(super) membership: Membership,
+    pub(super) forced: Forced,
+    pub(super) requests: Requests,
+    pub(super) pauses: Pauses,
+    /// In the order of [`World::watched`].
+    pub(super) holders: Vec<Since<Holders>>,
+    /// When anything last happened to a host, a kernel, a network or a node list.
+    pub(super) changed: Moment,
+    /// When a daemon last logged a change of its node list.
+    pub(super) lists_changed: Moment,
+    /// When the last fault was injected.
+    pub(super) stepped: Moment,
+    /// How many have been.
+    pub(super) steps: u64,
+    /// The nodes that files name and that are no hosts.
+    absent: Vec<IpAddr>,
+    network_revision: u64,
+    /// The sum of the kernels' changes, the hosts that are awake and the number of addresses, when `holders` was updated.
+    kernels: (u64, HostSet, usize),
+}
+
+impl Observer {
+    pub(super) fn new(layout: Rc<Layout>) -> Self {
+        let count = layout.hosts.len();
+        let links = (0..count).map(|row| vec![Default::default(); row]).collect();
+        Self {
+            hosts: Hosts { all: vec![Host::default(); count], links, ..Hosts::default() },
+            membership: Membership::new(count),
+            forced: Forced::default(),
+            requests: Requests::new(count),
+            pauses: Pauses::default(),
+            layout,
+            holders: Vec::new(),
+            changed: Moment::START,
+            lists_changed: Moment::START,
+            stepped: Moment::START,
+            steps: 0,
+            absent: Vec::new(),
+            network_revision: 0,
+            kernels: Default::default(),
+        }
+    }
+
+    /// Follows a change of daemons, links or kernels.
+    pub(super) fn refresh(&mut self, world: &World<Cluster>) {
+        (self.hosts.now, self.changed) = (world.now(), world.now());
+        let revision = world.network().revision();
+        let mut differs = std::mem::replace(&mut self.network_revision, revision) != revision;
+        for host in world.members() {
+            differs |= self.refresh_host(world, host);
+        }
+        if differs {
+            self.refresh_links(world);
+        }
+        self.forced.refresh(&self.layout, world);
+        self.requests.refresh(&self.layout, world);
+        let are_reliable = self.hosts.all.iter().all(|it| it.daemon.value != Daemon::Unreliable);
+        if let Some(from) = self.pauses.refresh(world, are_reliable).and_then(|asked| self.horizon(asked)) {
+            self.spread_pause(from);
+        }
+        self.refresh_holders(world);
+    }
+
+    /// The nodes that have been in contact since `from` know what any of them knows of a pause.
+    fn spread_pause(&mut self, from: Moment) {
+        if let Some((nodes, _)) = self.agreed(from) {
+            self.pauses.spread(nodes & self.hosts.steady(from));
+        }
+    }
+
+    /// Whether a pause may have been in effect since `from` among nodes that have been calm.
+    pub(super) fn may_be_paused(&self, nodes: HostSet, from: Moment) -> bool {
+        self.pauses.may_apply(nodes, from, self.hosts.now)
+    }
+
+    /// Follows a fault or an operator's action, which may leave no other trace.
+    pub(super) fn stepped(&mut self, world: &World<Cluster>) {
+        self.refresh(world);
+        (self.stepped, self.steps) = (world.now(), self.steps + 1);
+        for (host, it) in world.members().zip(&mut self.hosts.all) {
+            it.disk_fails.set(world.now(), !world.host(host).disk.works());
+            it.eligibility.follow_faults(world, host, it.file.checks_of(self.layout.address(host)));
+        }
+    }
+
+    pub(super) fn notice(&mut self, world: &World<Cluster>, host: HostId, notice: &Notice) {
+        self.hosts.now = world.now();
+        self.forced.notice(&self.layout, world, host, notice);
+        if let Notice::QuorumForced { voters, .. } = notice {
+            let voters = self.set_of(voters);
+            self.membership.forced(world.now(), voters, self.forced.nodes_of(host));
+        }
+        if matches!(notice, Notice::QuorumForced { .. } | Notice::ForcedQuorumJoined { .. }) {
+            self.changed = world.now();
+        } else if matches!(notice, Notice::Reloaded { .. }) {
+            let before = Rc::clone(&self.hosts.get(host).file);
+            self.load(world, host);
+            if !before.additional_addresses.is_empty()
+                || !self.hosts.get(host).file.additional_addresses.is_empty()
+            {
+                self.refresh_host(world, host);
+                self.refresh_links(world);
+            }
+        } else if matches!(notice, Notice::ClaimRefused { .. }) {
+            self.hosts.all[host.index()].eligibility.claim_refused.update(world.now(), true, Duration::ZERO);
+        } else if matches!(notice, Notice::NodesChanged { .. } | Notice::LeftCluster) {
+            (self.changed, self.lists_changed) = (world.now(), world.now());
+        } else if matches!(notice, Notice::FrameRefused { .. }) && world.now().since(self.stepped) < REACTION
+        {
+            // A stream that a fault has damaged is closed, and commands fail until it is open again.
+            self.hosts.disturbed = world.now();
+        } else if matches!(notice, Notice::Listening { .. })
+            && self.hosts.get(host).daemon.value == Daemon::Unreliable
+        {
+            self.refresh(world);
+        } else if matches!(notice, Notice::Stopping) && world.host(host).runs() {
+            self.hosts.all[host.index()].stopping.get_or_insert(world.now());
+        }
+    }
+
+    pub(super) fn tick(&mut self, world: &World<Cluster>) {
+        self.hosts.now = world.now();
+        self.forced.refresh(&self.layout, world);
+        self.membership.update(&self.hosts);
+        let is_settled = |from: &Moment| self.pauses.answered().is_some_and(|answered| answered <= *from);
+        if let Some(from) = self.horizon(world.now()).filter(is_settled) {
+            self.spread_pause(from);
+        }
+    }
+
+    /// Returns whether its daemon's state or its port has changed.
+    fn refresh_host(&mut self, world: &World<Cluster>, host: HostId) -> bool {
+        let (now, there, it) = (world.now(), world.host(host), &mut self.hosts.all[host.index()]);
+        let daemon = match there.runs() {
+            false => Daemon::Down,
+            // It cannot start without its stored node list, or its own address.
+            true if (there.disk.is_stalled() || !there.kernel.usable(self.layout.address(host)))
+                && there.machine().and_then(Cluster::node_list).is_none() =>
+            {
+                Daemon::Unreliable
+            }
+            true if there.brisk() && there.clock.drift_ppm().unsigned_abs() <= DRIFT_MAX => Daemon::Running,
+            true => Daemon::Unreliable,
+        };
+        let port = match there.datagram_fault() {
+            Some(DatagramFault::Damaged) => Link::Impaired,
+            Some(DatagramFault::Limit(_)) => Link::Narrow,
+            _ if there.drops_datagrams() => Link::Narrow,
+            Some(DatagramFault::Twice) | None => Link::Clear,
+            Some(fault) => unreachable!("the checkers do not know the effect of {fault:?}"),
+        };
+        let has_started = std::mem::replace(&mut it.life, there.lives) != there.lives;
+        let has_jumped = std::mem::replace(&mut it.clock_jumps, there.clock.jumps()) != there.clock.jumps();
+        let differs = has_started || has_jumped || it.daemon.value != daemon;
+        if differs {
+            if it.daemon.value != Daemon::Down {
+                self.hosts.disturbed = now;
+            }
+            if it.daemon.value == Daemon::Unreliable && !has_started {
+                let checks = it.file.checks_of(self.layout.address(host));
+                it.eligibility.stall_ended(world, host, checks, it.daemon.since);
+            }
+            it.daemon = Since { value: daemon, since: now };
+        }
+        let ports = paths::ports(&self.layout, world, host, host::active_config(world, host), port);
+        let port_differs = std::mem::replace(&mut it.ports, ports) != ports;
+        it.eligibility.follow_kernel(now, &there.kernel, &self.layout.interfaces);
+        it.eligibility.reach.follow(world, host, &it.file);
+        if has_started {
+            (it.started, it.stopping) = (now, None);
+            it.has_kernel_fence = host::active_config(world, host).fence == Some(Fence::Kernel);
+            self.requests.started(world, host);
+            let stored = host::stored_list(world, host).map(|list| {
+                let voters: Vec<_> = list.voters().filter_map(|it| Some(list.get(it)?.address)).collect();
+                self.set_of(&voters)
+            });
+            self.membership.started(host, stored, host::files(world, host).list_replacements);
+            self.load(world, host);
+        }
+        differs || port_differs
+    }
+
+    /// A daemon has loaded its file.
+    fn load(&mut self, world: &World<Cluster>, host: HostId) {
+        let (now, active) = (world.now(), host::active_config(world, host));
+        let nodes = self.set_of(&active.nodes);
+        self.hosts.long_timing = self.hosts.long_timing.max(long_timing(active));
+        // Equal files are shared, so that they can be compared by their pointers.
+        let known = self.hosts.all.iter().map(|it| &it.file).find(|file| ***file == *active).cloned();
+        let (file, it) =
+            (known.unwrap_or_else(|| Rc::new(active.clone())), &mut self.hosts.all[host.index()]);
+        if !Rc::ptr_eq(&it.file, &file) || it.started == now {
+            (it.file, it.loaded, self.changed) = (file, now, now);
+            it.eligibility.reach.follow(world, host, &it.file);
+            it.eligibility.loaded(world, host, &it.file, self.layout.address(host));
+        }
+        it.eligibility.claim_refused.update(now, false, Duration::ZERO);
+        let has_list = world.host(host).disk.read(host::NODE_LIST).is_ok();
+        self.membership.loaded(now, host, (it.nodes.value, nodes), has_list);
+        it.nodes.set(now, nodes);
+    }
+
+    fn set_of(&mut self, nodes: &[IpAddr]) -> HostSet {
+        let number = |node: &IpAddr| {
+            self.layout.host_at(*node).unwrap_or_else(|| {
+                let at = self.absent.iter().position(|known| known == node).unwrap_or_else(|| {
+                    self.absent.push(*node);
+                    self.absent.len() - 1
+                });
+                HostId(HostSet::MAX.min((self.layout.hosts.len() + at) as u32))
+            })
+        };
+        nodes.iter().map(number).collect()
+    }
+
+    fn refresh_links(&mut self, world: &World<Cluster>) {
+        let hosts = &mut self.hosts;
+        let were_running = hosts.running;
+        hosts.revision += 1;
+        hosts.running = world.members().filter(|host| world.host(*host).runs()).collect();
+        hosts.are_well = hosts.running.iter().all(|host| hosts.get(host).daemon.value == Daemon::Running);
+        for (one, row) in world.members().zip(&mut hosts.links) {
+            for (other, (link, paths)) in world.members().zip(row) {
+                let [here, there] = [one, other].map(|host| &hosts.all[host.index()]);
+                let ends = [(one, here.ports, &*here.file), (other, there.ports, &*there.file)];
+                let differs = paths.update((&*self.layout, world), ends, link);
+                if differs && were_running.contains(one) && were_running.contains(other) {
+                    hosts.disturbed = hosts.now;
+                }
+                if hosts.running.contains(one) && hosts.running.contains(other) {
+                    hosts.are_well &=
+                        link.value == Link::Clear && here.has_kernel_fence == there.has_kernel_fence;
+                }
+            }
+        }
+    }
+
+    fn refresh_holders(&mut self, world: &World<Cluster>) {
+        let changes = world.members().map(|host| world.host(host).kernel.changes()).sum();
+        let awake = world.members().filter(|host| world.host(*host).awake()).collect();
+        let kernels = (changes, awake, world.watched().len());
+        if std::mem::replace(&mut self.kernels, kernels) == kernels {
+            return;
+        }
+        self.holders.resize(world.watched().len(), Since { value: Holders::None, since: world.now() });
+        for (address, known) in world.watched().iter().zip(&mut self.holders) {
+            let mut all = world.public_holders(*address);
+            let holders = match (all.next(), all.next()) {
+                (None, _) => Holders::None,
+                (Some(host), None) => Holders::One(host),
+                _ => Holders::Several,
+            };
+            known.set(world.now(), holders);
+        }
+    }
+
+    /// Each floating address with its holders.
+    pub(super) fn addresses(&self, world: &World<Cluster>) -> impl Iterator<Item = (IpAddr, Since<Holders>)> {
+        world.watched().iter().copied().zip(self.holders.iter().copied())
+    }
+
+    /// The latest moment whose events the cluster must have got over by `at`.
+    pub(super) fn horizon(&self, at: Moment) -> Option<Moment> {
+        before(at, self.hosts.reaction())
+    }
+
+    /// Whether nothing has been wrong with the running daemons and their links since `from`. Others may have started.
+    pub(super) fn is_undisturbed(&self, from: Moment) -> bool {
+        self.hosts.are_well && self.hosts.disturbed <= from && self.membership.is_one_cluster(from)
+    }
+
+    /// The running nodes and their file, if since `from` they have been an undisturbed majority with one file whose nodes
+    /// are in force. Some may have started since.
+    pub(super) fn agreed(&self, from: Moment) -> Option<(HostSet, &Config)> {
+        let voters = self.membership.settled().filter(|_| self.is_undisturbed(from))?;
+        let nodes = voters & self.hosts.running;
+        let first = self.hosts.get(nodes.iter().next()?);
+        let agrees = |host: HostId| {
+            let it = self.hosts.get(host);
+            let is_reloaded = it.loaded > from.max(it.started);
+            Rc::ptr_eq(&it.file, &first.file)
+                && !is_reloaded
+                && it.stopping.is_none()
+                && self.membership.counts(host)
+        };
+        let is_quorum = nodes.is_majority_of(voters) || voters.len() == 2;
+        (is_quorum && first.nodes.value == voters && nodes.iter().all(agrees)).then_some((nodes, &first.file))
+    }
+
+    /// The same, if since `from` no node has started either, and the eligibility of none has changed.
+    pub(super) fn calm(&self, from: Moment) -> Option<(HostSet, &Config)> {
+        let is_calm = |host: HostId| {
+            let it = self.hosts.get(host);
+            it.loaded <= from && it.eligibility.is_steady(from) && self.requests.is_steady(host, from)
+        };
+        self.agreed(from).filter(|(nodes, _)| nodes.iter().all(is_calm))
+    }
+
+    /// Whether a host has surely been able to serve its file's addresses since `from`, at least as a last resort.
+    pub(super) fn can_serve(&self, host: HostId, from: Moment) -> bool {
+        let it = self.hosts.get(host);
+        // A host that clients cannot reach ranks no higher than one whose kernel refuses the address.
+        let is_tied = it.eligibility.may_withhold(from)
+            && self.hosts.all.iter().any(|other| other.eligibility.may_refuse(from));
+        it.loaded <= from
+            && !is_tied
+            && !it.file.witnesses.contains(&self.layout.address(host))
+            && it.eligibility.can_serve(from)
+            && !self.requests.may_be_drained(host, from)
+    }
+
+    /// The same, and not only as a last resort.
+    pub(super) fn is_eligible(&self, host: HostId, from: Moment) -> bool {
+        self.can_serve(host, from) && self.hosts.get(host).eligibility.is_flawless(from)
+    }
+
+    /// Why a host has surely been unable to serve anything since `from`.
+    pub(super) fn obstacle(&self, host: HostId, from: Moment) -> Option<&'static str> {
+        let it = self.hosts.get(host);
+        match () {
+            () if it.file.witnesses.contains(&self.layout.address(host)) => Some("is a witness"),
+            () if self.requests.is_drained(host, from, self.hosts.now) => Some("is drained"),
+            () => it.eligibility.obstacle(from),
+        }
+    }
+}

@@ -1,0 +1,272 @@
+//! Each promise is shown to break: by a planted bug, or by something that is done behind the checkers' back.
+
+use standin_base::text::{Piece, lines};
+use standin_cluster::{Job, Maintenance, Order, Request, RequestId};
+use standin_sim_engine::kit::Kit;
+use standin_sim_engine::kit_helpers::{pass, setup, usual_vip4};
+use standin_sim_engine::outcome::Verdict as Outcome;
+use standin_sim_engine::plan::StepAction;
+use standin_sim_engine::run::Run;
+use standin_sim_engine::scenario::command::{Show, run_text};
+use standin_sim_engine::world::fault::{Fault, Target};
+
+use super::super::{ClusterKit, host};
+use super::*;
+
+/// The promise that breaks in a scenario, without its own expectations.
+fn broken_by(text: &str) -> Option<&'static str> {
+    let text = text.lines().filter(|line| !line.starts_with("expect")).collect::<Vec<_>>().join("\n");
+    let played = run_text::<ClusterKit>(&text, Show::Verdict);
+    match played.unwrap_or_else(|why| panic!("{}", why.render("test", &text))).outcome.verdict {
+        Outcome::Passed => None,
+        Outcome::Broken(violation) => Some(violation.checker),
+        Outcome::Crash(crash) => panic!("{text}: {crash:?}"),
+    }
+}
+
+#[test]
+fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
+    let (split, out) = ("no-split-brain", "served-by-majority");
+    let mut missed = Vec::new();
+    for (plant, scenario, promise) in [
+        ("any-two-voters-are-a-pair", "membership/replacing_a_dead_node_makes_no_pair", split),
+        ("failed-write-is-acknowledged", "membership/full_disks_hold_a_change_up", split),
+        ("grant-shrinks", "reload/fast_timing_keeps_running_grants", split),
+        (
+            "one-file-suffices",
+            "membership/file_of_the_leader_alone_removes_no_node",
+            "status-matches-kernels",
+        ),
+        ("no-cluster-identity", "membership/repaired_host_brings_an_old_list", out),
+        ("proposal-counts-at-a-start", "membership/restart_activates_no_proposal", "status-matches-kernels"),
+        ("pair-keeps-its-incarnation", "pairs/host_boots_with_an_earlier_time", out),
+        ("long-messages-by-udp-only", "network/election_where_fragments_are_dropped", out),
+        ("booting-partner-stays", "pairs/host_that_boots_unheard_yields", "address-stays"),
+        ("stop-releases-at-once", "shutdown/restart_of_the_only_eligible_node", "served-until-exit"),
+        ("silent-node-gets-a-vote", "membership/new_node_votes_after_its_silence", "lease-is-kept"),
+        ("first-move-of-a-group-wins", "placement/group_moved_by_its_second_address", "move-arrives"),
+        ("clocks-are-not-compared", "network/clock_runs_fast", "clock-drift-is-logged"),
+        ("rival-ignores-the-verdict", "membership/second_cluster_yields_to_the_older", split),
+        ("removed-nodes-are-not-heard", "membership/lost_disk_rejoins_beside_a_removed_node", out),
+        ("outdated-list-is-revived", "membership/outdated_list_is_not_revived", split),
+        ("stuck-lists-wait", "membership/two_lists_need_each_others_node", out),
+        ("removed-node-is-silent", "membership/removed_node_shows_that_it_runs", out),
+        ("other-fence-is-ignored", "pairs/different_fences_end_a_split_brain", split),
+        ("outdated-report-is-a-move", "failover/outdated_report_records_no_move", "recorded-move-happened"),
+        ("tentative-address-is-fatal", "network/own_address_is_still_tentative", "start-waits-for-address"),
+        ("incarnation-is-reused", "failover/incarnation_is_not_reused", split),
+        ("partner-stays-excluded", "pairs/partner_returns_before_its_lease_expires", out),
+        ("needed-node-is-excluded", "network/excluded_node_is_needed_for_the_majority", out),
+        ("candidate-counts-as-leader", "network/slow_candidate_is_not_the_leader", out),
+        ("placement-outlives-restart", "drain/leader_misses_a_drain_and_a_restart", "drain-survives-restart"),
+        ("candidate-counts-as-leader", "deaths/heartbeat_overtakes_a_vote", "death-ends-lease"),
+        ("early-query-waits", "deaths/query_overtakes_the_death_notice", "death-ends-lease"),
+        ("abandoned-list-is-kept", "membership/uncommitted_pair_is_abandoned", out),
+        ("removed-node-keeps-its-list", "membership/removed_node_joins_another_cluster", out),
+        ("unnamed-voters-are-ignored", "membership/unnamed_host_needs_a_vote", "served-after-heal"),
+        ("pair-yields-to-stale-heartbeat", "pairs/stream_delivers_stale_heartbeats", "address-stays"),
+        ("abandoned-list-is-kept", "membership/uncommitted_pair_names_a_removed_node", out),
+        (
+            "outdated-report-is-a-move",
+            "history/delayed_first_heartbeat_records_no_move",
+            "recorded-move-happened",
+        ),
+        ("outdated-report-is-a-move", "history/assignment_overtakes_a_heartbeat", "recorded-move-happened"),
+        (
+            "outdated-report-is-a-move",
+            "history/late_heartbeat_of_the_previous_daemon",
+            "recorded-move-happened",
+        ),
+        ("lease-revives", "lapses/stalled_node_stays_fenced", split),
+        ("lease-revives", "membership/second_cluster_excuses_no_other_split_brain", split),
+        ("notice-before-fence", "deaths/killed_daemons_fail_over_at_once", split),
+        ("long-grants-are-forgotten", "timing/restart_waits_out_long_grants", split),
+        ("failed-fence-is-trusted", "fences/defeated_fence_falls_back_on_the_guard", split),
+        (
+            "unannounced-address-is-kept",
+            "fences/dropped_announcements_move_the_address",
+            "holder-can-announce",
+        ),
+        ("silence-counts-as-loss", "hooks/node_lost_runs_on_the_majority_only", "lost-node-is-silent"),
+        ("stop-counts-as-loss", "hooks/node_lost_ignores_a_graceful_stop", "lost-node-is-silent"),
+        ("unreachable-address-is-kept", "routes/failing_route_moves_the_address", "holder-is-reachable"),
+        ("unreachable-address-is-kept", "addresses/bridge_without_its_uplink", "holder-is-reachable"),
+        ("unreachable-address-is-kept", "addresses/link_local_address_on_two_links", "holder-is-reachable"),
+        ("late-peer-gets-no-connections", "clients/restarted_peer", "client-is-reset"),
+        ("serial-is-used-unconfirmed", "serials/holder_is_cut_off_as_it_acquires", "serial-rises"),
+        ("serial-reserve-is-reused", "serials/all_hosts_lose_power", "serial-rises"),
+        ("absent-partner-skips-no-serials", "serials/pair_node_starts_alone", "serial-rises"),
+        ("first-path-only", "paths/pair_survives_the_loss_of_its_private_link", split),
+        ("pair-leader-keeps-all", "pairs/split_heals_and_addresses_stay", "address-stays"),
+        ("holder-ignores-its-checks", "checks/addresses_follow_primary_and_replica", "required-check-is-up"),
+        ("paused-holder-obeys-checks", "pause/checks_move_nothing", "paused-address-stays"),
+        ("returning-node-revives-pause", "pause/resume_outlasts_an_absent_node", "pause-lasts-as-ordered"),
+        ("stored-drain-is-ignored", "drain/persistent_drain", "drain-survives-restart"),
+        ("weights-are-ignored", "checks/weights_are_added_up", "highest-score-serves"),
+        ("take-counts-as-verified", "claims/served_only_once_verified", "served-is-verified"),
+        ("take-outlives-lease", "claims/late_call_is_repaired", "take-needs-lease"),
+        ("claim-is-verified-once", "claims/late_call_is_repaired", "claim-converges"),
+        ("unknown-counts-as-refusal", "claims/throttling_moves_nothing", "unknown-moves-nothing"),
+        ("refused-claim-is-kept", "claims/refusal_moves_the_group", "refused-claim-moves"),
+        ("claims-are-unbounded", "claims/hundred_addresses_fail_over", "calls-are-bounded"),
+    ] {
+        let path = format!("{}/../../scenarios/cluster/{scenario}.scn", env!("CARGO_MANIFEST_DIR"));
+        let text = std::fs::read_to_string(path).expect(scenario);
+        let found =
+            broken_by(&text.replace("protocol cluster\n", &format!("protocol cluster\nplant {plant}\n")));
+        missed.extend((found != Some(promise)).then_some((plant, found)));
+    }
+    assert_eq!(missed, []);
+}
+
+#[test]
+fn hosts_without_a_list_that_are_cut_off_may_found_a_second_cluster() {
+    let text = "nodes 6\nset nodes n0 n1 n2; set vips 1\nat 4s partition private n0 n1 n2 | n3 n4 n5\n\
+                at 5s edit n3 nodes n2 n3 n4 and edit n4 nodes n2 n3 n4\nat 5s start all\n\
+                expect within 3s address 10.1.0.10 twice\nend 9s";
+    let played = run_text::<ClusterKit>(text, Show::Verdict)
+        .unwrap_or_else(|why| panic!("{}", why.render("test", text)));
+    assert_eq!(played.outcome.verdict, Outcome::Passed);
+}
+
+/// Three nodes that have run for ten seconds. The first address is on n0.
+struct CalmCluster(Run<ClusterKit>);
+
+impl CalmCluster {
+    fn new(settings: &[(&str, &str)]) -> Self {
+        let setup =
+            setup(1, 3, &[&[("vips", "2"), ("prefer", "10.1.0.10@0,10.1.0.11@1")][..], settings].concat());
+        let mut run = Run::new(ClusterKit::new(&setup).expect("valid settings"), &setup, false);
+        run.start();
+        let mut cluster = Self(run);
+        assert_eq!(cluster.broken_within(10), None);
+        cluster
+    }
+
+    fn act(&mut self, text: &str) {
+        let words: Vec<_> = lines(text).flat_map(Piece::words).collect();
+        self.0.apply(&StepAction::Protocol(ClusterKit::parse_action(&words, 3).expect(text)));
+    }
+
+    /// A request to n0 that the checkers do not learn of.
+    fn ask_secretly(&mut self, request: Request) {
+        host::activity_mut(&mut self.0.world, HostId(0)).unanswered.insert(RequestId(1_000));
+        self.0.world.order(HostId(0), Order::Request(RequestId(1_000), request));
+    }
+
+    /// Lets time pass, and withholds the news from the checkers.
+    fn pass_secretly(&mut self) {
+        pass(&mut self.0.world, Duration::from_secs(3));
+    }
+
+    fn broken_within(&mut self, seconds: u64) -> Option<&'static str> {
+        self.0.until(self.0.world.now() + Duration::from_secs(seconds), |_| true);
+        self.0.broken().map(|violation| violation.checker)
+    }
+
+    fn broken_at_the_end(&mut self) -> Option<&'static str> {
+        self.0.finish(true);
+        self.0.broken().map(|violation| violation.checker)
+    }
+}
+
+const DRAIN: Request = Request::Drain { node: 0, state: Maintenance::Drained, seconds: None, force: true };
+
+#[test]
+fn an_address_that_leaves_its_node_without_a_reason_is_found() {
+    for (return_home, promise) in [("false", "address-stays"), ("true", "preferred-node-serves")] {
+        let mut cluster = CalmCluster::new(&[("return-home", return_home), ("return-home-after", "1s")]);
+        cluster.ask_secretly(DRAIN);
+        assert_eq!(cluster.broken_within(3), Some(promise));
+    }
+}
+
+#[test]
+fn a_drained_node_that_serves_is_found() {
+    let mut cluster = CalmCluster::new(&[("return-home", "true"), ("return-home-after", "0s")]);
+    cluster.act("drain n0");
+    assert_eq!(cluster.broken_within(5), None);
+    cluster.ask_secretly(Request::Undrain { node: 0, state: Maintenance::Drained });
+    assert_eq!(cluster.broken_within(3), Some("ineligible-node-is-idle"));
+}
+
+#[test]
+fn a_tickle_that_the_file_forbids_is_found() {
+    let mut cluster = CalmCluster::new(&[("reset-clients", "false")]);
+    cluster.act("clients-connect 10.1.0.10 1");
+    let connections = host::clients(&cluster.0.world).all.keys().copied().collect();
+    let tickle = Job::Tickle { interface: "eth1".into(), connections };
+    super::super::clients::start_job(&mut cluster.0.world, HostId(1), tickle);
+    assert_eq!(cluster.broken_within(1), Some("resets-can-be-disabled"));
+}
+
+#[test]
+fn a_split_group_is_found() {
+    let mut cluster = CalmCluster::new(&[("groups", "10.1.0.10+10.1.0.11"), ("return-home", "true")]);
+    cluster.act("edit all groups none and sighup all");
+    cluster.pass_secretly();
+    cluster.act("status n0");
+    assert_eq!(cluster.broken_within(3), Some("group-on-one-node"));
+}
+
+#[test]
+fn a_status_that_differs_from_the_hosts_is_found() {
+    let mut cluster = CalmCluster::new(&[]);
+    cluster.act("status n0");
+    cluster.0.world.inject(&Fault::PowerOff(Target::One(HostId(2))));
+    cluster.pass_secretly();
+    assert_eq!(cluster.broken_within(1), Some("status-matches-kernels"));
+}
+
+/// A report about the first address.
+fn moved(from: Option<u32>, to: Option<u32>, why: &str, unserved: Duration) -> Notice {
+    let [from_address, to_address] =
+        [from, to].map(|node| node.map(|node| [10, 0, 0, node as u8 + 1].into()));
+    let (addresses, why, text) = (vec![usual_vip4(0)], why.into(), String::new());
+    Notice::Moved { addresses, from, to, from_address, to_address, unserved, why, text }
+}
+
+#[test]
+fn a_downtime_without_the_detection_time_or_with_too_much_is_found() {
+    for (why, fault) in [("was lost", None), ("was unhealthy: check web", Some("check-fail n0 web"))] {
+        for (seconds, promise) in [
+            (None, None),
+            (Some(0), Some("reported-downtime-is-true")),
+            (Some(9), Some("reported-downtime-is-true")),
+        ] {
+            let mut cluster = CalmCluster::new(&[("checks", "web")]);
+            match fault {
+                Some(fault) => cluster.act(fault),
+                None => cluster.0.apply(&StepAction::Fault(Fault::PowerOff(Target::One(HostId(0))))),
+            }
+            assert_eq!(cluster.broken_within(if fault.is_some() { 3 } else { 2 }), None);
+            let to = cluster.0.world.public_holders(usual_vip4(0)).next().unwrap();
+            let report = seconds.map(|seconds| moved(Some(0), Some(to.0), why, Duration::from_secs(seconds)));
+            cluster.0.world.news.extend(report.map(|report| News::Notice(HostId(1), report)));
+            assert_eq!(cluster.broken_within(3), promise, "{why}, {seconds:?}");
+        }
+    }
+}
+
+#[test]
+fn a_recorded_move_that_has_not_happened_is_found() {
+    for (from, to) in [(Some(0), Some(2)), (Some(2), Some(0)), (None, Some(0)), (Some(0), None)] {
+        let mut cluster = CalmCluster::new(&[]);
+        cluster.0.world.news.push(News::Notice(HostId(1), moved(from, to, "", Duration::ZERO)));
+        assert_eq!(cluster.broken_within(1), Some("recorded-move-happened"), "{from:?} to {to:?}");
+    }
+}
+
+#[test]
+fn what_healing_has_not_restored_is_found() {
+    for (action, promise) in [
+        ("edit all add-vip 10.1.0.77/16", "served-after-heal"),
+        ("edit all nodes n0 n1", "nodes-follow-files"),
+        ("edit all routes 10.1.0.10 default via 10.1.0.1", "routes-follow-address"),
+        ("reload n0", "request-is-answered"),
+    ] {
+        let mut cluster = CalmCluster::new(&[]);
+        cluster.act(action);
+        assert_eq!(cluster.broken_at_the_end(), Some(promise));
+    }
+}

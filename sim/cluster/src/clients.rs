@@ -1,0 +1,169 @@
+//! Idle TCP connections of clients: no packets, only which host has each socket and whether its client has been reset.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+
+use standin_cluster::{Cluster, Connection, Fact, Job};
+use standin_sim_engine::world::ids::HostId;
+use standin_sim_engine::world::{News, World};
+
+use super::host;
+
+/// The service's port. Registered connections of seeds use another.
+const SERVER_PORT: u16 = 5432;
+
+/// The connections that their clients believe to be open.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Clients {
+    pub(super) all: BTreeMap<Connection, Socket>,
+    opened: u32,
+    /// A host that has tickled a connection although its file has `reset-clients = false`.
+    pub(super) tickled_while_disabled: Option<HostId>,
+}
+
+/// The server's end of a connection.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Socket {
+    pub(super) host: HostId,
+    /// Those of its host when it was opened.
+    power_losses: u32,
+    is_destroyed: bool,
+    /// It is too young for its host's daemon to have listed it.
+    pub(super) is_unlisted: bool,
+    /// It was tickled by a host that the client could not reach.
+    pub(super) has_lost_tickle: bool,
+}
+
+impl Socket {
+    pub(super) fn exists(&self, world: &World<Cluster>) -> bool {
+        !self.is_destroyed && world.host(self.host).power_losses == self.power_losses
+    }
+}
+
+impl Clients {
+    /// The connections on which a client waits in vain: no host that answers for the address has the socket.
+    pub(super) fn waiting(&self, world: &World<Cluster>) -> impl Iterator<Item = &Connection> {
+        let works = |connection: &Connection, socket: &Socket| {
+            socket.exists(world) && world.host(socket.host).answers_for(connection.server.ip())
+        };
+        self.all.iter().filter(move |(connection, socket)| !works(connection, socket)).map(|(one, _)| one)
+    }
+}
+
+/// The connections of an address that a host has a socket for.
+fn sockets(world: &World<Cluster>, host: HostId, address: IpAddr) -> Vec<Connection> {
+    let is_here = |(connection, socket): &(&Connection, &Socket)| {
+        connection.server.ip() == address && socket.host == host && socket.exists(world)
+    };
+    host::clients(world).all.iter().filter(is_here).map(|(connection, _)| *connection).collect()
+}
+
+fn is_watched(world: &World<Cluster>, host: HostId, address: IpAddr) -> bool {
+    host::activity(world, host).is_some_and(|it| it.watched.contains(&address))
+}
+
+pub(super) fn connect(
+    world: &mut World<Cluster>,
+    host: HostId,
+    address: IpAddr,
+    count: u32,
+    is_unlisted: bool,
+) {
+    let power_losses = world.host(host).power_losses;
+    let socket = Socket { host, power_losses, is_destroyed: false, is_unlisted, has_lost_tickle: false };
+    let clients = host::clients_mut(world);
+    let connection = |number: u32| {
+        let client: IpAddr = match address {
+            IpAddr::V4(_) => Ipv4Addr::from_bits(0x0a02_0000 + number).into(),
+            IpAddr::V6(_) => Ipv6Addr::from_bits(0xfd02 << 112 | u128::from(number)).into(),
+        };
+        Connection::new(SocketAddr::new(address, SERVER_PORT), SocketAddr::new(client, 50_000))
+    };
+    let opened: Vec<_> = (1..=count).map(|number| connection(clients.opened + number)).collect();
+    clients.opened += count;
+    clients.all.extend(opened.iter().map(|connection| (*connection, socket)));
+    if !is_unlisted && is_watched(world, host, address) {
+        world.report(host, Fact::Connections { address, opened, closed: Vec::new() });
+    }
+}
+
+pub(super) fn close(world: &mut World<Cluster>, host: HostId, address: IpAddr, count: u32) {
+    let mut closed = sockets(world, host, address);
+    closed.truncate(count as usize);
+    forget(world, &closed);
+    if is_watched(world, host, address) {
+        world.report(host, Fact::Connections { address, opened: Vec::new(), closed });
+    }
+}
+
+fn forget(world: &mut World<Cluster>, connections: &[Connection]) {
+    if !connections.is_empty() {
+        let all = &mut host::clients_mut(world).all;
+        connections.iter().for_each(|connection| _ = all.remove(connection));
+        world.news.push(News::Changed);
+    }
+}
+
+/// Does what a job means for connections. Returns the job if the world has more to do for it.
+pub(super) fn start_job(world: &mut World<Cluster>, host: HostId, job: Job) -> Option<Job> {
+    if let Job::WatchConnections(place) = &job {
+        host::activity_mut(world, host).watched.insert(place.address);
+        list(world, host, place.address);
+        let has_clients = |other: HostId| other != host && !sockets(world, other, place.address).is_empty();
+        if world.public_holders(place.address).any(has_clients) {
+            world.report_soon(host, Fact::ProvisionalClaimed);
+        }
+    } else if let Job::UnwatchConnections(address) = &job {
+        host::activity_mut(world, host).watched.remove(address);
+    } else if let Job::CloseConnections(place) = &job {
+        if world.host(host).answers_for(place.address) {
+            forget(world, &sockets(world, host, place.address));
+        }
+        destroy(world, host, place.address);
+    } else if let Job::Tickle { connections, .. } = &job {
+        tickle(world, host, connections);
+    } else if let Job::RemoveAddress(place) = &job {
+        if host::activity_mut(world, host).watched.remove(&place.address) {
+            list(world, host, place.address);
+        }
+        destroy(world, host, place.address);
+        return Some(job);
+    }
+    None
+}
+
+/// Destroys the sockets of an address; no packet reaches their clients.
+fn destroy(world: &mut World<Cluster>, host: HostId, address: IpAddr) {
+    for connection in sockets(world, host, address) {
+        host::clients_mut(world).all.entry(connection).and_modify(|socket| socket.is_destroyed = true);
+    }
+}
+
+/// Reports all connections of an address to the daemon.
+fn list(world: &mut World<Cluster>, host: HostId, address: IpAddr) {
+    let opened = sockets(world, host, address);
+    for connection in &opened {
+        host::clients_mut(world).all.entry(*connection).and_modify(|socket| socket.is_unlisted = false);
+    }
+    if !opened.is_empty() {
+        world.report_soon(host, Fact::Connections { address, opened, closed: Vec::new() });
+    }
+}
+
+/// The client answers a tickle, and gets a reset unless this host has the socket.
+fn tickle(world: &mut World<Cluster>, host: HostId, connections: &[Connection]) {
+    host::activity_mut(world, host).resets += connections.len() as u32;
+    let mut reset = Vec::new();
+    for connection in connections {
+        let Some(socket) = host::clients(world).all.get(connection).copied() else { continue };
+        if !host::active_config(world, host).reset_clients {
+            host::clients_mut(world).tickled_while_disabled = Some(host);
+        }
+        if !world.host(host).answers_for(connection.server.ip()) {
+            host::clients_mut(world).all.insert(*connection, Socket { has_lost_tickle: true, ..socket });
+        } else if socket.host != host || !socket.exists(world) {
+            reset.push(*connection);
+        }
+    }
+    forget(world, &reset);
+}

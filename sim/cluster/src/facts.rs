@@ -1,0 +1,433 @@
+//! What a scenario can expect of a cluster: the facts, their words, and whether they hold.
+
+use std::fmt;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use standin_base::machine::Noticed as _;
+use standin_base::text::{Piece, Problem};
+use standin_cluster::{
+    ClaimAction, ClaimState, Cluster, Fence, NodeStatus, Notice, Problem as NodeProblem, Response, Warning,
+};
+use standin_sim_engine::kit_helpers::ip_address;
+use standin_sim_engine::scenario::words::{Words, unknown};
+use standin_sim_engine::world::World;
+use standin_sim_engine::world::fault::Target;
+use standin_sim_engine::world::ids::HostId;
+
+use super::host;
+use super::options::FENCES;
+use super::settings::Layout;
+use super::verbs::{check_name, hook_name};
+
+/// The first words of facts.
+pub(super) const FACTS: &[&str] = &[
+    "address",
+    "all-served",
+    "balanced",
+    "holds",
+    "source",
+    "routes",
+    "serial",
+    "resets",
+    "provider",
+    "calls",
+    "claim",
+    "clients-waiting",
+    "clients-known",
+    "hooks",
+    "stored-nodes",
+    "running",
+    "ready",
+    "lease",
+    "fence",
+    "leader",
+    "no-leader",
+    "connected",
+    "dead",
+    "nodes",
+    "voters",
+    "number",
+    "healthy",
+    "unhealthy",
+    "check",
+    "holder",
+    "problem",
+    "warning",
+    "status-ok",
+    "log-dropped",
+    "response",
+    "noticed",
+];
+
+/// A test of a value, with its word.
+type Named<T> = (fn(&T) -> bool, &'static str);
+
+const PROBLEMS: [Named<NodeProblem>; 10] = [
+    (|it| matches!(it, NodeProblem::Lost), "lost"),
+    (|it| matches!(it, NodeProblem::OtherNodeList), "other-node-list"),
+    (|it| matches!(it, NodeProblem::Starting), "starting"),
+    (|it| matches!(it, NodeProblem::ShuttingDown), "shutting-down"),
+    (|it| matches!(it, NodeProblem::Unhealthy { .. }), "unhealthy"),
+    (|it| matches!(it, NodeProblem::Drained { .. }), "drained"),
+    (|it| matches!(it, NodeProblem::Stopped), "stopped"),
+    (|it| matches!(it, NodeProblem::Banned), "banned"),
+    (|it| matches!(it, NodeProblem::NoMajority), "no-majority"),
+    (|it| matches!(it, NodeProblem::FewerAddresses), "fewer-addresses"),
+];
+
+const WARNINGS: [Named<Warning>; 16] = [
+    (|it| matches!(it, Warning::TimingTooShort { .. }), "timing-too-short"),
+    (|it| matches!(it, Warning::TimingPending { .. }), "timing-pending"),
+    (|it| matches!(it, Warning::Paused { .. }), "paused"),
+    (|it| matches!(it, Warning::ClaimFailing { .. }), "claim-failing"),
+    (|it| matches!(it, Warning::QuorumForced { .. }), "quorum-forced"),
+    (|it| matches!(it, Warning::QuorumForced { split_brain_possible: true, .. }), "split-brain-possible"),
+    (|it| matches!(it, Warning::RoutesFailed { .. }), "routes-failed"),
+    (|it| matches!(it, Warning::InterfaceUnreachable { .. }), "interface-unreachable"),
+    (|it| matches!(it, Warning::CheckDownEverywhere { .. }), "check-down-everywhere"),
+    (|it| matches!(it, Warning::CheckDown { .. }), "check-down"),
+    (|it| matches!(it, Warning::AnnouncementsDropped { .. }), "announcements-dropped"),
+    (|it| matches!(it, Warning::PathDown { .. }), "path-down"),
+    (|it| matches!(it, Warning::UdpBlocked { .. }), "udp-blocked"),
+    (|it| matches!(it, Warning::NodesPending), "nodes-pending"),
+    (|it| matches!(it, Warning::GroupSplit { .. }), "group-split"),
+    (|it| matches!(it, Warning::ConfigDiffers { .. }), "config-differs"),
+];
+
+const RESPONSES: [Named<Response>; 8] = [
+    (|it| matches!(it, Response::Done), "done"),
+    (|it| matches!(it, Response::Refused { .. }), "refused"),
+    (|it| matches!(it, Response::Status { .. }), "status"),
+    (|it| matches!(it, Response::Reloaded { errors, .. } if errors.is_empty()), "reloaded"),
+    (|it| matches!(it, Response::Reloaded { errors, .. } if !errors.is_empty()), "reload-failed"),
+    (
+        |it| matches!(it, Response::Reloaded { needs_restart, .. } if !needs_restart.is_empty()),
+        "restart-needed",
+    ),
+    (|it| matches!(it, Response::Connections { connections } if !connections.is_empty()), "connections"),
+    (|it| matches!(it, Response::Connections { connections } if connections.is_empty()), "no-connections"),
+];
+
+/// Something that a scenario expects. It prints as its words, which `scenarios/README.md` explains.
+#[derive(Clone, Debug)]
+pub struct Fact {
+    words: String,
+    claim: Claim,
+}
+
+/// What a fact says. Of two hosts the first is the one whose status is asked.
+#[derive(Clone, Debug)]
+pub(crate) enum Claim {
+    Address(IpAddr, Served),
+    AllServed,
+    Balanced,
+    Holds(HostId, u32),
+    Source(HostId, IpAddr, IpAddr),
+    Routes(HostId, IpAddr),
+    Serial(HostId, IpAddr, u32),
+    Resets(HostId),
+    /// Where the provider routes an address.
+    Provider(IpAddr, Option<HostId>),
+    /// A host has made at least so many calls of a kind.
+    Calls(HostId, ClaimAction, u32),
+    State(HostId, IpAddr, ClaimState),
+    ClientsWaiting(u32),
+    ClientsKnown(HostId, u32),
+    /// The hooks that were started last.
+    Hooks(HostId, Vec<String>),
+    StoredNodes(HostId, u32),
+    Running(HostId),
+    Ready(HostId),
+    Lease(HostId),
+    Fence(HostId, Fence),
+    Leader(HostId),
+    NoLeader,
+    Connected(HostId, HostId),
+    AllConnected,
+    Dead(HostId),
+    Nodes(HostId, u32),
+    Voters(HostId, u32),
+    Number(HostId, u32),
+    Healthy(HostId, bool),
+    Check(HostId, String, bool),
+    Holder(HostId, IpAddr, Option<HostId>),
+    Problem(HostId, HostId, fn(&NodeProblem) -> bool),
+    Warning(HostId, fn(&Warning) -> bool),
+    StatusOk(HostId),
+    LogDropped(HostId),
+    Response(HostId, fn(&Response) -> bool),
+    Noticed(HostId, String),
+    /// Each of these claims holds (true) or does not.
+    All(Vec<(Self, bool)>),
+}
+
+/// How an address stands on the clients' network.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Served {
+    On(HostId),
+    Nowhere,
+    Twice,
+    Answers,
+}
+
+/// Reads a fact in the words of an earlier release, if it is one; its first word has been taken.
+pub(super) type Alias = fn(Piece<'_>, &mut Words<'_, '_>) -> Result<Option<Claim>, Problem>;
+
+pub(super) fn parse(pieces: &[Piece<'_>], hosts: u32, alias: Alias) -> Result<Fact, Problem> {
+    let mut words = Words::new(pieces, hosts);
+    let first = words.take("a fact")?;
+    let claim = match alias(first, &mut words)? {
+        Some(claim) => claim,
+        None => claim(first, &mut words)?,
+    };
+    words.end()?;
+    Ok(Fact { words: pieces.iter().map(|word| word.text).collect::<Vec<_>>().join(" "), claim })
+}
+
+pub(crate) fn count(words: &mut Words<'_, '_>) -> Result<u32, Problem> {
+    words.number(0, u32::MAX.into()).map(|number| number as u32)
+}
+
+fn claim(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Claim, Problem> {
+    Ok(match first.text {
+        "address" => {
+            let address = ip_address(words)?;
+            let others =
+                [(Served::Nowhere, "nowhere"), (Served::Twice, "twice"), (Served::Answers, "answers")];
+            match words.take_if("on") {
+                true => Claim::Address(address, Served::On(words.host()?)),
+                false => {
+                    Claim::Address(address, words.one_of("`on` and a host, or how it is served", &others)?)
+                }
+            }
+        }
+        "all-served" => Claim::AllServed,
+        "balanced" => Claim::Balanced,
+        "holds" => Claim::Holds(words.host()?, count(words)?),
+        "source" => Claim::Source(words.host()?, ip_address(words)?, ip_address(words)?),
+        "routes" => Claim::Routes(words.host()?, ip_address(words)?),
+        "serial" => Claim::Serial(words.host()?, ip_address(words)?, count(words)?),
+        "resets" => Claim::Resets(words.host()?),
+        "provider" => Claim::Provider(
+            ip_address(words)?,
+            if words.take_if("nobody") { None } else { Some(words.host()?) },
+        ),
+        "calls" => {
+            let all =
+                [ClaimAction::Take, ClaimAction::Verify, ClaimAction::Release].map(|it| (it, it.name()));
+            Claim::Calls(words.host()?, words.one_of("an action of a claim", &all)?, count(words)?)
+        }
+        "claim" => {
+            let all =
+                [ClaimState::Unassigned, ClaimState::Claiming, ClaimState::Failing, ClaimState::Verified];
+            let all = all.map(|it| (it, it.name()));
+            Claim::State(words.host()?, ip_address(words)?, words.one_of("the state of a claim", &all)?)
+        }
+        "clients-waiting" => Claim::ClientsWaiting(count(words)?),
+        "clients-known" => Claim::ClientsKnown(words.host()?, count(words)?),
+        "hooks" => {
+            let (host, mut names) = (words.host()?, vec![hook_name(words)?]);
+            while words.peek().is_some() {
+                names.push(hook_name(words)?);
+            }
+            Claim::Hooks(host, names)
+        }
+        "stored-nodes" => Claim::StoredNodes(words.host()?, count(words)?),
+        "running" => Claim::Running(words.host()?),
+        "ready" => Claim::Ready(words.host()?),
+        "lease" => Claim::Lease(words.host()?),
+        "fence" => Claim::Fence(words.host()?, words.one_of("a fence", &FENCES)?),
+        "leader" => Claim::Leader(words.host()?),
+        "no-leader" => Claim::NoLeader,
+        "connected" => match words.who()? {
+            Target::All => Claim::AllConnected,
+            Target::One(at) => Claim::Connected(at, words.host()?),
+        },
+        "dead" => Claim::Dead(words.host()?),
+        "nodes" => Claim::Nodes(words.host()?, count(words)?),
+        "voters" => Claim::Voters(words.host()?, count(words)?),
+        "number" => Claim::Number(words.host()?, count(words)?),
+        "healthy" | "unhealthy" => Claim::Healthy(words.host()?, first.text == "healthy"),
+        "check" => {
+            let (host, name) = (words.host()?, check_name(words)?);
+            Claim::Check(host, name, words.one_of("the state of a check", &[(true, "up"), (false, "down")])?)
+        }
+        "holder" => {
+            let (at, address) = (words.host()?, ip_address(words)?);
+            Claim::Holder(at, address, if words.take_if("nobody") { None } else { Some(words.host()?) })
+        }
+        "problem" => Claim::Problem(words.host()?, words.host()?, words.one_of("a problem", &PROBLEMS)?),
+        "warning" => Claim::Warning(words.host()?, words.one_of("a warning", &WARNINGS)?),
+        "log-dropped" => Claim::LogDropped(words.host()?),
+        "status-ok" => Claim::StatusOk(words.host()?),
+        "response" => Claim::Response(words.host()?, words.one_of("a response", &RESPONSES)?),
+        "noticed" => Claim::Noticed(words.host()?, words.notice_kind(Notice::KINDS)?),
+        _ => return Err(unknown(first, "a fact", FACTS)),
+    })
+}
+
+impl fmt::Display for Fact {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.words)
+    }
+}
+
+impl Fact {
+    pub(super) fn holds(
+        &self,
+        layout: &Layout,
+        world: &World<Cluster>,
+        seen: &dyn Fn(HostId, &str) -> bool,
+    ) -> bool {
+        View { layout, world, seen }.holds(&self.claim)
+    }
+}
+
+/// The first floating address of any host's file that is not on exactly one host.
+pub(super) fn first_unserved(layout: &Layout, world: &World<Cluster>) -> Option<IpAddr> {
+    let mut last = None;
+    for host in world.members() {
+        let config = &host::files(world, host).config;
+        let addresses = config.addresses_of(layout.address(host));
+        if addresses.is_empty() || last.replace(config).is_some_and(|last| Arc::ptr_eq(last, config)) {
+            continue;
+        }
+        if let Some(one) = addresses.iter().find(|one| world.public_holders(one.address).count() != 1) {
+            return Some(one.address);
+        }
+    }
+    None
+}
+
+struct View<'a> {
+    layout: &'a Layout,
+    world: &'a World<Cluster>,
+    seen: &'a dyn Fn(HostId, &str) -> bool,
+}
+
+impl View<'_> {
+    fn holds(&self, claim: &Claim) -> bool {
+        let world = self.world;
+        let machine = |host: &HostId| world.host(*host).machine();
+        let list = |host| machine(host).and_then(Cluster::node_list);
+        let status = |host: &HostId| host::status(world, *host);
+        let activity = |host: &HostId| host::activity(world, *host);
+        let running = || world.members().filter(|host| world.host(*host).runs());
+        match claim {
+            Claim::Address(address, served) => self.is_served(*address, *served),
+            Claim::AllServed => first_unserved(self.layout, world).is_none(),
+            Claim::Balanced => {
+                let is_eligible = |node: NodeStatus| !node.witness && node.problems.is_empty();
+                let eligible = running().filter(|host| self.node(*host, *host).is_some_and(is_eligible));
+                let counts: Vec<_> = eligible.map(|host| self.held(host)).collect();
+                counts.iter().min().zip(counts.iter().max()).is_some_and(|(least, most)| most - least <= 1)
+            }
+            Claim::Holds(host, count) => self.held(*host) == *count as usize,
+            Claim::Source(host, to, from) => world.host(*host).kernel.source(*to) == Some(*from),
+            Claim::Routes(host, address) => host::has_routes(world, *host, *address),
+            Claim::Serial(host, address, serial) => status(host).is_some_and(|it| {
+                it.address(*address).is_some_and(|one| one.serial == Some((*serial).into()))
+            }),
+            Claim::Resets(host) => activity(host).is_some_and(|it| it.resets > 0),
+            Claim::Provider(address, to) => host::provider(world).routes_to(*address) == *to,
+            Claim::Calls(host, action, count) => {
+                let calls = host::provider(world).calls.iter();
+                calls.filter(|call| (call.host, call.action) == (*host, *action)).count() >= *count as usize
+            }
+            Claim::State(at, address, state) => status(at).is_some_and(|it| {
+                it.address(*address).and_then(|one| Some(one.claim.as_ref()?.state)) == Some(*state)
+            }),
+            Claim::ClientsWaiting(count) => host::clients(world).waiting(world).count() == *count as usize,
+            Claim::ClientsKnown(host, count) => machine(host)
+                .map(Cluster::connection_counts)
+                .is_some_and(|counts| counts.tracked + counts.standby == *count as usize),
+            Claim::Hooks(host, names) => activity(host)
+                .is_some_and(|it| it.hooks.iter().rev().take(names.len()).eq(names.iter().rev())),
+            Claim::StoredNodes(host, count) => {
+                host::stored_list(world, *host).is_some_and(|list| list.iter().count() == *count as usize)
+            }
+            Claim::Running(host) => world.host(*host).runs(),
+            Claim::Ready(host) => machine(host).is_some_and(Cluster::is_ready),
+            Claim::Lease(host) => {
+                let now = world.host(*host).machine_time(world.now());
+                machine(host).and_then(Cluster::lease_end).is_some_and(|end| now < Some(end))
+            }
+            Claim::Fence(host, fence) => machine(host).and_then(Cluster::fence) == Some(*fence),
+            Claim::Leader(host) => {
+                let follows = |at: HostId| {
+                    let number = host::number_at(world, at, self.layout.address(*host));
+                    status(&at).is_some_and(|status| status.leader == number)
+                };
+                machine(host).is_some_and(Cluster::is_leader)
+                    && running().filter(|at| self.is_connected(*at, *host)).all(follows)
+            }
+            Claim::NoLeader => host::leaders(world).next().is_none(),
+            Claim::Connected(at, of) => self.is_connected(*at, *of),
+            Claim::AllConnected => {
+                running().next().is_some()
+                    && running().all(|at| running().all(|of| self.is_connected(at, of)))
+            }
+            Claim::Dead(host) => {
+                let others = || running().filter(|other| other != host);
+                others().next().is_some() && others().all(|at| !self.is_connected(at, *host))
+            }
+            Claim::Nodes(host, count) => {
+                list(host).is_some_and(|list| list.iter().count() == *count as usize)
+            }
+            Claim::Voters(host, count) => {
+                list(host).is_some_and(|list| list.voters().count() == *count as usize)
+            }
+            Claim::Number(host, number) => {
+                host::number_at(world, *host, self.layout.address(*host)) == Some(*number)
+            }
+            Claim::Healthy(host, healthy) => {
+                self.node(*host, *host).is_some_and(|node| (node.healthy == Some(true)) == *healthy)
+            }
+            Claim::Check(host, name, up) => machine(host)
+                .is_some_and(|it| it.checks().any(|check| check.name == *name && check.up == Some(*up))),
+            Claim::Holder(at, address, holder) => status(at).is_some_and(|status| {
+                let named = |node: u32| status.node(node).and_then(|node| self.layout.host_at(node.address));
+                status.address(*address).is_some_and(|one| one.node.and_then(named) == *holder)
+            }),
+            Claim::Problem(at, of, is) => {
+                self.node(*at, *of).is_some_and(|node| node.problems.iter().any(is))
+            }
+            Claim::Warning(host, is) => status(host).is_some_and(|status| status.warnings.iter().any(is)),
+            Claim::StatusOk(host) => status(host).is_some_and(|status| status.is_healthy()),
+            Claim::LogDropped(host) => status(host).is_some_and(|status| status.log_lines_dropped > 0),
+            Claim::Response(host, is) => activity(host).and_then(|it| it.response.as_ref()).is_some_and(is),
+            Claim::Noticed(host, kind) => (self.seen)(*host, kind),
+            Claim::All(all) => all.iter().all(|(claim, holds)| self.holds(claim) == *holds),
+        }
+    }
+
+    fn is_served(&self, address: IpAddr, served: Served) -> bool {
+        let world = self.world;
+        let holders: Vec<_> = world.members().filter(|host| world.host(*host).answers_for(address)).collect();
+        match served {
+            Served::On(host) => holders == [host],
+            Served::Nowhere => holders.is_empty(),
+            Served::Twice => holders.len() > 1,
+            Served::Answers => {
+                let seen = world.client_view().into_iter().find(|(watched, _)| *watched == address);
+                seen.map_or(holders.len() == 1, |(_, summary)| summary.served_by.is_some())
+            }
+        }
+    }
+
+    /// How many floating addresses a host answers for.
+    fn held(&self, host: HostId) -> usize {
+        let is_here = |address: &&IpAddr| self.world.public_holders(**address).any(|holder| holder == host);
+        self.world.watched().iter().filter(is_here).count()
+    }
+
+    /// What the status on `at` says of a node.
+    fn node(&self, at: HostId, of: HostId) -> Option<NodeStatus> {
+        host::status(self.world, at)?.nodes.into_iter().find(|node| node.address == self.layout.address(of))
+    }
+
+    fn is_connected(&self, at: HostId, of: HostId) -> bool {
+        self.node(at, of).is_some_and(|node| node.up)
+    }
+}

@@ -1,0 +1,556 @@
+//! What a simulated host does for its daemon: its files, health checks, hooks, routes and fence.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::IpAddr;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use standin_base::host;
+use standin_base::machine::{Datagram, JobId};
+use standin_base::time::Duration;
+use standin_cluster::{
+    Cluster, CommandEnd, Config, Done, Fact, Fence, Job, MoveStage, OtherHolder, Probe, Request, RequestId,
+    Response, RouteFailure, RouteSet, Startup, Status,
+};
+use standin_leases::node_list::NodeList;
+use standin_leases::{Plant, node_list_file};
+use standin_sim_engine::kit_helpers::{STRANGER, daemon, second_address, usual_address};
+use standin_sim_engine::world::disk::{Disk, DiskJob};
+use standin_sim_engine::world::fault::interface_name;
+use standin_sim_engine::world::host_model::{Fencing, HostModel};
+use standin_sim_engine::world::ids::{HostId, Net};
+use standin_sim_engine::world::kernel::Kernel;
+use standin_sim_engine::world::scripts::ScriptFault;
+use standin_sim_engine::world::{News, Translator, World};
+
+use super::clients::{self, Clients};
+use super::provider::{self, Provider, ProviderFault};
+use super::settings::Layout;
+use crate::compat::leases_only;
+
+/// The stored node list, on the world's disk.
+pub(super) const NODE_LIST: &str = "nodes";
+/// The mark of a persistent drain, which is empty if there is none, and the version of the last pause.
+pub(super) const DRAINED: &str = "drained";
+const PAUSE_VERSION: &str = "pause-version";
+/// The longest timing for which the daemon may have given grants.
+const GRANT_LIMIT: &str = "grant-limit";
+/// The stored serial, on the world's disk.
+pub(super) const SERIAL: &str = "serial";
+/// The exit status of a daemon whose file has an error.
+const BAD_CONFIG: u8 = 78;
+/// Why a packet fence that was defeated is not effective.
+const FENCE_DEFEATED: &str = "another program's filter runs first";
+/// How many hooks a host remembers.
+const HOOKS_KEPT: usize = 256;
+
+/// How long a command takes, and how long a file, the kernel or the list of processes.
+const COMMAND: (Duration, Duration) = (Duration::from_millis(3), Duration::from_millis(15));
+const QUICK: (Duration, Duration) = (Duration(100), Duration(900));
+
+/// How long a daemon waits for answers to its ARP and neighbour discovery probes.
+const PROBING: Duration = Duration::from_millis(900);
+
+/// The files of a host, apart from the node list.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Files {
+    /// `standin.toml`.
+    pub(super) config: Arc<Config>,
+    /// It has a syntax error.
+    pub(super) broken: bool,
+    /// The marker that makes a daemon start drained.
+    pub(super) drained: bool,
+    /// The mark of a persistent drain was removed by hand.
+    pub(super) drain_removed: bool,
+    /// The node list in the host's backup.
+    pub(super) saved_list: Option<Vec<u8>>,
+    /// How often the stored node list was deleted or replaced by hand.
+    pub(super) list_replacements: u32,
+    /// The list that was last deleted or replaced, with the number of daemon starts until then.
+    pub(super) replaced_list: Option<(u32, NodeList)>,
+    /// The last serial that a daemon has begun to store.
+    pub(super) serial_written: Option<String>,
+    /// Where each address went last, according to the history of moves.
+    last_holders: BTreeMap<IpAddr, Option<(u32, IpAddr)>>,
+}
+
+/// What is wrong with a host; it survives a reboot.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Faults {
+    /// By the name of the check.
+    pub(super) checks: BTreeMap<String, ScriptFault>,
+    pub(super) hooks: BTreeMap<String, ScriptFault>,
+    /// The checks whose service has stopped.
+    pub(super) stopped: BTreeSet<String>,
+    /// The checks whose service runs and does not answer.
+    pub(super) hung: BTreeSet<String>,
+    pub(super) refuses_routes: bool,
+    /// Its log is not read, and the queue before it is full.
+    pub(super) log_stalled: bool,
+    pub(super) drops_announcements: bool,
+    /// Its interfaces on the clients' network are bridges whose uplink is down.
+    pub(super) lacks_uplink: bool,
+    pub(super) provider: Option<ProviderFault>,
+}
+
+/// What a host's daemon has done.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Activity {
+    /// The hooks that it has started, the latest last.
+    pub(super) hooks: VecDeque<String>,
+    /// The nodes for which it has started `node-lost`, in that order.
+    pub(super) lost_nodes: Vec<IpAddr>,
+    pub(super) routes: Vec<RouteSet>,
+    /// The first address whose routes failed when they were last tried.
+    pub(super) unrouted: Option<IpAddr>,
+    /// How many connections it has reset.
+    pub(super) resets: u32,
+    /// The addresses whose connections it watches.
+    pub(super) watched: BTreeSet<IpAddr>,
+    /// How often it has asked who answers for its addresses, and no host did.
+    pub(super) unanswered_probes: u32,
+    log_lines_dropped: u64,
+    pub(super) last_request: u64,
+    /// Its requests in the order of their ids, each with whether it was done, once it is answered.
+    pub(super) requests: Vec<(Request, Option<bool>)>,
+    pub(super) unanswered: BTreeSet<RequestId>,
+    /// The response to the last request.
+    pub(super) response: Option<Response>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct State {
+    faults: Faults,
+    activity: Activity,
+    /// The start of the daemon that `activity` belongs to.
+    life: u32,
+    /// Only the first host has these, for all.
+    clients: Clients,
+    provider: Provider,
+}
+
+pub(super) fn files(world: &World<Cluster>, host: HostId) -> &Files {
+    world.host(host).disk.typed.get()
+}
+
+pub(super) fn files_mut(world: &mut World<Cluster>, host: HostId) -> &mut Files {
+    world.disk(host).typed.get_mut()
+}
+
+pub(super) fn faults(world: &World<Cluster>, host: HostId) -> &Faults {
+    &world.host(host).attachment.get::<State>().faults
+}
+
+pub(super) fn faults_mut(world: &mut World<Cluster>, host: HostId) -> &mut Faults {
+    &mut world.attachment(host).get_mut::<State>().faults
+}
+
+pub(super) fn clients(world: &World<Cluster>) -> &Clients {
+    &world.host(HostId(0)).attachment.get::<State>().clients
+}
+
+pub(super) fn clients_mut(world: &mut World<Cluster>) -> &mut Clients {
+    &mut world.attachment(HostId(0)).get_mut::<State>().clients
+}
+
+pub(super) fn provider(world: &World<Cluster>) -> &Provider {
+    &world.host(HostId(0)).attachment.get::<State>().provider
+}
+
+pub(super) fn provider_mut(world: &mut World<Cluster>) -> &mut Provider {
+    &mut world.attachment(HostId(0)).get_mut::<State>().provider
+}
+
+/// What the daemon that was started last has done; none if it has done nothing.
+pub(super) fn activity(world: &World<Cluster>, host: HostId) -> Option<&Activity> {
+    let state: &State = world.host(host).attachment.get();
+    (state.life == world.host(host).lives).then_some(&state.activity)
+}
+
+pub(super) fn activity_mut(world: &mut World<Cluster>, host: HostId) -> &mut Activity {
+    let life = world.host(host).lives;
+    let state: &mut State = world.attachment(host).get_mut();
+    if std::mem::replace(&mut state.life, life) != life {
+        state.activity = Activity::default();
+    }
+    &mut state.activity
+}
+
+/// The configuration that a host's daemon has loaded; without a daemon, its file.
+pub(super) fn active_config(world: &World<Cluster>, host: HostId) -> &Config {
+    world.host(host).machine().map_or_else(|| &*files(world, host).config, Cluster::config)
+}
+
+/// What `standin status` would show on a host whose daemon has joined the cluster.
+pub(super) fn status(world: &World<Cluster>, host: HostId) -> Option<Status> {
+    let (machine, now) = daemon(world, host).filter(|(machine, _)| machine.node_list().is_some())?;
+    Some(machine.status(now))
+}
+
+/// The node list on a host's disk, if there is one that can be read.
+pub(super) fn stored_list(world: &World<Cluster>, host: HostId) -> Option<NodeList> {
+    let bytes = world.host(host).disk.read(NODE_LIST).ok()?;
+    node_list_file::parse(std::str::from_utf8(bytes).ok()?).ok()
+}
+
+/// The list that was deleted or replaced under a host's present daemon, which uses it until it stores another.
+pub(super) fn replaced_list(world: &World<Cluster>, host: HostId) -> Option<&NodeList> {
+    let (starts, list) = files(world, host).replaced_list.as_ref()?;
+    (*starts == world.host(host).lives).then_some(list)
+}
+
+/// Whether a disk has the mark of a persistent drain.
+pub(super) fn has_stored_drain(disk: &Disk) -> bool {
+    disk.read(DRAINED).is_ok_and(|mark| !mark.is_empty())
+}
+
+/// The number that the daemon on `at` has for a node.
+pub(super) fn number_at(world: &World<Cluster>, at: HostId, node: IpAddr) -> Option<u32> {
+    Some(world.host(at).machine()?.node_list()?.find(node)?.0)
+}
+
+/// The hosts whose daemon thinks that it leads.
+pub(super) fn leaders(world: &World<Cluster>) -> impl Iterator<Item = HostId> {
+    world.members().filter(|host| world.host(*host).machine().is_some_and(Cluster::is_leader))
+}
+
+/// Whether the routes and rules of an address are in a host's kernel. They go with the address.
+pub(super) fn has_routes(world: &World<Cluster>, host: HostId, address: IpAddr) -> bool {
+    let installed = activity(world, host).is_some_and(|it| {
+        it.routes.iter().any(|set| set.address == address && set.routes.len() + set.rules.len() > 0)
+    });
+    installed && world.host(host).powered && world.host(host).kernel.holds(address)
+}
+
+/// The hosts on their networks, with their files.
+pub(super) fn world(seed: u64, layout: &Rc<Layout>) -> World<Cluster> {
+    let mut world = World::new(seed, layout.clone());
+    world.set_host_model(layout.clone());
+    world.one_cable = layout.one_cable;
+    for (number, (address, config)) in (0..).zip(layout.hosts.iter().zip(&layout.files)) {
+        let mut kernel = kernel(layout, *address, number);
+        if let Some(second) = layout.interfaces.get(1) {
+            kernel = kernel.plugged(second, Net::Public, second_address(number), 16);
+        }
+        let host = world.add_member(kernel);
+        let files = Files { config: config.clone(), ..Files::default() };
+        world.disk(host).typed.set(files);
+        world.attachment(host).set(State::default());
+    }
+    let stranger = usual_address(Net::Private, layout.hosts[0].is_ipv6(), STRANGER);
+    world.add_stranger(kernel(layout, stranger, STRANGER));
+    layout.vips().into_iter().for_each(|address| world.watch(address));
+    provider_mut(&mut world).latency = layout.provider_latency;
+    provider::follow_files(&mut world);
+    world
+}
+
+fn kernel(layout: &Layout, own: IpAddr, host: u32) -> Kernel {
+    let mut kernel = Kernel::new()
+        .plugged(interface_name(Net::Private), Net::Private, own, if own.is_ipv4() { 16 } else { 64 })
+        .plugged(interface_name(Net::Public), Net::Public, usual_address(Net::Public, false, host), 16);
+    kernel.promote_secondaries = true;
+    kernel.nonlocal_bind = layout.nonlocal_bind;
+    kernel.duplicate_detection = layout.duplicate_detection;
+    kernel
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "the host model takes the other jobs")]
+impl Translator<Cluster> for Layout {
+    fn boot(&self, host: HostId, disk: &Disk, _: u64) -> Cluster {
+        let files: &Files = disk.typed.get();
+        let mut startup = Startup::new(self.address(host), Config::clone(&files.config));
+        (startup.drained, startup.plants) = (files.drained, self.plants);
+        startup.drain_persists = has_stored_drain(disk);
+        let version = disk.read(PAUSE_VERSION).ok().and_then(|bytes| bytes.try_into().ok());
+        startup.pause_version = version.map_or(0, u64::from_le_bytes);
+        let limit = disk.read(GRANT_LIMIT).ok().and_then(|bytes| bytes.try_into().ok());
+        startup.grant_limit = Duration(limit.map_or(0, u64::from_le_bytes));
+        startup.last_holders.clone_from(&files.last_holders);
+        startup.stored_serial = disk.read(SERIAL).map(<[u8]>::to_vec);
+        Cluster::new(startup)
+    }
+
+    fn disk_job(&self, job: &Job) -> Option<DiskJob> {
+        match job {
+            Job::ReadNodeList => Some(DiskJob::Read(NODE_LIST.to_owned())),
+            Job::StoreDrain(is_set) => {
+                Some(DiskJob::Replace(DRAINED.to_owned(), vec![1; usize::from(*is_set)]))
+            }
+            Job::StorePauseVersion(version) => {
+                Some(DiskJob::Replace(PAUSE_VERSION.to_owned(), version.to_le_bytes().to_vec()))
+            }
+            Job::StoreGrantLimit(limit) => {
+                Some(DiskJob::Replace(GRANT_LIMIT.to_owned(), limit.0.to_le_bytes().to_vec()))
+            }
+            Job::WriteSerial(text) => Some(DiskJob::Replace(SERIAL.to_owned(), text.clone().into_bytes())),
+            Job::WriteNodeList(text) => {
+                Some(DiskJob::Replace(NODE_LIST.to_owned(), text.clone().into_bytes()))
+            }
+            _ => None,
+        }
+    }
+
+    fn job(&self, job: Job) -> host::Job {
+        match job {
+            Job::AddAddress(placed) => host::Job::AddAddress(placed),
+            Job::RemoveAddress(placed) | Job::RemoveCopy(placed) => host::Job::DropAddress(placed),
+            Job::Announce { interface, address } => host::Job::Announce { interface, address },
+            other => unreachable!("no simulated host can do {other:?}"),
+        }
+    }
+
+    fn done(&self, done: host::Done) -> Done {
+        match done {
+            host::Done::Read(result) => Done::Read(result),
+            host::Done::Wrote(result) => Done::Written(result),
+            host::Done::Address(result) => Done::Address(result),
+            _ => Done::Finished,
+        }
+    }
+
+    fn fact(&self, fact: host::Fact) -> Option<Fact> {
+        Some(Fact::Host(fact))
+    }
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "the world does the other jobs")]
+impl HostModel<Cluster> for Layout {
+    fn refuses_start(&self, disk: &Disk) -> Option<u8> {
+        disk.typed.get::<Files>().broken.then_some(BAD_CONFIG)
+    }
+
+    fn start_job(&self, world: &mut World<Cluster>, host: HostId, job: JobId, what: Job) -> Option<Job> {
+        let result = match what {
+            Job::Check { name, probe, timeout } => Some(run_check(world, host, &name, &probe, timeout)),
+            Job::Hook { name, timeout, environment, .. } => {
+                let lost = environment.iter().filter(|(variable, _)| variable == "STANDIN_LOST_NODE");
+                let lost = lost.filter_map(|(_, node)| node.parse::<IpAddr>().ok());
+                activity_mut(world, host).lost_nodes.extend(lost);
+                Some(run_hook(world, host, name, timeout))
+            }
+            Job::Claim { address, action, timeout, .. } => {
+                Some(provider::call(world, (host, job), (address, action), timeout))
+            }
+            Job::AttachPacketFence { .. } => {
+                Some((world.draw_effort(QUICK), Done::PacketFence(packet_fence_state(self, world, host))))
+            }
+            Job::Announce { address, .. } if faults(world, host).drops_announcements => {
+                Some((world.draw_effort(QUICK), Done::AnnouncementDropped(address)))
+            }
+            Job::LoadConfig => {
+                let (takes, done) = (world.draw_effort(QUICK), load_config(files(world, host)));
+                world.finish_read_after(host, job, takes, done);
+                None
+            }
+            Job::SyncRoutes(sets) => Some((world.draw_effort(QUICK), sync_routes(world, host, sets))),
+            Job::FindHolders(places) => Some((PROBING, find_holders(world, host, &places))),
+            Job::AddAddress(_) => {
+                let Some(after) = leases_only::refuses_addresses(&world.host(host).scripts) else {
+                    return Some(what);
+                };
+                Some((after + world.draw_effort(QUICK), Done::Address(Err(host::AddressError::Other))))
+            }
+            Job::RecordMoves(moves) => {
+                let holders = &mut files_mut(world, host).last_holders;
+                for one in moves {
+                    match one.stage == MoveStage::Provisional {
+                        true => holders.remove(&one.address),
+                        false => holders.insert(one.address, one.to.zip(one.to_address)),
+                    };
+                }
+                None
+            }
+            Job::Tickle { .. }
+            | Job::WatchConnections(_)
+            | Job::UnwatchConnections(_)
+            | Job::CloseConnections(_)
+            | Job::RemoveAddress(_) => return clients::start_job(world, host, what),
+            Job::Respond(id, response) => {
+                let activity = activity_mut(world, host);
+                assert!(activity.unanswered.remove(&id), "{host} has answered {id:?} twice, or unasked");
+                if let Some((_, done)) = activity.requests.get_mut(id.0 as usize - 1) {
+                    *done = Some(matches!(response, Response::Done));
+                }
+                if id.0 == activity.last_request {
+                    activity.response = Some(response);
+                }
+                world.news.push(News::Changed);
+                None
+            }
+            Job::WriteSerial(ref text) => {
+                files_mut(world, host).serial_written = Some(text.clone());
+                return Some(what);
+            }
+            Job::WriteNodeList(_) => {
+                files_mut(world, host).replaced_list = None;
+                return Some(what);
+            }
+            Job::ActivateConfig => None,
+            // The first job of a daemon.
+            Job::ReadNodeList if faults(world, host).lacks_uplink => {
+                world.report_soon(host, interface_problems(self, true));
+                return Some(what);
+            }
+            other => return Some(other),
+        };
+        if let Some((takes, done)) = result {
+            world.finish_after(host, job, takes, done);
+        }
+        None
+    }
+
+    fn logged(&self, world: &mut World<Cluster>, host: HostId) {
+        if faults(world, host).log_stalled {
+            let dropped = &mut activity_mut(world, host).log_lines_dropped;
+            *dropped += 1;
+            let fact = Fact::LogLinesDropped(*dropped);
+            world.report_soon(host, fact);
+        }
+    }
+
+    fn wake(&self, world: &mut World<Cluster>) {
+        provider::apply_calls(world, world.now());
+    }
+
+    fn fence<'m>(&self, machine: &'m Cluster) -> Fencing<'m> {
+        match machine.fence() {
+            Some(Fence::Packets) => Fencing::Packets(machine.blocked_addresses(), machine.blocked_revision()),
+            Some(Fence::Kernel) => Fencing::Lifetimes,
+            // It stays attached while the daemon does not rely on it.
+            _ if machine.fence_fallback() == Some(FENCE_DEFEATED) => {
+                Fencing::Packets(machine.blocked_addresses(), machine.blocked_revision())
+            }
+            _ => Fencing::Guard,
+        }
+    }
+
+    fn guard_delay(&self, machine: &Cluster) -> Duration {
+        machine.config().lease_timing(machine.address(), Fence::Guard).fence
+    }
+
+    fn keeps_addresses_for(&self, machine: &Cluster) -> Duration {
+        machine.keeps_addresses_for()
+    }
+
+    fn death_notice(&self, machine: &Cluster) -> (Vec<Datagram>, bool) {
+        (machine.death_notice(), self.plants.has(Plant::NoticeBeforeFence))
+    }
+}
+
+/// What a daemon finds when it reads its packet fence back.
+pub(super) fn packet_fence_state(
+    layout: &Layout,
+    world: &World<Cluster>,
+    host: HostId,
+) -> Result<(), String> {
+    match () {
+        () if layout.no_packet_fence.contains(&host) => Err("the kernel has no CLS_BPF".to_owned()),
+        () if world.host(host).fence_defeated => Err(FENCE_DEFEATED.to_owned()),
+        () => Ok(()),
+    }
+}
+
+/// What a daemon finds when it looks at its bridges.
+pub(super) fn interface_problems(layout: &Layout, lacks_uplink: bool) -> Fact {
+    let bridges = layout.interfaces.iter().filter(|_| lacks_uplink);
+    Fact::InterfaceProblems(bridges.map(|name| (name.clone(), "has no working uplink".to_owned())).collect())
+}
+
+/// The hosts that receive a probe on the clients' network, and whose answer arrives.
+fn find_holders(world: &mut World<Cluster>, host: HostId, places: &[host::Placed]) -> Done {
+    let network = world.network();
+    let is_reached = |other: HostId| {
+        other != host && network.open(Net::Public, host, other) && network.open(Net::Public, other, host)
+    };
+    let holder = |place: &host::Placed| {
+        let other = world.public_holders(place.address).find(|other| is_reached(*other))?;
+        Some(OtherHolder::new(place.address, format!("02:00:00:00:00:{:02x}", other.0)))
+    };
+    let holders: Vec<_> = places.iter().filter_map(holder).collect();
+    activity_mut(world, host).unanswered_probes += u32::from(holders.is_empty());
+    Done::Holders(Ok(holders))
+}
+
+fn load_config(files: &Files) -> Done {
+    Done::Config(match files.broken {
+        true => Err(vec![format!("{}:1:1: this is not TOML", files.config.file)]),
+        false => Ok(Box::new(Config::clone(&files.config))),
+    })
+}
+
+fn run_check(
+    world: &mut World<Cluster>,
+    host: HostId,
+    name: &str,
+    probe: &Probe,
+    timeout: Duration,
+) -> (Duration, Done) {
+    let is_process = probe.watches_process();
+    let takes = world.draw_effort(if is_process { QUICK } else { COMMAND });
+    let (faults, checks) = (faults(world, host), &active_config(world, host).checks);
+    let (takes, done) = if faults.stopped.contains(name) {
+        let end = if is_process { CommandEnd::NoProcess } else { CommandEnd::Exited(1) };
+        (takes, Done::Command(end, String::new()))
+    } else {
+        let fault = faults.checks.get(name).copied();
+        command(
+            takes,
+            fault.or_else(|| leases_only::check_fault(&world.host(host).scripts, checks, name)),
+            timeout,
+        )
+    };
+    // An inverted check looks for something that a healthy host does not have, such as a maintenance flag.
+    let is_inverted = checks.iter().any(|check| check.name == name && check.invert);
+    if let Done::Command(end, _) = &done
+        && is_inverted
+        && *end != CommandEnd::TimedOut
+    {
+        return (
+            takes,
+            Done::Command(CommandEnd::Exited((*end == CommandEnd::Exited(0)).into()), String::new()),
+        );
+    }
+    (takes, done)
+}
+
+fn run_hook(world: &mut World<Cluster>, host: HostId, name: String, timeout: Duration) -> (Duration, Done) {
+    let fault = faults(world, host).hooks.get(&name).copied();
+    let fault = fault.or_else(|| leases_only::hook_fault(&world.host(host).scripts, &name));
+    let hooks = &mut activity_mut(world, host).hooks;
+    hooks.drain(..(hooks.len() + 1).saturating_sub(HOOKS_KEPT));
+    hooks.push_back(name);
+    world.news.push(News::Changed);
+    command(world.draw_effort(COMMAND), fault, timeout)
+}
+
+/// When and how a command ends. That is decided when it starts.
+fn command(takes: Duration, fault: Option<ScriptFault>, timeout: Duration) -> (Duration, Done) {
+    let (takes, status) = match fault {
+        None => (takes, 0),
+        Some(ScriptFault::Slow(longer)) => (takes + longer, 0),
+        Some(ScriptFault::Fails(status) | ScriptFault::FailsLate(status)) => (takes, status),
+        Some(ScriptFault::Hangs) => (timeout, 0),
+    };
+    let end = if takes < timeout { CommandEnd::Exited(status) } else { CommandEnd::TimedOut };
+    (takes.min(timeout), Done::Command(end, String::new()))
+}
+
+/// Routes that are installed stay. New ones fail on an interface that is down, and while the kernel refuses them.
+fn sync_routes(world: &mut World<Cluster>, host: HostId, sets: Vec<RouteSet>) -> Done {
+    let before = std::mem::take(&mut activity_mut(world, host).routes);
+    let (kernel, refuses) = (&world.host(host).kernel, faults(world, host).refuses_routes);
+    let is_up = |name: &str| kernel.interface(name).is_some_and(|interface| interface.admin_up);
+    let (installed, failed): (Vec<_>, Vec<_>) =
+        sets.into_iter().partition(|set| before.contains(set) || !refuses && is_up(&set.interface));
+    let mut failures = Vec::new();
+    for set in &failed {
+        let failure =
+            |line| RouteFailure::new(Some(set.address), format!("`{line}`: Network is unreachable"));
+        failures.extend(set.routes.iter().chain(&set.rules).map(failure));
+    }
+    let activity = activity_mut(world, host);
+    (activity.routes, activity.unrouted) = (installed, failures.first().and_then(|first| first.address));
+    world.news.push(News::Changed);
+    Done::Routes(failures)
+}

@@ -1,0 +1,175 @@
+//! The hosts of a run and the files that they begin with, from the run's settings.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use standin_base::text::parse_duration;
+use standin_base::time::Duration;
+use standin_cluster::Config;
+use standin_leases::timing::Timing;
+use standin_leases::{Plant, Plants};
+use standin_sim_engine::kit::WrongSetting;
+use standin_sim_engine::kit_helpers::{SECOND_INTERFACE, choice, switch, usual_address};
+use standin_sim_engine::plan::Setup;
+use standin_sim_engine::world::fault::interface_name;
+use standin_sim_engine::world::ids::{HostId, Net};
+
+use super::options::{self, OPTIONS, Scope};
+use crate::compat::leases_only;
+
+/// The settings that describe the hosts, with what each can be. All [`OPTIONS`] are settings too.
+pub(super) const HOST_SETTINGS: &[(&str, &str)] = &[
+    ("ipv6", "0 or 1: the nodes have IPv6 addresses"),
+    ("node-addresses", "one address for each host, with commas between them"),
+    ("node-names", "what a rehearsal calls the hosts, with commas between them"),
+    ("cables", "1 or 2: with 1, heartbeats and clients share a host's cable"),
+    ("provider-latency", "how long a call of a claim takes: from `10ms` to `60s`"),
+    ("interfaces", "1 or 2: the interfaces of a host on the clients' network"),
+    ("no-packet-fence", "hosts, as `n1` or `n1,n3`, or `none`"),
+    ("first-leader", "a host: `n1`"),
+    ("accept_dad", "0 or 1: the hosts' kernels look for duplicates of new IPv6 addresses"),
+    ("ip_nonlocal_bind", "0 or 1: the hosts' kernels let every address be bound"),
+];
+
+/// Floating addresses for each host, unless `vips` is set.
+pub(crate) const VIPS_PER_NODE: u32 = 2;
+
+/// A setting under its present name.
+#[derive(Clone, Debug)]
+pub(crate) struct Setting {
+    pub(crate) name: String,
+    pub(crate) value: String,
+    /// The name and the value as they were written, for messages.
+    pub(crate) given: (String, String),
+}
+
+/// The hosts as a run begins; `heal` returns to this.
+#[derive(Debug, Default)]
+pub struct Layout {
+    /// Each host's own address on the nodes' network.
+    pub hosts: Vec<IpAddr>,
+    /// Each host's `standin.toml`. Equal files are shared.
+    pub files: Vec<Arc<Config>>,
+    /// The interfaces on the clients' network.
+    pub interfaces: Vec<String>,
+    /// Heartbeats and clients share a host's cable.
+    pub one_cable: bool,
+    /// How long each call of a claim takes; drawn if none.
+    pub provider_latency: Option<Duration>,
+    /// The hosts whose kernel cannot drop packets.
+    pub(super) no_packet_fence: Vec<HostId>,
+    pub(super) duplicate_detection: bool,
+    pub(super) nonlocal_bind: bool,
+    pub(super) plants: Plants,
+    pub(super) first_leader: Option<HostId>,
+}
+
+impl Layout {
+    pub(super) fn new(setup: &Setup) -> Result<Self, WrongSetting> {
+        let mut layout = Self {
+            hosts: (0..setup.nodes).map(|host| usual_address(Net::Private, false, host)).collect(),
+            interfaces: vec![interface_name(Net::Public).to_owned()],
+            ..Self::default()
+        };
+        let known = || HOST_SETTINGS.iter().chain(OPTIONS);
+        let mut ordered = Vec::new();
+        for setting in leases_only::settings(setup)? {
+            let Some(place) = known().position(|(name, _)| *name == setting.name) else {
+                let names: Vec<_> = known().map(|(name, _)| *name).collect();
+                return Err(WrongSetting::unknown(&setting.given.0, &names));
+            };
+            ordered.push((place, setting));
+        }
+        ordered.sort_by_key(|(place, _)| *place);
+        let wrong = |(place, Setting { given: (name, value), .. }): &(usize, Setting)| {
+            WrongSetting::value(name, value, known().nth(*place).map_or("", |(_, expected)| expected))
+        };
+        let (of_hosts, of_files) =
+            ordered.split_at(ordered.partition_point(|one| one.0 < HOST_SETTINGS.len()));
+        for one in of_hosts {
+            layout.set(&one.1.name, &one.1.value).ok_or_else(|| wrong(one))?;
+        }
+        let usual_vips = (setup.nodes * VIPS_PER_NODE).to_string();
+        for host in (0..setup.nodes).map(HostId) {
+            let mut config = Config::default();
+            (config.nodes, config.file) = (layout.hosts.clone(), "/etc/standin/standin.toml".to_owned());
+            options::apply(&mut config, layout.scope(host), "vips", &usual_vips).expect("within the limit");
+            for one in of_files {
+                options::apply(&mut config, layout.scope(host), &one.1.name, &one.1.value)
+                    .ok_or_else(|| wrong(one))?;
+            }
+            options::digest_sections(&mut config);
+            let shared = layout.files.last().filter(|last| ***last == config).cloned();
+            layout.files.push(shared.unwrap_or_else(|| Arc::new(config)));
+        }
+        if let Some(name) = &setup.plant {
+            let plant = Plant::ALL.iter().find(|plant| plant.name() == name);
+            layout.plants = Plants::with(*plant.ok_or_else(|| WrongSetting::plant(name))?);
+        }
+        Ok(layout)
+    }
+
+    /// Sets one of [`HOST_SETTINGS`]; `None` if the value is wrong.
+    fn set(&mut self, name: &str, value: &str) -> Option<()> {
+        let count = self.hosts.len();
+        match name {
+            "ipv6" => {
+                let ipv6 = switch(value)?;
+                self.hosts = (0..count as u32).map(|host| usual_address(Net::Private, ipv6, host)).collect();
+            }
+            "node-addresses" => {
+                let address = |word: &str| word.parse().ok().filter(|address| options::is_unicast(*address));
+                self.hosts = value.split(',').map(address).collect::<Option<_>>()?;
+                let distinct = self.hosts.iter().collect::<BTreeSet<_>>().len();
+                (self.hosts.len() == count && distinct == count).then_some(())?;
+            }
+            "node-names" => {
+                (value.split(',').count() <= count && !value.split(',').any(str::is_empty)).then_some(())?;
+            }
+            "cables" => self.one_cable = choice(value, "2", "1")?,
+            "provider-latency" => {
+                let range = Duration::from_millis(10)..=Duration::from_secs(60);
+                self.provider_latency = Some(parse_duration(value).ok().filter(|time| range.contains(time))?);
+            }
+            "interfaces" => {
+                self.interfaces.truncate(1);
+                self.interfaces.extend(choice(value, "1", "2")?.then(|| SECOND_INTERFACE.to_owned()));
+            }
+            "no-packet-fence" => self.no_packet_fence = options::host_list(value, count)?,
+            "first-leader" => self.first_leader = Some(options::host(value, count)?),
+            "accept_dad" => self.duplicate_detection = switch(value)?,
+            "ip_nonlocal_bind" => self.nonlocal_bind = switch(value)?,
+            _ => return None,
+        }
+        Some(())
+    }
+
+    /// For editing the file of a host.
+    pub(super) fn scope(&self, host: HostId) -> Scope<'_> {
+        Scope { host, hosts: &self.hosts, interfaces: &self.interfaces }
+    }
+
+    pub(super) fn address(&self, host: HostId) -> IpAddr {
+        self.hosts[host.index()]
+    }
+
+    pub(super) fn host_at(&self, address: IpAddr) -> Option<HostId> {
+        self.hosts.iter().position(|own| *own == address).map(|host| HostId(host as u32))
+    }
+
+    /// The floating addresses of all files, in the order in which they first appear.
+    pub fn vips(&self) -> Vec<IpAddr> {
+        let mut files: Vec<_> = self.files.iter().collect();
+        files.dedup_by(|one, other| Arc::ptr_eq(one, other));
+        let mut seen = BTreeSet::new();
+        let all = files.into_iter().flat_map(|file| &file.addresses).map(|one| one.address);
+        all.filter(|address| seen.insert(*address)).collect()
+    }
+}
+
+/// By how much a file's `timing` may lengthen a failover or a start-up silence: its duration, if that is longer than `normal`.
+pub(super) fn long_timing(config: &Config) -> Duration {
+    let grant = config.timing.timing().with_packet_fence().grant();
+    if config.timing.timing().lease > Timing::NORMAL.lease { grant } else { Duration::ZERO }
+}

@@ -1,0 +1,193 @@
+use proptest::prelude::*;
+use standin_base::text::lines;
+use standin_sim_engine::kit_helpers::setup;
+use standin_sim_engine::outcome::{Outcome, Verdict};
+use standin_sim_engine::scenario::command::{Show, run_text};
+
+use super::settings::HOST_SETTINGS;
+use super::*;
+
+const MANUAL: &str = include_str!("../../../scenarios/README.md");
+
+fn play(text: &str) -> Outcome {
+    run_text::<ClusterKit>(text, Show::Trace)
+        .unwrap_or_else(|why| panic!("{}", why.render("test", text)))
+        .outcome
+}
+
+fn refusal(text: &str) -> String {
+    run_text::<ClusterKit>(text, Show::Verdict).expect_err(text).render("test", text)
+}
+
+fn action(text: &str) -> Result<Action, Problem> {
+    ClusterKit::parse_action(&lines(text).flat_map(Piece::words).collect::<Vec<_>>(), 3)
+}
+
+#[test]
+fn actions_and_what_undoes_them_are_read_as_they_print() {
+    let all = [
+        "stop leader",
+        "restart-gracefully n1",
+        "start-as n1 drained",
+        "edit all nodes n0 n1 10.0.0.9",
+        "edit n0 broken and restart n0",
+        "reconfigure n0 checks web process every=2s, db",
+        "reload n0 and sighup n1 and delete-node-list n2 and status n0",
+        "copy-node-list n0 n1 and save-node-list all and restore-node-list n2",
+        "drain leader as banned for 30s force on n1",
+        "undrain all",
+        "force-quorum n0 and force-quorum all no-probe",
+        "drain-persistently leader force on n1 and pause-moves n0 for 30s and pause-moves n1 and resume-moves n2",
+        "move 10.1.0.10 n1 on n0",
+        "add-connection n0 10.1.0.10:445 10.2.0.1:5000",
+        "remove-connection n0 [fd01::10]:445 [fd02::1]:5000",
+        "list-connections n0 10.1.0.10",
+        "clients-connect 10.1.0.10 3 and clients-connect fd01::10 1 unlisted and clients-close 10.1.0.10 2",
+        "check-fail n0 web and check-hang n0 web and check-slow n0 web 2s and check-fine n0 web",
+        "hook-fail n0 fit and hook-hang n0 start and hook-slow n0 address-up 2s and hook-fine n0 unfit",
+        "service-stop n0 web and service-hang n2 web and service-start n1 web",
+        "routes-refuse n0 and routes-accept n1 and routes-flush all",
+        "kill-guard n0 and udp all off",
+        "uplink-down n0 and uplink-up all",
+        "log-stall n0 and log-resume all",
+        "provider-refuse n0 and provider-throttle n1 and provider-hang all and provider-fine n0",
+        "provider-slow n0 2s and provider-late n1 500ms and provider-point 10.1.0.10 n2",
+        "pause-moves n0 for 30s and resume-moves n1 and drain-persistently n1 force on n0",
+        "fence-defeat n0 and fence-restore all and announcements-drop n1 and announcements-pass all",
+    ];
+    for text in all {
+        let read = action(text).unwrap_or_else(|why| panic!("{text}: {why:?}"));
+        assert_eq!(read.to_string(), text);
+        assert_eq!(read.undo().map(|undo| action(&undo.to_string())), read.undo().map(Ok), "{text}");
+    }
+    for verb in verbs::VERBS {
+        assert!(all.iter().any(|text| text.split(' ').any(|word| word == *verb)), "{verb}");
+    }
+}
+
+#[test]
+fn the_verbs_of_earlier_releases_are_aliases() {
+    for (former, present) in [
+        ("renodes all n0 -n1 blank n2", "reconfigure all nodes n0 n2"),
+        ("write-nodes n0 n0 nonsense", "edit n0 broken"),
+        ("restart-nodes n0 n0 n1", "edit n0 nodes n0 n1 and restart n0"),
+        (
+            "renew-addresses all 10.1.0.10/16@eth1 10.1.0.77/24@eth1",
+            "reconfigure all vips 10.1.0.10/16,10.1.0.77/24",
+        ),
+        ("write-addresses n0 original", "edit n0 vips original"),
+        ("addip n1 10.1.0.77/16 eth1", "reconfigure n1 add-vip 10.1.0.77/16"),
+        ("delip n1 10.1.0.10", "reconfigure n1 remove-vip 10.1.0.10"),
+        ("disable leader", "drain leader force"),
+        ("ban n1 60s and continue n2", "drain n1 as banned for 60s force and undrain n2 as stopped"),
+        ("moveip 10.1.0.10 n1", "move 10.1.0.10 n1"),
+        ("start-as n0 disabled", "start-as n0 drained"),
+    ] {
+        assert_eq!(action(former).map(|read| read.to_string()), Ok(present.to_owned()));
+    }
+    let facts = "set leases-only 1\nat 2s stop-node n1 and ban n1 9s\nexpect within 1s flags n0 n1 stopped|banned\n\
+                 expect flags n0 n2 ok\nexpect banned n1\nexpect pnn n2 2\nexpect runstate n0 RUNNING\nend 3s";
+    assert_eq!(play(facts).verdict, Verdict::Passed);
+}
+
+#[test]
+fn words_that_only_ctdb_has_are_refused_with_the_reason() {
+    for text in [
+        "set lock 1\nat 1s look",
+        "set KeepaliveLimit 3\nat 1s look",
+        "at 1s recover n0",
+        "expect mode n0 normal",
+    ] {
+        assert!(refusal(text).contains("belongs to CTDB"), "{}", refusal(text));
+    }
+    assert!(refusal("set witneses n1\nat 1s look").contains("did you mean `witnesses`?"));
+    assert!(refusal("set publicless 7\nat 1s look").contains("`publicless` cannot be `7`"));
+    assert!(refusal("at 1s edit n0 timing slow").contains("`normal`, `fast`, or a time"));
+}
+
+#[test]
+fn every_setting_verb_and_fact_is_in_the_manual() {
+    let manual =
+        MANUAL.split("<!-- cluster -->").nth(1).and_then(|rest| rest.split("<!-- /cluster -->").next());
+    let manual = manual.expect("the manual has a part on this kit");
+    let settings = HOST_SETTINGS.iter().chain(options::OPTIONS).map(|(name, _)| name);
+    for word in
+        settings.chain(verbs::VERBS).chain(facts::FACTS).chain(leases_only::VERBS).chain(leases_only::FACTS)
+    {
+        assert!(manual.contains(&format!("`{word} ")) || manual.contains(&format!("`{word}`")), "{word}");
+    }
+}
+
+#[test]
+fn split_brain_is_found_unless_the_manual_names_the_exception() {
+    let unguarded = "at 2s kill-guard n0\nat 2s crash n0\nend 4s";
+    let split = "at 2s partition private n0 | n1\nend 4s";
+    for (text, is_twice, is_excused) in [
+        (format!("nodes 2\n{split}"), true, true),
+        (format!("set fence guard\n{unguarded}"), true, true),
+        (format!("set fence packets\n{unguarded}"), false, true),
+        ("plant lease-without-margin\nset fence guard\nat 2s hang n1\nend 4s".to_owned(), true, false),
+    ] {
+        let outcome = play(&text);
+        assert_eq!(outcome.verdict == Verdict::Passed, is_excused, "{text}: {:?}", outcome.verdict);
+        let seen_twice = outcome.addresses.iter().any(|address| address.twice.count > 0);
+        assert_eq!(seen_twice, is_twice, "{text}");
+    }
+}
+
+#[test]
+fn healing_restarts_a_daemon_that_was_still_shutting_down() {
+    let text = "at 2s pause n0\nat 2s stop n0\nat 3s heal\nat 5s look\nexpect status-ok n0\n\
+                at 5s stop n1\nexpect within 1s for 1s not running n1\nend 7s";
+    assert_eq!(play(text).verdict, Verdict::Passed);
+}
+
+#[test]
+fn healing_need_not_revive_a_list_whose_voter_is_in_another_cluster() {
+    let text = include_str!("../../../scenarios/cluster/membership/last_voter_founds_another_cluster.scn");
+    let (without_force, _) = text.split_once("at 18s force-quorum").unwrap();
+    assert_eq!(play(without_force).verdict, Verdict::Passed);
+}
+
+#[test]
+fn a_node_logs_the_fault_that_made_an_address_move() {
+    // What happens to n0, which has the address; what n0 logs, and what the others do.
+    for (fault, own, others) in [
+        ("power-off n0", "", "was lost: last heard at"),
+        ("crash n0", "", "was lost: last heard at"),
+        ("hang n0", "", "was lost: last heard at"),
+        // Without a quorum it cannot know where the address has gone.
+        ("cable-pull n0 private", "", "was lost: last heard at"),
+        ("cable-pull n0 public", "had no link on eth1", "had no link on eth1"),
+        ("check-fail n0 web", "was unhealthy: check web", "was unhealthy: check web"),
+        ("drain n0", "was drained", "was drained"),
+        ("stop n0", "was shutting down", "was shutting down"),
+        ("address-del n0 10.1.0.10", "vanished from eth1, and was restored", "vanished from eth1"),
+        ("move 10.1.0.10 n1", "moved by hand", "moved by hand"),
+    ] {
+        let head = "set vips 1; set prefer 10.1.0.10@0; set checks web every=200ms";
+        let outcome = play(&format!("{head}\nat 4s look\nexpect holds n0 1\nat 4s {fault}\nend 7s"));
+        assert_eq!(outcome.verdict, Verdict::Passed, "{fault}");
+        for (host, wanted) in [(0, own), (1, others), (2, others)] {
+            let lines = outcome.lines.iter().filter(|line| line.at.0 >= 4_000_000 && line.kind == "moved");
+            let lines: Vec<_> =
+                lines.filter(|line| line.host == Some(HostId(host))).map(ToString::to_string).collect();
+            assert_eq!(lines.is_empty(), wanted.is_empty(), "{fault}, at n{host}: {lines:?}");
+            assert!(lines.iter().all(|line| line.contains(wanted)), "{fault}, at n{host}: {lines:?}");
+        }
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn no_value_of_a_setting_panics(
+        name in proptest::sample::select([HOST_SETTINGS, options::OPTIONS].concat()),
+        value in "(n?[0-9]{1,4}|10\\.1\\.0\\.1[01]|fd01::10|/16|/64|[@+, =]|none|web|every=|process|ms|s|é){0,7}",
+    ) {
+        if let Err(wrong) = ClusterKit::new(&setup(1, 3, &[(name.0, &value)])) {
+            prop_assert_eq!((wrong.name.as_str(), wrong.expected.as_str()), name);
+        }
+    }
+}

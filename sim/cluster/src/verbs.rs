@@ -1,0 +1,517 @@
+//! What operators and hosts can do to a cluster, beyond the world's faults: the actions, their words and what undoes them.
+
+use std::fmt;
+use std::net::{IpAddr, SocketAddr};
+
+use standin_base::text::{Piece, Problem};
+use standin_base::time::Duration;
+use standin_cluster::{Config, Connection, Maintenance};
+use standin_sim_engine::kit_helpers::{ip_address, optional, take_rest, usual_address};
+use standin_sim_engine::scenario::words::{Words, unknown, word_of};
+use standin_sim_engine::world::fault::Target;
+use standin_sim_engine::world::ids::{HostId, Net};
+use standin_sim_engine::world::scripts::ScriptFault;
+
+use super::options::{self, HOOKS, OPTIONS, Scope};
+use super::provider::ProviderFault;
+
+/// The first words of actions.
+pub(super) const VERBS: &[&str] = &[
+    "stop",
+    "restart-gracefully",
+    "start-as",
+    "edit",
+    "reconfigure",
+    "reload",
+    "sighup",
+    "delete-node-list",
+    "copy-node-list",
+    "save-node-list",
+    "restore-node-list",
+    "status",
+    "force-quorum",
+    "drain",
+    "drain-persistently",
+    "undrain",
+    "pause-moves",
+    "resume-moves",
+    "move",
+    "add-connection",
+    "remove-connection",
+    "list-connections",
+    "clients-connect",
+    "clients-close",
+    "check-fail",
+    "check-hang",
+    "check-slow",
+    "check-fine",
+    "hook-fail",
+    "hook-hang",
+    "hook-slow",
+    "hook-fine",
+    "service-stop",
+    "service-hang",
+    "service-start",
+    "routes-refuse",
+    "routes-accept",
+    "routes-flush",
+    "provider-refuse",
+    "provider-throttle",
+    "provider-hang",
+    "provider-slow",
+    "provider-late",
+    "provider-fine",
+    "provider-point",
+    "kill-guard",
+    "fence-defeat",
+    "fence-restore",
+    "announcements-drop",
+    "announcements-pass",
+    "uplink-down",
+    "uplink-up",
+    "udp",
+    "log-stall",
+    "log-resume",
+];
+
+const STATES: [(Maintenance, &str); 3] =
+    [(Maintenance::Drained, "drained"), (Maintenance::Stopped, "stopped"), (Maintenance::Banned, "banned")];
+const SWITCH: [(bool, &str); 2] = [(true, "on"), (false, "off")];
+
+/// Something that is done to a cluster. It prints as its words, which `scenarios/README.md` explains.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Action(pub(crate) Vec<Verb>);
+
+/// One part of an action; the parts happen at the same moment.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Verb {
+    /// SIGTERM.
+    Stop(Whom),
+    RestartGracefully(Whom),
+    /// The world's `restart`, as a part of an action.
+    Restart(Target),
+    /// Whether the next daemons start drained.
+    StartDrained(Target, bool),
+    Edit(Target, Edit),
+    /// An edit and a reload.
+    Reconfigure(Target, Edit),
+    Reload(Target),
+    Sighup(Target),
+    DeleteNodeList(Target),
+    /// The second host gets the stored node list of the first, as from a cloned disk.
+    CopyNodeList(HostId, HostId),
+    /// A backup, and its return.
+    SaveNodeList(Target),
+    RestoreNodeList(Target),
+    Status(Target),
+    /// With `true` the network is not asked.
+    ForceQuorum(Target, bool),
+    Drain {
+        whom: Whom,
+        state: Maintenance,
+        seconds: Option<u32>,
+        force: bool,
+        on: Option<HostId>,
+    },
+    DrainPersistently {
+        whom: Whom,
+        force: bool,
+        on: Option<HostId>,
+    },
+    /// `standin pause` on a host, perhaps for so many seconds.
+    PauseMoves(HostId, Option<u32>),
+    ResumeMoves(HostId),
+    Undrain {
+        whom: Whom,
+        state: Maintenance,
+        on: Option<HostId>,
+    },
+    Move {
+        address: IpAddr,
+        to: HostId,
+        on: Option<HostId>,
+    },
+    /// Registers a connection (true), or forgets it.
+    Connection(HostId, Connection, bool),
+    ListConnections(HostId, IpAddr),
+    /// So many clients connect to an address. With `true` its holder has not listed them yet.
+    ClientsConnect(IpAddr, u32, bool),
+    /// So many of its oldest open connections are closed.
+    ClientsClose(IpAddr, u32),
+    Check(Target, String, Option<ScriptFault>),
+    Hook(Target, String, Option<ScriptFault>),
+    /// Whether the service behind a check runs.
+    Service(Target, String, bool),
+    /// The service behind a check runs, and does not answer.
+    HangService(Target, String),
+    /// Whether the kernel accepts routes.
+    Routes(Target, bool),
+    FlushRoutes(Target),
+    /// What happens to the calls of the host's claims.
+    Provider(Target, Option<ProviderFault>),
+    /// Someone else has the provider route an address to a host.
+    PointProvider(IpAddr, HostId),
+    KillGuard(Target),
+    /// Whether the packet fence can work.
+    Fence(Target, bool),
+    /// Whether announcements leave the host.
+    Announcements(Target, bool),
+    /// Whether the uplink of the host's bridges works.
+    Uplink(Target, bool),
+    Udp(Target, bool),
+    /// Whether the log is read.
+    Log(Target, bool),
+}
+
+/// The nodes that a request is about.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Whom {
+    Hosts(Target),
+    /// The first host that thinks it leads, at that moment.
+    Leader,
+}
+
+/// A change to a host's `standin.toml`.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Edit {
+    /// One of [`OPTIONS`] gets a value. For `vips` that may be `original`.
+    Set(&'static str, String),
+    /// A syntax error, until the next edit.
+    Broken,
+    /// As the run began.
+    Original,
+}
+
+/// Reads a verb of another name; the verb itself has been taken.
+pub(super) type Alias = fn(Piece<'_>, &mut Words<'_, '_>) -> Result<Vec<Verb>, Problem>;
+
+/// Reads an action: verbs with `and` between them.
+pub(super) fn parse(words: &[Piece<'_>], hosts: u32, alias: Alias) -> Result<Action, Problem> {
+    let (mut all, mut from) = (Vec::new(), 0);
+    for part in words.split(|word| word.text == "and") {
+        if part.is_empty() {
+            return Err(words[from.min(words.len() - 1)].problem("a verb is missing beside `and`", "a verb"));
+        }
+        from += part.len() + 1;
+        let mut words = Words::new(part, hosts);
+        let first = words.take("a verb")?;
+        match VERBS.contains(&first.text) {
+            true => all.push(verb(first, &mut words)?),
+            false => all.extend(alias(first, &mut words)?),
+        }
+        words.end()?;
+    }
+    Ok(Action(all))
+}
+
+/// That a word is no verb of this kit.
+pub(crate) fn not_a_verb(word: Piece<'_>) -> Problem {
+    unknown(word, "a verb", VERBS)
+}
+
+fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
+    Ok(match first.text {
+        "stop" => Verb::Stop(whom(words)?),
+        "restart-gracefully" => Verb::RestartGracefully(whom(words)?),
+        "start-as" => {
+            let ways = [(true, "drained"), (false, "normal"), (true, "disabled"), (true, "stopped")];
+            Verb::StartDrained(words.who()?, words.one_of("a way to start", &ways)?)
+        }
+        "edit" => Verb::Edit(words.who()?, edit(words)?),
+        "reconfigure" => Verb::Reconfigure(words.who()?, edit(words)?),
+        "reload" => Verb::Reload(words.who()?),
+        "sighup" => Verb::Sighup(words.who()?),
+        "delete-node-list" => Verb::DeleteNodeList(words.who()?),
+        "copy-node-list" => Verb::CopyNodeList(words.host()?, words.host()?),
+        "save-node-list" => Verb::SaveNodeList(words.who()?),
+        "restore-node-list" => Verb::RestoreNodeList(words.who()?),
+        "status" => Verb::Status(words.who()?),
+        "force-quorum" => Verb::ForceQuorum(words.who()?, words.take_if("no-probe")),
+        "drain" => {
+            let (whom, state) = (whom(words)?, state(words)?);
+            let seconds = words.take_if("for").then(|| whole_seconds(words)).transpose()?;
+            Verb::Drain { whom, state, seconds, force: words.take_if("force"), on: on(words)? }
+        }
+        "drain-persistently" => {
+            Verb::DrainPersistently { whom: whom(words)?, force: words.take_if("force"), on: on(words)? }
+        }
+        "pause-moves" => {
+            Verb::PauseMoves(words.host()?, words.take_if("for").then(|| whole_seconds(words)).transpose()?)
+        }
+        "resume-moves" => Verb::ResumeMoves(words.host()?),
+        "undrain" => Verb::Undrain { whom: whom(words)?, state: state(words)?, on: on(words)? },
+        "move" => Verb::Move { address: ip_address(words)?, to: words.host()?, on: on(words)? },
+        "add-connection" | "remove-connection" => {
+            let (host, server) = (words.host()?, socket(words)?);
+            Verb::Connection(host, Connection::new(server, socket(words)?), first.text == "add-connection")
+        }
+        "list-connections" => Verb::ListConnections(words.host()?, ip_address(words)?),
+        "clients-connect" => {
+            Verb::ClientsConnect(ip_address(words)?, client_count(words)?, words.take_if("unlisted"))
+        }
+        "clients-close" => Verb::ClientsClose(ip_address(words)?, client_count(words)?),
+        "check-fail" | "check-hang" | "check-slow" | "check-fine" => {
+            Verb::Check(words.who()?, check_name(words)?, command_fault(first, words)?)
+        }
+        "hook-fail" | "hook-hang" | "hook-slow" | "hook-fine" => {
+            Verb::Hook(words.who()?, hook_name(words)?, command_fault(first, words)?)
+        }
+        "service-stop" | "service-start" => {
+            Verb::Service(words.who()?, check_name(words)?, first.text == "service-start")
+        }
+        "service-hang" => Verb::HangService(words.who()?, check_name(words)?),
+        "routes-refuse" | "routes-accept" => Verb::Routes(words.who()?, first.text == "routes-accept"),
+        "routes-flush" => Verb::FlushRoutes(words.who()?),
+        "provider-refuse" => Verb::Provider(words.who()?, Some(ProviderFault::Refuses)),
+        "provider-throttle" => Verb::Provider(words.who()?, Some(ProviderFault::Throttles)),
+        "provider-hang" => Verb::Provider(words.who()?, Some(ProviderFault::Hangs)),
+        "provider-slow" => Verb::Provider(words.who()?, Some(ProviderFault::Slow(words.span()?))),
+        "provider-late" => Verb::Provider(words.who()?, Some(ProviderFault::Late(words.span()?))),
+        "provider-fine" => Verb::Provider(words.who()?, None),
+        "provider-point" => Verb::PointProvider(ip_address(words)?, words.host()?),
+        "kill-guard" => Verb::KillGuard(words.who()?),
+        "log-stall" | "log-resume" => Verb::Log(words.who()?, first.text == "log-resume"),
+        "fence-defeat" | "fence-restore" => Verb::Fence(words.who()?, first.text == "fence-restore"),
+        "announcements-drop" | "announcements-pass" => {
+            Verb::Announcements(words.who()?, first.text == "announcements-pass")
+        }
+        "uplink-down" | "uplink-up" => Verb::Uplink(words.who()?, first.text == "uplink-up"),
+        "udp" => Verb::Udp(words.who()?, words.one_of("on or off", &SWITCH)?),
+        _ => return Err(not_a_verb(first)),
+    })
+}
+
+fn edit(words: &mut Words<'_, '_>) -> Result<Edit, Problem> {
+    if words.take_if("broken") {
+        return Ok(Edit::Broken);
+    }
+    if words.take_if("original") {
+        return Ok(Edit::Original);
+    }
+    let names: Vec<_> = OPTIONS.iter().map(|option| (*option, option.0)).collect();
+    let (option, expected) = words.one_of("`original`, `broken` or an option", &names)?;
+    let first = words.peek().ok_or_else(|| words.missing(expected))?;
+    let value = take_rest(words).iter().map(|word| word.text).collect::<Vec<_>>().join(" ");
+    if !is_valid(option, &value, words.hosts()) {
+        return Err(first.problem(format!("`{option}` cannot be `{value}`"), expected));
+    }
+    Ok(Edit::Set(option, value))
+}
+
+/// Whether an option can have a value in a cluster of so many hosts.
+pub(crate) fn is_valid(option: &str, value: &str, hosts: u32) -> bool {
+    let hosts: Vec<_> = (0..hosts).map(|host| usual_address(Net::Private, false, host)).collect();
+    let scope = Scope { host: HostId(0), hosts: &hosts, interfaces: &[] };
+    (option, value) == ("vips", "original")
+        || options::apply(&mut Config::default(), scope, option, value).is_some()
+}
+
+pub(crate) fn whom(words: &mut Words<'_, '_>) -> Result<Whom, Problem> {
+    Ok(if words.take_if("leader") { Whom::Leader } else { Whom::Hosts(words.who()?) })
+}
+
+/// `as banned`, or nothing.
+fn state(words: &mut Words<'_, '_>) -> Result<Maintenance, Problem> {
+    if words.take_if("as") { words.one_of("a maintenance state", &STATES) } else { Ok(Maintenance::Drained) }
+}
+
+/// `on n0`, or the end of the line.
+pub(crate) fn on(words: &mut Words<'_, '_>) -> Result<Option<HostId>, Problem> {
+    optional(words, |words| words.literal("on").and_then(|()| words.host()))
+}
+
+pub(crate) fn whole_seconds(words: &mut Words<'_, '_>) -> Result<u32, Problem> {
+    let (rest, span) = (words.rest(), words.span()?);
+    let seconds = u32::try_from(span.0 / 1_000_000).ok();
+    let whole = seconds.filter(|&seconds| seconds > 0 && Duration::from_secs(seconds.into()) == span);
+    whole.ok_or_else(|| {
+        rest[0].problem(format!("{} is not in whole seconds", rest[0].quoted()), "a time: `60s`")
+    })
+}
+
+fn client_count(words: &mut Words<'_, '_>) -> Result<u32, Problem> {
+    words.number(1, 200_000).map(|count| count as u32)
+}
+
+fn socket(words: &mut Words<'_, '_>) -> Result<SocketAddr, Problem> {
+    const EXPECTED: &str = "an address with a port: `10.1.0.10:445`";
+    let word = words.take(EXPECTED)?;
+    word.text
+        .parse()
+        .map_err(|_| word.problem(format!("{} is not an address with a port", word.quoted()), EXPECTED))
+}
+
+pub(super) fn check_name(words: &mut Words<'_, '_>) -> Result<String, Problem> {
+    Ok(words.take("the name of a check")?.text.to_owned())
+}
+
+pub(super) fn hook_name(words: &mut Words<'_, '_>) -> Result<String, Problem> {
+    words.one_of("a hook", &HOOKS.map(|name| (name, name))).map(str::to_owned)
+}
+
+fn command_fault(verb: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Option<ScriptFault>, Problem> {
+    Ok(match verb.text.split_once('-') {
+        Some((_, "fail")) => Some(ScriptFault::Fails(1)),
+        Some((_, "hang")) => Some(ScriptFault::Hangs),
+        Some((_, "slow")) => Some(ScriptFault::Slow(words.span()?)),
+        _ => None,
+    })
+}
+
+impl Action {
+    /// What undoes it, if anything has to.
+    pub(super) fn undo(&self) -> Option<Self> {
+        let all: Vec<_> = self.0.iter().rev().filter_map(Verb::undo).collect();
+        (!all.is_empty()).then_some(Self(all))
+    }
+}
+
+impl Verb {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the others leave nothing to undo")]
+    fn undo(&self) -> Option<Self> {
+        Some(match self.clone() {
+            Self::StartDrained(who, true) => Self::StartDrained(who, false),
+            Self::Edit(_, Edit::Original) | Self::Reconfigure(_, Edit::Original) => return None,
+            Self::Edit(who, _) | Self::Reconfigure(who, _) => Self::Reconfigure(who, Edit::Original),
+            // By then another node may lead.
+            Self::Drain { whom: Whom::Leader, state, .. } => {
+                Self::Undrain { whom: Whom::Hosts(Target::All), state, on: None }
+            }
+            Self::Drain { whom, state, on, .. } => Self::Undrain { whom, state, on },
+            Self::DrainPersistently { whom, on, .. } => {
+                let whom = if whom == Whom::Leader { Whom::Hosts(Target::All) } else { whom };
+                Self::Undrain { whom, state: Maintenance::Drained, on }
+            }
+            Self::PauseMoves(host, _) => Self::ResumeMoves(host),
+            Self::Connection(host, connection, true) => Self::Connection(host, connection, false),
+            Self::Check(who, name, Some(_)) => Self::Check(who, name, None),
+            Self::Hook(who, name, Some(_)) => Self::Hook(who, name, None),
+            Self::Service(who, name, false) | Self::HangService(who, name) => Self::Service(who, name, true),
+            Self::Routes(who, false) => Self::Routes(who, true),
+            Self::Provider(who, Some(_)) => Self::Provider(who, None),
+            Self::Log(who, false) => Self::Log(who, true),
+            Self::Fence(who, false) => Self::Fence(who, true),
+            Self::Announcements(who, false) => Self::Announcements(who, true),
+            Self::Uplink(who, false) => Self::Uplink(who, true),
+            Self::Udp(who, false) => Self::Udp(who, true),
+            _ => return None,
+        })
+    }
+}
+
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0.iter().map(Verb::to_string).collect::<Vec<_>>().join(" and "))
+    }
+}
+
+impl fmt::Display for Verb {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let on = |on: &Option<HostId>| on.map(|host| format!(" on {host}")).unwrap_or_default();
+        let named = |state: &Maintenance| match *state == Maintenance::Drained {
+            true => String::new(),
+            false => format!(" as {}", word_of(&STATES, state)),
+        };
+        match self {
+            Self::Stop(who) => write!(f, "stop {who}"),
+            Self::RestartGracefully(who) => write!(f, "restart-gracefully {who}"),
+            Self::Restart(who) => write!(f, "restart {who}"),
+            Self::StartDrained(who, drained) => {
+                write!(f, "start-as {who} {}", if *drained { "drained" } else { "normal" })
+            }
+            Self::Edit(who, edit) => write!(f, "edit {who} {edit}"),
+            Self::Reconfigure(who, edit) => write!(f, "reconfigure {who} {edit}"),
+            Self::Reload(who) => write!(f, "reload {who}"),
+            Self::Sighup(who) => write!(f, "sighup {who}"),
+            Self::DeleteNodeList(who) => write!(f, "delete-node-list {who}"),
+            Self::CopyNodeList(from, to) => write!(f, "copy-node-list {from} {to}"),
+            Self::SaveNodeList(who) => write!(f, "save-node-list {who}"),
+            Self::RestoreNodeList(who) => write!(f, "restore-node-list {who}"),
+            Self::Status(who) => write!(f, "status {who}"),
+            Self::ForceQuorum(who, no_probe) => {
+                write!(f, "force-quorum {who}{}", if *no_probe { " no-probe" } else { "" })
+            }
+            Self::Drain { whom, state, seconds, force, on: at } => {
+                let time = seconds.map(|seconds| format!(" for {seconds}s")).unwrap_or_default();
+                write!(
+                    f,
+                    "drain {whom}{}{time}{}{}",
+                    named(state),
+                    if *force { " force" } else { "" },
+                    on(at)
+                )
+            }
+            Self::DrainPersistently { whom, force, on: at } => {
+                write!(f, "drain-persistently {whom}{}{}", if *force { " force" } else { "" }, on(at))
+            }
+            Self::PauseMoves(host, None) => write!(f, "pause-moves {host}"),
+            Self::PauseMoves(host, Some(seconds)) => write!(f, "pause-moves {host} for {seconds}s"),
+            Self::ResumeMoves(host) => write!(f, "resume-moves {host}"),
+            Self::Undrain { whom, state, on: at } => write!(f, "undrain {whom}{}{}", named(state), on(at)),
+            Self::Move { address, to, on: at } => write!(f, "move {address} {to}{}", on(at)),
+            Self::Connection(host, Connection { server, client, .. }, add) => {
+                write!(f, "{}-connection {host} {server} {client}", if *add { "add" } else { "remove" })
+            }
+            Self::ListConnections(host, address) => write!(f, "list-connections {host} {address}"),
+            Self::ClientsConnect(address, count, unlisted) => {
+                write!(f, "clients-connect {address} {count}{}", if *unlisted { " unlisted" } else { "" })
+            }
+            Self::ClientsClose(address, count) => write!(f, "clients-close {address} {count}"),
+            Self::Check(who, name, fault) | Self::Hook(who, name, fault) => {
+                let kind = if matches!(self, Self::Check(..)) { "check" } else { "hook" };
+                match fault {
+                    None => write!(f, "{kind}-fine {who} {name}"),
+                    Some(ScriptFault::Fails(_) | ScriptFault::FailsLate(_)) => {
+                        write!(f, "{kind}-fail {who} {name}")
+                    }
+                    Some(ScriptFault::Hangs) => write!(f, "{kind}-hang {who} {name}"),
+                    Some(ScriptFault::Slow(longer)) => write!(f, "{kind}-slow {who} {name} {longer}"),
+                }
+            }
+            Self::Service(who, name, runs) => {
+                write!(f, "service-{} {who} {name}", if *runs { "start" } else { "stop" })
+            }
+            Self::HangService(who, name) => write!(f, "service-hang {who} {name}"),
+            Self::Routes(who, accepts) => {
+                write!(f, "routes-{} {who}", if *accepts { "accept" } else { "refuse" })
+            }
+            Self::FlushRoutes(who) => write!(f, "routes-flush {who}"),
+            Self::Provider(who, fault) => match fault {
+                None => write!(f, "provider-fine {who}"),
+                Some(ProviderFault::Refuses) => write!(f, "provider-refuse {who}"),
+                Some(ProviderFault::Throttles) => write!(f, "provider-throttle {who}"),
+                Some(ProviderFault::Hangs) => write!(f, "provider-hang {who}"),
+                Some(ProviderFault::Slow(longer)) => write!(f, "provider-slow {who} {longer}"),
+                Some(ProviderFault::Late(delay)) => write!(f, "provider-late {who} {delay}"),
+            },
+            Self::PointProvider(address, host) => write!(f, "provider-point {address} {host}"),
+            Self::KillGuard(who) => write!(f, "kill-guard {who}"),
+            Self::Log(who, is_read) => write!(f, "log-{} {who}", if *is_read { "resume" } else { "stall" }),
+            Self::Fence(who, works) => write!(f, "fence-{} {who}", if *works { "restore" } else { "defeat" }),
+            Self::Announcements(who, pass) => {
+                write!(f, "announcements-{} {who}", if *pass { "pass" } else { "drop" })
+            }
+            Self::Uplink(who, works) => write!(f, "uplink-{} {who}", if *works { "up" } else { "down" }),
+            Self::Udp(who, passes) => write!(f, "udp {who} {}", word_of(&SWITCH, passes)),
+        }
+    }
+}
+
+impl fmt::Display for Whom {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Hosts(who) => who.fmt(f),
+            Self::Leader => f.write_str("leader"),
+        }
+    }
+}
+
+impl fmt::Display for Edit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Set(option, value) => write!(f, "{option} {value}"),
+            Self::Broken => f.write_str("broken"),
+            Self::Original => f.write_str("original"),
+        }
+    }
+}

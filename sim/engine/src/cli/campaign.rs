@@ -1,0 +1,416 @@
+//! A campaign: many seeds side by side, told as if they had run one after the other.
+
+use std::io::{self, IsTerminal};
+use std::num::NonZero;
+use std::thread;
+use std::time::Duration as Wall;
+
+use indicatif::{ProgressBar, ProgressStyle};
+use standin_base::time::Duration;
+
+use super::campaign_file::{CampaignFile, ClusterSize, ProtocolResult, Runs, Seeds, turn};
+use super::checkpoint::Checkpoints;
+use super::checks::{self, Check};
+use super::option_values::Part;
+use super::options::Sim;
+use super::output_file::AtomicFile;
+use super::report::{
+    FIGURES, Paint, facts, grouped, indented, long, paragraph, percentiles, rate, section, tally, worst,
+    wrapped,
+};
+use super::wall_clock::Stopwatch;
+pub use super::workers::fan_out;
+use super::workers::run_seeds;
+use super::{Program, Refusal, print, report};
+use crate::campaign::{Totals, failure_groups, prepare, run_seed, run_twice};
+use crate::explanation::SplitBrain;
+use crate::kit::{Kit, WrongSetting};
+use crate::outcome::Outcome;
+use crate::plan::Overrides;
+
+/// Seeds named of each group of failures.
+const SEEDS_SHOWN: usize = 5;
+
+/// A protocol that takes part in a campaign.
+pub(super) struct Participant {
+    name: &'static str,
+    plants: &'static [(&'static str, u64)],
+    checks: Vec<Check>,
+    overrides: Overrides,
+    run: fn(u64, &Overrides) -> Result<Outcome, WrongSetting>,
+    size: fn(u64, &Overrides) -> Result<u32, WrongSetting>,
+}
+
+/// The number of nodes that a seed's cluster begins with.
+fn cluster_size<K: Kit>(seed: u64, overrides: &Overrides) -> Result<u32, WrongSetting> {
+    let (kit, plan) = prepare::<K>(seed, &Overrides { families: Some(Vec::new()), ..overrides.clone() })?;
+    Ok(kit.cluster_size(&plan.setup))
+}
+
+impl Participant {
+    /// A kit's protocol, if the options fit the kit.
+    pub(super) fn of<K: Kit>(args: &Sim) -> Result<Self, Refusal> {
+        let overrides = args.overrides::<K>()?;
+        let size = cluster_size::<K>;
+        size(args.from, &overrides)?;
+        let run: fn(_, &_) -> _ = if args.check_determinism {
+            |seed, overrides| {
+                Ok(Outcome { lines: Vec::new(), ..run_twice::<K>(&prepare::<K>(seed, overrides)?.1)? })
+            }
+        } else {
+            |seed, overrides| run_seed::<K>(seed, overrides, false)
+        };
+        Ok(Self { name: K::NAME, plants: K::PLANTS, checks: checks::of::<K>()?, overrides, run, size })
+    }
+}
+
+/// What one protocol's seeds have shown so far.
+#[derive(Clone, Default)]
+struct Tally {
+    totals: Totals,
+    /// Trace hashes, of a shard only.
+    hashes: Vec<u64>,
+    sizes: Vec<ClusterSize>,
+}
+
+/// Runs a campaign; the answer is the worst failure's exit status. Several protocols take turns, seed by
+/// seed: of two the first has the odd ones.
+pub(super) fn run(
+    program: Program<'_>,
+    args: &Sim,
+    seeds: u64,
+    participants: &[Participant],
+) -> Result<u8, Refusal> {
+    let campaign = Seeds::new(args.from, seeds)?;
+    let ours = match args.shard {
+        Some(part) => campaign.part(part).ok_or_else(|| {
+            Refusal::usage(format!("--shard: {} are not enough for {} parts", report::seeds(seeds), part.of))
+        })?,
+        None => campaign,
+    };
+    let mut tallies = vec![Tally::default(); participants.len()];
+    let file_of = |tallies: &[Tally]| {
+        let results =
+            participants.iter().zip(tallies).map(|(participant, Tally { totals, hashes, sizes })| {
+                let Participant { name: protocol, checks, overrides, .. } = participant;
+                let runs = Runs { program, args, protocol, checks, overrides };
+                let result = ProtocolResult::new(
+                    &runs,
+                    ours.from,
+                    totals,
+                    args.shard.is_some().then_some(&hashes[..]),
+                );
+                ProtocolResult { sizes: sizes.clone(), ..result }
+            });
+        CampaignFile::new(campaign, args.shard, results.collect())
+    };
+    let mut checkpoints = match args.json.as_deref().filter(|_| args.shard.is_some()) {
+        Some(path) => Checkpoints::open(path, &file_of(&tallies))?,
+        None => None,
+    };
+    let json = args.json.as_deref().filter(|_| checkpoints.is_none()).map(AtomicFile::begin).transpose()?;
+    let cores = thread::available_parallelism().map_or(1, NonZero::get);
+    let jobs = args.jobs.map_or(cores, |jobs| jobs as usize);
+    let paint = Paint::stdout();
+    let mut crowd = if jobs == 1 { "one at a time".to_owned() } else { format!("{jobs} at a time") };
+    if let Some(Part { number, of }) = args.shard {
+        crowd += &format!(", part {number} of {of}");
+    }
+    let names: Vec<_> = participants.iter().map(|participant| participant.name).collect();
+    print(&header(paint, &names, ours, &crowd));
+    let done = checkpoints.as_ref().map_or(0, Checkpoints::resumed_after);
+    if done > 0 {
+        print(&format!("resuming after {} of {}\n", grouped(done), report::seeds(ours.seeds)));
+    }
+    let left = Seeds { from: ours.from.saturating_add(done), seeds: ours.seeds - done };
+
+    let runs: Vec<_> = participants.iter().map(|it| (it.run, it.size, it.overrides.clone())).collect();
+    let run = move |seed: u64| {
+        let at = turn(seed, runs.len());
+        let (run, size, overrides) = &runs[at];
+        (at, run(seed, overrides).and_then(|outcome| Ok((outcome, size(seed, overrides)?))))
+    };
+    let watch = Stopwatch::start();
+    let until = args.minutes.as_ref().map(|minutes| Wall::from_micros(minutes.span.as_micros()));
+    let mut wrong = None;
+    let mut progress = Progress::new(left.seeds, watch);
+    let interrupted = run_seeds(left, jobs, until, run, |(at, ended)| match ended {
+        Ok((outcome, nodes)) => {
+            let Tally { totals, hashes, sizes } = &mut tallies[at];
+            ClusterSize { nodes, seeds: 1 }.add_to(sizes);
+            let before = totals.failures.len();
+            if args.shard.is_some() {
+                hashes.push(outcome.hash);
+            }
+            totals.add(outcome);
+            if let [known @ .., new] = &totals.failures[..]
+                && known.len() == before
+                && known.iter().all(|failure| failure.signature != new.signature)
+            {
+                progress.tell(&format!("seed {} failed: {}: {}", new.seed, new.signature, new.what));
+            }
+            progress.show(&tallies);
+            if let Some(checkpoints) = &mut checkpoints {
+                checkpoints.poll(|| file_of(&tallies));
+            }
+            args.plant.is_none() || tallies[at].totals.failures.is_empty()
+        }
+        Err(refused) => {
+            wrong = Some(refused);
+            false
+        }
+    });
+    progress.finish();
+    if let Some(wrong) = wrong {
+        return Err(wrong.into());
+    }
+    let mut file = file_of(&tallies);
+    if let Some(checkpoints) = &checkpoints {
+        file = checkpoints.with_earlier(file);
+    }
+    file.interrupted = interrupted && file.ran() < ours.seeds;
+    if let Some(checkpoints) = &checkpoints {
+        checkpoints.save(&file)?;
+    } else if let Some(json) = json {
+        json.finish(|out| file.write(out))?;
+    }
+    let report = Report { program, paint, file: &file, verbose: args.verbose };
+    for (participant, result) in participants.iter().zip(&file.protocols) {
+        let took = time_taken(args, result, &watch, participants.len() == 1 && done == 0);
+        print(&report.protocol(result, &took));
+        if let Some(plant) = &args.plant {
+            print(&found(plant, participant, result));
+        }
+    }
+    // The search for a planted bug is meant to stop early.
+    print(&report.total(if args.plant.is_some() { file.ran() } else { ours.seeds }));
+    Ok(file.exit_status())
+}
+
+/// Writes a single run as a campaign of one seed.
+pub(super) fn write_single<K: Kit>(
+    program: Program<'_>,
+    args: &Sim,
+    overrides: &Overrides,
+    outcome: Outcome,
+    file: AtomicFile,
+) -> Result<(), Refusal> {
+    let from = outcome.seed;
+    let sizes = vec![ClusterSize { nodes: cluster_size::<K>(from, overrides)?, seeds: 1 }];
+    let mut totals = Totals::new();
+    totals.add(outcome);
+    let runs = Runs { program, args, protocol: K::NAME, checks: &checks::of::<K>()?, overrides };
+    let result = ProtocolResult { sizes, ..ProtocolResult::new(&runs, from, &totals, None) };
+    let single = CampaignFile::new(Seeds::new(from, 1)?, None, vec![result]);
+    file.finish(|out| single.write(out))
+}
+
+/// A campaign's first line.
+pub(super) fn header(paint: Paint, protocols: &[&str], seeds: Seeds, how: &str) -> String {
+    let what = format!(
+        "{} seeds {} to {}",
+        protocols.join(" and ").replacen(" and ", ", ", protocols.len().saturating_sub(2)),
+        seeds.from,
+        seeds.last()
+    );
+    format!("{}, {how}\n", paint.bold(&what))
+}
+
+/// How far a campaign is: a bar on a terminal, else a line now and then.
+struct Progress {
+    bar: Option<ProgressBar>,
+    seeds: u64,
+    watch: Stopwatch,
+    next_line: Wall,
+}
+
+const BETWEEN_LINES: Wall = Wall::from_secs(10);
+
+impl Progress {
+    fn new(seeds: u64, watch: Stopwatch) -> Self {
+        let bar = io::stderr().is_terminal().then(|| {
+            let style = "{bar:30} {pos}/{len} seeds  {msg}  {eta} left";
+            let style = ProgressStyle::with_template(style).expect("the template is well formed");
+            let bar = ProgressBar::new(seeds).with_style(style.progress_chars("##-"));
+            bar.enable_steady_tick(Wall::from_millis(200));
+            bar
+        });
+        Self { bar, seeds, watch, next_line: BETWEEN_LINES }
+    }
+
+    fn show(&mut self, tallies: &[Tally]) {
+        let wall = self.watch.wall();
+        let runs: u64 = tallies.iter().map(|tally| tally.totals.runs).sum();
+        let said = || {
+            let events = tallies.iter().map(|tally| tally.totals.counts.events).sum();
+            let failed: usize = tallies.iter().map(|tally| tally.totals.failures.len()).sum();
+            format!("{failed} failed  {} events/s", grouped(rate(events, wall.as_nanos())))
+        };
+        match &self.bar {
+            Some(bar) => {
+                bar.set_position(runs);
+                bar.set_message(said());
+            }
+            None if wall >= self.next_line => {
+                eprintln!("{}s  {runs}/{} seeds  {}", wall.as_secs(), self.seeds, said());
+                self.next_line = wall + BETWEEN_LINES;
+            }
+            None => {}
+        }
+    }
+
+    /// Says something that cannot wait for the end.
+    fn tell(&self, what: &str) {
+        match &self.bar {
+            Some(bar) => bar.println(what),
+            None => eprintln!("{what}"),
+        }
+    }
+
+    fn finish(&self) {
+        if let Some(bar) = &self.bar {
+            bar.finish_and_clear();
+        }
+    }
+}
+
+/// How long a campaign took, and how fast it was.
+fn time_taken(
+    args: &Sim,
+    result: &ProtocolResult,
+    watch: &Stopwatch,
+    alone: bool,
+) -> Vec<(&'static str, String)> {
+    let mut rows = vec![("took", format!("{:.1}s", watch.wall().as_secs_f64()))];
+    // Two protocols side by side share the time.
+    if alone {
+        // A second run of each seed, to compare, takes its time too.
+        let runs = if args.check_determinism { 2 } else { 1 };
+        let speed = grouped(rate(result.counts.events * runs, watch.cpu().as_nanos()));
+        rows.push(("speed", format!("{speed} events/s per core")));
+        let seeds = grouped(rate(result.seeds * runs * 60, watch.cpu().as_nanos()));
+        rows.push(("", format!("{seeds} seeds per CPU minute")));
+    }
+    rows
+}
+
+/// The text report on a campaign.
+pub(super) struct Report<'a> {
+    pub(super) program: Program<'a>,
+    pub(super) paint: Paint,
+    pub(super) file: &'a CampaignFile,
+    pub(super) verbose: bool,
+}
+
+impl Report<'_> {
+    /// The result of one protocol's seeds, under its name if there are others; `more` goes with the totals.
+    pub(super) fn protocol(&self, result: &ProtocolResult, more: &[(&str, String)]) -> String {
+        let paint = self.paint;
+        let mut text = String::new();
+        if self.file.protocols.len() > 1 {
+            text += &format!("\n{}\n", paint.bold(&format!("== {}", result.protocol)));
+        }
+        text += &failures(paint, result);
+        text += &section(paint, "what clients saw", &worst(&result.addresses));
+        if self.verbose || result.addresses.watched == 0 {
+            text += &section(paint, FIGURES, &percentiles(&result.figures_us));
+        }
+        let checks =
+            result.check_order.iter().filter_map(|name| Some((name.as_str(), *result.checks.get(name)?)));
+        let mut totals = vec![("simulated", long(Duration::from_micros(result.simulated_us)))];
+        if self.verbose {
+            text += &section(paint, "checks", &tally(checks));
+            text += &coverage(paint, result);
+            totals.extend([
+                ("per seed", long(Duration::from_micros(result.simulated_us / result.seeds.max(1)))),
+                ("events", grouped(result.counts.events)),
+                ("notices", grouped(result.notices)),
+            ]);
+        } else if result.failures.is_empty() {
+            let held: Vec<_> = checks.filter(|(_, count)| *count > 0).map(|(name, _)| name).collect();
+            text += &section(paint, "invariants that held", &paragraph(&held.join(", ")));
+        }
+        text += &section(paint, "\"sometimes\" assertions", &report::sometimes(&result.kinds));
+        text += &section(paint, "totals", &facts(&[&totals, more].concat()));
+        text += &section(paint, "split brain", &paragraph(self.exceptions(result).unwrap_or_default()));
+        text += &format!("\ncampaign hash {}\n", result.hash);
+        if self.file.protocols.len() > 1 {
+            text += &format!("{}\n", self.verdict(std::slice::from_ref(result)));
+        }
+        text
+    }
+
+    /// The end of the report, whose last line is the verdict on all seeds. There were to be `planned` of them.
+    pub(super) fn total(&self, planned: u64) -> String {
+        let (all, ran) = (&self.file.protocols, self.file.ran());
+        let mut text = if all.len() > 1 {
+            format!("\n{}\n", self.paint.bold("== all protocols"))
+        } else {
+            String::new()
+        };
+        text += &self.verdict(all);
+        if ran < planned {
+            text += &format!(" (stopped after {} of {})", grouped(ran), report::seeds(planned));
+        }
+        text + "\n"
+    }
+
+    /// When a protocol permits split brain.
+    fn exceptions(&self, result: &ProtocolResult) -> Option<&'static str> {
+        self.program.protocol(&result.protocol).ok()?.split_brain
+    }
+
+    fn verdict(&self, results: &[ProtocolResult]) -> String {
+        let seeds = report::seeds(results.iter().map(|result| result.seeds).sum());
+        let split_brain = results.iter().map(|result| match self.exceptions(result) {
+            _ if result.addresses.worst_twice.is_some() => SplitBrain::Happened,
+            Some(_) => SplitBrain::Possible,
+            None => SplitBrain::Excluded,
+        });
+        match results.iter().map(|result| result.failures.len() as u64).sum() {
+            0 => {
+                let passed = grouped(results.iter().map(|result| result.passed).sum());
+                let verdict = self.paint.passed(split_brain.max().unwrap_or(SplitBrain::Excluded));
+                format!("{verdict}  {passed} of {seeds}")
+            }
+            failed => format!("{}  {} of {seeds}", self.paint.bad("FAILED"), grouped(failed)),
+        }
+    }
+}
+
+/// Each group of failures, with the commands for its first seed.
+fn failures(paint: Paint, result: &ProtocolResult) -> String {
+    let mut text = String::new();
+    for group in failure_groups(result.failures.iter().map(|entry| &entry.failure)) {
+        let first = group.first;
+        text += &format!("\n{}  {}\n", paint.bad("FAILED"), first.signature);
+        text += &indented(&first.what, 2);
+        let shown: Vec<_> = group.seeds.iter().take(SEEDS_SHOWN).map(u64::to_string).collect();
+        let more = if group.seeds.len() > SEEDS_SHOWN { " ..." } else { "" };
+        text += &format!("  {}: {}{more}\n", report::seeds(group.seeds.len() as u64), shown.join(" "));
+        if let Some(entry) = result.failures.iter().find(|entry| entry.failure.seed == first.seed) {
+            text += &format!("  run again: {}\n  shrink:    {}\n", entry.again, entry.cut_down);
+        }
+    }
+    text
+}
+
+/// The faults and cluster sizes that the seeds had, and the notices that none produced.
+fn coverage(paint: Paint, result: &ProtocolResult) -> String {
+    let faults = result.faults.iter().map(|(name, times)| (name.as_str(), *times));
+    let size = |size: &ClusterSize| vec![format!("{:<10}", size.nodes), report::seeds(size.seeds)];
+    let never: Vec<_> = result.never_noticed.iter().map(String::as_str).collect();
+    section(paint, "faults", &tally(faults))
+        + &section(paint, "nodes", &report::columns(&result.sizes.iter().map(size).collect::<Vec<_>>()))
+        + &section(paint, "never noticed", &wrapped(&never))
+}
+
+/// Whether and how soon a planted bug was found.
+fn found(plant: &str, participant: &Participant, result: &ProtocolResult) -> String {
+    let limit = participant.plants.iter().find(|(name, _)| *name == plant).map_or(0, |(_, limit)| *limit);
+    let seeds = report::seeds(result.seeds);
+    match result.failures.first().map(|first| first.failure.seed) {
+        Some(seed) => format!("plant {plant}: found within {seeds}, by seed {seed}; its limit is {limit}\n"),
+        None => format!("plant {plant}: not found within {seeds}; its limit is {limit}\n"),
+    }
+}

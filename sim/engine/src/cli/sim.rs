@@ -1,0 +1,88 @@
+//! `sim`: decides whether one seed or a campaign is run, and of which protocols.
+
+use super::campaign::Participant;
+use super::options::{Sim, Verb, families};
+use super::{
+    Program, Protocol, Refusal, campaign, checks, merge, plant_bench, print, single_run, wall_clock,
+};
+use crate::kit::Kit;
+
+/// Does what `sim` was asked for.
+pub(super) fn run(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
+    match &args.verb {
+        Some(Verb::Merge(args)) => return merge::run(program, args),
+        Some(Verb::Bench(args)) => return plant_bench::run(program, args),
+        None => {}
+    }
+    let replacement = program.replacement(args.protocol.as_deref(), &args.settings).map(str::to_owned);
+    let mut args = args.clone();
+    args.protocol = replacement.or(args.protocol);
+    let args = &args;
+    let asked = args.protocol.as_deref();
+    let several = asked.map_or(Some(program.protocols), |word| program.several(word));
+    if args.checks.is_some() || args.plant.as_deref() == Some("list") {
+        let protocols = match several {
+            Some(several) => several,
+            None => &[program.protocol(asked.unwrap_or_default())?][..],
+        };
+        print(&match &args.checks {
+            Some(names) => checks::told(protocols, names)?,
+            None => plants(protocols),
+        });
+        return Ok(0);
+    }
+    let Some(first) = program.protocols.first() else {
+        return Err(Refusal::usage("there is no protocol to simulate".to_owned()));
+    };
+    match (args.seeds.zip(several), asked) {
+        (Some((seeds, protocols)), _) if !args.lists_families() => {
+            campaign::run(program, args, seeds, &participants(protocols, args)?)
+        }
+        (_, Some(all)) if several.is_some() && args.lists_families() => {
+            Err(Refusal::usage(format!("--faults list: name one protocol, not `{all}`")))
+        }
+        (_, Some(all)) if several.is_some() => {
+            Err(Refusal::usage(format!("--protocol: `{all}` requires --seeds")))
+        }
+        (_, Some(asked)) => (program.protocol(asked)?.alone)(program, args),
+        (_, None) => (first.alone)(program, args),
+    }
+}
+
+/// The names of the planted bugs; of several protocols' under the name of each.
+fn plants(protocols: &[Protocol]) -> String {
+    let names = |protocol: &Protocol, indent: &str| -> String {
+        protocol.plants.iter().map(|(name, _)| format!("{indent}{name}\n")).collect()
+    };
+    match protocols {
+        [one] => names(one, ""),
+        _ => protocols.iter().map(|one| format!("{}\n{}", one.name, names(one, "  "))).collect(),
+    }
+}
+
+/// The protocols that can do what is asked. An error if none can, or if all were asked for by name and
+/// one cannot.
+fn participants(protocols: &[Protocol], args: &Sim) -> Result<Vec<Participant>, Refusal> {
+    let all: Vec<_> = protocols.iter().map(|protocol| (protocol.participant)(args)).collect();
+    if args.protocol.is_some() || all.iter().all(Result::is_err) {
+        return all.into_iter().collect();
+    }
+    Ok(all.into_iter().flatten().collect())
+}
+
+/// Does what `sim` was asked for, with one protocol.
+pub(super) fn alone<K: Kit>(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
+    if args.lists_families() {
+        print(&families::<K>(args.dense).iter().map(|name| format!("{name}\n")).collect::<String>());
+        return Ok(0);
+    }
+    let campaign_only = [("--jobs", args.jobs.is_some()), ("--minutes", args.minutes.is_some())];
+    if let Some((option, _)) = campaign_only.into_iter().find(|(_, given)| *given && args.seeds.is_none()) {
+        return Err(Refusal::usage(format!("{option} requires --seeds")));
+    }
+    let overrides = args.overrides::<K>()?;
+    match args.seeds {
+        Some(seeds) => campaign::run(program, args, seeds, &[Participant::of::<K>(args)?]),
+        None => single_run::run::<K>(program, args, args.seed.unwrap_or_else(wall_clock::seed), &overrides),
+    }
+}

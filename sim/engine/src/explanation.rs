@@ -1,0 +1,193 @@
+//! What a report says beyond a run's [`Outcome`]: which invariants held, whether the protocol permits split brain, why
+//! addresses were down, and why daemons exited. Collecting it changes neither the run nor its trace hash.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use standin_base::time::Duration;
+
+use crate::check::Checker;
+use crate::history::ClientOperation;
+use crate::kit::Kit;
+use crate::outcome::{Exit, Outcome};
+use crate::world::World;
+use crate::world::availability::history::Sighting;
+use crate::world::ids::HostId;
+use crate::world::time::Moment;
+
+/// The explanation of one run.
+#[derive(Clone, Debug, Default)]
+pub struct Explanation {
+    /// Why this cluster permits split brain, if it does.
+    permitted: Option<&'static str>,
+    /// When the protocol permits it in general.
+    in_general: Option<&'static str>,
+    /// The documented exceptions that applied in this run.
+    exceptions: Vec<&'static str>,
+    /// The name and the statement of each invariant that was checked at least once.
+    pub(crate) checked: Vec<(&'static str, &'static str)>,
+    /// The invariants whose preconditions the run never met.
+    pub(crate) unchecked: Vec<&'static str>,
+    /// The last warning before each of the outcome's exits.
+    exit_reasons: Vec<Option<String>>,
+    /// The address that was down longest, and its downtime by cause, the longest first.
+    pub(crate) downtime: Option<(IpAddr, Vec<(&'static str, Duration)>)>,
+    /// What clients requested, and the answers.
+    pub(crate) operations: Vec<ClientOperation>,
+    /// The last warning of each running daemon.
+    warnings: BTreeMap<HostId, String>,
+    /// For each address, since when which cause applies should it be down.
+    causes: BTreeMap<IpAddr, Vec<(Moment, &'static str)>>,
+}
+
+/// What a run that passed has to admit about split brain; the greater is worse.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum SplitBrain {
+    /// It would have failed the run, or the protocol has no such notion.
+    Excluded,
+    /// It would not have failed the run.
+    Possible,
+    /// It happened, and did not fail the run.
+    Happened,
+}
+
+impl SplitBrain {
+    /// The verdict on a run in which every invariant held.
+    pub(crate) const fn passed(self) -> &'static str {
+        match self {
+            Self::Excluded => "Passed",
+            Self::Possible => "Passed, split brain possible",
+            Self::Happened => "Passed with split brain",
+        }
+    }
+}
+
+impl Explanation {
+    /// Remembers a daemon's warning, in case it exits.
+    pub(crate) fn warned(&mut self, host: HostId, warning: String) {
+        self.warnings.insert(host, warning);
+    }
+
+    /// Forgets the warnings of a host's previous daemon.
+    pub(crate) fn started(&mut self, host: HostId) {
+        self.warnings.remove(&host);
+    }
+
+    /// Records the reason for the next of the outcome's exits.
+    pub(crate) fn exited(&mut self, host: HostId) {
+        self.exit_reasons.push(self.warnings.remove(&host));
+    }
+
+    /// Records why each address would be down now.
+    pub(crate) fn observe<K: Kit>(&mut self, kit: &K, world: &World<K::Machine>) {
+        for (address, cause) in kit.downtime_causes(world) {
+            let history = self.causes.entry(address).or_default();
+            if history.last().is_none_or(|(_, last)| *last != cause) {
+                history.push((world.now(), cause));
+            }
+        }
+    }
+
+    /// Completes the explanation at the end of the run.
+    pub(crate) fn finish<K: Kit>(
+        &mut self,
+        kit: &K,
+        world: &World<K::Machine>,
+        checkers: &[Box<dyn Checker<K::Machine>>],
+    ) {
+        (self.permitted, self.in_general) = (kit.permits_split_brain(), K::SPLIT_BRAIN);
+        self.exceptions = checkers.iter().flat_map(|one| one.exceptions()).collect();
+        self.operations = checkers.iter().flat_map(|one| one.operations()).collect();
+        let (checked, unchecked): (Vec<_>, Vec<_>) = checkers.iter().partition(|one| one.looked() > 0);
+        self.checked = checked.iter().map(|one| (one.name(), one.promise())).collect();
+        self.unchecked = unchecked.iter().map(|one| one.name()).collect();
+        let causes = std::mem::take(&mut self.causes);
+        let all = world.client_history().into_iter().filter_map(|(address, seen)| {
+            Some((address, downtime_by_cause(&seen, causes.get(&address)?, world.now())))
+        });
+        let total = |causes: &[(&str, Duration)]| causes.iter().map(|(_, time)| time.0).sum::<u64>();
+        self.downtime =
+            all.filter(|(_, causes)| !causes.is_empty()).min_by_key(|(_, causes)| Reverse(total(causes)));
+    }
+
+    /// What a verdict on `outcome` has to admit about split brain, and why the protocol permits it.
+    pub(crate) fn split_brain(&self, outcome: &Outcome) -> (SplitBrain, Option<String>) {
+        if outcome.addresses.iter().all(|one| one.twice.total == Duration::ZERO) {
+            let verdict = if self.permitted.is_some() { SplitBrain::Possible } else { SplitBrain::Excluded };
+            return (verdict, self.permitted.map(str::to_owned));
+        }
+        let applied = (!self.exceptions.is_empty())
+            .then(|| format!("A documented exception applied: {}.", self.exceptions.join("; ")));
+        let why = match (self.permitted, applied) {
+            (Some(permitted), Some(applied)) => Some(format!("{permitted} {applied}")),
+            (permitted, applied) => applied.or_else(|| permitted.or(self.in_general).map(str::to_owned)),
+        };
+        (SplitBrain::Happened, why)
+    }
+
+    /// A line for the exits of each host that have the same reason.
+    pub(crate) fn exits(&self, exits: &[Exit]) -> Vec<String> {
+        let mut groups: Vec<(&Exit, Option<&str>, usize)> = Vec::new();
+        for (place, exit) in exits.iter().enumerate() {
+            let reason = self.exit_reasons.get(place).and_then(Option::as_deref);
+            let key = (exit.host, exit.status, reason);
+            match groups.iter_mut().find(|(first, reason, _)| (first.host, first.status, *reason) == key) {
+                Some((.., count)) => *count += 1,
+                None => groups.push((exit, reason, 1)),
+            }
+        }
+        let line = |(first, reason, count): (&Exit, Option<&str>, usize)| {
+            let repeated = if count > 1 { format!(" ({count} times in all)") } else { String::new() };
+            format!(
+                "{first}{repeated}{}",
+                reason.map(|reason| format!(", after: {reason}")).unwrap_or_default()
+            )
+        };
+        groups.into_iter().map(line).collect()
+    }
+}
+
+/// Splits the time without an answer, from the first answer until `end`, among the causes that applied.
+fn downtime_by_cause(
+    seen: &[Sighting],
+    causes: &[(Moment, &'static str)],
+    end: Moment,
+) -> Vec<(&'static str, Duration)> {
+    let mut totals: BTreeMap<&'static str, u64> = BTreeMap::new();
+    let ends = seen.iter().skip(1).map(|next| next.at).chain([end]);
+    let periods = seen.iter().zip(ends).skip_while(|(one, _)| one.by.is_none());
+    for (down, until) in periods.filter(|(one, _)| one.by.is_none()) {
+        let first = causes.partition_point(|(since, _)| *since <= down.at).saturating_sub(1);
+        let overlapping = causes.iter().enumerate().skip(first).take_while(|(_, (since, _))| *since < until);
+        for (place, (since, cause)) in overlapping {
+            let over = causes.get(place + 1).map_or(until, |(next, _)| until.min(*next));
+            *totals.entry(cause).or_default() += over.since(down.at.max(*since)).0;
+        }
+    }
+    let mut totals: Vec<_> = totals
+        .into_iter()
+        .filter(|(_, time)| *time > 0)
+        .map(|(cause, time)| (cause, Duration(time)))
+        .collect();
+    totals.sort_by_key(|(_, time)| Reverse(*time));
+    totals
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn downtime_is_split_among_its_causes_and_the_cold_start_is_left_out() {
+        let seen = [(0, None), (10, Some(0)), (20, None), (50, Some(1)), (90, None)]
+            .map(|(at, by)| Sighting { at: Moment(at), by: by.map(HostId), answering: Vec::new() });
+        let causes = [(0, "quorum"), (5, "failover"), (25, "quorum"), (48, "failover"), (95, "drained")]
+            .map(|(at, cause)| (Moment(at), cause));
+        let expected = [("quorum", 23), ("failover", 12), ("drained", 5)];
+        assert_eq!(
+            downtime_by_cause(&seen, &causes, Moment(100)),
+            expected.map(|(cause, time)| (cause, Duration(time)))
+        );
+    }
+}

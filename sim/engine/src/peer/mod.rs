@@ -1,0 +1,165 @@
+//! The simple interface, for a protocol of messages, timers and a log: implement [`Peer`], and test it with [`DenseKit`].
+//! `docs/guides/simulate-your-protocol.md` is the guide.
+
+mod checkers;
+mod daemon;
+mod dense_kit;
+mod host;
+mod kit;
+mod operations;
+mod ordered;
+mod settings;
+#[cfg(test)]
+mod tests;
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+pub use standin_base::host::FileError;
+use standin_base::machine::Plain;
+
+pub use self::daemon::{Daemon, Reported};
+pub use self::dense_kit::DenseKit;
+pub use self::host::Host;
+pub use self::kit::PeerKit;
+pub use self::operations::Operation;
+use crate::check::Checker;
+pub use crate::plan::Family;
+use crate::replayed::Replayed;
+pub use crate::world::disk::DiskJob;
+pub use crate::world::ids::HostId;
+use crate::world::input_log::hexadecimal;
+
+/// The machine that runs a [`Peer`].
+pub type PeerMachine<P> = Replayed<Daemon<P>>;
+
+/// A span of time in the simulator's own type.
+const fn simulated(span: Duration) -> standin_base::time::Duration {
+    let micros = span.as_micros();
+    standin_base::time::Duration(if micros > u64::MAX as u128 { u64::MAX } else { micros as u64 })
+}
+
+/// One member of a cluster, from a start to a crash. It need not be `Clone` or `Debug`.
+#[expect(unused_variables, reason = "defaults name what they are given")]
+pub trait Peer: Sized + 'static {
+    /// What [`Host::after`] gives back.
+    type Timer: Plain;
+    /// What it reports: a line of the trace each.
+    type Event: Plain;
+
+    /// The protocol's name.
+    const NAME: &'static str;
+    /// How long after the heal [`in_the_end`](Self::in_the_end) has to hold.
+    const SETTLES_WITHIN: Duration = Duration::from_secs(120);
+    /// How soon a majority of the servers must work once it is healthy, while the others stay down, paused or cut off. By
+    /// then [`with_majority`](Self::with_majority) must have held, and clients that keep invoking operations must have got
+    /// an answer. `None` if the protocol does not promise that.
+    const RECOVERS_WITHIN: Option<Duration> = None;
+    /// For how long a seed of [`DenseKit`] has faults, at least and at most.
+    const FAULTS_LAST: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(40));
+    /// The numbers of servers that a seed may draw: one to eight entries.
+    const SERVERS: &'static [u32] = &[2, 3, 3, 3, 4, 5, 6, 8];
+    /// How many more hosts run only a client; see [`Host::is_client`].
+    const CLIENTS: u32 = 0;
+    /// Whether messages travel over TCP instead of as datagrams. Those from one host to another then arrive in order, intact
+    /// and at most once. Some are lost only if a connection fails, and then [`connected`](Self::connected) precedes the rest.
+    const ORDERED: bool = false;
+    /// How long after [`Host::exit`] with a status other than 0 the process starts again. With `None`, or after status 0, it
+    /// stays down until a step starts it or the faults are healed.
+    const RESTARTS_AFTER: Option<Duration> = Some(Duration::from_secs(1));
+    /// The longest time that a sync takes, the default first; the shortest is a twelfth. [`DenseKit`] draws one for each seed.
+    const SYNC_TIMES: &'static [Duration] =
+        &[Duration::from_millis(12), Duration::from_millis(1), Duration::from_millis(60)];
+    /// Deliberate bugs for [`Host::planted`], each with the number of seeds within which it must be found.
+    const PLANTS: &'static [(&'static str, u64)] = &[];
+    /// The names for [`Host::sometimes`].
+    const SOMETIMES: &'static [&'static str] = &[];
+    /// What can be set, and the values of each, the default first. [`DenseKit`] draws them for each seed.
+    const SETTINGS: &'static [(&'static str, &'static [&'static str])] = &[];
+    /// Faults that seeds draw beside those that every protocol meets.
+    const FAULTS: &'static [Family<Infallible>] =
+        &[Family::DATAGRAMS_TWICE, Family::DATAGRAMS_DAMAGED, Family::DATAGRAMS_LIMIT];
+    /// Faults that seeds do not draw.
+    const SPARED: &'static [&'static str] = &[
+        "public-restart",
+        "public-interface",
+        "public-cable",
+        "address-del",
+        "address-add",
+        "scripts",
+        "lock-lost",
+        "lock-stall",
+        "lock-reach",
+    ];
+
+    /// The daemon starts.
+    fn start(host: &mut Host<'_, Self>) -> Self;
+
+    /// A message has arrived, from a host or, if it is a datagram, from a stranger.
+    fn datagram(&mut self, from: Option<HostId>, bytes: &[u8], host: &mut Host<'_, Self>);
+
+    /// With [ordered messages](Self::ORDERED): a connection to or from that host has opened. Earlier messages may have been
+    /// lost.
+    fn connected(&mut self, other: HostId, host: &mut Host<'_, Self>) {}
+
+    /// A timer is due.
+    fn timer(&mut self, timer: Self::Timer, host: &mut Host<'_, Self>);
+
+    /// A job on the disk has ended: with the file's content if it read, else with no bytes.
+    fn disk(&mut self, job: DiskJob, result: Result<Vec<u8>, FileError>, host: &mut Host<'_, Self>) {}
+
+    /// What must hold of the running peers, after every event that one reports and every fault.
+    ///
+    /// # Errors
+    /// What does not.
+    fn always(peers: &[(HostId, &Self)]) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// What must hold once all faults are healed. Scenarios expect it as `well`.
+    ///
+    /// # Errors
+    /// What does not.
+    fn in_the_end(peers: &[(HostId, &Self)]) -> Result<(), String>;
+
+    /// What must come true of the healthy peers within [`RECOVERS_WITHIN`](Self::RECOVERS_WITHIN).
+    ///
+    /// # Errors
+    /// What does not hold.
+    fn with_majority(peers: &[(HostId, &Self)]) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Checks that remember what happened.
+    #[must_use]
+    fn checkers() -> Vec<Box<dyn Checker<PeerMachine<Self>>>> {
+        Vec::new()
+    }
+
+    /// Whether nothing is wrong in its own eyes, for the trace and the page.
+    fn is_well(&self) -> bool {
+        true
+    }
+
+    /// Whether it considers itself the leader, for the trace and the page.
+    fn leads(&self) -> bool {
+        false
+    }
+
+    /// The kind of an event, by which the trace is filtered and faults are aimed. Without one, [`DenseKit`] uses the name of
+    /// the event's enum variant.
+    fn event_kind(event: &Self::Event) -> Option<&'static str> {
+        None
+    }
+
+    /// Its state, for a person.
+    fn state(&self) -> String {
+        "implement `Peer::state` to see it".to_owned()
+    }
+
+    /// What a datagram says, for a person.
+    #[must_use]
+    fn describe(bytes: &[u8]) -> String {
+        hexadecimal(bytes)
+    }
+}

@@ -1,0 +1,474 @@
+//! `scenario run`, `check`, `list` and `accept`: files in, text and a status out.
+
+use std::ffi::OsStr;
+use std::fs;
+use std::io::{self, Read as _, Write};
+use std::path::{Path, PathBuf};
+
+use standin_base::text::{Piece, Problems, decode};
+
+use super::Scenario;
+pub use super::files::{FOLDER, scenarios};
+use super::json::tell;
+use super::parse::{SIZE_MAX, parse, protocol, sets, title};
+use super::run::{Kept, Played, play_in};
+use super::snapshot::{self, Checked, Form};
+use crate::explanation::Explanation;
+use crate::kit::Kit;
+use crate::outcome::{Outcome, Verdict};
+use crate::picture::{self, Panel};
+use crate::run::Run;
+use crate::world::time::Moment;
+
+/// The status if a run is not the one on record, or none is: that of a broken safety promise.
+pub const DIFFERS: u8 = 1;
+/// The status if a file cannot be read, understood or written.
+pub const REFUSED: u8 = 65;
+
+/// What to do with scenarios.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verb {
+    /// Play and show.
+    Run(Show),
+    /// Play and compare with the snapshot on record.
+    Check,
+    /// Tell names and titles.
+    List,
+    /// Put a snapshot on record, of the form it has there.
+    Accept,
+    /// Tell the story and what came of it as JSON lines ([`super::json`]); complaints too, as text.
+    Tell,
+}
+
+/// How much of a run is shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Show {
+    /// Expectations and verdict.
+    Verdict,
+    /// The trace too.
+    Trace,
+}
+
+/// What came of a file.
+#[derive(Clone, Debug)]
+pub struct Report {
+    /// The scenario's title.
+    pub title: Option<String>,
+    /// Its expectations that came true.
+    pub kept: Vec<Kept>,
+    /// Its run.
+    pub outcome: Outcome,
+    /// When each expectation came true.
+    kept_at: Vec<Moment>,
+    /// Where the promise that broke is explained.
+    explained: Option<&'static str>,
+    explanation: Explanation,
+}
+
+/// A protocol whose scenarios can be played.
+#[derive(Clone, Copy, Debug)]
+pub struct Protocol {
+    pub(crate) name: &'static str,
+    pub(crate) formerly: Option<(&'static str, (&'static str, &'static str))>,
+    play: fn(&str, Show) -> Result<Report, Problems>,
+    record: fn(&str) -> Result<Report, Problems>,
+    tell: fn(&str, &str) -> Result<String, Problems>,
+}
+
+impl Protocol {
+    /// The protocol of a kit.
+    #[must_use]
+    pub const fn of<K: Kit>() -> Self {
+        Self {
+            name: K::NAME,
+            formerly: K::FORMERLY,
+            play: run_text::<K>,
+            record: record::<K>,
+            tell: tell::<K>,
+        }
+    }
+}
+
+type ScenarioOf<K> = Scenario<<K as Kit>::Action, <K as Kit>::Fact>;
+
+/// Plays a scenario's text.
+///
+/// # Errors
+/// Everything that is wrong with it.
+pub fn run_text<K: Kit>(text: &str, show: Show) -> Result<Report, Problems> {
+    let (kit, scenario) = prepare::<K>(text)?;
+    Ok(report_on(Run::new(kit, &scenario.setup, show == Show::Trace), scenario))
+}
+
+fn record<K: Kit>(text: &str) -> Result<Report, Problems> {
+    let (kit, scenario) = prepare::<K>(text)?;
+    Ok(report_on(Run::recorded(kit, &scenario.setup), scenario))
+}
+
+/// Plays scenarios and draws them as one SVG picture. The error is a status and a message.
+pub(crate) fn draw(files: &[PathBuf], protocols: &[Protocol]) -> Result<String, (u8, String)> {
+    let play = |file: &PathBuf| by_protocol(file, protocols, |protocol, text| (protocol.record)(text));
+    let reports = files.iter().map(play).collect::<Result<Vec<_>, _>>()?;
+    let mut panels = Vec::new();
+    for (file, Report { title, outcome, .. }) in files.iter().zip(&reports) {
+        if outcome.verdict != Verdict::Passed {
+            return Err((
+                outcome.verdict.exit_status(),
+                format!("{}: {}", file.display(), ended(&outcome.verdict)),
+            ));
+        }
+        let panel = Panel::new(title.as_deref().unwrap_or_default(), outcome);
+        panels.push(panel.map_err(|why| (REFUSED, format!("{}: {why}", file.display())))?);
+    }
+    Ok(picture::svg(&panels))
+}
+
+/// Reads a scenario's text, and makes the kit for its run.
+#[doc(hidden, alias = "internal")]
+pub fn prepare<K: Kit>(text: &str) -> Result<(K, ScenarioOf<K>), Problems> {
+    let scenario = parse::<K>(text)?;
+    let kit = K::new(&scenario.setup)
+        .map_err(|wrong| Piece { text: "", line: 1, column: 1 }.problem(wrong.what, wrong.expected))?;
+    Ok((kit, scenario))
+}
+
+/// Reads a scenario's file, and makes the kit for its run.
+///
+/// # Errors
+/// Everything that is wrong with the file, as text for people.
+pub fn load<K: Kit>(file: &Path) -> Result<(K, ScenarioOf<K>), String> {
+    by_protocol(file, &[Protocol::of::<K>()], |_, text| prepare::<K>(text)).map_err(|(_, said)| said)
+}
+
+/// Plays a scenario in a run that has not begun.
+pub(crate) fn report_on<K: Kit>(mut run: Run<K>, scenario: ScenarioOf<K>) -> Report {
+    let explanation = run.explain();
+    let Played { kept, outcome } = play_in(run, &scenario);
+    // All of them did, in their order, if the run passed; no other has a snapshot.
+    let kept_at = scenario.expectations.iter().zip(&kept).map(|(one, kept)| one.since + kept.after).collect();
+    let explained = outcome.verdict.explained::<K>();
+    Report { title: scenario.title, kept, kept_at, explained, explanation: explanation.take(), outcome }
+}
+
+/// Does one thing with every file, and with every scenario below each that is a folder; with
+/// all below [`FOLDER`] if there are none. Answers with the status of the first that failed: that
+/// of its [`Verdict`], [`DIFFERS`] or [`REFUSED`].
+///
+/// # Errors
+/// If a folder cannot be read or `out` takes no more.
+pub fn carry_out(
+    verb: Verb,
+    files: &[PathBuf],
+    protocols: &[Protocol],
+    out: &mut dyn Write,
+) -> io::Result<u8> {
+    each(verb, None, files, protocols, out)
+}
+
+/// [`Verb::Accept`] with the whole trace, whatever form is on record.
+///
+/// # Errors
+/// As [`carry_out`].
+pub fn accept_traces(files: &[PathBuf], protocols: &[Protocol], out: &mut dyn Write) -> io::Result<u8> {
+    each(Verb::Accept, Some(Form::Trace), files, protocols, out)
+}
+
+fn each(
+    verb: Verb,
+    form: Option<Form>,
+    files: &[PathBuf],
+    protocols: &[Protocol],
+    out: &mut dyn Write,
+) -> io::Result<u8> {
+    let given = if files.is_empty() { &[PathBuf::from(FOLDER)][..] } else { files };
+    let files = scenarios(given)?;
+    if files.is_empty() {
+        writeln!(out, "no scenario was found")?;
+        return Ok(REFUSED);
+    }
+    let mut failed: Vec<u8> = Vec::new();
+    for (place, file) in files.iter().enumerate() {
+        if place > 0 && matches!(verb, Verb::Run(_)) {
+            writeln!(out)?;
+        }
+        let (status, text) = one(verb, form, file, protocols);
+        out.write_all(text.as_bytes())?;
+        failed.extend((status != 0).then_some(status));
+    }
+    if verb == Verb::Check {
+        writeln!(out, "{} checked, {} failed", files.len(), failed.len())?;
+    }
+    Ok(failed.first().copied().unwrap_or_default())
+}
+
+/// Plays a scenario's file and answers with its snapshot, of the form on record.
+///
+/// # Errors
+/// Why it has none: it cannot be read or understood, or its run fails.
+pub fn snapshot(file: &Path, protocols: &[Protocol]) -> Result<String, String> {
+    let report = played(file, Show::Trace, protocols).map_err(|(_, said)| said)?;
+    if report.outcome.verdict != Verdict::Passed {
+        return Err(format!("{}: {}\n", file.display(), ended(&report.outcome.verdict)));
+    }
+    let form = snapshot::form(file).map_err(|why| unreadable(file, &why))?;
+    Ok(report.snapshot(form))
+}
+
+/// One file: its status, and what is said about it.
+fn one(verb: Verb, form: Option<Form>, file: &Path, protocols: &[Protocol]) -> (u8, String) {
+    let shown = file.display();
+    let done = match verb {
+        Verb::List => read(file).map(|text| (0, format!("{shown}  {}\n", title(&text).unwrap_or_default()))),
+        Verb::Tell => {
+            let tell = |protocol: Protocol, text: &str| (protocol.tell)(&shown.to_string(), text);
+            by_protocol(file, protocols, tell).map(|told| (0, told))
+        }
+        Verb::Run(show) => played(file, show, protocols)
+            .map(|report| (report.outcome.verdict.exit_status(), ran(file, &report))),
+        Verb::Check => played(file, Show::Trace, protocols).map(|report| checked(file, &report)),
+        Verb::Accept => played(file, Show::Trace, protocols).map(|report| accepted(file, &report, form)),
+    };
+    done.unwrap_or_else(|failed| failed)
+}
+
+/// What `scenario run` prints of a file.
+#[must_use]
+pub fn ran(file: &Path, report: &Report) -> String {
+    let heading = report.title.as_ref().map(|title| format!(": {title}")).unwrap_or_default();
+    format!("{}{heading}\n{report}", file.display())
+}
+
+fn played(file: &Path, show: Show, protocols: &[Protocol]) -> Result<Report, (u8, String)> {
+    by_protocol(file, protocols, |protocol, text| (protocol.play)(text, show))
+}
+
+/// Hands a file's text to its protocol. The error is a status and what is said about it.
+fn by_protocol<T>(
+    file: &Path,
+    protocols: &[Protocol],
+    what: impl Fn(Protocol, &str) -> Result<T, Problems>,
+) -> Result<T, (u8, String)> {
+    let (protocol, text) = open(file, protocols)?;
+    what(protocol, &text).map_err(|problems| (REFUSED, problems.render(&file.display().to_string(), &text)))
+}
+
+/// A file's protocol and its text. The error is a status and what is said about it.
+pub(crate) fn open(file: &Path, protocols: &[Protocol]) -> Result<(Protocol, String), (u8, String)> {
+    let text = read(file)?;
+    let Some(protocol) = protocol_of(file, &text, protocols) else {
+        let names: Vec<_> = protocols.iter().map(|one| one.name).collect();
+        let names = names.join(", ");
+        return Err((REFUSED, format!("{}: unknown protocol; expected one of: {names}\n", file.display())));
+    };
+    Ok((protocol, text))
+}
+
+fn checked(file: &Path, report: &Report) -> (u8, String) {
+    let shown = file.display();
+    let verdict = &report.outcome.verdict;
+    if *verdict != Verdict::Passed {
+        return (verdict.exit_status(), format!("FAILED  {shown}\n  {}\n", ended(verdict)));
+    }
+    match snapshot::form(file).and_then(|form| snapshot::check(file, &report.snapshot(form))) {
+        Ok(Checked::Same) => (0, format!("ok      {shown}\n")),
+        Ok(Checked::Missing) => {
+            let next = format!("scenario run {shown}, read it, then scenario accept {shown}");
+            (DIFFERS, format!("FAILED  {shown}\n  there is no snapshot: {next}\n"))
+        }
+        Ok(Checked::Differs(lines)) => {
+            let next = format!("if that is intended: scenario accept {shown}");
+            let text =
+                format!("FAILED  {shown}\n  the run (+) differs from the snapshot (-); {next}\n{lines}");
+            (DIFFERS, text)
+        }
+        Err(why) => (REFUSED, format!("FAILED  {shown}\n  {}", unreadable(file, &why))),
+    }
+}
+
+/// Puts a snapshot on record: of this form, or of the one that it has there.
+fn accepted(file: &Path, report: &Report, form: Option<Form>) -> (u8, String) {
+    let shown = file.display();
+    let verdict = &report.outcome.verdict;
+    if *verdict != Verdict::Passed {
+        let why = ended(verdict);
+        return (verdict.exit_status(), format!("{shown}: not accepted, it fails\n  {why}\n"));
+    }
+    let form = form.map_or_else(|| snapshot::form(file), Ok);
+    match form.and_then(|form| snapshot::accept(file, &report.snapshot(form))) {
+        Ok(None) => (0, format!("{shown}: unchanged\n")),
+        Ok(Some(lines)) => (0, format!("{shown}: accepted\n{lines}")),
+        Err(why) => (REFUSED, unreadable(file, &why)),
+    }
+}
+
+/// What is wrong with a scenario's snapshot.
+fn unreadable(file: &Path, why: &io::Error) -> String {
+    format!("{}: {why}\n", snapshot::path_beside(file).display())
+}
+
+/// The protocol a scenario names in its head, else the one a folder of the file is named for, else
+/// the first; or the one that has replaced that protocol for one of the scenario's settings.
+fn protocol_of(file: &Path, text: &str, protocols: &[Protocol]) -> Option<Protocol> {
+    let called = |name: &OsStr| protocols.iter().find(|protocol| name == protocol.name).copied();
+    // A folder that is named like a new protocol may hold scenarios for the one that it came from.
+    let named = |folder: &Path| {
+        let is_ours = folder.parent().is_some_and(|parent| parent.ends_with(FOLDER));
+        called(folder.file_name()?).filter(|protocol| protocol.formerly.is_none() || is_ours)
+    };
+    let meant = match protocol(text) {
+        Some(name) => called(OsStr::new(name)),
+        None => file.ancestors().skip(1).find_map(named).or_else(|| protocols.first().copied()),
+    }?;
+    let replaces = |one: &&Protocol| {
+        one.formerly.is_some_and(|(name, setting)| name == meant.name && sets(text, setting))
+    };
+    Some(protocols.iter().find(replaces).copied().unwrap_or(meant))
+}
+
+/// A file's text, up to just over what a scenario may have.
+fn read(file: &Path) -> Result<String, (u8, String)> {
+    let mut bytes = Vec::new();
+    fs::File::open(file)
+        .and_then(|open| open.take(SIZE_MAX as u64 + 1).read_to_end(&mut bytes))
+        .map_err(|why| (REFUSED, format!("{}: {why}\n", file.display())))?;
+    Ok(decode(&bytes).into_owned())
+}
+
+/// How a run ended, in a line.
+fn ended(verdict: &Verdict) -> String {
+    match verdict {
+        Verdict::Passed => "passed".to_owned(),
+        Verdict::Broken(_) => format!("{}: {}", verdict.signature(), verdict.what()),
+        Verdict::Crash(said) => format!("crash: {said}"),
+    }
+}
+
+impl Report {
+    /// The text of its snapshot.
+    #[must_use]
+    pub fn snapshot(&self, form: Form) -> String {
+        let kept = self.kept_at.iter().zip(&self.kept).map(|(&at, kept)| (at, kept.text.as_str()));
+        match form {
+            Form::Trace => snapshot::trace_text(&self.outcome),
+            Form::Summary => snapshot::summary(&self.outcome, &kept.collect::<Vec<_>>()),
+        }
+    }
+}
+
+/// Expectations with their times, the trace if it was kept, a line an address that a client
+/// asked, the hash, the verdict.
+impl std::fmt::Display for Report {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        for Kept { text, after, .. } in &self.kept {
+            let time = format!("+{}s", snapshot::seconds(Moment(after.0)));
+            writeln!(f, "kept  {time:>12}  {text}")?;
+        }
+        for line in &self.outcome.lines {
+            writeln!(f, "{line}")?;
+        }
+        for address in &self.outcome.addresses {
+            writeln!(f, "{address}")?;
+        }
+        writeln!(f, "trace hash {:016x}", self.outcome.hash)?;
+        for exit in self.explanation.exits(&self.outcome.exits) {
+            writeln!(f, "{exit}")?;
+        }
+        if let Some(place) = self.explained {
+            writeln!(f, "explained in {place}")?;
+        }
+        if self.outcome.verdict != Verdict::Passed {
+            return writeln!(f, "{}", ended(&self.outcome.verdict));
+        }
+        let held: Vec<_> = self.explanation.checked.iter().map(|(name, _)| *name).collect();
+        writeln!(f, "invariants that held: {}", held.join(", "))?;
+        let (split_brain, why) = self.explanation.split_brain(&self.outcome);
+        if let Some(why) = why {
+            writeln!(f, "{why}")?;
+        }
+        writeln!(f, "{}", split_brain.passed().to_lowercase())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::slice::from_ref;
+
+    use super::*;
+    use crate::test_protocol::TickerKit;
+
+    #[test]
+    fn a_report_tells_expectations_trace_and_hash() {
+        let text = "# Poked.\nnodes 2\nat 1.5s poke n1\nexpect noticed n1 poked\nexpect within 1s ticked n0 2\nend 2.6s";
+        let report = run_text::<TickerKit>(text, Show::Trace).unwrap_or_else(|problems| panic!("{problems}"));
+        let hash = report.outcome.hash;
+        let trace = "      1.000000  n0   ..  tick 1
+      1.000000  n1   ..  tick 1
+      1.500000  --   ..  poke n1
+      1.500000  n1   ..  poked
+      2.000000  n0   ..  tick 2
+      2.000000  n1   ..  tick 2
+";
+        assert_eq!(
+            report.to_string(),
+            format!(
+                "kept       +0.000s  expect noticed n1 poked\nkept       +0.500s  expect within 1s ticked n0 2\n\
+                 {trace}trace hash {hash:016x}\ninvariants that held: ticked, bounded-work\npassed\n"
+            )
+        );
+        let heading = format!("# ticker, nodes 2, seed 1, 2.6s; trace hash {hash:016x}\n");
+        assert_eq!(report.snapshot(Form::Trace), format!("{heading}{trace}"));
+        let summary = "      1.500  --   ..  poke n1
+      1.500  n1   ..  poked
+      1.500  ok       expect noticed n1 poked
+      2.000  ok       expect within 1s ticked n0 2
+
+    start    1.500  noticed since
+        2        2  tick
+        -        1  poked
+";
+        assert_eq!(report.snapshot(Form::Summary), format!("{heading}{summary}"));
+        assert_eq!(report.title.as_deref(), Some("Poked."));
+    }
+
+    #[test]
+    fn an_accepted_snapshot_passes_its_check() -> io::Result<()> {
+        let folder = std::env::temp_dir().join(format!("standin-scenario-{}", std::process::id()));
+        fs::create_dir_all(folder.join("ticker"))?;
+        let file = folder.join("ticker/tick.scn");
+        let protocols = [Protocol::of::<TickerKit>()];
+        let folders = [folder.clone()];
+        let said = |verb: Verb, files: &[PathBuf]| -> io::Result<(u8, String)> {
+            let mut out = Vec::new();
+            let status = carry_out(verb, files, &protocols, &mut out)?;
+            Ok((status, String::from_utf8_lossy(&out).replace(&*folder.to_string_lossy(), "…")))
+        };
+
+        fs::write(&file, "# Two ticks.\nnodes 1\nexpect within 3s ticked n0 2\nend 3.5s\n")?;
+        assert_eq!(said(Verb::List, &folders)?, (0, "…/ticker/tick.scn  Two ticks.\n".to_owned()));
+        let (status, text) = said(Verb::Check, &folders)?;
+        assert!(status == DIFFERS && text.contains("there is no snapshot"), "{text}");
+        let (status, text) = said(Verb::Accept, from_ref(&file))?;
+        assert!(status == 0 && text.contains("  +         3  tick\n"), "{text}");
+        let mut out = Vec::new();
+        let status = accept_traces(from_ref(&file), &protocols, &mut out)?;
+        let text = String::from_utf8_lossy(&out);
+        assert!(status == 0 && text.contains("  +       1.000000  n0   .  tick 1\n"), "{text}");
+        assert_eq!(said(Verb::Accept, from_ref(&file))?, (0, "…/ticker/tick.scn: unchanged\n".to_owned()));
+        let all = (0, "ok      …/ticker/tick.scn\n1 checked, 0 failed\n".to_owned());
+        assert_eq!(said(Verb::Check, &folders)?, all);
+
+        fs::write(&file, "nodes 1\nset Every 2\nexpect within 5s ticked n0 2\nend 5s\n")?;
+        let (status, text) = said(Verb::Check, &folders)?;
+        assert!(status == DIFFERS && text.contains("  -       1.000000  n0   .  tick 1\n"), "{text}");
+        fs::write(&file, "nodes 1\nexpect within 1.5s ticked n0 2\n")?;
+        let (status, text) = said(Verb::Accept, &folders)?;
+        assert!(status == 2 && text.contains("not accepted, it fails\n  liveness: expect: line 2"), "{text}");
+        fs::write(&file, "nodes 1\nexpect\n")?;
+        let (status, text) = said(Verb::Run(Show::Verdict), &folders)?;
+        assert!(
+            status == REFUSED && text.contains("…/ticker/tick.scn:2:7: a word is missing here"),
+            "{text}"
+        );
+        fs::remove_dir_all(&folder)
+    }
+}

@@ -1,0 +1,216 @@
+//! What each daemon is given and what it asks for, written down from a moment on.
+
+use std::cell::RefCell;
+use std::net::SocketAddr;
+use std::rc::Rc;
+
+use standin_base::machine::{Datagram, Effect, Input, LinkId, LinkInput, Machine};
+
+use super::World;
+use super::ids::HostId;
+use super::messages::{Messages, Route};
+use super::time::Moment;
+
+/// One input of a daemon, or one effect that it asked for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LoggedStep {
+    /// When.
+    pub at: Moment,
+    /// Whose daemon.
+    pub host: HostId,
+    /// `input`, `effect`, `lost` for a datagram, or `disk-lost` for unsynced data; that one is always written down.
+    pub kind: &'static str,
+    /// What, in the protocol's words.
+    pub text: String,
+}
+
+/// As much of one input or effect as is written down, in characters: its beginning and its end.
+const TEXT_MAX: usize = 500;
+
+/// `120 bytes: 43544442 01000000 ...`
+#[must_use]
+pub fn hexadecimal(bytes: &[u8]) -> String {
+    let words = bytes.chunks(4).take(8).map(|word| word.iter().map(|byte| format!("{byte:02x}")).collect());
+    let words: Vec<String> = words.collect();
+    let more = if bytes.len() > 32 { " ..." } else { "" };
+    format!("{} bytes: {}{more}", bytes.len(), words.join(" "))
+}
+
+/// Rust prints bytes as `[104, 105, 10]`: those that are text are shown as text, `\"hi\\n\"`.
+#[must_use]
+pub fn with_texts(debug: &str) -> String {
+    let mut told = String::with_capacity(debug.len());
+    let mut rest = debug;
+    while let Some(open) = rest.find('[') {
+        let (before, list) = rest.split_at(open + 1);
+        let items = list.split_once(']').map(|(items, after)| (items.trim().trim_end_matches(','), after));
+        let bytes = items.and_then(|(items, after)| {
+            let bytes: Option<Vec<u8>> = items.split(',').map(|item| item.trim().parse().ok()).collect();
+            let text = String::from_utf8(bytes?).ok()?;
+            let printable = |c: char| !c.is_control() || c.is_ascii_whitespace();
+            (text.len() >= 4 && text.chars().all(printable)).then_some((text, after))
+        });
+        match bytes {
+            Some((text, after)) => {
+                told += &before[..open];
+                told += &format!("{text:?}");
+                rest = after;
+            }
+            None => {
+                told += before;
+                rest = list;
+            }
+        }
+    }
+    told + rest
+}
+
+impl<M: Machine> World<M> {
+    /// Writes down every input and effect from `at` on, for [`take_log`](Self::take_log). It costs
+    /// time and memory, and changes nothing.
+    pub const fn log_inputs_from(&mut self, at: Moment) {
+        self.log_from = at;
+    }
+
+    /// Writes down the messages of a span of time, and no inputs or effects.
+    pub(crate) fn log_messages(&mut self, (from, until): (Moment, Moment)) -> Rc<RefCell<Messages>> {
+        self.log_from = from;
+        let messages = self.messages.insert(Rc::default());
+        messages.borrow_mut().until = until;
+        messages.clone()
+    }
+
+    /// What was written down since the last call, in order.
+    pub fn take_log(&mut self) -> Vec<LoggedStep> {
+        std::mem::take(&mut self.log)
+    }
+
+    #[cold]
+    pub(super) fn log_bytes(&mut self, host: HostId, link: LinkId, bytes: &[u8]) {
+        if let Some(messages) = &self.messages {
+            let route = self.link_route(host, link).map(|(here, far, stream)| (far, here, stream));
+            return messages.borrow_mut().ended(route, bytes, Ok(self.now));
+        }
+        let text = format!("{}: {}", self.far_end(host, link), self.translator.describe_bytes(bytes));
+        self.write_down(host, "input", text);
+    }
+
+    #[cold]
+    pub(super) fn log_input(&mut self, host: HostId, input: &Input<'_, M>) {
+        if let Some(messages) = &self.messages {
+            messages.borrow_mut().handled = None;
+        }
+        let text = match input {
+            Input::Wake => {
+                let process = self.hosts[host.index()].process.as_ref();
+                let due = process.and_then(|process| process.machine.next_deadline());
+                due.map_or_else(|| "woken".to_owned(), |due| format!("woken for `{}`", due.why))
+            }
+            Input::Link(link, LinkInput::Closed(why)) => format!("link {} is closed: {why:?}", link.0),
+            Input::Link(link, of) => format!("{}: {of:?}", self.far_end(host, *link)),
+            Input::Port(port, answer) => format!("port {}: {answer:?}", port.0),
+            Input::Job(job, done) => format!("job {}: {done:?}", job.0),
+            Input::Fact(fact) => format!("{fact:?}"),
+            Input::Order(order) => format!("order {order:?}"),
+        };
+        self.write_down(host, "input", text);
+    }
+
+    #[cold]
+    pub(super) fn log_datagram(&mut self, host: HostId, datagram: &Datagram, lost: Option<&'static str>) {
+        let (far, name) = self.host_at(datagram.peer);
+        if let Some(messages) = &self.messages {
+            let route = far.map(|far| (far, host, None));
+            return messages.borrow_mut().ended(route, &datagram.bytes, lost.map_or(Ok(self.now), Err));
+        }
+        let text = lost.map_or_else(|| self.translator.describe_bytes(&datagram.bytes), str::to_owned);
+        self.write_down(host, lost.map_or("input", |_| "lost"), format!("datagram of {name}: {text}"));
+    }
+
+    #[cold]
+    pub(super) fn log_sent(
+        &mut self,
+        host: HostId,
+        to: SocketAddr,
+        bytes: &[u8],
+        remark: &str,
+        lost: Option<&'static str>,
+    ) {
+        let ((far, name), text) = (self.host_at(to), self.translator.describe_bytes(bytes) + remark);
+        self.write_down(host, "effect", format!("send datagram to {name}: {text}"));
+        if let Some(why) = lost {
+            self.write_down(host, "lost", format!("datagram to {name}: {why}"));
+        }
+        if let Some((messages, far)) = self.messages.as_ref().zip(far) {
+            messages.borrow_mut().sent(self.now, (host, far, None), bytes, text, lost);
+        }
+    }
+
+    /// The member that has an address, or should have it, and a name for it.
+    fn host_at(&self, socket: SocketAddr) -> (Option<HostId>, String) {
+        let has =
+            |there: &super::host::Host<M>| there.wiring.holds(socket.ip()) || there.kernel.holds(socket.ip());
+        let host = self.members().find(|host| has(self.host(*host)));
+        (host, host.map_or_else(|| socket.to_string(), |host| host.to_string()))
+    }
+
+    #[cold]
+    pub(super) fn log_effect(&mut self, host: HostId, effect: &Effect<M>) {
+        let text = match effect {
+            // A line of its own.
+            Effect::Notice(_) => return,
+            Effect::Send { link, bytes } => {
+                let text = self.translator.describe_bytes(bytes);
+                if let Some((messages, route)) = self.messages.as_ref().zip(self.link_route(host, *link)) {
+                    messages.borrow_mut().sent(self.now, route, bytes, text.clone(), None);
+                }
+                format!("send to {}: {text}", self.far_end(host, *link))
+            }
+            Effect::Dial { link, to, .. } => format!("dial {to} as link {}", link.0),
+            Effect::Close { link, how } => format!("close link {}: {how:?}", link.0),
+            Effect::Start { job, what } => format!("start job {}: {what:?}", job.0),
+            Effect::Cancel { job } => format!("cancel job {}", job.0),
+            Effect::Listen { .. } | Effect::Unlisten { .. } | Effect::Exit { .. } => format!("{effect:?}"),
+        };
+        self.write_down(host, "effect", text);
+    }
+
+    fn write_down(&mut self, host: HostId, kind: &'static str, mut text: String) {
+        if let Some(messages) = &self.messages {
+            if messages.borrow().are_complete(self.now) {
+                self.log_from = Moment::NEVER;
+            }
+            return;
+        }
+        text = with_texts(&text);
+        let length = text.chars().count();
+        if length > TEXT_MAX {
+            let half = |from| text.chars().skip(from).take(TEXT_MAX / 2).collect::<String>();
+            text = format!("{} ... {}", half(0), half(length - TEXT_MAX / 2));
+        }
+        self.log.push(LoggedStep { at: self.now, host, kind, text });
+    }
+
+    /// `n2, link 7`: the host at the other end of a daemon's link.
+    fn far_end(&self, host: HostId, link: LinkId) -> String {
+        self.link_route(host, link)
+            .map_or_else(|| format!("link {}", link.0), |(_, far, _)| format!("{far}, link {}", link.0))
+    }
+
+    fn link_route(&self, host: HostId, link: LinkId) -> Option<Route> {
+        let end = self.host(host).process.as_ref()?.links.get(&link)?;
+        Some((host, self.conns.find(end.conn)?.host(end.side.other()), Some(end.conn)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bytes_that_are_text_are_shown_as_text() {
+        let debug = format!("{:?}", (b"vars 1\n".to_vec(), [1_u8, 2, 3, 4], [70_000, 80_000], "[x]"));
+        assert_eq!(with_texts(&debug), r#"("vars 1\n", [1, 2, 3, 4], [70000, 80000], "[x]")"#);
+        assert_eq!(with_texts("[[104, 105, 106, 107,"), "[[104, 105, 106, 107,");
+    }
+}

@@ -1,0 +1,48 @@
+//! The names that failures have in a Redis Cluster, and where each promise is explained.
+
+use standin_sim_engine::check::Promise;
+
+/// Every promise: its name, its check, its page.
+pub(crate) const PROMISES: &[Promise] = &[
+    ("unknown-sender-is-ignored", "membership", "docs/internals/redis-cluster-protocol.md, Messages"),
+    ("clusters-stay-apart", "membership", "docs/internals/redis-cluster-protocol.md, Joining"),
+    ("handshakes-end", "membership", "docs/internals/redis-cluster-protocol.md, Joining"),
+    (
+        "forgotten-node-stays-away",
+        "membership",
+        "docs/internals/redis-cluster-protocol.md, Forgetting a node",
+    ),
+    ("one-vote-per-epoch", "votes", "docs/internals/redis-cluster-protocol.md, Election"),
+    ("vote-is-durable", "votes", "docs/internals/redis-cluster-protocol.md, Election"),
+    ("election-delay-follows-rank", "elections", "docs/internals/redis-cluster-protocol.md, Election"),
+    ("winner-has-majority", "elections", "docs/internals/redis-cluster-protocol.md, Election"),
+    ("winner-has-later-epoch", "elections", "docs/internals/redis-cluster-protocol.md, Election"),
+    ("one-winner-per-epoch", "elections", "docs/internals/redis-cluster-protocol.md, Election"),
+    ("config-epoch-grows", "config-epochs", "docs/internals/redis-cluster-protocol.md, Slots"),
+    ("epoch-is-durable", "config-epochs", "docs/internals/redis-cluster-protocol.md, State file"),
+    (
+        "fail-needs-a-majority",
+        "failure-detection",
+        "docs/internals/redis-cluster-protocol.md, Failure detection",
+    ),
+    (
+        "fail-is-cleared-by-rule",
+        "failure-detection",
+        "docs/internals/redis-cluster-protocol.md, Failure detection",
+    ),
+    ("later-epoch-owns-slot", "slot-ownership", "docs/internals/redis-cluster-protocol.md, Slots"),
+    ("stale-owner-gets-update", "slot-updates", "docs/internals/redis-cluster-protocol.md, Slots"),
+    ("minority-stops", "minority-stops", "docs/internals/redis-cluster-protocol.md, Cluster state"),
+    ("converged-after-heal", "convergence", "docs/reference/simulator.md, What is checked"),
+    ("epochs-unique", "convergence", "docs/internals/redis-cluster-protocol.md, Slots"),
+    ("replica-equals-master", "replica-data", "docs/reference/simulator.md, What is checked"),
+    (
+        "manual-failover-loses-nothing",
+        "replica-data",
+        "docs/internals/redis-cluster-protocol.md, Manual failover",
+    ),
+    ("acknowledged-write-is-kept", "acknowledged-writes", "docs/reference/simulator.md, What is checked"),
+    ("slot-loss-needs-a-failover", "acknowledged-writes", "docs/reference/simulator.md, What is checked"),
+    ("witness-answers-pings", "witnesses", "docs/internals/redis-cluster-protocol.md, State file"),
+    ("vote-status-is-true", "witnesses", "docs/reference/redis-mode.md, Whether the vote counts"),
+];

@@ -1,0 +1,75 @@
+//! What a rehearsal needs to know of a cluster: all of it comes from the typed configuration.
+
+use standin_core::cluster::Fence;
+use standin_core::leases::timing::Timing;
+use standin_core::time::Duration;
+use standin_sim_cluster::compat::leases_only;
+use standin_sim_cluster::{ClusterKit, provider};
+
+use super::rehearsed_checks;
+use crate::rehearsal::advice::Suggestion;
+use crate::rehearsal::troubles::{AT, CABLE, Claims, LOOSE_CABLE, SPLIT, Times, millis};
+use crate::rehearsal::{Profile, Rehearsable};
+
+/// The default of `return-home-after`.
+const FAILBACK_DELAY: Duration = Duration::from_secs(40);
+
+impl Rehearsable for ClusterKit {
+    fn profile(&self) -> Profile {
+        let (layout, config) = (&self.layout, &*self.layout.files[0]);
+        let monitor = config.checks.iter().find(|check| leases_only::is_monitor(&config.checks, &check.name));
+        let mut suggestions = Vec::new();
+        let timing = config.lease_timing(layout.hosts[0], Fence::Guard);
+        if timing.lease > Timing::FAST.lease {
+            suggestions.push(Suggestion::fast_timing("timing"));
+        }
+        if layout.one_cable {
+            let what = "a separate cable for heartbeats";
+            suggestions.push(Suggestion::new(what, &[CABLE, LOOSE_CABLE], &[("cables", "2")]));
+        } else if layout.interfaces.len() == 1 {
+            suggestions.push(Suggestion::second_link(&[("interfaces", "2")]));
+        }
+        let has_second_path = !config.additional_addresses.is_empty();
+        if config.nodes.len() == 2 && !has_second_path {
+            let what = match layout.one_cable {
+                true => "a second heartbeat path, over a cable of its own",
+                false => "a second heartbeat path, over the clients' network",
+            };
+            suggestions.push(Suggestion::new(what, &[SPLIT], &[("second-path", "all"), ("cables", "2")]));
+        }
+        if config.return_home && config.return_home_after < FAILBACK_DELAY {
+            let what = "`return-home-after = \"40s\"`";
+            suggestions.push(Suggestion::new(what, &[LOOSE_CABLE], &[("return-home-after", "40s")]));
+        }
+        suggestions.extend(rehearsed_checks::suggestions(config));
+        let settles = if config.fence == Some(Fence::Kernel) { 15_000 } else { 6_000 };
+        // A long timing also lengthens the silence of a node that starts, and each election.
+        let settles = settles + 4 * millis(timing.lease).saturating_sub(millis(Timing::NORMAL.lease));
+        let claimed: Vec<_> = provider::claimed(config).collect();
+        let call = layout.provider_latency.unwrap_or(provider::CALL.1).min(config.claims.timeout);
+        let claims = (!claimed.is_empty()).then(|| Claims {
+            round: millis(provider::queue_time(config, call).max(call)),
+            at_once: claimed.into_iter().take(config.claims.at_once as usize).collect(),
+        });
+        // `release`, `take` and `verify`, and once more if the first undoes the second.
+        let settles = settles + claims.as_ref().map_or(0, |claims| 5 * claims.round);
+        let home = if config.return_home { millis(config.return_home_after).min(AT * 1_000) } else { 0 };
+        let heartbeat = millis(timing.heartbeat);
+        let monitor_every = Some(monitor.map_or(1_000, |check| millis(check.every)));
+        let is_witness = |host: &u32| config.witnesses.contains(&layout.hosts[*host as usize]);
+        Profile {
+            header: "protocol cluster\n",
+            hosts: layout.hosts.clone(),
+            addresses: layout.vips(),
+            witnesses: (0..layout.hosts.len() as u32).filter(is_witness).collect(),
+            times: Times { at: settles, settles, heartbeat, home, monitor_every },
+            restart: "restart-gracefully",
+            services: rehearsed_checks::services(config),
+            one_cable: layout.one_cable,
+            claims,
+            settings: ("node-addresses", "witnesses"),
+            has_second_path,
+            suggestions,
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! The HTML page of a run.
+
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+use std::process::{Command, id};
+use std::{env, fs};
+
+use serde_json::{Value, json};
+use standin_sim::ctdb::CtdbKit;
+use standin_sim::outcome::Outcome;
+use standin_sim::page::{Heading, write};
+use standin_sim::run::Run;
+use standin_sim::scenario::command::prepare;
+use standin_sim::scenario::run::play_in;
+
+/// A follower loses power for a while; a nodes file is no such thing.
+const STORY: &str = "nodes 3; seed 7; set public 3
+at 50s write-nodes n2 </script><b>'\"&
+at 60s power-off n1
+at 110s power-on n1
+end 140s";
+
+const HEADING: Heading<'_> =
+    Heading { title: "</script> & \"<b>'", again: "run '</title><!--'", traced: "run --trace" };
+
+fn story() -> Outcome {
+    let (kit, scenario) = prepare::<CtdbKit>(STORY).unwrap();
+    play_in(Run::recorded(kit, &scenario.setup), &scenario).outcome
+}
+
+fn page(outcome: &Outcome) -> String {
+    let mut page = Vec::new();
+    let recording = outcome.recording.as_ref().expect("it was recorded");
+    write(HEADING, outcome, recording, &mut page).expect("memory takes everything");
+    String::from_utf8(page).expect("it is text")
+}
+
+#[test]
+fn a_page_knows_hosts_faults_leaders_and_what_clients_saw() {
+    let outcome = story();
+    let page = page(&outcome);
+    let data = page.split_once("id=\"data\">").and_then(|(_, rest)| rest.split_once("</script>"));
+    let data: Value = serde_json::from_str(data.expect("the page has its data").0).expect("it is JSON");
+    let second = 1_000_000;
+
+    let power = json!({"at": 60 * second, "until": 110 * second, "text": "power-off n1", "hosts": [1]});
+    assert_eq!(data["faults"][1], power);
+    assert_eq!(data["faults"].as_array().map(Vec::len), Some(2), "what ends a fault is no other");
+    let off = json!([60 * second, "#"]);
+    assert!(data["hosts"][1].as_array().is_some_and(|states| states.contains(&off)), "{}", data["hosts"][1]);
+
+    let names: Vec<&Value> =
+        data["services"].as_array().into_iter().flatten().map(|one| &one["name"]).collect();
+    assert_eq!(names, ["10.1.0.10", "10.1.0.11", "10.1.0.12", "leader"]);
+    // The client's books and its history agree on the longest time without an answer.
+    let worst = &data["stretches"][0];
+    let longest = outcome.addresses.iter().map(|one| one.out.longest.0).max();
+    assert_eq!(worst["to"].as_u64().zip(worst["from"].as_u64()).map(|(to, from)| to - from), longest);
+    assert_eq!((&worst["from"], &worst["hosts"]), (&json!(60 * second), &json!([1])));
+    let focus: Vec<u64> = data["focus"].as_array().into_iter().flatten().filter_map(Value::as_u64).collect();
+    assert!(focus[0] < 60 * second && focus[1] - focus[0] == 60 * second, "{focus:?}");
+}
+
+#[test]
+fn recording_a_run_changes_nothing_in_it() {
+    let (kit, scenario) = prepare::<CtdbKit>(STORY).unwrap();
+    let plain = play_in(Run::new(kit, &scenario.setup, false), &scenario).outcome;
+    assert_eq!(plain.hash, story().hash);
+    assert!(plain.recording.is_none());
+}
+
+#[test]
+fn texts_of_a_run_are_no_markup() {
+    let page = page(&story());
+    assert_eq!(page.matches("</script>").count(), 2, "its own two");
+    assert_eq!(page.matches("<!--").count(), 0);
+    assert!(page.contains("<title>&lt;/script&gt; &amp; &quot;&lt;b&gt;'</title>"));
+    assert!(!page.contains("{{") && !page.contains("http"), "nothing is missing, nothing is fetched");
+}
+
+/// Runs first in the page: what goes wrong later is seen, and frames come by the browser's virtual time, as timers do.
+const BEFORE: &str = "<script>
+  const wrong = [];
+  addEventListener('error', event => wrong.push(event.message));
+  requestAnimationFrame = draw => setTimeout(draw, 16);
+</script>";
+
+/// Looks at the page as a reader would, and leaves what it saw in the document.
+const AFTER: &str = "<script>(async () => {
+  const text = id => document.getElementById(id).textContent.replaceAll('\\u00a0', ' ');
+  const until = async so => { while (!so()) await new Promise(done => setTimeout(done, 20)); };
+  const pixels = canvas => canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height).data;
+  const lanes = [...document.querySelectorAll('.lane canvas')];
+  await until(() => lanes.every(canvas => pixels(canvas).some(Boolean)));
+  const seen = [lanes.length, text('title'), text('span')];
+  dispatchEvent(new KeyboardEvent('keydown', { key: '0' }));
+  await until(() => location.hash);
+  seen.push(location.hash);
+  location.hash = '#t=58s..62s';
+  await until(() => text('span') === '4 s from 58 s');
+  seen.push(text('messages').includes('power-off n1'));
+  history.back();
+  await until(() => text('span') === '2 min 20 s from 0 s');
+  document.body.dataset.seen = JSON.stringify([...seen, wrong]);
+})();</script>";
+
+#[test]
+fn a_browser_draws_the_page_without_an_error() {
+    if Command::new("chromium").arg("--version").output().is_err() {
+        let in_ci = env::var("CI").is_ok_and(|value| !matches!(value.as_str(), "" | "0" | "false"));
+        assert!(!in_ci, "chromium is not installed");
+        // `cargo xtask` lists the lines of this file. Without it the test would count as passed.
+        let report = env::var_os("STANDIN_TEST_REPORT").expect("chromium is not installed");
+        let mut report = fs::File::options().create(true).append(true).open(report).expect("it is writable");
+        let line = b"skipped: a_browser_draws_the_page_without_an_error: chromium is not installed\n";
+        std::io::Write::write_all(&mut report, line).expect("it is writable");
+        return;
+    }
+    let folder = env::temp_dir().join(format!("standin-page-{}", id()));
+    fs::create_dir_all(&folder).expect("a folder can be made");
+    let file = folder.join("page.html");
+    let page = page(&story()).replace("<head>", &format!("<head>{BEFORE}"));
+    fs::write(&file, page.replace("</body>", &format!("{AFTER}</body>"))).expect("a file can be written");
+    let document = document(&file, &folder);
+    // The browser's helper processes may still write there.
+    let _ = fs::remove_dir_all(&folder);
+
+    let seen = document.split_once("data-seen=\"").and_then(|(_, rest)| rest.split_once('"'));
+    let seen = seen.unwrap_or_else(|| panic!("the page never came so far:\n{document}")).0;
+    let seen = seen.replace("&quot;", "\"").replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&");
+    // Times, three addresses, the leader and three hosts; the outage from 60 s on.
+    let expected = json!([8, HEADING.title, "Worst minute: 60 s from 42.6 s", "#t=0s..140s", true, []]);
+    assert_eq!(serde_json::from_str::<Value>(&seen).expect("as it was written"), expected);
+}
+
+/// What headless Chromium makes of a page, as HTML.
+fn document(page: &Path, folder: &Path) -> String {
+    let mut browser = Command::new("chromium");
+    browser.args(["--headless", "--disable-gpu", "--disable-quic", "--no-first-run"]);
+    browser.args(["--disable-background-networking", "--disable-component-update", "--disable-sync"]);
+    browser.arg(format!("--user-data-dir={}", folder.join("profile").display()));
+    // Its sandbox is not for root.
+    if fs::metadata("/proc/self").is_ok_and(|me| me.uid() == 0) {
+        browser.arg("--no-sandbox");
+    }
+    browser
+        .args(["--window-size=1400,1000", "--virtual-time-budget=20000", "--dump-dom"])
+        .arg(format!("file://{}", page.display()));
+    let output = browser.output().expect("it was there before");
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}

@@ -1,0 +1,147 @@
+//! `standin-sim` keeps its released commands, flags, JSON fields and scenario language.
+
+#[path = "../../../tests/frozen/surface/mod.rs"]
+mod surface;
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use standin_sim::cluster::ClusterKit;
+use standin_sim::ctdb::CtdbKit;
+use standin_sim::gossip::GossipKit;
+use standin_sim::kit::Kit;
+use standin_sim::rehearsal::is_for;
+use standin_sim::scenario::parse::{parse, protocol};
+use standin_sim::scenario::parse_fault;
+
+use self::surface::{Entries, List, json, verify};
+
+fn simulator() -> Command {
+    Command::new(env!("CARGO_BIN_EXE_standin-sim"))
+}
+
+#[test]
+fn commands_and_flags_stay() {
+    surface::commands::check("standin-sim", simulator);
+}
+
+/// Runs command lines in a directory with these files, and compares the fields of their output with a list. A line's
+/// output is the `.json` file that it ends with, or else its standard output.
+fn check_json(list: &str, files: &[(&str, &str)], lines: &[(&str, &str)]) {
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{list}-{}", std::process::id()));
+    fs::create_dir_all(&directory).unwrap();
+    files.iter().for_each(|(name, text)| fs::write(directory.join(name), text).unwrap());
+    let mut found = Entries::new();
+    for (name, line) in lines {
+        let mut command = simulator();
+        command.args(line.split(' ')).current_dir(&directory).env("STANDIN_COMMIT", "0123abcd");
+        let output = command.output().unwrap();
+        let text = match line.rsplit(' ').next().filter(|last| last.ends_with(".json")) {
+            Some(file) => fs::read_to_string(directory.join(file)).unwrap_or_default(),
+            None => String::from_utf8_lossy(&output.stdout).into_owned(),
+        };
+        assert!(!text.is_empty(), "standin-sim {line}: {output:?}");
+        for value in json::values(&text) {
+            json::add_fields(&mut found, name, &value, &["kinds", "faults", "figures_us"]);
+        }
+    }
+    // What a shard keeps for `sim merge` is documented as internal.
+    found.retain(|entry| !entry.contains(".merge."));
+    fs::remove_dir_all(directory).unwrap();
+    verify([List::open(list).compare(&found)]);
+}
+
+#[test]
+fn json_fields_of_campaigns_stay() {
+    let (plant, _) = CtdbKit::PLANTS.iter().min_by_key(|(_, seeds)| seeds).expect("there are planted bugs");
+    let failing =
+        format!("sim --seeds 200 --nodes 3 --hours 0.05 --jobs 1 --plant {plant} --json failed.json");
+    check_json(
+        "standin-sim.campaign.json",
+        &[],
+        &[
+            ("campaign", &failing),
+            ("campaign", "sim --seed 1 --nodes 3 --hours 0.1 --faults partition --json one.json"),
+            (
+                "campaign",
+                "sim --seed 1 --nodes 3 --hours 0.01 --faults 1 --protocol gossip --json gossip.json",
+            ),
+            ("campaign", "sim --seeds 1 --nodes 2 --hours 0.01 --protocol ctdb --shard 1/1 --json part.json"),
+            ("campaign", "sim merge part.json --json merged.json"),
+            ("trace", "sim --seed 1 --nodes 2 --hours 0.01 --trace-json trace.json"),
+        ],
+    );
+}
+
+#[test]
+fn json_fields_of_scenarios_and_rehearsals_stay() {
+    let cluster = "nodes 1\nset leases-only 1\nset public 1\n";
+    let question = "nodes 2\nset leases-only 1\nset public 2\nat 60s power-off n0\nend 70s\n";
+    let scenario = "# Title.\nnodes 2\nset public 1\nat 20s crash n0\nexpect within 5s dead n0\nend 30s\n";
+    let problem = include_str!("../../../tests/captures/ipalloc/x.001.json");
+    check_json(
+        "standin-sim.scenario.json",
+        &[("cluster", cluster), ("question", question), ("a.scn", scenario), ("problem", problem)],
+        &[
+            ("rehearse", "rehearse cluster --json"),
+            ("rehearse-question", "rehearse question --json"),
+            ("tell", "scenario tell a.scn"),
+            ("allocate", "allocate problem"),
+        ],
+    );
+}
+
+/// `--figures`, `--allocation` and `--gossip packets,large,thousand` are left out: they compute for too long.
+#[test]
+fn json_fields_of_benchmarks_stay() {
+    check_json(
+        "standin-sim.bench.json",
+        &[],
+        &[
+            ("speed", "bench --nodes 3 --hours 0.01 --json speed.json"),
+            ("membership", "bench --membership 3 --json membership.json"),
+            ("gossip", "bench --gossip rest,deaths --nodes 3 --seeds 1 --json gossip.json"),
+        ],
+    );
+}
+
+/// What the parser objects to in a scenario.
+fn problems<K: Kit>(text: &str) -> Vec<standin_core::text::Problem> {
+    parse::<K>(text).err().iter().flat_map(|problems| problems.iter().cloned()).collect()
+}
+
+/// A protocol's verbs, facts and settings. The parser names the settings when it meets an unknown one.
+fn words<K: Kit>() -> Entries {
+    let unknown = problems::<K>("set no-such-setting 1");
+    let settings = unknown[0].expected.split(", ").map(|name| name.trim_start_matches("or "));
+    let settings = settings.filter(|name| !name.contains(' ')).map(|name| format!("set {name}"));
+    let verbs = parse_fault::VERBS.iter().chain(K::VERBS).map(|verb| format!("at 1s {verb}"));
+    let facts = K::FACTS.iter().map(|fact| format!("expect {fact}"));
+    settings.chain(verbs).chain(facts).map(|words| format!("protocol {}; {words}", K::NAME)).collect()
+}
+
+/// Both lists have one-line scenarios. `words` has each verb, fact and setting without its arguments; `statements` has
+/// them in every form that the scenarios of a release used.
+#[test]
+fn the_scenario_language_stays() {
+    let problems = |text: &str| match protocol(text) {
+        Some(GossipKit::NAME) => problems::<GossipKit>(text),
+        _ if is_for::<ClusterKit>(text) => problems::<ClusterKit>(text),
+        _ => problems::<CtdbKit>(text),
+    };
+    let is_known = |entry: &str| {
+        let unknown = ["is not a verb", "is not a fact", "there is no setting"];
+        let problems = problems(&format!("{entry} 1"));
+        !problems.iter().any(|problem| unknown.iter().any(|words| problem.what.contains(words)))
+    };
+    for statement in ["at 1s no-such-verb", "expect no-such-fact", "set no-such-setting"] {
+        assert!(!is_known(statement) && !is_known(&format!("protocol gossip; {statement}")), "{statement}");
+    }
+    let found =
+        [words::<ClusterKit>(), words::<CtdbKit>(), words::<GossipKit>()].into_iter().flatten().collect();
+    verify([
+        List::open("scenario.words").probe(&found, is_known),
+        List::open("scenario.statements").probe(&Entries::new(), |entry| problems(entry).is_empty()),
+    ]);
+}

@@ -1,0 +1,78 @@
+//! Shards of a campaign in real processes: their identity, resuming, and Slurm.
+
+use std::fs;
+use std::io::Write;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::thread::sleep;
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::{output, root, take, temporary};
+
+const SIMULATOR: &str = env!("CARGO_BIN_EXE_standin-sim");
+
+fn json(file: &str) -> Value {
+    serde_json::from_str(&take(file)).unwrap()
+}
+
+#[test]
+fn a_killed_shard_resumes_and_merges_to_the_same_campaign() {
+    let [part, merged, whole] = ["killed.json", "resumed.json", "whole.json"].map(temporary);
+    let campaign = "sim --protocol both --seeds 8 --nodes 2 --hours 0.01 --jobs 1";
+    let shard = format!("{campaign} --shard 1/1 --json {part}");
+    let mut child = Command::new(SIMULATOR).args(shard.split(' ')).stdout(Stdio::null()).spawn().unwrap();
+    while !Path::new(&part).exists() && child.try_wait().unwrap().is_none() {
+        sleep(Duration::from_millis(10));
+    }
+    child.kill().unwrap();
+    child.wait().unwrap();
+    let report = output(&shard);
+    assert!(report.contains("\nresuming after ") && report.ends_with("  8 of 8 seeds\n"), "{report}");
+    assert!(output(&shard).contains("\nresuming after 8 of 8 seeds\n"));
+
+    let hashes = |report: &str| report.lines().filter(|line| line.contains("hash")).collect::<String>();
+    assert_eq!(hashes(&output(&format!("{campaign} --json {whole}"))), hashes(&report));
+    output(&format!("sim merge {part} --json {merged}"));
+    let (merged, whole) = (json(&merged), json(&whole));
+    for field in
+        ["hash", "seeds", "sizes", "kinds", "checks", "faults", "counts", "never_noticed", "addresses"]
+    {
+        assert_eq!(merged["protocols"][0][field], whole["protocols"][0][field], "{field}");
+    }
+
+    let other = output(&shard.replace("--seeds 8", "--seeds 1"));
+    assert!(!other.contains("resuming"), "{other}");
+    assert_eq!(json(&part)["campaign"]["seeds"], 1);
+}
+
+#[test]
+fn parts_of_different_programs_are_refused() {
+    let [program, one, two] = ["other-program", "one.json", "two.json"].map(temporary);
+    // Copied by another process: a file that this one has open for writing could be inherited by a child of another test.
+    let mut copy = Command::new("sh");
+    copy.args(["-c", r#"cp "$0" "$1" && cat >>"$1""#, SIMULATOR, &program]).stdin(Stdio::piped());
+    let mut copy = copy.spawn().unwrap();
+    copy.stdin.take().unwrap().write_all(b"another build").unwrap();
+    assert!(copy.wait().unwrap().success());
+
+    let shard = "sim --protocol ctdb --seeds 2 --nodes 2 --hours 0.003 --shard";
+    output(&format!("{shard} 1/2 --json {one}"));
+    let ran = Command::new(&program).args(format!("{shard} 2/2 --json {two}").split(' ')).output().unwrap();
+    assert!(ran.status.success(), "{ran:?}");
+    let refused = Command::new(SIMULATOR).args(["sim", "merge", &one, &two]).output().unwrap();
+    assert_eq!(refused.status.code(), Some(65));
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("`program` is "), "{refused:?}");
+    assert!(output(&format!("sim merge {one} {two} --any-build")).ends_with("  2 of 2 seeds\n"));
+    [program, one, two].iter().for_each(|file| fs::remove_file(file).unwrap());
+}
+
+#[test]
+#[ignore = "slow: starts a Slurm cluster, and waits for a requeued job"]
+fn slow_a_campaign_on_slurm_survives_a_kill_and_a_requeue() {
+    let mut test = Command::new("bash");
+    test.args(["sim/tests/simulator/slurm.sh", SIMULATOR, "docs/schedulers/slurm.sbatch"])
+        .current_dir(root());
+    assert!(test.status().unwrap().success(), "it needs root, slurmctld, slurmd, slurm-client and munge");
+}
