@@ -70,6 +70,7 @@ start_client() { python3 "$folder/client.py" lan "$work/client" "$@" & }
 passed() {
     local gap
     echo step >>"$work/client"
+    # shellcheck disable=SC2317,SC2329 # `within` calls it.
     client_is_alive() { sed -n '/^step/,$p' "$work/client" | grep -q alive; }
     within 20 "" client_is_alive >/dev/null || fail "$1: the addresses do not answer"
     if grep twice "$work/client"; then fail "$1: an address was on two hosts"; fi

@@ -1,6 +1,7 @@
 #!/bin/bash
 # slurm.sh SIMULATOR JOB-SCRIPT: runs a campaign on a real Slurm of two nodes, with a task that is killed and one that is
 # requeued. Needs root. Slurm runs in namespaces of its own, on loopback, and ends with this script.
+# shellcheck disable=SC2016,SC2034 # `await` evaluates quoted conditions.
 set -eu
 PATH=$PATH:/usr/sbin:/sbin
 if [[ $$ != 1 ]]; then
