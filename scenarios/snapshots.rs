@@ -3,6 +3,9 @@
 //! One that differs on purpose is read and accepted: `cargo insta review`, or
 //! `cargo xtask scenario accept FILE`. This file lies here because `cargo insta` looks for snapshots
 //! below the folder of a test.
+//!
+//! Two packages build this file. `standin-tests` runs the main product's scenarios for `cargo xtask test`, and
+//! `standin-simulation` runs all others with optimisation.
 
 use std::panic::{self, catch_unwind};
 use std::path::{Path, PathBuf};
@@ -12,30 +15,45 @@ use standin_sim_ctdb::CtdbKit;
 use standin_sim_engine::scenario::command::{FOLDER, Protocol, scenarios, snapshot};
 use standin_sim_gossip::GossipKit;
 
-const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
-
 #[test]
 fn every_scenario_keeps_its_promises_and_its_snapshot() {
     let protocols = [Protocol::of::<CtdbKit>(), Protocol::of::<GossipKit>(), Protocol::of::<ClusterKit>()];
-    std::env::set_current_dir(ROOT).expect("the repository is there");
-    let files = scenarios(&[PathBuf::from(FOLDER)]).expect("scenarios can be read");
+    std::env::set_current_dir(root()).expect("the repository is there");
+    let mut files = scenarios(&[PathBuf::from(FOLDER)]).expect("scenarios can be read");
+    files.retain(|file| is_of_main_product(file) == (env!("CARGO_PKG_NAME") == "standin-tests"));
     assert!(!files.is_empty(), "there are scenarios");
-    let wrong = |file: &PathBuf| match snapshot(file, &protocols) {
+    let check = |file: &PathBuf| match snapshot(file, &protocols) {
         Ok(text) => differs(file, &text).then(|| format!("{}: not the run on record\n", file.display())),
         Err(why) => Some(why),
     };
     // Insta panics at each difference that it has printed.
     panic::set_hook(Box::new(|_| ()));
-    let wrong: Vec<_> = files.iter().filter_map(wrong).collect();
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let share = |core| files.iter().skip(core).step_by(cores).filter_map(check).collect::<Vec<_>>();
+    let wrong: Vec<_> = std::thread::scope(|scope| {
+        let threads: Vec<_> = (0..cores).map(|core| scope.spawn(move || share(core))).collect();
+        threads.into_iter().flat_map(|thread| thread.join().expect("a run catches its panics")).collect()
+    });
     drop(panic::take_hook());
     assert!(wrong.is_empty(), "{} of {} scenarios:\n{}", wrong.len(), files.len(), wrong.concat());
+}
+
+fn root() -> &'static Path {
+    let mut folders = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
+    folders.find(|folder| folder.join("Cargo.lock").exists()).expect("the package is in the workspace")
+}
+
+/// Whether a scenario is about a `standin.toml` cluster, or is a regression test of its leases.
+fn is_of_main_product(file: &Path) -> bool {
+    ["scenarios/cluster", "scenarios/regressions/leases"].iter().any(|folder| file.starts_with(folder))
+        || std::fs::read_to_string(file).is_ok_and(|text| text.contains("protocol cluster"))
 }
 
 /// Whether a run is not the one on record. Insta prints the difference and, unless `CI` is set, keeps the
 /// new one for review.
 fn differs(file: &Path, text: &str) -> bool {
     let mut settings = insta::Settings::new();
-    settings.set_snapshot_path(Path::new(ROOT).join(file).with_file_name(""));
+    settings.set_snapshot_path(root().join(file).with_file_name(""));
     settings.set_prepend_module_to_snapshot(false);
     settings.set_omit_expression(true);
     let name = file.file_stem().unwrap_or_default().to_string_lossy();

@@ -68,7 +68,7 @@ impl List {
         } else if !new.is_empty() {
             report += &format!(
                 "New, and not yet listed in {DIRECTORY}/{file}:\n{}Record it:\n    STANDIN_RECORD=1 cargo test --workspace \
-                 --exclude standin-simulation --all-features --test surface\n",
+                 --exclude standin-simulation --all-features --tests surface\n",
                 lines(&new)
             );
         }

@@ -1,8 +1,6 @@
 //! Recorded packets of real Redis nodes decode to what was recorded beside them, and re-encode to
 //! the same bytes; a real `nodes.conf` reads and prints as it is.
 
-mod recordings;
-
 use serde_json::{Value, json};
 use standin_core::bytes::FrameBuffer;
 use standin_core::gossip::nodes_conf::NodesConf;
@@ -13,7 +11,7 @@ use standin_core::gossip::wire::{
     push_publish, push_update,
 };
 
-use self::recordings::{hex, of_redis};
+use crate::recordings::{self, hex, of_redis};
 
 #[test]
 fn every_recorded_packet_decodes_to_its_fields_and_encodes_to_its_bytes() {
@@ -47,8 +45,8 @@ fn the_recorded_packets_are_a_stream() {
 
 #[test]
 fn a_real_nodes_conf_reads_and_prints_as_it_is() {
-    let master = include_str!("captures/redis-nodes.conf");
-    let replica = include_str!("captures/redis-nodes-replica.conf");
+    let master = include_str!("../captures/redis-nodes.conf");
+    let replica = include_str!("../captures/redis-nodes-replica.conf");
     let [of_master, of_replica] = [master, replica].map(|file| {
         let conf = NodesConf::parse(file.as_bytes()).unwrap_or_else(|problems| {
             panic!("{}", problems.render("nodes.conf", file));

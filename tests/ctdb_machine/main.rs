@@ -1,8 +1,12 @@
-//! One exact sequence of packets after the other: what a node asks, answers and refuses.
+//! The CTDB machine, packet by packet and against recordings of ctdbd.
 
+mod captures;
+mod control_regressions;
+mod ctdb_with_cluster;
 mod daemon_info;
 mod database_recovery;
 mod invalid_requests;
+mod ipalloc;
 mod nodes_files;
 mod recorded_packets;
 #[path = "../recordings.rs"]

@@ -4,10 +4,6 @@
 //! With `STANDIN_RECORD=1` the installed redis-server is asked anew first, on loopback ports 7999
 //! and 17999, and the file is rewritten. Ids that Redis drew itself stand as `<me>`.
 
-#[path = "gossip/test_node.rs"]
-#[expect(dead_code, reason = "the tests of the bus do more")]
-mod test_node;
-
 use std::fmt::Write as _;
 use std::io::{Read, Write};
 use std::net::{IpAddr, Ipv4Addr, TcpStream};
@@ -22,7 +18,7 @@ use standin_core::machine::LinkId;
 use standin_core::time::Duration;
 use standin_testbed::test_network::wait_until;
 
-use self::test_node::TestNode;
+use crate::test_node::TestNode;
 
 const PORT: u16 = 7999;
 const HOME: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);

@@ -2,8 +2,6 @@
 //! same bytes, packet by packet and payload by payload. Nothing is excused: in all of them the
 //! holes of the C structures are zero, as ours are.
 
-mod recordings;
-
 use std::ops::ControlFlow;
 
 use serde_json::{Value, json};
@@ -16,7 +14,7 @@ use standin_core::ctdb::wire::{
     encode_message, encode_reply, encode_request,
 };
 
-use self::recordings::{hex, of_ctdb};
+use crate::recordings::{self, hex, of_ctdb};
 
 #[test]
 fn every_recorded_packet_decodes_to_its_fields_and_encodes_to_its_bytes() {
