@@ -14,8 +14,13 @@ pub const WORKSPACE: [&str; 4] = ["--workspace", "--exclude", "standin-simulatio
 
 /// Builds a program with the same libraries as the tests.
 pub fn tool(root: &Path, name: &str) -> Result<PathBuf, String> {
+    as_tested(root, name, &["--bin", name])
+}
+
+/// The same for any of cargo's options that select targets. Returns the path of the program `name`.
+pub fn as_tested(root: &Path, name: &str, targets: &[&str]) -> Result<PathBuf, String> {
     // The features of dev-dependencies count only if a test is among the targets. This is the smallest.
-    with(root, name, &[&WORKSPACE[..], &["--bin", name, "--test", "xtask"]].concat(), |_| {})
+    with(root, name, &[&WORKSPACE[..], targets, &["--test", "xtask"]].concat(), |_| {})
 }
 
 /// Replaces this process with a program that has been built. Returns the exit status if that fails.

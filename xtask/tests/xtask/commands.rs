@@ -7,7 +7,7 @@ use crate::surface::{self, Entries, List};
 use crate::xtask;
 
 #[test]
-fn commands_and_flags_stay() {
+fn the_surface_of_commands_and_flags_stays() {
     surface::commands::check("xtask", xtask);
 }
 

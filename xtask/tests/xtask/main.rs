@@ -2,6 +2,7 @@
 
 mod commands;
 mod gate;
+mod gate_builds;
 #[path = "../../../tests/frozen/surface/mod.rs"]
 mod surface;
 

@@ -1,12 +1,18 @@
 //! `ci`: every check in order, each named and timed, stopping at the first that fails.
 //!
-//! The steps are the table `STEPS`; a machine's CI runs this and nothing else. `test_runs` starts tests, and
-//! `attempts` decides which of them are retried. `recordings` replays what their daemons have recorded.
+//! `steps` has the table of steps. `test_runs` starts the tests that `suites` selects, and `attempts` decides which of
+//! them are retried. `recordings` replays what their daemons have recorded. `supervisor` ends what the gate leaves behind.
 
 mod attempts;
+mod daemon;
 mod recordings;
+mod shellcheck;
+mod steps;
+mod suites;
+mod supervisor;
 mod test_runs;
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -17,6 +23,8 @@ use std::{env, fs, io};
 use standin_testbed::verdict::in_ci;
 
 pub use self::attempts::run_test;
+use self::steps::{STEPS, Step, Work};
+use self::suites::Suite;
 pub use self::test_runs::quick;
 use self::test_runs::{Report, tests};
 use crate::failure::{Failure, no_cargo};
@@ -34,6 +42,9 @@ pub struct Args {
     /// Also run the slow suites.
     #[arg(long, conflicts_with = "only")]
     full: bool,
+    /// Run the steps in this process, which the supervisor has started.
+    #[arg(long, hide = true)]
+    supervised: bool,
 }
 
 impl Args {
@@ -44,174 +55,6 @@ impl Args {
         }
     }
 }
-
-/// One step.
-struct Step {
-    name: &'static str,
-    /// What its parts were once called.
-    aliases: &'static [&'static str],
-    work: Work,
-    /// Environment of the step alone.
-    env: &'static [(&'static str, &'static str)],
-    /// A cargo subcommand it cannot do without.
-    tool: Option<&'static str>,
-    /// Runs beside the steps that follow, with this niceness.
-    beside: Option<i8>,
-    /// Runs only with `--full`, or by name.
-    slow: bool,
-}
-
-enum Work {
-    /// `cargo ARGS…`
-    Cargo(&'static [&'static str]),
-    /// A program on the `PATH`, without arguments.
-    Tool(&'static str),
-    /// A program as the tests have built it: `--bin` or `--example`, its name, its arguments.
-    Run(&'static str, &'static str, &'static [&'static str]),
-    /// `cargo test` of these packages and targets, by cargo-nextest where it is installed.
-    Tests(&'static [&'static str]),
-    /// Replays what the daemons of the tests before it have recorded.
-    Replay,
-    /// This program's own `tidy`.
-    Tidy,
-    /// This program's own `madsim`, over so many seeds.
-    Madsim(u64),
-    /// This program's own `package`, with its trial.
-    Package,
-}
-
-const STEP: Step =
-    Step { name: "", aliases: &[], work: Work::Tidy, env: &[], tool: None, beside: None, slow: false };
-const BESIDE: Step = Step { beside: Some(19), ..STEP };
-
-/// All programs as the tests build them, so that nothing is built twice. With an example among them, libraries get the
-/// features that the tests' own dependencies ask for.
-pub(crate) const AS_TESTED: &[&str] =
-    &["--workspace", "--exclude", "standin-simulation", "--all-features", "--bins", "--example", "lease"];
-
-/// Cheap and telling first. Most tests wait for real daemons: simulations run beside them, with what they leave.
-const STEPS: &[Step] = &[
-    Step { name: "fmt", work: Work::Cargo(&["fmt", "--all", "--check"]), tool: Some("fmt"), ..STEP },
-    Step { name: "tidy", work: Work::Tidy, ..STEP },
-    Step {
-        name: "deny",
-        work: Work::Cargo(&["deny", "--locked", "check", "licenses", "sources", "bans"]),
-        tool: Some("deny"),
-        ..STEP
-    },
-    Step {
-        name: "clippy",
-        work: Work::Cargo(&[
-            "clippy",
-            "--workspace",
-            "--all-targets",
-            "--all-features",
-            "--",
-            "-D",
-            "warnings",
-        ]),
-        tool: Some("clippy"),
-        ..STEP
-    },
-    Step {
-        name: "campaign",
-        aliases: &["scenarios", "tuned", "builds"],
-        work: Work::Tests(&["--profile", "sim", "-p", "standin-simulation", "--no-fail-fast"]),
-        ..BESIDE
-    },
-    // Three hosts that mostly wait, and have times to keep: they run while the tests are built.
-    Step { name: "package", work: Work::Package, beside: Some(-10), ..STEP },
-    Step { name: "verdict", work: Work::Run("--bin", "standin-sim", &["sim", "--seed", "42"]), ..STEP },
-    Step { name: "seeds", work: Work::Run("--bin", "standin-sim", &["sim", "--seeds", "6"]), ..STEP },
-    Step {
-        name: "tests",
-        aliases: &["stories"],
-        work: Work::Tests(&[
-            "--workspace",
-            "--exclude",
-            "standin-simulation",
-            "--all-features",
-            "--no-fail-fast",
-        ]),
-        ..STEP
-    },
-    Step { name: "replay", work: Work::Replay, ..STEP },
-    Step {
-        name: "doctests",
-        work: Work::Cargo(&[
-            "test",
-            "--doc",
-            "--workspace",
-            "--exclude",
-            "standin-simulation",
-            "--all-features",
-        ]),
-        ..STEP
-    },
-    Step { name: "example", work: Work::Run("--example", "lease", &["sim", "--seeds", "1000"]), ..STEP },
-    Step {
-        name: "plays",
-        work: Work::Run("--example", "lease", &["scenario", "check", "sim/examples/lease"]),
-        ..STEP
-    },
-    Step { name: "api", work: Work::Cargo(&["xtask", "api"]), ..STEP },
-    Step {
-        name: "slow-sim",
-        work: Work::Tests(&[
-            "--profile",
-            "sim",
-            "-p",
-            "standin-simulation",
-            "--no-fail-fast",
-            "--",
-            "--ignored",
-            "slow_",
-        ]),
-        slow: true,
-        ..BESIDE
-    },
-    // Each of these four builds the workspace in another configuration.
-    Step { name: "madsim", work: Work::Madsim(10), slow: true, ..STEP },
-    Step {
-        name: "doc",
-        work: Work::Cargo(&["doc", "--no-deps", "--workspace"]),
-        env: &[("RUSTDOCFLAGS", "-D warnings")],
-        slow: true,
-        ..STEP
-    },
-    Step {
-        name: "core-bare",
-        work: Work::Cargo(&["check", "-p", "standin-sim", "--no-default-features"]),
-        slow: true,
-        ..STEP
-    },
-    Step {
-        name: "node-bare",
-        work: Work::Cargo(&["check", "-p", "standin-node", "--no-default-features"]),
-        slow: true,
-        ..STEP
-    },
-    Step { name: "releases", work: Work::Cargo(&["xtask", "releases"]), slow: true, ..STEP },
-    Step {
-        name: "slow-tests",
-        work: Work::Tests(&[
-            "--workspace",
-            "--exclude",
-            "standin-simulation",
-            "--all-features",
-            "--no-fail-fast",
-            "--",
-            "--ignored",
-            "slow_",
-        ]),
-        slow: true,
-        ..STEP
-    },
-    Step { name: "slowreplay", work: Work::Replay, slow: true, ..STEP },
-    Step { name: "workflows", work: Work::Tool("actionlint"), slow: true, ..STEP },
-    Step { name: "packages", work: Work::Cargo(&["xtask", "package", "--try"]), slow: true, ..STEP },
-    Step { name: "fuzz", work: Work::Cargo(&["xtask", "fuzz", "--seconds", "10"]), slow: true, ..STEP },
-];
 
 /// How a step ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -230,32 +73,37 @@ pub fn run(root: &Path, args: &Args) -> i32 {
         }
         return 0;
     }
-    let only = args.only.as_deref();
+    if !args.supervised {
+        return supervisor::run().unwrap_or_else(|why| Failure::cannot_run(why).print());
+    }
+    let failed = |done: &[(_, Ended, _)]| done.iter().any(|(_, ended, _)| matches!(ended, Ended::Failed(_)));
     let mut done = Vec::new();
-    let mut beside = Vec::new();
+    let mut beside: Vec<Beside> = Vec::new();
     for step in STEPS.iter().filter(|step| args.selects(step)) {
+        if !failed(&done) {
+            done.extend(
+                beside.extract_if(.., |other| other.step.load.excludes(step.load)).map(Beside::finish),
+            );
+        }
+        if failed(&done) {
+            break;
+        }
         println!("── {}: {}", step.name, command_line(step));
-        if let (Some(nice), None) = (step.beside, only) {
-            println!("── {} runs beside the next steps; what it says comes after them", step.name);
+        if let (Some(nice), None) = (step.beside, &args.only) {
+            println!("── {} runs beside the next steps; its output follows later", step.name);
             beside.push(Beside::start(root, step, nice));
             continue;
         }
         let start = Instant::now();
-        let ended = run_step(root, step);
+        let ended = run_step(root, step).unwrap_or_else(Ended::Failed);
         if let Ended::Skipped(why) = &ended {
             println!("── {} is SKIPPED: {why}", step.name);
         }
-        let stop = matches!(ended, Ended::Failed(_));
         done.push((step.name, ended, start.elapsed()));
-        if stop {
-            break;
-        }
     }
-    let failed = |done: &[(_, Ended, _)]| done.iter().any(|(_, ended, _)| matches!(ended, Ended::Failed(_)));
+    // After a failure, the supervisor ends them.
     for step in beside {
-        if failed(&done) {
-            step.stop();
-        } else {
+        if !failed(&done) {
             done.push(step.finish());
         }
     }
@@ -271,21 +119,24 @@ pub fn run(root: &Path, args: &Args) -> i32 {
 
 /// A step under way beside others.
 struct Beside {
-    name: &'static str,
+    step: &'static Step,
     start: SystemTime,
     run: io::Result<(Child, PathBuf)>,
 }
 
 impl Beside {
-    fn start(root: &Path, step: &Step, nice: i8) -> Self {
+    fn start(root: &Path, step: &'static Step, nice: i8) -> Self {
         let start = || {
             let target = crate::target(root);
             fs::create_dir_all(&target)?;
             let log = target.join(format!("ci-{}.log", step.name));
             let said = File::create(&log)?;
-            let mut work = if let Work::Tests(args) = step.work {
-                // cargo-nextest ends its tests when it is ended.
-                tests(root, step.name, args)
+            let mut work = if let Work::Tests(suite) = step.work {
+                tests(root, step.name, suite, &[]).map_err(io::Error::other)?
+            } else if let Work::Cargo(args) = step.work {
+                let mut cargo = cargo(root);
+                cargo.args(args);
+                cargo
             } else {
                 let mut ours = Command::new(env::current_exe()?);
                 ours.args(
@@ -297,7 +148,7 @@ impl Beside {
             Command::new("renice").args(["-n", &nice.to_string(), "-p", &work.id().to_string()]).output()?;
             Ok((work, log))
         };
-        Self { name: step.name, start: SystemTime::now(), run: start() }
+        Self { step, start: SystemTime::now(), run: start() }
     }
 
     /// Waits for its end, and prints what it said.
@@ -310,47 +161,37 @@ impl Beside {
             Ok((ended(shell_status(status)), took))
         });
         let (ended, took) = ended.unwrap_or_else(|why| (Ended::Failed(why.to_string()), Duration::ZERO));
-        (self.name, ended, took)
-    }
-
-    /// Ends it. While cargo-nextest still builds, it does not pass the signal on to cargo.
-    fn stop(self) {
-        if let Ok((mut child, _)) = self.run {
-            let pid = child.id().to_string();
-            let children = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap_or_default();
-            let _ = Command::new("kill").arg(pid).args(children.split_whitespace()).output();
-            let _ = child.wait();
-        }
+        (self.step.name, ended, took)
     }
 }
 
-fn run_step(root: &Path, step: &Step) -> Ended {
+fn run_step(root: &Path, step: &Step) -> Result<Ended, String> {
     if let Some(tool) = step.tool.filter(|tool| !has_tool(root, tool)) {
-        return lacking(tool, in_ci());
+        return Ok(lacking(tool, in_ci()));
     }
-    let status = match &step.work {
-        Work::Cargo(args) => run_cargo(root, step, args),
-        Work::Tool(name) => match Command::new(name).current_dir(root).status() {
-            Ok(status) => shell_status(status),
-            Err(why) => return Ended::Failed(format!("{name}: {why}")),
-        },
-        Work::Run(_, name, args) => match build::with(root, name, AS_TESTED, |_| {}) {
-            Ok(program) => simulator::run(root, &program, args.iter().map(OsString::from)),
-            Err(why) => return Ended::Failed(why),
-        },
-        Work::Tests(args) => {
-            let mut tests = tests(root, step.name, args);
-            if args.contains(&"--workspace") {
+    Ok(ended(match step.work {
+        Work::Cargo(args) => status(cargo(root).args(args).envs(step.env.iter().copied())),
+        Work::Tool(name) => run_tool(Command::new(name).current_dir(root))?,
+        Work::Shellcheck => run_tool(&mut shellcheck::command(root)?)?,
+        Work::Daemon => daemon::check(root)?,
+        Work::Build => test_runs::build_all(root)?,
+        Work::Run(kind, name, args) => simulator::run(
+            root,
+            &build::as_tested(root, name, &[kind, name])?,
+            args.iter().map(OsString::from),
+        ),
+        Work::Tests(suite) => {
+            let mut tests = tests(root, step.name, suite, &[])?;
+            if matches!(suite, Suite::Remaining | Suite::Slow) {
                 recordings::keep(root, &mut tests);
             }
-            status(tests.envs(step.env.iter().copied()))
+            status(&mut tests)
         }
-        Work::Replay => return recordings::replay(root),
+        Work::Replay => return Ok(recordings::replay(root)),
         Work::Tidy => tidy::run(root, &tidy::Args::default()),
-        Work::Madsim(seeds) => madsim::run(root, &madsim::Args::seeds(*seeds)),
+        Work::Madsim(seeds) => madsim::run(root, &madsim::Args::seeds(seeds)),
         Work::Package => package::run(root, &package::Args::trial()),
-    };
-    ended(status)
+    }))
 }
 
 fn ended(status: i32) -> Ended {
@@ -361,8 +202,13 @@ fn ended(status: i32) -> Ended {
     }
 }
 
-fn run_cargo(root: &Path, step: &Step, args: &[&str]) -> i32 {
-    status(cargo(root).args(args).envs(step.env.iter().copied()))
+fn run_tool(tool: &mut Command) -> Result<i32, String> {
+    tool.status().map(shell_status).map_err(|why| format!("{}: {why}", tool.get_program().display()))
+}
+
+/// The standard output of a command that must succeed.
+fn output(command: &mut Command) -> Result<String, String> {
+    package::tools::output(command).map_err(|why| why.to_string())
 }
 
 fn status(cargo: &mut Command) -> i32 {
@@ -370,13 +216,15 @@ fn status(cargo: &mut Command) -> i32 {
 }
 
 fn has_tool(root: &Path, tool: &str) -> bool {
-    let quiet: fn(&mut Command) -> &mut Command = |cargo| cargo.stdout(Stdio::null()).stderr(Stdio::null());
-    quiet(cargo(root).args([tool, "--version"])).status().is_ok_and(|status| status.success())
+    match tool.strip_prefix("cargo ") {
+        Some(subcommand) => output(cargo(root).args([subcommand, "--version"])).is_ok(),
+        None => output(Command::new(tool).arg("--version")).is_ok(),
+    }
 }
 
 /// A missing tool fails where everything is expected to be there.
 fn lacking(tool: &str, in_ci: bool) -> Ended {
-    let why = format!("cargo {tool} is not installed");
+    let why = format!("{tool} is not installed");
     if in_ci { Ended::Failed(why) } else { Ended::Skipped(why) }
 }
 
@@ -385,7 +233,10 @@ fn command_line(step: &Step) -> String {
     line += &match &step.work {
         Work::Cargo(args) => format!("cargo {}", args.join(" ")),
         Work::Tool(name) => (*name).into(),
-        Work::Tests(args) => format!("cargo test {}", args.join(" ")),
+        Work::Shellcheck => "shellcheck SCRIPTS".into(),
+        Work::Daemon => format!("cargo check {}, without planted bugs", daemon::ALONE),
+        Work::Build => format!("cargo test --no-run {}", build::WORKSPACE.join(" ")),
+        Work::Tests(suite) => suite.description(),
         Work::Run(kind, name, args) => format!("cargo run {kind} {name} -- {}", args.join(" ")),
         Work::Replay => "standin-sim replay --each target/recordings".into(),
         Work::Tidy => "cargo xtask tidy".into(),
@@ -396,7 +247,12 @@ fn command_line(step: &Step) -> String {
 }
 
 fn names() -> Vec<&'static str> {
-    STEPS.iter().flat_map(|step| [&[step.name], step.aliases].concat()).collect()
+    let mut seen = BTreeSet::new();
+    STEPS
+        .iter()
+        .flat_map(|step| [&[step.name], step.aliases].concat())
+        .filter(|name| seen.insert(*name))
+        .collect()
 }
 
 /// The table at the end, the tests that were retried or skipped, and the last line.
@@ -433,10 +289,8 @@ mod tests {
 
     #[test]
     fn steps_have_names_of_their_own() {
-        let mut names = names();
-        names.sort_unstable();
-        names.dedup();
-        assert_eq!(names.len(), STEPS.iter().map(|step| 1 + step.aliases.len()).sum::<usize>());
+        let names: BTreeSet<_> = STEPS.iter().map(|step| step.name).collect();
+        assert_eq!(names.len(), STEPS.len());
         assert!(
             names.iter().all(|name| (1..=10).contains(&name.len())),
             "the table has ten columns for them"
@@ -445,14 +299,14 @@ mod tests {
 
     #[test]
     fn a_missing_tool_fails_ci_and_is_said_aloud_elsewhere() {
-        assert_eq!(lacking("fmt", true), Ended::Failed("cargo fmt is not installed".into()));
-        assert_eq!(lacking("fmt", false), Ended::Skipped("cargo fmt is not installed".into()));
+        assert_eq!(lacking("cargo fmt", true), Ended::Failed("cargo fmt is not installed".into()));
+        assert_eq!(lacking("cargo fmt", false), Ended::Skipped("cargo fmt is not installed".into()));
     }
 
     #[test]
     fn slow_steps_run_with_full_or_by_name() {
         let runs_fuzz = |only: Option<&str>, full| {
-            let args = Args { list: false, only: only.map(Into::into), full };
+            let args = Args { list: false, only: only.map(Into::into), full, supervised: true };
             STEPS.iter().any(|step| args.selects(step) && step.name == "fuzz")
         };
         assert!(!runs_fuzz(None, false) && runs_fuzz(None, true) && runs_fuzz(Some("fuzz"), false));

@@ -38,7 +38,7 @@ enum Command {
     Api(api::Args),
     /// Build the programs of earlier releases from git, for the upgrade tests of `ci --full`.
     Releases,
-    /// Run the quick tests: no root, two minutes at most. Arguments go to cargo; a word filters tests by name.
+    /// Run the everyday tests, without root or system packages. Arguments go to cargo; a word filters tests by name.
     Test(PassedOn),
     /// Build a Debian package, an RPM and a tarball of standind, standin and standin-sim.
     Package(package::Args),

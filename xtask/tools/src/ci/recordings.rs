@@ -7,7 +7,7 @@ use std::process::Command;
 
 use standin_testbed::RECORDINGS;
 
-use super::{AS_TESTED, Ended, ended};
+use super::{Ended, ended};
 use crate::{build, simulator};
 
 fn directory(root: &Path) -> PathBuf {
@@ -29,7 +29,7 @@ pub(super) fn replay(root: &Path) -> Ended {
     if fs::read_dir(&directory).map_or(true, |mut files| files.next().is_none()) {
         return Ended::Skipped("no live test has left a recording".into());
     }
-    match build::with(root, "standin-sim", AS_TESTED, |_| {}) {
+    match build::tool(root, "standin-sim") {
         Ok(program) => {
             let arguments: [OsString; 3] = ["replay".into(), "--each".into(), directory.into()];
             ended(simulator::run(root, &program, arguments.into_iter()))

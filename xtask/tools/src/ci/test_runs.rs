@@ -7,42 +7,42 @@ use std::process::{self, Command};
 
 use standin_testbed::verdict::{REPORT, SKIPPED};
 
+use super::suites::Suite;
 use super::{Ended, has_tool, status};
-use crate::cargo;
-
-/// What a change needs while one works on it: all tests that compute little and need no root.
-const QUICK: &[&str] = &[
-    "--all-features",
-    "--lib",
-    "--bins",
-    "--package=standin-core",
-    "--package=standin-sim",
-    "--package=standin-fuzz",
-    "--package=standin-node",
-    "--package=xtask",
-    "--package=standin-tests",
-    "--test=captures",
-    "--test=captures_redis",
-    "--test=fuzz_corpora",
-    "--test=gossip",
-    "--test=ipalloc",
-    "--test=packets",
-    "--test=redis_replies",
-    "--test=tidy",
-];
+use crate::failure::Failure;
+use crate::{build, cargo};
 
 /// Runs the quick tests; arguments go to cargo, `NAME` runs the tests with that in their names.
 pub fn quick(root: &Path, args: &[OsString]) -> i32 {
-    let status = status(tests(root, "quick", QUICK).args(args));
+    let status = match tests(root, "quick", Suite::Quick, args) {
+        Ok(mut tests) => status(&mut tests),
+        Err(why) => Failure(CARGO_FAILED, why).print(),
+    };
     print!("{}", Report::take(root, "quick").0);
     status
 }
 
-/// `cargo test ARGS…` for a step, by cargo-nextest where it is installed. Without it nothing is retried.
-pub(super) fn tests(root: &Path, step: &str, args: &[&str]) -> Command {
+/// The exit status of cargo after an error.
+const CARGO_FAILED: i32 = 101;
+
+/// Builds all that later steps need of the debug build.
+pub(super) fn build_all(root: &Path) -> Result<i32, String> {
+    build::as_tested(root, "standind", &["--bins", "--tests", "--example=lease"])?;
+    // `--lib` also builds a test program for libraries that have `test = false`.
+    Ok(status(cargo(root).args(["test", "--quiet", "--no-run"]).args(Suite::Quick.programs(root)?)))
+}
+
+/// The command that runs a suite, by cargo-nextest where it is installed. Without it nothing is retried.
+/// A user's arguments replace the suite's filter.
+pub(super) fn tests(root: &Path, step: &str, suite: Suite, user: &[OsString]) -> Result<Command, String> {
+    if !matches!(suite, Suite::Simulation | Suite::SlowSimulation) {
+        // Tests of other packages run these too, which cargo does not know.
+        build::as_tested(root, "standind", &["--bin=standind", "--bin=standin-sim", "--bin=standin-bench"])?;
+    }
+    let args = suite.programs(root)?;
     let mut cargo = cargo(root);
     cargo.env(REPORT, Report::path(root, step));
-    if has_tool(root, "nextest") {
+    if has_tool(root, "cargo nextest") {
         // This program, even after the build of the tests has replaced its file.
         let runner = format!("target.'cfg(all())'.runner=['/proc/{}/exe','run-test']", process::id());
         // A profile of nextest is another thing.
@@ -52,7 +52,11 @@ pub(super) fn tests(root: &Path, step: &str, args: &[&str]) -> Command {
         println!("── cargo-nextest is not installed: cargo test instead");
         cargo.arg("test").args(args);
     }
-    cargo
+    if user.is_empty() {
+        cargo.args(["--no-fail-fast", "--"]).args(suite.filter());
+    }
+    cargo.args(user);
+    Ok(cargo)
 }
 
 /// One line for each retry and each skipped test of a step.

@@ -8,7 +8,7 @@ mod glibc;
 mod programs;
 mod rpm;
 mod tarball;
-mod tools;
+pub(crate) mod tools;
 mod tree;
 
 use std::io;

@@ -9,7 +9,7 @@ use std::process::Command;
 use crate::failure::at;
 
 /// Runs a program and returns what it prints. If it fails, the error has its message.
-pub(super) fn output(command: &mut Command) -> io::Result<String> {
+pub(crate) fn output(command: &mut Command) -> io::Result<String> {
     let program = command.get_program().display().to_string();
     let ran = command.output().map_err(|error| io::Error::other(format!("{program}: {error}")))?;
     if !ran.status.success() {
