@@ -31,12 +31,19 @@ pub fn exec(built: Result<PathBuf, String>, args: &[OsString]) -> i32 {
     }
 }
 
-/// Builds the simulator in a profile and says where it lies.
+/// The crates that the profile `dev` optimises for daemons. One simulated run would not repay the longer build.
+const OPTIMISED: [&str; 4] = ["standin-base", "standin-leases", "standin-cluster", "standin-ctdb-tools"];
+
+/// Builds the simulator of all protocols in a profile, and returns its path.
 pub fn simulator(root: &Path, profile: &str) -> Result<PathBuf, String> {
-    // Only daemons that keep real times need `core` optimised in a debug build, and it would take twice as long.
-    let quickly = "--config=profile.dev.package.standin-core.opt-level=0";
-    let args = ["--profile", profile, "--package=standin-sim", "--bin=standin-sim", quickly];
-    with(root, "standin-sim", &args, |_| {})
+    named_simulator(root, "standin-sim", profile)
+}
+
+/// The same for the simulator in the package `name`.
+pub(crate) fn named_simulator(root: &Path, name: &str, profile: &str) -> Result<PathBuf, String> {
+    with(root, name, &["--profile", profile, "--package", name, "--bin", name], |cargo| {
+        cargo.args(OPTIMISED.map(|package| format!("--config=profile.dev.package.{package}.opt-level=0")));
+    })
 }
 
 /// Builds `bin` of `package` in a profile and says where it lies.
@@ -108,6 +115,13 @@ mod tests {
     fn a_path_may_contain_quotes_and_backslashes() {
         let message = r#"{"target":{"name":"a"},"executable":"/é \"b\"\\/a","fresh":true}"#;
         assert_eq!(executable(message, "a"), Some(r#"/é "b"\/a"#.into()));
+    }
+
+    #[test]
+    fn the_list_of_optimised_crates_matches_the_profile() {
+        let (_, profiles) = include_str!("../../Cargo.toml").split_once("[profile.dev.package]\n").unwrap();
+        let names: Vec<_> = profiles.lines().map_while(|line| line.strip_suffix(".opt-level = 1")).collect();
+        assert_eq!(names, OPTIMISED);
     }
 
     #[test]

@@ -16,7 +16,19 @@ pub const CANNOT_RUN: i32 = 70;
 
 /// Runs `standin-sim VERB ARGS…` at the root; the status is the simulator's own.
 pub fn pass(root: &Path, verb: &str, args: &[OsString]) -> i32 {
-    pass_to(root, build::simulator(root, profile(args)), verb, args)
+    let name = if verb == "sim" && needs_only_cluster(args) { "standin-sim-cluster" } else { "standin-sim" };
+    pass_to(root, build::named_simulator(root, name, profile(args)), verb, args)
+}
+
+/// Whether these arguments of `sim` ask for a run or a campaign that the cluster's own simulator can do.
+fn needs_only_cluster(args: &[OsString]) -> bool {
+    let words: Vec<_> =
+        args.iter().filter_map(|arg| arg.to_str()).flat_map(|arg| arg.splitn(2, '=')).collect();
+    let needs_all = |word: &&str| {
+        matches!(*word, "-h" | "--help" | "help" | "bench" | "merge")
+            || matches!(*word, "--nodes-file" | "--public-addresses-file" | "--tunables-file")
+    };
+    words.windows(2).any(|pair| pair == ["--protocol", "cluster"]) && !words.iter().any(needs_all)
 }
 
 /// The same for `scenario`; `scenario run --on …` goes to the player of scenarios on real daemons.

@@ -27,6 +27,24 @@ fn commands_of_other_programs_are_passed_on() {
 }
 
 #[test]
+fn a_command_builds_only_the_program_that_it_runs_and_names_it() {
+    for (line, program) in [
+        ("sim --protocol cluster --seed 42", "standin-sim-cluster"),
+        ("sim --seeds 9 --protocol=cluster", "standin-sim-cluster"),
+        ("sim --protocol cluster --help", "standin-sim"),
+        ("sim bench --protocol cluster", "standin-sim"),
+        ("sim --protocol ctdb --only cluster", "standin-sim"),
+        ("sim --seed 42", "standin-sim"),
+        ("bench failover --help", "standin-bench"),
+        ("help cluster up", "standin-bench"),
+        ("ci --list", "xtask-tools"),
+    ] {
+        let output = xtask().args(line.split(' ')).output().unwrap();
+        assert_eq!(String::from_utf8_lossy(&output.stderr), format!("xtask: building {program}\n"), "{line}");
+    }
+}
+
+#[test]
 fn a_list_names_what_differs_and_recording_only_adds() {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("list-{}.txt", std::process::id()));
     fs::write(&path, "key\nnode: number\nnodes: number\n").unwrap();
