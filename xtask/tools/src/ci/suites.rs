@@ -10,7 +10,7 @@ use crate::build::WORKSPACE;
 use crate::cargo;
 
 /// The integration test programs of `cargo xtask test`. They need neither root nor system packages.
-const QUICK: &[&str] = &["cli", "ctdb_machine", "gossip", "machines", "scenarios", "xtask"];
+const QUICK: &[&str] = &["cli", "ctdb_machine", "gossip", "machines", "program", "scenarios", "xtask"];
 
 /// Parts of the names of those tests in the quick programs and libraries that do need root or a system package.
 const LIVE_UNITS: &[&str] = &[
