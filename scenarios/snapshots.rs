@@ -7,7 +7,7 @@
 //! Two packages build this file. `standin-tests` runs the main product's scenarios for `cargo xtask test`, and
 //! `standin-simulation` runs all others with optimisation.
 
-use std::panic::{self, catch_unwind};
+use std::panic::catch_unwind;
 use std::path::{Path, PathBuf};
 
 use standin_sim_cluster::ClusterKit;
@@ -26,15 +26,12 @@ fn every_scenario_keeps_its_promises_and_its_snapshot() {
         Ok(text) => differs(file, &text).then(|| format!("{}: not the run on record\n", file.display())),
         Err(why) => Some(why),
     };
-    // Insta panics at each difference that it has printed.
-    panic::set_hook(Box::new(|_| ()));
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let share = |core| files.iter().skip(core).step_by(cores).filter_map(check).collect::<Vec<_>>();
     let wrong: Vec<_> = std::thread::scope(|scope| {
         let threads: Vec<_> = (0..cores).map(|core| scope.spawn(move || share(core))).collect();
         threads.into_iter().flat_map(|thread| thread.join().expect("a run catches its panics")).collect()
     });
-    drop(panic::take_hook());
     assert!(wrong.is_empty(), "{} of {} scenarios:\n{}", wrong.len(), files.len(), wrong.concat());
 }
 

@@ -7,3 +7,5 @@ mod determinism;
 mod known_traces;
 mod parallel;
 mod plants;
+#[path = "../../scenarios/snapshots.rs"]
+mod snapshots;
