@@ -195,6 +195,7 @@ impl Protocol {
     /// Makes printed commands and scenarios name the protocol even if it is the program's first, because another
     /// program may be the one that runs them.
     #[must_use]
+    #[doc(hidden, alias = "internal")]
     pub const fn always_named(self) -> Self {
         Self { always_named: true, ..self }
     }
