@@ -1,5 +1,5 @@
 ---
-# An example. See docs/guides/ansible.md.
+# An example. See docs/guides/install.md.
 standin:
   hosts:
     web1:

@@ -1,4 +1,4 @@
-//! Hostile members, and hostile hosts that reach the bus: what `docs/reference/redis-hostile-members.md` promises.
+//! Hostile members, and hostile hosts that reach the bus: what `docs/redis/reference.md` promises.
 
 use std::net::{IpAddr, Ipv4Addr};
 

@@ -1,5 +1,5 @@
 //! Claims: the calls that make a provider route this node's addresses to it, and the addresses that it leaves to other
-//! nodes because those calls fail. `docs/internals/claims.md` has the rules and their reasons.
+//! nodes because those calls fail. `docs/development/claims.md` has the rules and their reasons.
 
 mod progress;
 

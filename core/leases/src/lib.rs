@@ -3,7 +3,7 @@
 //! A node holds addresses only while it has a lease from a majority of the voters. An elected leader assigns the
 //! addresses, and moves one only after its holder has released it or the holder's lease has provably expired.
 //! [`Leases`] is one node's state machine: [`Leases::handle`] takes the time and an input, and emits messages, address
-//! changes and the deadline for the fence. `docs/internals/lease-protocol.md` specifies messages and procedures.
+//! changes and the deadline for the fence. `docs/development/lease-protocol.md` specifies messages and procedures.
 //!
 //! # Terms
 //!

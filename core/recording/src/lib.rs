@@ -1,4 +1,4 @@
-//! The format of the flight recorder, which `docs/reference/recording-format.md` specifies. The daemon writes it, and the
+//! The format of the flight recorder, which `docs/development/recording-format.md` specifies. The daemon writes it, and the
 //! simulator replays it. This crate is internal to those two: the format is versioned, its Rust interface is not.
 //!
 //! | module | job |

@@ -244,13 +244,12 @@ fn look_for_programs(file: &ClusterFile, host: &Host, findings: &mut Findings) -
         } else if name == "ctdbd" {
             findings.wrong.push(format!(
                 "ctdbd runs here and {serves}: stop it before the daemon starts on this host, or remove its \
-                 public_addresses to run both, as docs/guides/samba.md explains"
+                 public_addresses to run both, as docs/ctdb/samba.md explains"
             ));
         } else {
             findings.wrong.push(format!(
                 "{name} runs here and {serves}: stop it before the daemon starts on this host; \
-                 docs/guides/migrate-from-{}.md explains how to migrate without downtime",
-                if name == "keepalived" { "keepalived" } else { "pacemaker" }
+                 docs/guides/migrate.md explains how to migrate without downtime"
             ));
         }
         all.extend(here);

@@ -87,7 +87,7 @@ struct Arguments {
     ctdb_version: Option<u32>,
 
     /// Lead clusters whose other nodes keep databases, and recover these databases: each is in memory
-    /// while it is recovered, none on disk. This node is then not a location master. See docs/reference/ctdb-databases.md
+    /// while it is recovered, none on disk. This node is then not a location master. See docs/ctdb/reference.md
     #[arg(long)]
     recover_databases: bool,
 

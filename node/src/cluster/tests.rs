@@ -314,7 +314,7 @@ proptest! {
 /// The simulator's own tests check that seeds draw what this table says.
 #[test]
 fn every_option_is_drawn_by_seeds_or_listed_with_a_reason() {
-    let (_, manual) = include_str!("../../../docs/reference/simulator.md")
+    let (_, manual) = include_str!("../../../docs/simulator/reference.md")
         .split_once("| options of `standin.toml` |")
         .expect("the manual has the table");
     let rows = manual.lines().skip(2).take_while(|line| line.starts_with('|'));
@@ -331,6 +331,6 @@ fn every_option_is_drawn_by_seeds_or_listed_with_a_reason() {
     listed.sort_unstable();
     assert_eq!(
         listed, all,
-        "draw a new option in sim/cluster/src/seeds, and list it in docs/reference/simulator.md"
+        "draw a new option in sim/cluster/src/seeds, and list it in docs/simulator/reference.md"
     );
 }

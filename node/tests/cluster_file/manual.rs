@@ -100,36 +100,36 @@ fn second_heartbeat_path() {
         // The hosts' own addresses in the clients' network, as this guide has them.
         shell(&reader.bed, host, &format!("ip address add 192.0.2.{}/24 dev eth0", host + 1));
     }
-    reader.follow_text(page("guides/two-nodes.md").split_once("## Add a witness").unwrap().0);
+    reader.follow_text(&before("guides/two-nodes.md", "Add a witness"));
     reader.wait_until_healthy();
-    reader.follow("guides/heartbeat-network.md");
+    reader.follow("guides/network.md");
     reader.wait_until_healthy();
 }
 
 #[test]
 fn maintenance_and_health_checks() {
     let Some(mut reader) = Reader::with_cluster("guide-checks", 3) else { return };
-    reader.follow("guides/maintenance.md");
+    reader.follow_text(&before("guides/maintenance.md", "Add, remove or replace nodes"));
     reader.follow("guides/health-checks.md");
 }
 
 #[test]
 fn addresses() {
     let Some(mut reader) = Reader::with_cluster("guide-routes", 3) else { return };
-    reader.follow("guides/addresses.md");
+    reader.follow_text(&before("guides/addresses.md", "Large configurations"));
 }
 
 #[test]
 fn names_ranges_and_fragments() {
     let Some(mut reader) = Reader::with_cluster("guide-names", 3) else { return };
-    reader.follow("guides/organise-the-configuration.md");
+    reader.follow_text(&section("guides/addresses.md", "Large configurations"));
     reader.wait_until_healthy();
 }
 
 #[test]
 fn change_nodes() {
     let Some(mut reader) = Reader::with_cluster("guide-nodes", 4) else { return };
-    reader.follow("guides/change-nodes.md");
+    reader.follow_text(&section("guides/maintenance.md", "Add, remove or replace nodes"));
 }
 
 #[test]
@@ -139,7 +139,7 @@ fn cluster_key() {
     reader.configure(file);
     reader.run("# On every host\nsystemctl start standin", None);
     reader.wait_until_healthy();
-    reader.follow("guides/cluster-key.md");
+    reader.follow_text(&section("guides/maintenance.md", "The cluster key"));
     reader.wait_until_healthy();
     assert_eq!(shell(&reader.bed, 0, "grep -vc '^#' /etc/standin/key"), "1\n");
 }
@@ -148,11 +148,10 @@ fn cluster_key() {
 fn migration_from_keepalived_and_pacemaker() {
     let Some(mut reader) = Reader::new("guide-import", 1) else { return };
     // As the page describes the second host's file.
-    let web1 = blocks(&page("guides/migrate-from-keepalived.md"))[0].1.to_owned();
+    let web1 = blocks(&page("guides/migrate.md"))[0].1.to_owned();
     let web2 = web1.replace("web1", "web2").replace("priority 150", "priority 100");
     reader.create(&web2.replace("ip 10.0.0.1", "ip 10.0.0.2").replace("{ 10.0.0.2", "{ 10.0.0.1"));
-    reader.follow("guides/migrate-from-keepalived.md");
-    reader.follow("guides/migrate-from-pacemaker.md");
+    reader.follow("guides/migrate.md");
 }
 
 #[test]
@@ -327,6 +326,17 @@ fn has_programs(names: &[&str]) -> bool {
 
 fn page(name: &str) -> String {
     fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(name)).unwrap()
+}
+
+/// A page up to a second-level heading.
+fn before(name: &str, heading: &str) -> String {
+    page(name).split_once(&format!("\n## {heading}\n")).expect("the page has that heading").0.into()
+}
+
+/// The part of a page below a second-level heading.
+fn section(name: &str, heading: &str) -> String {
+    let rest = page(name).split_off(before(name, heading).len() + 1);
+    rest.split("\n## ").next().unwrap().into()
 }
 
 /// The language and text of each code block.

@@ -1,4 +1,4 @@
-//! Standin beside Debian's ctdbd and Samba, set up as `docs/guides/samba.md` says.
+//! Standin beside Debian's ctdbd and Samba, set up as `docs/ctdb/samba.md` says.
 
 use std::fs;
 use std::net::Ipv4Addr;

@@ -36,7 +36,7 @@ fn hosts_serve_each_published_configuration_also_without_one_of_them() {
     }
 }
 
-/// The steps of docs/guides/migrate-from-keepalived.md, with a client that asks every 20 ms.
+/// The steps of docs/guides/migrate.md, with a client that asks every 20 ms.
 #[test]
 fn a_live_pair_moves_over_without_a_lost_answer() {
     if !test_has(usable()) || !test_has(has_keepalived()) {

@@ -1,4 +1,4 @@
-//! The manual as a reader follows it: `docs/guides/redis-witness.md` with every command as written and every line it
+//! The manual as a reader follows it: `docs/redis/witness.md` with every command as written and every line it
 //! promises; every log event explained.
 
 use std::fs::{self, File};
@@ -13,7 +13,7 @@ use standin_testbed::comes_true;
 
 use super::cluster::{Cluster, LONG};
 
-const MANUAL: &str = include_str!("../../../docs/guides/redis-witness.md");
+const MANUAL: &str = include_str!("../../../docs/redis/witness.md");
 const INSTALL: &str = include_str!("../../../docs/guides/install.md");
 const LOG_EVENTS: &str = include_str!("../../../docs/reference/log-events.md");
 
@@ -105,7 +105,10 @@ fn the_manual_is_followed_to_the_letter() {
 
 #[test]
 fn the_manual_links_to_the_page_that_builds_the_package() {
-    assert!(steps(INSTALL)[0].commands.contains("cargo xtask package") && MANUAL.contains("(install.md)"));
+    assert!(
+        steps(INSTALL)[0].commands.contains("cargo xtask package")
+            && MANUAL.contains("(../guides/install.md)")
+    );
 }
 
 #[test]

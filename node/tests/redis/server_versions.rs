@@ -1,5 +1,5 @@
 //! The same stories with each server that users run. `.ci/servers FOLDER` gets those that Debian does not
-//! have; `STANDIN_SERVERS` names the folder. The table in `docs/reference/redis-mode.md` says what is tried here.
+//! have; `STANDIN_SERVERS` names the folder. The table in `docs/redis/reference.md` says what is tried here.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -349,6 +349,6 @@ fn table() -> String {
 
 #[test]
 fn manual_lists_the_server_versions_tested() {
-    let manual = include_str!("../../../docs/reference/redis-mode.md");
-    assert!(manual.contains(&table()), "docs/reference/redis-mode.md needs this table:\n{}", table());
+    let manual = include_str!("../../../docs/redis/reference.md");
+    assert!(manual.contains(&table()), "docs/redis/reference.md needs this table:\n{}", table());
 }

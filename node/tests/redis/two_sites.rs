@@ -1,4 +1,4 @@
-//! Two sites of real nodes, and one of ours at a third: `docs/guides/redis-witness.md` as a picture, with real cables.
+//! Two sites of real nodes, and one of ours at a third: `docs/redis/witness.md` as a picture, with real cables.
 
 use std::thread::sleep;
 

@@ -77,11 +77,11 @@ pub type Promise = (&'static str, &'static str, &'static str);
 /// What is promised of every run, whatever its protocol.
 #[doc(hidden, alias = "internal")]
 pub const OF_EVERY_RUN: &[Promise] = &[
-    ("timer-spins", "bounded-work", "docs/guides/simulate-your-protocol.md, Rules for a machine"),
-    ("bounded-queues", "bounded-work", "docs/guides/simulate-your-protocol.md, Rules for a machine"),
-    ("endless-work", "bounded-work", "docs/guides/simulate-your-protocol.md, Rules for a machine"),
-    ("determinism", "determinism", "docs/guides/simulate-your-protocol.md, Rules for a machine"),
-    ("error-notice", "error-notice", "docs/guides/simulate-your-protocol.md, Rules for a machine"),
+    ("timer-spins", "bounded-work", "docs/simulator/library.md, Rules for a machine"),
+    ("bounded-queues", "bounded-work", "docs/simulator/library.md, Rules for a machine"),
+    ("endless-work", "bounded-work", "docs/simulator/library.md, Rules for a machine"),
+    ("determinism", "determinism", "docs/simulator/library.md, Rules for a machine"),
+    ("error-notice", "error-notice", "docs/simulator/library.md, Rules for a machine"),
     ("exits", "exits", "scenarios/README.md, Header"),
     ("expect", "expect", "scenarios/README.md, Expectations"),
 ];

@@ -45,7 +45,7 @@ fn a_check_is_found_by_its_present_and_its_former_name() {
         "ctdb\n  leases             By leases (`--set quorum=1`) no address is ever on two hosts.\n  \
          one-host-by-lease  explained in docs/reference/leases.md, Guarantees\n\
          gossip\n  votes            A master votes once in an epoch, also across a loss of power.\n  \
-         vote-is-durable  explained in docs/internals/redis-cluster-protocol.md, Election\n"
+         vote-is-durable  explained in docs/development/redis-cluster-protocol.md, Election\n"
     );
     let list = checks("list");
     assert!(list.starts_with("ctdb\n") && list.contains("\ngossip\n"), "{list}");

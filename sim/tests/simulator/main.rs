@@ -60,7 +60,7 @@ fn the_readme_shows_what_its_first_command_prints() {
     assert!(report.contains("\nPASSED  no split brain"), "the first example needs another seed:\n{report}");
     assert!(report.lines().count() <= 32, "it no longer fits a screen:\n{report}");
     check_excerpts("README.md", &report);
-    check_excerpts("docs/guides/simulator.md", &report);
+    check_excerpts("docs/simulator/guide.md", &report);
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn ctdb_admits_split_brain_in_its_verdict_and_explains_its_exits() {
     let report = output("sim --seed 42");
     assert!(report.contains("\nPASSED WITH SPLIT BRAIN\n  This cluster follows CTDB's rules"), "{report}");
     assert!(report.contains("with status 78, after: "), "{report}");
-    check_excerpts("docs/guides/simulator.md", &report);
+    check_excerpts("docs/simulator/guide.md", &report);
 }
 
 #[test]

@@ -215,7 +215,7 @@ fn a_lost_write_is_dated_and_its_page_has_the_conflicting_operations() {
 
 #[test]
 fn the_guide_shows_only_code_that_is_compiled() {
-    let guide = std::fs::read_to_string(crate::root().join("docs/guides/simulate-your-protocol.md")).unwrap();
+    let guide = std::fs::read_to_string(crate::root().join("docs/simulator/library.md")).unwrap();
     let sources = [include_str!("guide_example.rs"), include_str!("../../examples/store/main.rs")];
     let blocks: Vec<_> =
         guide.split("```rust\n").skip(1).map(|rest| rest.split_once("```").unwrap().0).collect();

@@ -1,4 +1,4 @@
-//! Clustered Samba on three nodes: Debian's smbd and ctdbd, with the settings that `docs/guides/samba.md` gives.
+//! Clustered Samba on three nodes: Debian's smbd and ctdbd, with the settings that `docs/ctdb/samba.md` gives.
 
 use std::io::{BufRead as _, BufReader};
 use std::net::Ipv4Addr;
@@ -266,7 +266,7 @@ impl Drop for SmbClient {
 /// The guide's code block for a file, with the testbed's addresses and paths.
 fn guide(file: &str) -> Result<String> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let text = files::read(&root.join("docs/guides/samba.md"))?;
+    let text = files::read(&root.join("docs/ctdb/samba.md"))?;
     let block = text.split_once(&format!(" {file}\n")).and_then(|(_, rest)| rest.split_once("```"));
     let (block, _) = block.ok_or_else(|| Error::new(format!("the Samba guide has no block for {file}")))?;
     Ok(block

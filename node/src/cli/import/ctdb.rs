@@ -162,13 +162,13 @@ fn scripts(folder: &Path, taken: &mut Vec<String>, notes: &mut Notes) -> Vec<Sec
         }
         if ["48.netbios", "49.winbind", "50.samba"].contains(&script.as_str()) {
             let what = "the service queries CTDB: keep ctdbd for its databases, and run Standin beside it \
-                (docs/guides/samba.md)";
+                (docs/ctdb/samba.md)";
             notes.add(Kind::Missing, place, what);
             continue;
         }
         if SERVICES.contains(&script.as_str()) {
             let what = "the service queries CTDB: keep this cluster on CTDB's files, where `standind` can replace \
-                ctdbd (docs/guides/ctdb.md), or add a [[check]] of your own";
+                ctdbd (docs/ctdb/replace-ctdbd.md), or add a [[check]] of your own";
             notes.add(Kind::Missing, place, what);
             continue;
         }

@@ -67,7 +67,7 @@ fn follow_the_guide(name: &str, addresses: usize) {
     wait(LIMIT, || held(&reader, 1) == addresses, || status(&reader));
     reader.wait_until_healthy();
     let (guide, url) =
-        (page("guides/notifications.md"), "URL=https://chat.example.com/hooks/standin\nPAUSE=30\n");
+        (page("guides/monitoring.md"), "URL=https://chat.example.com/hooks/standin\nPAUSE=30\n");
     assert!(guide.contains(url));
     reader.follow_text(&guide.replace(url, &format!("URL=http://10.0.0.4:8080/\nPAUSE=0\n{no_proxy}\n")));
 

@@ -75,7 +75,7 @@ fn seeds_draw_the_options_that_the_manual_lists() {
     let calm = Overrides { families: Some(Vec::new()), ..Overrides::default() };
     let plan = |seed| prepare::<ClusterKit>(seed, &calm).expect("a seed's settings are valid").1.to_string();
     let drawn: String = (0..300).map(plan).collect();
-    let (_, manual) = include_str!("../../../../docs/reference/simulator.md")
+    let (_, manual) = include_str!("../../../../docs/simulator/reference.md")
         .split_once("| options of `standin.toml` |")
         .expect("the manual has the table");
     let rows: Vec<_> = manual.lines().skip(2).take_while(|line| line.starts_with('|')).collect();

@@ -1,4 +1,4 @@
-//! A campaign for other programs, and for `sim merge`, which reads it again. `docs/reference/simulator.md` explains
+//! A campaign for other programs, and for `sim merge`, which reads it again. `docs/simulator/reference.md` explains
 //! every field.
 
 use std::collections::BTreeMap;

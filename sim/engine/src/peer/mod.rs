@@ -1,5 +1,5 @@
 //! The simple interface, for a protocol of messages, timers and a log: implement [`Peer`], and test it with [`DenseKit`].
-//! `docs/guides/simulate-your-protocol.md` is the guide.
+//! `docs/simulator/library.md` is the guide.
 
 mod checkers;
 mod daemon;

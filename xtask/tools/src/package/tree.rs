@@ -120,8 +120,18 @@ impl Tree {
     fn add_documents(&self, root: &Path) -> io::Result<()> {
         let docs = self.files.join(DOCS);
         copy_directory(&root.join("docs"), &docs.join("docs"))?;
+        let moved = fs::read_to_string(self.sources.join("moved-pages.txt"))?;
+        for (old, new) in
+            moved.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(' '))
+        {
+            tools::write(
+                &docs.join("docs").join(old),
+                format!("This page has moved to [{new}](../{new}).\n"),
+                0o644,
+            )?;
+        }
         let pages = fs::read_to_string(root.join("scenarios/README.md"))?
-            + &fs::read_to_string(root.join("docs/reference/ctdb-event-scripts.md"))?;
+            + &fs::read_to_string(root.join("docs/ctdb/reference.md"))?;
         for linked in pages.split(['(', ')']).filter(|part| part.ends_with(".scn")) {
             let linked = Path::new("scenarios").join(linked.trim_start_matches("../../scenarios/"));
             copy(&root.join(&linked), &docs.join(&linked), 0o644)?;

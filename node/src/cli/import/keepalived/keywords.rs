@@ -71,10 +71,10 @@ const FIFO: Meaning = instead(
     "no events are written to a FIFO: `standin watch --json` prints them, and [commands] are run for them",
 );
 const BALANCER: &str = "IPVS load balancing stays with keepalived: keep these blocks in keepalived.conf, remove the \
-    vrrp_instance blocks, and see docs/guides/migrate-from-keepalived.md";
+    vrrp_instance blocks, and see docs/guides/migrate.md";
 const STATIC: &str = "static addresses, routes and rules do not move between hosts: put them into the host's own network configuration";
 pub(super) const VIRTUAL_MAC: &str = "addresses have the MAC address of their host's interface, and gratuitous ARP or \
-    neighbour advertisements announce a change: see docs/guides/migrate-from-keepalived.md";
+    neighbour advertisements announce a change: see docs/guides/migrate.md";
 
 const TOP: &[Row] = &[
     (&["global_defs"], Block(Section::Globals)),
