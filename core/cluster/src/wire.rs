@@ -9,6 +9,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 
+use standin_base::bytes::layout::{Form, layouts, numbers, variants};
 use standin_base::bytes::{DecodeError, Framing, Reader, Writer};
 
 use super::client_lists::{Client, ListId};
@@ -191,7 +192,7 @@ impl Message {
         let mut out = Writer::new(bytes);
         out.bytes(&MAGIC);
         out.u32_le(0);
-        self.put(&mut out);
+        OnStream.put(&mut out, self);
         out.patch_count_le(MAGIC.len(), out.position());
     }
 
@@ -199,82 +200,18 @@ impl Message {
     pub(super) fn decode(frame: &[u8]) -> Result<Option<Self>, DecodeError> {
         let mut from = Reader::new(frame);
         from.skip(Frames::HEAD)?;
-        match Self::take(&mut from) {
+        match OnStream.take(&mut from) {
             Err(DecodeError::BadValue { field: "variant", .. }) => Ok(None),
             decoded => decoded.map(Some),
         }
     }
 }
 
-/// A value with one encoding on the stream. Each takes at least one byte.
-trait Field: Sized {
-    fn put(&self, out: &mut Writer<'_>);
-    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError>;
-}
+/// The form of all values on the stream. Each takes at least one byte.
+struct OnStream;
 
-/// Encodes each struct as its fields in this order, after their length. Fields that a later release has appended are
-/// skipped. A field after `+` is one that earlier releases lack. A field after `;` is not sent.
-macro_rules! records {
-    ($($name:ident { $($field:ident),* $(+ $later:ident)* $(; $unsent:ident)? })*) => {$(
-        impl Field for $name {
-            fn put(&self, out: &mut Writer<'_>) {
-                let start = out.position();
-                out.u32_le(0);
-                $(self.$field.put(out);)*
-                $(self.$later.put(out);)*
-                out.patch_count_le(start, out.position() - start - 4);
-            }
-
-            fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-                let from = &mut Reader::new(from.counted_le()?);
-                Ok(Self {
-                    $($field: Field::take(from)?,)*
-                    $($later: if from.is_empty() { Default::default() } else { Field::take(from)? },)*
-                    $($unsent: Default::default())?
-                })
-            }
-        }
-    )*};
-}
-
-/// Encodes each enum as a variant's number, then its fields in this order.
-macro_rules! choices {
-    ($($name:ident { $($number:literal => $variant:ident { $($field:ident),* })* })*) => {$(
-        impl Field for $name {
-            fn put(&self, out: &mut Writer<'_>) {
-                match self {
-                    $(Self::$variant { $($field),* } => {
-                        out.u8($number);
-                        $($field.put(out);)*
-                    })*
-                }
-            }
-
-            fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-                match from.u8()? {
-                    $($number => Ok(Self::$variant { $($field: Field::take(from)?),* }),)*
-                    other => Err(DecodeError::BadValue { field: "variant", value: other.into() }),
-                }
-            }
-        }
-    )*};
-}
-
-macro_rules! numbers {
-    ($($number:ty: $method:ident),*) => {$(
-        impl Field for $number {
-            fn put(&self, out: &mut Writer<'_>) {
-                out.$method(*self);
-            }
-
-            fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-                from.$method()
-            }
-        }
-    )*};
-}
-
-records! {
+layouts! {
+    counted in OnStream;
     Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
         fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks
         + timing_misfit }
@@ -291,130 +228,141 @@ records! {
     Client { address, port, server_port }
 }
 
-choices! {
-    Message {
-        1 => Details { details }
-        2 => Lease { misses_udp, datagram }
-        3 => Command { id, command }
-        4 => CommandResult { id, error }
-        5 => Connections { open, connections }
-        6 => Repaired { address, from, to, downtime }
-        7 => Tunnel { bytes }
-        8 => Copy { run, number, frame }
-        9 => Clients { list, replace, opened, closed }
-        10 => ClientsOffered { list, digest }
-        11 => ClientsWanted { list }
-        12 => ClientsReset { list }
-        40 => Serials { serials }
-        100 => Relay { bytes }
-    }
-    Command {
-        1 => Drain { state, seconds }
-        2 => Undrain { state }
-        3 => MoveHere { address }
-        10 => DrainPersistently {}
-    }
-    Fence {
-        1 => Packets {}
-        2 => Guard {}
-        3 => Kernel {}
-    }
-    Maintenance {
-        1 => Drained {}
-        2 => Stopped {}
-        3 => Banned {}
-    }
+variants! {
+    impl OnStream for Message by "variant" as u8, fields OnStream;
+    1 => Details { details };
+    2 => Lease { misses_udp, datagram };
+    3 => Command { id, command };
+    4 => CommandResult { id, error };
+    5 => Connections { open, connections };
+    6 => Repaired { address, from, to, downtime };
+    7 => Tunnel { bytes };
+    8 => Copy { run, number, frame };
+    9 => Clients { list, replace, opened, closed };
+    10 => ClientsOffered { list, digest };
+    11 => ClientsWanted { list };
+    12 => ClientsReset { list };
+    40 => Serials { serials };
+    100 => Relay { bytes };
 }
 
-numbers! { u8: u8, u16: u16_le, u32: u32_le, u64: u64_le }
+variants! {
+    impl OnStream for Command by "variant" as u8, fields OnStream;
+    1 => Drain { state, seconds };
+    2 => Undrain { state };
+    3 => MoveHere { address };
+    10 => DrainPersistently {};
+}
 
-impl Field for bool {
-    fn put(&self, out: &mut Writer<'_>) {
-        out.u8((*self).into());
+variants! {
+    impl OnStream for Fence by "variant" as u8, fields OnStream;
+    1 => Packets {};
+    2 => Guard {};
+    3 => Kernel {};
+}
+
+variants! {
+    impl OnStream for Maintenance by "variant" as u8, fields OnStream;
+    1 => Drained {};
+    2 => Stopped {};
+    3 => Banned {};
+}
+
+numbers! { in OnStream; u8: u8, u16: u16_le, u32: u32_le, u64: u64_le }
+
+impl Form<bool> for OnStream {
+    fn put(&self, out: &mut Writer<'_>, value: &bool) {
+        out.u8((*value).into());
     }
 
-    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn take(&self, from: &mut Reader<'_>) -> Result<bool, DecodeError> {
         Ok(from.u8()? != 0)
     }
 }
 
 /// A peer's text ends up in logs and terminals: control characters are replaced.
-impl Field for String {
-    fn put(&self, out: &mut Writer<'_>) {
-        out.count_le(self.len());
-        out.bytes(self.as_bytes());
+impl Form<String> for OnStream {
+    fn put(&self, out: &mut Writer<'_>, text: &String) {
+        out.count_le(text.len());
+        out.bytes(text.as_bytes());
     }
 
-    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self::from_utf8_lossy(from.counted_le()?).replace(char::is_control, "\u{fffd}"))
+    fn take(&self, from: &mut Reader<'_>) -> Result<String, DecodeError> {
+        Ok(String::from_utf8_lossy(from.counted_le()?).replace(char::is_control, "\u{fffd}"))
     }
 }
 
-impl Field for IpAddr {
-    fn put(&self, out: &mut Writer<'_>) {
-        self.is_ipv6().put(out);
-        match self {
-            Self::V4(address) => out.bytes(&address.octets()),
-            Self::V6(address) => out.bytes(&address.octets()),
+impl Form<IpAddr> for OnStream {
+    fn put(&self, out: &mut Writer<'_>, address: &IpAddr) {
+        out.u8(address.is_ipv6().into());
+        match address {
+            IpAddr::V4(address) => out.bytes(&address.octets()),
+            IpAddr::V6(address) => out.bytes(&address.octets()),
         }
     }
 
-    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(if bool::take(from)? { (*from.array::<16>()?).into() } else { (*from.array::<4>()?).into() })
+    fn take(&self, from: &mut Reader<'_>) -> Result<IpAddr, DecodeError> {
+        Ok(if from.u8()? == 0 { (*from.array::<4>()?).into() } else { (*from.array::<16>()?).into() })
     }
 }
 
-impl Field for SocketAddr {
-    fn put(&self, out: &mut Writer<'_>) {
-        self.ip().put(out);
-        self.port().put(out);
+impl Form<SocketAddr> for OnStream {
+    fn put(&self, out: &mut Writer<'_>, end: &SocketAddr) {
+        self.put(out, &end.ip());
+        out.u16_le(end.port());
     }
 
-    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self::new(Field::take(from)?, Field::take(from)?))
-    }
-}
-
-impl<T: Field> Field for Box<T> {
-    fn put(&self, out: &mut Writer<'_>) {
-        T::put(self, out);
-    }
-
-    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        T::take(from).map(Self::new)
+    fn take(&self, from: &mut Reader<'_>) -> Result<SocketAddr, DecodeError> {
+        Ok(SocketAddr::new(self.take(from)?, from.u16_le()?))
     }
 }
 
-impl<T: Field> Field for Option<T> {
-    fn put(&self, out: &mut Writer<'_>) {
-        self.is_some().put(out);
-        self.iter().for_each(|value| value.put(out));
+impl Form<Box<Details>> for OnStream {
+    fn put(&self, out: &mut Writer<'_>, details: &Box<Details>) {
+        self.put(out, &**details);
     }
 
-    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        bool::take(from)?.then(|| T::take(from)).transpose()
-    }
-}
-
-impl<T: Field> Field for Vec<T> {
-    fn put(&self, out: &mut Writer<'_>) {
-        out.count_le(self.len());
-        self.iter().for_each(|value| value.put(out));
-    }
-
-    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        (0..from.u32_le()?).map(|_| T::take(from)).collect()
+    fn take(&self, from: &mut Reader<'_>) -> Result<Box<Details>, DecodeError> {
+        Form::<Details>::take(self, from).map(Box::new)
     }
 }
 
-impl Field for BTreeMap<String, String> {
-    fn put(&self, out: &mut Writer<'_>) {
-        out.count_le(self.len());
-        self.iter().flat_map(<[_; 2]>::from).for_each(|text| text.put(out));
+impl<T> Form<Option<T>> for OnStream
+where
+    Self: Form<T>,
+{
+    fn put(&self, out: &mut Writer<'_>, value: &Option<T>) {
+        out.u8(value.is_some().into());
+        value.iter().for_each(|value| self.put(out, value));
     }
 
-    fn take(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        (0..from.u32_le()?).map(|_| Ok((String::take(from)?, String::take(from)?))).collect()
+    fn take(&self, from: &mut Reader<'_>) -> Result<Option<T>, DecodeError> {
+        (from.u8()? != 0).then(|| self.take(from)).transpose()
+    }
+}
+
+impl<T> Form<Vec<T>> for OnStream
+where
+    Self: Form<T>,
+{
+    fn put(&self, out: &mut Writer<'_>, values: &Vec<T>) {
+        out.count_le(values.len());
+        values.iter().for_each(|value| self.put(out, value));
+    }
+
+    fn take(&self, from: &mut Reader<'_>) -> Result<Vec<T>, DecodeError> {
+        (0..from.u32_le()?).map(|_| Form::<T>::take(self, from)).collect()
+    }
+}
+
+impl Form<BTreeMap<String, String>> for OnStream {
+    fn put(&self, out: &mut Writer<'_>, map: &BTreeMap<String, String>) {
+        out.count_le(map.len());
+        map.iter().flat_map(<[_; 2]>::from).for_each(|text| self.put(out, text));
+    }
+
+    fn take(&self, from: &mut Reader<'_>) -> Result<BTreeMap<String, String>, DecodeError> {
+        (0..from.u32_le()?).map(|_| Ok((self.take(from)?, self.take(from)?))).collect()
     }
 }
 
@@ -474,7 +422,47 @@ mod tests {
             Message::Serials { serials: [AddressSerial { address, serial: 6 }].into() },
             Message::Tunnel { bytes: [0].into() },
             Message::Copy { run: 3, number: 4, frame: [0].into() },
+            Message::Command { id: 4, command: Command::Undrain { state: Maintenance::Stopped } },
+            Message::Relay { bytes: [5, 6].into() },
         ])
+    }
+
+    /// The frames of `samples`, as the codec of release 0.3.0 writes them.
+    const RELEASED: [&str; 17] = [
+        "5354444e42000000091200000000c000020a00c000020a070000000000000001010000000900000000c000020abd01bd\
+         01010000000900000000c000020abd01bd01",
+        "5354444e270000000a1200000000c000020a00c000020a07000000000000000800000000000000",
+        "5354444e1f0000000b1200000000c000020a00c000020a0700000000000000",
+        "5354444e1f0000000c1200000000c000020a00c000020a0700000000000000",
+        "5354444e17010000010a01000001000000170000000400000077c3a96201000002000000000000000000000001000000\
+         120000000400000077c3a96201010400000077c3a96203000000010000000400000077c3a9620400000077c3a9620107\
+         000000000000000101fd0000000000000000000000000000010100000000c000020a010000000d00000000c000020a04\
+         00000077c3a9620102010400000077c3a9620100000000c000020a010000000f00000000c000020a00c000020a00c000\
+         020a0100000000c000020a0400000077c3a962010000000e00000000c000020a010400000077c3a96201000000180000\
+         000400000077c3a96201000000000000000200000000000000010900000001280000000d000000",
+        "5354444e100000000201020000000102",
+        "5354444e1800000003010000000000000001030109000000",
+        "5354444e170000000302000000000000000300c000020a",
+        "5354444e120000000303000000000000000a",
+        "5354444e1a000000040200000000000000010400000077c3a962",
+        "5354444e200000000501010000000e00000000c000020abd0100c000020abd01",
+        "5354444e260000000600c000020a0400000077c3a9620400000077c3a9620500000000000000",
+        "5354444e1e00000028010000000d00000000c000020a0600000000000000",
+        "5354444e0e000000070100000000",
+        "5354444e1e00000008030000000000000004000000000000000100000000",
+        "5354444e130000000304000000000000000202",
+        "5354444e0f00000064020000000506",
+    ];
+
+    #[test]
+    fn messages_have_their_released_bytes() {
+        assert_eq!(samples().len(), RELEASED.len());
+        for (message, hex) in samples().into_iter().zip(RELEASED) {
+            let byte = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
+            let bytes: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect();
+            assert_eq!(frame(&message), bytes, "{message:?}");
+            assert_eq!(Message::decode(&bytes), Ok(Some(message)));
+        }
     }
 
     #[test]

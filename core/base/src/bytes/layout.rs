@@ -49,23 +49,26 @@ impl<T: Wire> Form<T> for Usual {
     }
 }
 
-macro_rules! numbers {
-    ($($number:ty: $method:ident),*) => {$(
-        impl Form<$number> for Usual {
+/// Implements a [`Form`] for number types, each by the method of that name in [`Writer`] and [`Reader`].
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __numbers {
+    (in $form:ident; $($number:ty: $method:ident),*) => {$(
+        impl $crate::bytes::layout::Form<$number> for $form {
             #[inline]
-            fn put(&self, out: &mut Writer<'_>, value: &$number) {
+            fn put(&self, out: &mut $crate::bytes::Writer<'_>, value: &$number) {
                 out.$method(*value);
             }
 
             #[inline]
-            fn take(&self, from: &mut Reader<'_>) -> Result<$number, DecodeError> {
+            fn take(&self, from: &mut $crate::bytes::Reader<'_>) -> Result<$number, $crate::bytes::DecodeError> {
                 from.$method()
             }
         }
     )*};
 }
 
-numbers! { u8: u8, u16: u16_le, u32: u32_le, u64: u64_le, i32: i32_le, i64: i64_le, f64: f64_le }
+__numbers! { in Usual; u8: u8, u16: u16_le, u32: u32_le, u64: u64_le, i32: i32_le, i64: i64_le, f64: f64_le }
 
 impl<const N: usize> Form<[u32; N]> for Usual {
     fn put(&self, out: &mut Writer<'_>, numbers: &[u32; N]) {
@@ -81,22 +84,51 @@ impl<const N: usize> Form<[u32; N]> for Usual {
     }
 }
 
-/// The form that a row names for a field, or the usual one.
+/// The form that a row names for a field, or else the table's default, or the usual one.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __form {
     () => {
         $crate::bytes::layout::Usual
     };
-    ($form:expr) => {
+    ($form:expr $(, $default:expr)?) => {
         $form
     };
 }
 
 /// Implements [`Wire`] for the struct of each row. The only field of a newtype is called `0`.
+///
+/// After `counted in SomeForm;` it implements that [`Form`] instead, for records that may grow: a length (u32), then
+/// the fields in the same form. Unknown fields at the end are skipped. A field after `+` may be missing, and one after
+/// `;` is never written; both then have their default.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __layouts {
+    (counted in $form:ident; $($name:ident { $($field:ident),* $(+ $later:ident)* $(; $unsent:ident)? })*) => {$(
+        const _: () = {
+            use $crate::bytes::layout::Form;
+            use $crate::bytes::{DecodeError, Reader, Writer};
+
+            impl Form<$name> for $form {
+                fn put(&self, out: &mut Writer<'_>, value: &$name) {
+                    let start = out.position();
+                    out.u32_le(0);
+                    $(self.put(out, &value.$field);)*
+                    $(self.put(out, &value.$later);)*
+                    out.patch_count_le(start, out.position() - start - 4);
+                }
+
+                fn take(&self, from: &mut Reader<'_>) -> Result<$name, DecodeError> {
+                    let from = &mut Reader::new(from.counted_le()?);
+                    Ok($name {
+                        $($field: self.take(from)?,)*
+                        $($later: if from.is_empty() { Default::default() } else { self.take(from)? },)*
+                        $($unsent: Default::default())?
+                    })
+                }
+            }
+        };
+    )*};
     ($($name:ident { $($field:tt $(: $form:expr)? $(=> pad $pad:literal)?),* })*) => {$(
         const _: () = {
             use $crate::bytes::layout::{Form, form};
@@ -125,16 +157,17 @@ macro_rules! __layouts {
 ///
 /// `lacks` gives values to the fields that this form has no room for, and `never` names variants of which nothing
 /// is written. An unknown number is an error about the field that is named behind `by`.
+///
+/// With `impl` in place of `struct` it extends an existing form, and takes the number's type and the fields' default form.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __variants {
     (
-        $visible:vis struct $form_name:ident for $name:ident by $number_name:literal $(, never $($unwritten:ident),*)?;
+        impl $form_name:ident for $name:ident by $number_name:literal as $width:ident, fields $default:expr
+            $(, never $($unwritten:ident),*)?;
         $($number:tt => $variant:ident { $($field:ident $(: $form:expr)?),* }
             $(lacks { $($lacked:ident: $value:expr),* })?;)*
     ) => {
-        $visible struct $form_name;
-
         const _: () = {
             use $crate::bytes::layout::{Form, form};
             use $crate::bytes::{DecodeError, Reader, Writer};
@@ -143,17 +176,17 @@ macro_rules! __variants {
                 fn put(&self, out: &mut Writer<'_>, value: &$name) {
                     match value {
                         $($name::$variant { $($field,)* $($($lacked: _,)*)? } => {
-                            out.u32_le($number);
-                            $(form!($($form)?).put(out, $field);)*
+                            Form::<$width>::put(&form!(), out, &$number);
+                            $(form!($($form,)? $default).put(out, $field);)*
                         })*
                         $($($name::$unwritten { .. })|* => {})?
                     }
                 }
 
                 fn take(&self, from: &mut Reader<'_>) -> Result<$name, DecodeError> {
-                    match from.u32_le()? {
+                    match Form::<$width>::take(&form!(), from)? {
                         $($number => Ok($name::$variant {
-                            $($field: form!($($form)?).take(from)?,)*
+                            $($field: form!($($form,)? $default).take(from)?,)*
                             $($($lacked: $value,)*)?
                         }),)*
                         other => Err(DecodeError::BadValue { field: $number_name, value: other.into() }),
@@ -162,6 +195,13 @@ macro_rules! __variants {
             }
         };
     };
+    ($visible:vis struct $form_name:ident for $name:ident by $number_name:literal $($rest:tt)*) => {
+        $visible struct $form_name;
+
+        $crate::bytes::layout::variants! {
+            impl $form_name for $name by $number_name as u32, fields $crate::bytes::layout::Usual $($rest)*
+        }
+    };
 }
 
-pub use {__form as form, __layouts as layouts, __variants as variants};
+pub use {__form as form, __layouts as layouts, __numbers as numbers, __variants as variants};
