@@ -3,7 +3,7 @@
 //! They do what [`BTreeMap`](alloc::collections::BTreeMap) and [`BTreeSet`](alloc::collections::BTreeSet) do,
 //! by the same names, with a tenth of the machine code for each pair of types: trees made up a third of all
 //! code that was generated for the machines. An insertion moves all that lies behind it, so they are for what
-//! grows with nodes and addresses; clients and records, of which there may be many, are kept in trees.
+//! grows with nodes, paths or checks, or is built in order. Clients and records may be many, and are kept in trees.
 
 use alloc::vec::{self, Vec};
 use core::borrow::Borrow;
@@ -493,6 +493,7 @@ mod tests {
                 prop_assert_eq!(map.get(&key), tree.get(&key));
                 prop_assert!(map.iter().eq(tree.iter()) && set.iter().eq(other.iter()));
             }
+            prop_assert_eq!(alloc::format!("{map:?} {set:?}"), alloc::format!("{tree:?} {other:?}"));
             prop_assert_eq!(map.clone().into_iter().collect::<SortedMap<_, _>>(), map);
             prop_assert_eq!(set.clone().into_iter().rev().collect::<SortedSet<_>>(), set);
         }

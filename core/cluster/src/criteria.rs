@@ -3,12 +3,13 @@
 //! Each node applies the required checks to its own offers, and sends the results of all checks that addresses name with
 //! those offers. The leader computes the scores from these results.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::sorted::{SortedMap, SortedSet};
 use standin_leases::Member;
 use standin_leases::lists::{Addresses, CheckResults, Lists, digest};
 use standin_leases::message::Report;
@@ -24,7 +25,7 @@ pub(super) struct Criteria {
     /// The index of each of their addresses in `groups`.
     indices: BTreeMap<IpAddr, usize>,
     /// The checks that addresses name, each with whether it has `serve-last`.
-    checks: BTreeMap<String, bool>,
+    checks: SortedMap<String, bool>,
 }
 
 /// The merged criteria of addresses that stay together.
@@ -32,9 +33,9 @@ pub(super) struct Criteria {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Group {
     addresses: Vec<IpAddr>,
-    pub(super) required: BTreeSet<String>,
-    priority: BTreeMap<IpAddr, u8>,
-    pub(super) weights: BTreeMap<String, i16>,
+    pub(super) required: SortedSet<String>,
+    priority: SortedMap<IpAddr, u8>,
+    pub(super) weights: SortedMap<String, i16>,
     pub(super) preempt: bool,
 }
 
@@ -77,7 +78,7 @@ impl Criteria {
             }
             let group = &mut groups[index];
             group.addresses.push(one.address);
-            group.priority.extend(&one.priority);
+            group.priority.extend(one.priority.iter().map(|(node, base)| (*node, *base)));
             group.preempt &= one.preempt;
             for check in &config.checks {
                 let (is_required, weight) = (one.checks.contains(&check.name), one.weights.get(&check.name));

@@ -1,10 +1,10 @@
 //! This node's part in the lease protocol: the leases themselves, the agreed list of nodes, and its storage.
 
-use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::host::FileError;
+use standin_base::sorted::SortedSet;
 use standin_base::time::{Duration, Instant};
 use standin_leases::membership::{Advertisement, Membership};
 use standin_leases::message::{Envelope, Message};
@@ -50,7 +50,7 @@ struct Logged {
     leader: Option<Member>,
     leads: bool,
     /// The nodes whose lease has ended, as the leader knows.
-    ended: BTreeSet<Member>,
+    ended: SortedSet<Member>,
     /// The node with another list that this node last began to wait for, and when.
     served_elsewhere: Option<(IpAddr, Instant)>,
 }

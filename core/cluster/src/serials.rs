@@ -8,12 +8,12 @@
 //! Nothing waits for a disk: the [stored value](super::serial_file) covers the numbers ahead of it. A node that may have
 //! missed numbers skips more than it can have missed. The time of day plays no part.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use standin_base::sorted::SortedMap;
+use standin_base::sorted::{SortedMap, SortedSet};
 use standin_base::time::{Duration, Instant};
 use standin_leases::{Leases, Member, Plant, Plants};
 
@@ -82,7 +82,7 @@ struct Recovery {
     stored: u64,
     /// Where it continues otherwise.
     ceiling: u64,
-    answered: BTreeSet<Member>,
+    answered: SortedSet<Member>,
 }
 
 /// What a node of a pair knows of the numbers that its partner has used.
@@ -135,7 +135,7 @@ impl Serials {
             until: now + RECOVERY,
             stored: stored.map_or(0, |record| record.serial),
             ceiling: stored.map_or(0, |record| record.serial.saturating_add(skip)),
-            answered: BTreeSet::new(),
+            answered: SortedSet::new(),
         };
         let mut serials = Self {
             plants,

@@ -1,9 +1,9 @@
 //! Leader election: a pre-vote, then a vote, among the voters whose grant to the last leader has expired.
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
+use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 
 use super::leader::Leader;
@@ -57,7 +57,7 @@ struct Campaign {
     /// Votes count until then.
     closes_at: Instant,
     /// The votes of other nodes, each with the voter's report.
-    votes: BTreeMap<Member, Report>,
+    votes: SortedMap<Member, Report>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -297,7 +297,7 @@ impl Leases {
         };
         self.election.retry_at = now + retry;
         self.election.role =
-            Role::Candidate(Campaign { term, round, closes_at: now + validity, votes: BTreeMap::new() });
+            Role::Candidate(Campaign { term, round, closes_at: now + validity, votes: SortedMap::new() });
         let real = round == Round::Vote;
         out.push(Effect::SendAll(Message::Candidate { term, real, reaches: self.reach(now) }));
         self.count_votes(now, out);

@@ -3,11 +3,12 @@
 mod blocking;
 mod relative;
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::sorted::difference;
+use standin_base::sorted::{SortedMap, SortedSet};
 use standin_base::time::{Duration, Instant};
 
 use self::blocking::{Blocked, UNREACHABLE_MAX};
@@ -72,7 +73,7 @@ struct ExpiryQuery {
     /// How long confirmations are valid. It doubles with each query that gets too few.
     validity: Duration,
     /// The nodes that have confirmed, including the leader.
-    confirmed_by: BTreeSet<Member>,
+    confirmed_by: SortedSet<Member>,
 }
 
 /// The rest of the node's state, as one round of the leader needs it.
@@ -104,18 +105,18 @@ impl View<'_> {
 pub(super) struct Leader {
     term: Term,
     since: Option<Instant>,
-    nodes: BTreeMap<Member, NodeRecord>,
+    nodes: SortedMap<Member, NodeRecord>,
     /// Assignments not yet acknowledged, by node and incarnation. Any of them may still be in flight.
     #[cfg_attr(feature = "serde", serde(with = "super::serde_as::pairs"))]
     assignments: BTreeMap<(Member, u64), Vec<(u64, Addresses)>>,
-    queries: BTreeMap<Member, ExpiryQuery>,
-    blocked: BTreeMap<Member, Blocked>,
+    queries: SortedMap<Member, ExpiryQuery>,
+    blocked: SortedMap<Member, Blocked>,
     /// The target placement. Nothing is assigned until the caller has set one.
     goal: Option<BTreeMap<IpAddr, Member>>,
     /// Whether the assignments have to be computed again.
     replan: bool,
     /// When each node was last sent an assignment.
-    sent: BTreeMap<Member, Instant>,
+    sent: SortedMap<Member, Instant>,
     /// Recently revoked incarnations, each with the time of its revocation.
     revoked: Vec<(Member, u64, Instant)>,
     /// The voters without an unexpired grant from the leader.
@@ -338,7 +339,7 @@ impl Leader {
         }
     }
 
-    fn plan(&self, all_reported: bool) -> BTreeMap<Member, Addresses> {
+    fn plan(&self, all_reported: bool) -> SortedMap<Member, Addresses> {
         let mut claims = Vec::new();
         // What a node has merely kept is no reason to take an address from its holder.
         for (&member, node) in self.nodes.iter().filter(|(_, node)| all_reported || !node.only_keeps()) {
@@ -353,7 +354,7 @@ impl Leader {
         claims.sort_by_key(|claim| claim.address);
         let mut by_address = claims.chunk_by(|one, next| one.address == next.address).peekable();
         let is_one_node = |claims: &[Claim]| claims.iter().all(|claim| claim.member == claims[0].member);
-        let mut wanted: BTreeMap<Member, Vec<IpAddr>> = BTreeMap::new();
+        let mut wanted: SortedMap<Member, Vec<IpAddr>> = SortedMap::new();
         if all_reported {
             for (&address, &goal) in self.goal.iter().flatten() {
                 while by_address.next_if(|claims| claims[0].address < address).is_some() {}
@@ -435,7 +436,7 @@ impl Leader {
             let validity =
                 before.map_or(first, |(_, validity)| validity.times(2).min(CONFIRMATION_VALIDITY_MAX));
             *view.sequence += 1;
-            let confirmed_by = BTreeSet::from([view.me]);
+            let confirmed_by = SortedSet::from_iter([view.me]);
             let sent = Instant::START;
             self.queries.insert(
                 of,
@@ -471,7 +472,7 @@ impl Leader {
 
 impl Leader {
     /// Asserts the safety rule: a node is newly assigned an address only if no other node may have it.
-    fn check_plan(&self, plan: &BTreeMap<Member, Addresses>) {
+    fn check_plan(&self, plan: &SortedMap<Member, Addresses>) {
         for (member, addresses) in plan {
             let own = self.nodes.get(member);
             for address in difference(addresses, own.into_iter().flat_map(|own| &own.may_hold)) {

@@ -25,6 +25,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::sorted::SortedSet;
 use standin_base::time::{Duration, Instant};
 
 use self::adoption::{Adoption, Answer};
@@ -79,7 +80,7 @@ pub struct Membership {
     /// The nodes that have been sent the committed list since the last poll.
     informed: BTreeSet<IpAddr>,
     /// Nodes removed since this node started, which may not know it.
-    removed_nodes: BTreeSet<IpAddr>,
+    removed_nodes: SortedSet<IpAddr>,
     /// A later committed list that omits this node.
     removed_by: Option<NodeList>,
     /// When this node last considered sending its list unasked.
@@ -148,7 +149,7 @@ impl Membership {
             unnamed: BTreeMap::new(),
             answers: BTreeMap::new(),
             informed: BTreeSet::new(),
-            removed_nodes: BTreeSet::new(),
+            removed_nodes: SortedSet::new(),
             removed_by: None,
             announced_at: Instant::START,
             had_lease: false,

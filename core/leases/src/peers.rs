@@ -1,6 +1,5 @@
 //! What this node knows of each peer: its last message, its report and address lists, and whether it is excluded.
 
-use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 
 use standin_base::sorted::SortedMap;
@@ -31,7 +30,7 @@ struct Contact {
 pub(super) struct Peers {
     contacts: SortedMap<Member, Contact>,
     /// The report of each peer's latest granted heartbeat or vote.
-    reports: BTreeMap<Member, Report>,
+    reports: SortedMap<Member, Report>,
     /// The nodes that the leader excludes.
     excluded: Members,
     excluded_until: Instant,
@@ -73,7 +72,7 @@ impl Peers {
         self.reports.remove(&member);
     }
 
-    pub(super) const fn reports(&self) -> &BTreeMap<Member, Report> {
+    pub(super) const fn reports(&self) -> &SortedMap<Member, Report> {
         &self.reports
     }
 

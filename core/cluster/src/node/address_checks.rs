@@ -1,11 +1,11 @@
 //! What the checks of addresses mean for an operator: alarms, scores in the status, and why an address left a node.
 
-use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 use standin_leases::Member;
 use standin_leases::addresses::reason::Obstacle;
@@ -24,7 +24,7 @@ const SWITCHOVER: Duration = Duration::from_secs(5);
 /// The checks that pass on no node, each with when that is to be logged.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct DownEverywhere(BTreeMap<String, Instant>);
+pub(super) struct DownEverywhere(SortedMap<String, Instant>);
 
 /// Whether a check is down on some node, and up on none.
 fn passes_nowhere(views: &[View<'_>], check: &str) -> bool {
@@ -44,7 +44,7 @@ impl Node {
         if self.checks_with(Alarm::AllDown).next().is_none() || self.quorum.leases.lease_end().is_none() {
             return;
         }
-        let (views, mut down) = (self.views(), BTreeMap::new());
+        let (views, mut down) = (self.views(), SortedMap::new());
         for check in self.checks_with(Alarm::AllDown).filter(|check| passes_nowhere(&views, check)) {
             let mut due = before.get(check).copied().unwrap_or(cx.now + SWITCHOVER);
             if cx.now >= due {

@@ -9,6 +9,7 @@ use core::net::IpAddr;
 
 use standin_base::host::Placed;
 use standin_base::sorted::difference;
+use standin_base::sorted::{SortedMap, SortedSet};
 use standin_base::time::{Duration, Instant};
 use standin_leases::addresses::history::{Evidence, History, Move, MoveStage};
 use standin_leases::addresses::reason::{Obstacle, Reason};
@@ -35,7 +36,7 @@ const REPORT_DELAY: Duration = Duration::from_millis(500);
 pub(super) struct Moves {
     history: History,
     /// The hosts that the history names: the number that each last had, and its address.
-    hosts: BTreeMap<Member, (u32, IpAddr)>,
+    hosts: SortedMap<Member, (u32, IpAddr)>,
     pub(super) outages: Outages,
     /// Where an operator last moved each address, and when this node learnt of it.
     manual: BTreeMap<IpAddr, (Member, Instant)>,
@@ -51,8 +52,8 @@ pub(super) struct Moves {
 
 impl Moves {
     pub(super) fn resume(holders: &BTreeMap<IpAddr, Option<(u32, IpAddr)>>) -> Self {
-        let hosts: BTreeSet<(u32, IpAddr)> = holders.values().flatten().copied().collect();
-        let hosts: BTreeMap<_, _> = (DEPARTED..).map(Member).zip(hosts).collect();
+        let hosts: SortedSet<(u32, IpAddr)> = holders.values().flatten().copied().collect();
+        let hosts: SortedMap<_, _> = (DEPARTED..).map(Member).zip(hosts).collect();
         let member = |host| hosts.iter().find(|(_, known)| **known == host).map(|(member, _)| *member);
         let holders = holders.iter().map(|(address, holder)| (*address, holder.and_then(member))).collect();
         Self { history: History::resume(holders), hosts, ..Self::default() }
@@ -61,7 +62,7 @@ impl Moves {
     /// Follows the hosts to their numbers in a new list.
     pub(super) fn renumber(&mut self, list: &NodeList) {
         let listed = list.iter().map(|(member, entry)| (member, (member.0, entry.address)));
-        let mut numbers = BTreeMap::new();
+        let mut numbers = SortedMap::new();
         for (unused, (before, host)) in
             (DEPARTED..).zip(core::mem::replace(&mut self.hosts, listed.collect()))
         {

@@ -1,10 +1,10 @@
 //! What follows when heartbeat paths are configured, fail or return.
 
-use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::machine::DatagramPath;
+use standin_base::sorted::SortedSet;
 
 use super::Node;
 use crate::context::Context;
@@ -18,7 +18,7 @@ impl Node {
     pub(super) fn update_paths(&mut self, cx: &mut Context<'_>) {
         let members: Vec<IpAddr> = self.quorum.membership.list().iter().map(|(_, one)| one.address).collect();
         self.paths.configure(cx.now, self.endpoint.ip(), &self.config, &members);
-        let own: BTreeSet<IpAddr> = self.paths.additional().iter().map(|path| path.local).collect();
+        let own: SortedSet<IpAddr> = self.paths.additional().iter().map(|path| path.local).collect();
         self.listeners.set_additional(cx, &Vec::from_iter(own));
         self.update_streams(cx);
     }
@@ -63,7 +63,7 @@ impl Node {
         let name =
             |address| status.nodes.iter().find(|one| one.up && one.address == address).map(NodeStatus::name);
         // Each path once, the lower identity first.
-        let mut down = BTreeSet::new();
+        let mut down = SortedSet::new();
         for (reporter, details) in details {
             for path in &details.silent_paths {
                 let (near, far) = ((reporter, path.local), (path.node, path.remote));

@@ -1,12 +1,12 @@
 //! `standin pause` and `resume`: the commands, how they spread, and what a node keeps during a pause.
 
-use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::host::FileError;
+use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 use standin_leases::Plant;
 use standin_leases::message::Lists;
@@ -46,14 +46,14 @@ pub(super) struct Pausing {
     pause: Pause,
     version: Stored<u64>,
     /// The greatest stamp that each peer has sent.
-    known_to: BTreeMap<IpAddr, Stamp>,
+    known_to: SortedMap<IpAddr, Stamp>,
     unconfirmed: Vec<Unconfirmed>,
 }
 
 impl Pausing {
     pub(super) fn new(stored_version: u64) -> Self {
         let (pause, version) = (Pause::stored(stored_version), Stored::new(stored_version));
-        Self { pause, version, known_to: BTreeMap::new(), unconfirmed: Vec::new() }
+        Self { pause, version, known_to: SortedMap::new(), unconfirmed: Vec::new() }
     }
 
     pub(super) fn next_deadline(&self) -> Option<Instant> {

@@ -2,12 +2,13 @@
 //!
 //! Such an event is logged as information. If the procedure is not finished in time, it is logged again as a warning.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 
 use standin_base::machine::Why;
+use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 
 use super::Node;
@@ -32,11 +33,11 @@ const STARTING: Duration = Duration::from_secs(2);
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Deferred {
     /// By the address that is dialled; with since when that fails, and why.
-    unreachable: BTreeMap<IpAddr, (Instant, Why)>,
+    unreachable: SortedMap<IpAddr, (Instant, Why)>,
     /// When it becomes one.
     nodes_wait: Option<Instant>,
     /// By node: when it becomes one, or never if it has, and the sections that differ.
-    files: BTreeMap<IpAddr, (Instant, Vec<String>)>,
+    files: SortedMap<IpAddr, (Instant, Vec<String>)>,
 }
 
 impl Deferred {

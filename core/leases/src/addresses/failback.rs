@@ -3,10 +3,11 @@
 //! While a cluster starts, each node that arrives gets its share at once. Afterwards a node must be eligible for a
 //! configured delay first: its switch port may not forward yet, or its cable may flap.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use core::net::IpAddr;
 
+use standin_base::sorted::{SortedMap, SortedSet};
 use standin_base::time::{Duration, Instant};
 
 use crate::Member;
@@ -26,7 +27,7 @@ pub struct Failback {
     started: bool,
     startup_ends: Option<Instant>,
     /// For the addresses that are in none of the `sets`.
-    eligible_since: BTreeMap<Member, Instant>,
+    eligible_since: SortedMap<Member, Instant>,
     sets: BTreeMap<String, Set>,
 }
 
@@ -35,7 +36,7 @@ pub struct Failback {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Set {
     addresses: Addresses,
-    eligible_since: BTreeMap<Member, Instant>,
+    eligible_since: SortedMap<Member, Instant>,
 }
 
 impl Failback {
@@ -80,7 +81,7 @@ impl Failback {
     /// How many nodes have been eligible for `delay`, summed over the sets. Placement is repeated when this changes.
     pub fn stable_nodes(&self, now: Instant, delay: Duration) -> usize {
         let all = self.sets.values().map(|set| &set.eligible_since).chain([&self.eligible_since]);
-        all.flat_map(BTreeMap::values).filter(|since| !self.started || now.since(**since) >= delay).count()
+        all.flat_map(SortedMap::values).filter(|since| !self.started || now.since(**since) >= delay).count()
     }
 
     /// Turns the offers of nodes that are not stable yet into last resorts. Such a node keeps what it holds, and gets
@@ -99,7 +100,7 @@ impl Failback {
 fn hold_back(
     (now, delay): (Instant, Duration),
     meant: &dyn Fn(&IpAddr) -> bool,
-    eligible_since: &mut BTreeMap<Member, Instant>,
+    eligible_since: &mut SortedMap<Member, Instant>,
     reports: &mut [(Member, Report)],
 ) {
     let eligible = |(member, report): &(Member, Report)| {
@@ -109,7 +110,7 @@ fn hold_back(
     *eligible_since = reports.iter().filter_map(eligible).collect();
     let first = eligible_since.values().min().map_or(now, |first| *first + FOUND_AT_ONCE);
     let stable = eligible_since.iter().filter(|(_, since)| now.since(**since) >= delay || **since <= first);
-    let stable: BTreeSet<Member> = stable.map(|(member, _)| *member).collect();
+    let stable: SortedSet<Member> = stable.map(|(member, _)| *member).collect();
     if stable.len() == eligible_since.len() {
         return;
     }

@@ -8,6 +8,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 
 use super::reason::{Obstacle, Reason};
@@ -125,7 +126,7 @@ pub struct History {
     parked: BTreeMap<IpAddr, Pending>,
     complete: Vec<Move>,
     /// When each node last became eligible.
-    eligible: BTreeMap<Member, Instant>,
+    eligible: SortedMap<Member, Instant>,
     /// For each address, the last manual move that has been accounted for.
     accounted: BTreeMap<IpAddr, Instant>,
     reloaded: Option<Instant>,

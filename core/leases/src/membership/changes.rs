@@ -4,10 +4,10 @@
 //! or removes one node.
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::sorted::SortedSet;
 use standin_base::time::{Duration, Instant};
 
 use super::adoption::Adoption;
@@ -25,7 +25,7 @@ const SLOW_DISK_WAIT: Duration = Duration::from_secs(1);
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Proposal {
     list: NodeList,
-    acknowledged_by: BTreeSet<IpAddr>,
+    acknowledged_by: SortedSet<IpAddr>,
     since: Instant,
 }
 
@@ -60,7 +60,7 @@ impl Membership {
             };
             list.identity = list.identity.or_else(|| Some(Identity::of_first(&list)));
             self.proposal =
-                Some(Proposal { list: list.clone(), acknowledged_by: BTreeSet::new(), since: now });
+                Some(Proposal { list: list.clone(), acknowledged_by: SortedSet::new(), since: now });
             self.accept(now, (&list, self.me), leases, out);
         }
         self.acknowledge(now, leases, out);
