@@ -9,6 +9,7 @@
 //! | `config` `host` `control` `status` `notice` | the public types |
 //! | `problems` `problem_counts` | the kinds of problems that status, metrics and alert rules share |
 //! | `plan` | a dry run of the placement, from a status |
+//! | `scenario_settings` | a configuration as the settings of a scenario |
 //! | `redaction` | removes the text and output of commands from inputs, for the flight recorder |
 //! | `criteria` | the checks and scores of single addresses |
 //! | `boot` | from the first input until the node takes part |
@@ -70,6 +71,7 @@ mod quorum;
 mod redaction;
 mod resets;
 mod routes;
+mod scenario_settings;
 mod serial_file;
 mod serials;
 mod status;
