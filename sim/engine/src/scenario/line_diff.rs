@@ -1,9 +1,10 @@
 //! Where two texts differ, line by line.
 
+use similar::DiffTag;
+use similar::algorithms::{Capture, Replace, myers};
+
 /// Lines shown around a difference.
 const AROUND: usize = 2;
-/// Pairs of lines compared to find the shortest difference; beyond, it is old against new.
-const PAIRS_MAX: usize = 4_000_000;
 
 /// A line with its mark: `-` of the old text alone, `+` of the new one, a blank of both.
 type Edit<'a> = (char, &'a str);
@@ -45,49 +46,19 @@ pub fn difference(old: &str, new: &str, lines_max: usize) -> Option<String> {
 }
 
 fn edits<'a>(old: &[&'a str], new: &[&'a str]) -> Vec<Edit<'a>> {
-    let before = old.iter().zip(new).take_while(|(one, other)| one == other).count();
-    let (mine, yours) = (&old[before..], &new[before..]);
-    let after = mine.iter().rev().zip(yours.iter().rev()).take_while(|(one, other)| one == other).count();
-    let (mine, yours) = (&mine[..mine.len() - after], &yours[..yours.len() - after]);
-    let mut edits: Vec<_> = old[..before].iter().map(|&line| (' ', line)).collect();
-    if mine.len().saturating_mul(yours.len()) <= PAIRS_MAX {
-        shortest(mine, yours, &mut edits);
-    } else {
-        edits.extend(mine.iter().map(|&line| ('-', line)));
-        edits.extend(yours.iter().map(|&line| ('+', line)));
-    }
-    edits.extend(old[old.len() - after..].iter().map(|&line| (' ', line)));
-    edits
-}
-
-/// By the longest common subsequence.
-fn shortest<'a>(old: &[&'a str], new: &[&'a str], edits: &mut Vec<Edit<'a>>) {
-    let width = new.len() + 1;
-    let mut common = vec![0_u32; (old.len() + 1) * width];
-    for i in (0..old.len()).rev() {
-        for j in (0..new.len()).rev() {
-            common[i * width + j] = if old[i] == new[j] {
-                common[(i + 1) * width + j + 1] + 1
-            } else {
-                common[(i + 1) * width + j].max(common[i * width + j + 1])
-            };
-        }
-    }
-    let (mut i, mut j) = (0, 0);
-    while i < old.len() || j < new.len() {
-        if i < old.len() && j < new.len() && old[i] == new[j] {
-            edits.push((' ', old[i]));
-            (i, j) = (i + 1, j + 1);
-        } else if j == new.len()
-            || (i < old.len() && common[(i + 1) * width + j] >= common[i * width + j + 1])
-        {
-            edits.push(('-', old[i]));
-            i += 1;
+    let mut found = Replace::new(Capture::new());
+    let Ok(()) = myers::diff(&mut found, old, 0..old.len(), new, 0..new.len());
+    let mut edits = Vec::new();
+    for operation in found.into_inner().ops() {
+        let (tag, in_old, in_new) = operation.as_tag_tuple();
+        if tag == DiffTag::Equal {
+            edits.extend(old[in_old].iter().map(|&line| (' ', line)));
         } else {
-            edits.push(('+', new[j]));
-            j += 1;
+            edits.extend(old[in_old].iter().map(|&line| ('-', line)));
+            edits.extend(new[in_new].iter().map(|&line| ('+', line)));
         }
     }
+    edits
 }
 
 #[cfg(test)]
