@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use standin_base::host;
 use standin_base::machine::{Datagram, JobId};
+use standin_base::sorted::{SortedMap, SortedSet};
 use standin_base::time::Duration;
 use standin_cluster::{
     Cluster, CommandEnd, Config, Done, Fact, Fence, Job, MoveStage, OtherHolder, Probe, Request, RequestId,
@@ -78,12 +79,12 @@ pub(super) struct Files {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Faults {
     /// By the name of the check.
-    pub(super) checks: BTreeMap<String, ScriptFault>,
-    pub(super) hooks: BTreeMap<String, ScriptFault>,
+    pub(super) checks: SortedMap<String, ScriptFault>,
+    pub(super) hooks: SortedMap<String, ScriptFault>,
     /// The checks whose service has stopped.
-    pub(super) stopped: BTreeSet<String>,
+    pub(super) stopped: SortedSet<String>,
     /// The checks whose service runs and does not answer.
-    pub(super) hung: BTreeSet<String>,
+    pub(super) hung: SortedSet<String>,
     pub(super) refuses_routes: bool,
     /// Its log is not read, and the queue before it is full.
     pub(super) log_stalled: bool,

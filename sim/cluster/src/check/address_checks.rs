@@ -1,10 +1,11 @@
 //! In a calm cluster each address is on a node that passes its checks and has the highest score, and the status raises
 //! exactly the alarms that the manual describes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
+use standin_base::sorted::SortedMap;
 use standin_cluster::{Alarm, CheckConfig, Cluster, Config, Problem, Warning};
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
@@ -23,8 +24,8 @@ pub(super) struct Demands<'a> {
     seen: &'a Observer,
     group: Vec<IpAddr>,
     required: Vec<&'a CheckConfig>,
-    priority: BTreeMap<IpAddr, u8>,
-    weights: BTreeMap<&'a String, i16>,
+    priority: SortedMap<IpAddr, u8>,
+    weights: SortedMap<&'a String, i16>,
     preempt: bool,
 }
 

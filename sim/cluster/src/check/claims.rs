@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use standin_base::sorted::SortedMap;
 use standin_base::time::Duration;
 use standin_cluster::{ClaimAction, ClaimResult, Cluster, Config, Notice};
 use standin_sim_engine::check::Violation;
@@ -58,7 +59,7 @@ pub(super) struct Claims {
     seen: usize,
     open: Vec<Call>,
     tenures: BTreeMap<(HostId, IpAddr), Tenure>,
-    services: BTreeMap<HostId, Service>,
+    services: SortedMap<HostId, Service>,
     /// When a status is compared next, and how many have been.
     due: Moment,
     compared: usize,

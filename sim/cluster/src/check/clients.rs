@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use standin_base::sorted::SortedMap;
 use standin_base::time::Duration;
 use standin_cluster::{Cluster, Connection, Notice};
 use standin_sim_engine::check::Violation;
@@ -27,7 +28,7 @@ const KEPT_FOR: Duration = Duration::from_secs(30);
 pub(super) struct ClientsAreReset {
     connections: BTreeMap<Connection, Tracked>,
     /// When each host last acquired or restored an address, or loaded a file.
-    acquired: BTreeMap<HostId, Moment>,
+    acquired: SortedMap<HostId, Moment>,
     /// The addresses whose clients a host does not reset yet, because its claim is not verified.
     claiming: BTreeSet<(HostId, IpAddr)>,
     looked: u64,
@@ -38,7 +39,7 @@ struct Tracked {
     /// Since when its host's daemon, by its start, has held the address and been able to list it.
     listed: Option<(u32, Moment)>,
     /// The daemons that must know it, each with its start.
-    known_to: BTreeMap<HostId, u32>,
+    known_to: SortedMap<HostId, u32>,
     dead_since: Option<Moment>,
     /// Some file has disabled resets, or lacked the address.
     is_exempt: bool,

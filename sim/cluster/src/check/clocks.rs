@@ -1,7 +1,6 @@
 //! A clock that runs too fast or too slow for leases is named in the log within minutes.
 
-use std::collections::BTreeSet;
-
+use standin_base::sorted::SortedSet;
 use standin_base::time::Duration;
 use standin_cluster::{Cluster, Notice};
 use standin_sim_engine::check::Violation;
@@ -20,7 +19,7 @@ pub(super) struct Clocks {
     /// Each host's drift in parts per million, while its daemon keeps up.
     drifts: Vec<Since<Option<i64>>>,
     /// Which host has logged which.
-    logged: BTreeSet<(HostId, HostId)>,
+    logged: SortedSet<(HostId, HostId)>,
     looked: u64,
 }
 

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use standin_base::sorted::SortedMap;
 use standin_base::time::Duration;
 use standin_cluster::{Cluster, Notice};
 use standin_sim_engine::check::Violation;
@@ -50,7 +51,7 @@ pub(super) struct Downtime {
     steps: u64,
     incident: Option<Incident>,
     /// When each host last acquired or lost a lease.
-    leases: BTreeMap<HostId, Moment>,
+    leases: SortedMap<HostId, Moment>,
     /// The addresses whose last claim has not been verified.
     unverified: BTreeSet<IpAddr>,
     looked: u64,

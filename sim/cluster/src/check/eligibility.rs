@@ -1,9 +1,9 @@
 //! Whether a host can serve addresses, judged by the faults of its services and its kernel. For a while after a fault has
 //! begun or ended, neither that nor the opposite is certain.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use standin_base::sorted::SortedMap;
 use standin_base::time::Duration;
 use standin_cluster::{CheckConfig, Cluster, Config};
 use standin_sim_engine::world::World;
@@ -37,7 +37,7 @@ struct Check {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Eligibility {
     /// The checks of its file, by name.
-    checks: BTreeMap<String, Check>,
+    checks: SortedMap<String, Check>,
     /// A bit for each interface on the clients' network that has a link.
     links: Since<u8>,
     /// A check that keeps it from serving may be down, or a check may lack its first result.

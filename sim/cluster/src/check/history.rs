@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use standin_base::sorted::SortedMap;
 use standin_base::time::Duration;
 use standin_cluster::{Cluster, Notice};
 use standin_leases::Member;
@@ -37,7 +38,7 @@ pub(super) struct History {
     /// For each host: its kernel's changes when it was last looked at, and its addresses.
     hosts: Vec<(u64, BTreeMap<IpAddr, Stay>)>,
     /// When each host last acquired a lease. It then records what has moved while it had none.
-    leased: BTreeMap<HostId, Moment>,
+    leased: SortedMap<HostId, Moment>,
     looked: u64,
 }
 

@@ -6,9 +6,9 @@
 //! a guard that is killed where the kernel does not fence; and a packet fence that was defeated so lately that the other nodes
 //! do not wait for the guard yet. What an operator adds by hand is not the cluster's doing.
 
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use standin_base::sorted::SortedSet;
 use standin_base::time::Duration;
 use standin_cluster::{Cluster, Fence};
 use standin_leases::timing::Timing;
@@ -67,7 +67,7 @@ impl HostState {
 #[derive(Default)]
 pub(super) struct OneHolder {
     hosts: Vec<HostState>,
-    exceptions: BTreeSet<&'static str>,
+    exceptions: SortedSet<&'static str>,
     looked: u64,
 }
 

@@ -1,8 +1,8 @@
 //! After every fault has been healed, the cluster does what its files say. A daemon does not give up its start too early.
 
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use standin_base::sorted::SortedSet;
 use standin_base::time::Duration;
 use standin_cluster::{Cluster, Config, Notice};
 use standin_leases::node_list::{ListVersion, NodeList};
@@ -98,7 +98,7 @@ fn change_is_stranded(seen: &Observer, world: &World<Cluster>, file: &Config) ->
 
 fn check_nodes(world: &World<Cluster>, host: HostId, file: &Config) -> Verdict {
     let nodes = host::status(world, host).map(|status| status.nodes).unwrap_or_default();
-    let shown: BTreeSet<_> = nodes.iter().filter(|node| node.votes).map(|node| node.address).collect();
+    let shown: SortedSet<_> = nodes.iter().filter(|node| node.votes).map(|node| node.address).collect();
     if shown.len() != nodes.len() || shown != file.nodes.iter().copied().collect() {
         let what = format!(
             "after healing {host} has {} nodes, of which {shown:?} vote; its file names {:?}",
