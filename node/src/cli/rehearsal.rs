@@ -5,12 +5,12 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use standin_core::cluster::{HostName, Probe};
+use standin_core::cluster::HostName;
 use standin_core::ctdb::files::public_addresses::{PublicAddress, PublicAddresses};
 use standin_core::ctdb::files::{ctdb_conf, nodes::Nodes, tunables};
 use standin_core::text::decode;
 
-use crate::cluster::{Address, Check, ClusterFile, Commands, IfDown};
+use crate::cluster::{Check, ClusterFile};
 use crate::config::words::joined;
 use crate::runtime::jobs::files::{parsed, parsed_if_there, read_if_there, tunables_files};
 
@@ -25,6 +25,9 @@ const CLAIM_LATENCY: Duration = Duration::from_secs(1);
 /// What a file does not say about the checks that addresses name.
 pub(super) const PASS_EVERYWHERE: &str = "the checks of single addresses pass on every node; if one passes on one node \
     only, add the time that your service needs to promote another, or use --live";
+
+/// A configuration as the settings of a scenario, by name.
+type Settings = BTreeMap<&'static str, String>;
 
 /// What a file does not tell about a cluster; none where it is to be assumed.
 #[derive(Clone, Copy, Debug, Default)]
@@ -84,6 +87,13 @@ impl Rehearsal {
         self.head += &format!("set {name} {value}\n");
     }
 
+    /// Sets those of `names` that the configuration has.
+    fn copy(&mut self, settings: &Settings, names: &[&str]) {
+        for (name, value) in names.iter().filter_map(|name| settings.get_key_value(*name)) {
+            self.set(name, value);
+        }
+    }
+
     fn assume(&mut self, what: impl Into<String>) {
         self.assumed.push(what.into());
     }
@@ -100,6 +110,10 @@ impl Rehearsal {
         let (mut file, mut seen) = (file.clone(), BTreeSet::new());
         file.addresses.retain(|one| seen.insert(one.public.address));
         let file = &file;
+        let mut config = file.to_config();
+        // A rehearsal makes a check fail by stopping its service, which would make an inverted check pass.
+        config.checks.iter_mut().for_each(|check| check.invert = false);
+        let settings = &Settings::from_iter(config.scenario_settings(&file.nodes, ADDRESSES_MAX));
         let public: Vec<_> = file.addresses.iter().map(|one| one.public.clone()).collect();
         let mut new = Self::new(
             "protocol cluster\n",
@@ -118,24 +132,18 @@ impl Rehearsal {
         };
         new.set_cables(file, cables);
         let tolerance = file.tolerance(None);
-        new.set("timing", &tolerance.name);
+        new.copy(settings, &["timing", "return-home"]);
         new.assume(format!(
             "nothing exceeds what the timing `{}` tolerates: {}",
             tolerance.name,
             tolerance.limits()
         ));
-        new.set("return-home", file.return_home);
         new.set("return-home-after", file.return_home_after);
-        match file.fence {
-            Some(fence) => new.set("fence", fence.name()),
-            None => {
-                new.assume(
-                    "the hosts' kernels can drop packets when a lease ends (`standin check` verifies this)",
-                );
-            }
-        }
-        if !file.witnesses.is_empty() {
-            new.set("witnesses", joined(numbers(&file.witnesses), ","));
+        new.copy(settings, &["fence", "witnesses"]);
+        if file.fence.is_none() {
+            new.assume(
+                "the hosts' kernels can drop packets when a lease ends (`standin check` verifies this)",
+            );
         }
         let with_paths: Vec<_> = file.additional_addresses.keys().copied().collect();
         if with_paths.len() > 1 {
@@ -145,39 +153,13 @@ impl Rehearsal {
                 new.assume("there are two heartbeat paths, and the second uses the cables to the clients");
             }
         }
-        let some = &file.addresses[..file.addresses.len().min(ADDRESSES_MAX)];
-        let preferring = some.iter().filter(|one| !one.prefer.is_empty());
-        let prefer: Vec<_> = preferring
-            .map(|one| format!("{}@{}", one.public.address, joined(numbers(&one.prefer), "+")))
-            .collect();
-        if !prefer.is_empty() {
-            new.set("prefer", prefer.join(","));
-        }
-        let groups: BTreeSet<_> = some.iter().filter_map(|one| one.group.as_ref()).collect();
-        let members = |group: &&String| {
-            let members = some.iter().filter(|one| one.group.as_ref() == Some(*group));
-            joined(members.map(|one| one.public.address), "+")
-        };
-        if !groups.is_empty() {
-            new.set("groups", joined(groups.iter().map(members), ","));
-        }
-        new.set_claims(file, some, claim_latency.unwrap_or(CLAIM_LATENCY));
-        new.set_checks(&file.checks);
-        new.set_address_checks(file, some);
-        let Commands { address_up, address_down, start, fit, unfit, node_lost, timeout } = &file.commands;
-        let hooks = [
-            ("address-up", address_up),
-            ("address-down", address_down),
-            ("start", start),
-            ("fit", fit),
-            ("unfit", unfit),
-            ("node-lost", node_lost),
-        ];
-        let hooks: Vec<_> =
-            hooks.into_iter().filter_map(|(name, command)| command.as_ref().map(|_| name)).collect();
-        if !hooks.is_empty() {
-            new.set("hooks", hooks.join(","));
-            new.set("hook-timeout", timeout);
+        new.copy(settings, &["prefer", "groups"]);
+        new.set_claims(file, settings, claim_latency.unwrap_or(CLAIM_LATENCY));
+        new.set_checks(&file.checks, settings);
+        new.set_address_checks(settings);
+        if let Some(hooks) = settings.get("hooks") {
+            new.set("hooks", hooks);
+            new.set("hook-timeout", file.commands.timeout);
         }
         new
     }
@@ -204,29 +186,28 @@ impl Rehearsal {
         self.assume("clients still reach both sides when the nodes' network splits");
     }
 
-    fn set_claims(&mut self, file: &ClusterFile, addresses: &[Address], latency: Duration) {
-        let claimed =
-            addresses.iter().map(|one| one.public.address).filter(|one| file.claims.contains_key(one));
-        let (claimed, options) = (Vec::from_iter(claimed), file.claim_options);
-        if claimed.len() < file.claims.len() {
+    fn set_claims(&mut self, file: &ClusterFile, settings: &Settings, latency: Duration) {
+        let claimed = settings.get("claims").map_or(0, |all| all.split(',').count());
+        if claimed < file.claims.len() {
             self.assume(format!(
                 "{} claims that were not simulated only make the queue of calls longer",
-                file.claims.len() - claimed.len()
+                file.claims.len() - claimed
             ));
         }
-        if claimed.is_empty() {
+        if claimed == 0 {
             return;
         }
-        self.set("claims", joined(&claimed, ","));
-        self.set("claim-timeout", options.timeout);
-        self.set("claim-verify-every", options.verify_every);
+        self.copy(settings, &["claims", "claim-timeout", "claim-verify-every"]);
         // Fewer addresses need as many rounds of calls as all would.
-        self.set("claims-at-once", (options.at_once as usize * claimed.len() / file.claims.len()).max(1));
+        self.set(
+            "claims-at-once",
+            (file.claim_options.at_once as usize * claimed / file.claims.len()).max(1),
+        );
         self.set("provider-latency", format_args!("{}ms", latency.as_millis()));
         self.assume(format!("each call of a `claim` takes {latency:?} and has taken effect by then (otherwise use `--claim-latency`)"));
     }
 
-    fn set_checks(&mut self, checks: &[Check]) {
+    fn set_checks(&mut self, checks: &[Check], settings: &Settings) {
         let time = |check: &Check, runs: u32| Duration::from_micros(check.every.as_micros()) * runs;
         // The exit of a process is its check's first failure.
         let runs = |check: &Check| check.down_after - u32::from(check.test.to_probe().watches_process());
@@ -244,39 +225,25 @@ impl Rehearsal {
             );
         } else if !checks.is_empty() {
             self.simulates_checks = true;
-            self.set("checks", joined(checks.iter().map(check_in_words), ", "));
+            self.copy(settings, &["checks"]);
         }
     }
 
-    fn set_address_checks(&mut self, file: &ClusterFile, addresses: &[Address]) {
-        let [mut required, mut priority, mut weights, mut no_preempt] = [const { Vec::new() }; 4];
-        for address in addresses.iter().map(|one| one.public.address) {
-            let Some(its) = file.address_checks.get(&address) else { continue };
-            let item = |words: String| (!words.is_empty()).then(|| format!("{address} {words}"));
-            let hosts = file.nodes.iter().enumerate();
-            let hosts = hosts.filter_map(|(host, node)| Some(format!("n{host}={}", its.priority.get(node)?)));
-            priority.extend(item(joined(hosts, " ")));
-            no_preempt.extend((its.preempt == Some(false)).then(|| address.to_string()));
-            required.extend(item(its.required.join(" ")));
-            weights.extend(item(joined(
-                its.weights.iter().map(|(name, weight)| format!("{name}={weight}")),
-                " ",
-            )));
+    fn set_address_checks(&mut self, settings: &Settings) {
+        let naming_checks = ["address-checks", "weights"];
+        if naming_checks.iter().any(|name| settings.contains_key(name)) {
+            self.assume(if self.simulates_checks {
+                PASS_EVERYWHERE
+            } else {
+                "the checks of single addresses count for the whole host"
+            });
         }
-        if !self.simulates_checks && required.len() + weights.len() > 0 {
-            (required, weights) = (Vec::new(), Vec::new());
-            self.assume("the checks of single addresses count for the whole host");
-        } else if required.len() + weights.len() > 0 {
-            self.assume(PASS_EVERYWHERE);
-        }
-        let options = [
-            ("address-checks", required),
-            ("priority", priority),
-            ("weights", weights),
-            ("no-preempt", no_preempt),
-        ];
-        for (option, items) in options.into_iter().filter(|(_, items)| !items.is_empty()) {
-            self.set(option, items.join(", "));
+        for name in ["address-checks", "priority", "weights", "no-preempt"] {
+            if let Some(items) = settings.get(name)
+                && (self.simulates_checks || !naming_checks.contains(&name))
+            {
+                self.set(name, items.replace(',', ", "));
+            }
         }
     }
 
@@ -321,19 +288,6 @@ impl Rehearsal {
         }
         Ok(new)
     }
-}
-
-fn check_in_words(check: &Check) -> String {
-    let Check { name, test, if_down, every, timeout, down_after, up_after } = check;
-    let probe = test.to_probe();
-    let kind = match () {
-        () if probe.watches_process() => " process",
-        () if matches!(probe, Probe::Tcp(_)) => " tcp",
-        () if matches!(probe, Probe::File(_)) => " file",
-        () => "",
-    };
-    let last = if *if_down == IfDown::ServeLast { " if-down=serve-last" } else { "" };
-    format!("{name}{kind}{last} every={every} timeout={timeout} down-after={down_after} up-after={up_after}")
 }
 
 fn is_in_network(node: IpAddr, of: &PublicAddress) -> bool {

@@ -23,8 +23,6 @@ pub mod options;
 pub mod provider;
 mod seeds;
 pub(crate) mod settings;
-#[doc(hidden, alias = "internal")]
-pub mod settings_of;
 #[cfg(test)]
 mod tests;
 pub(crate) mod verbs;

@@ -72,7 +72,7 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
     ("hook-timeout", "a time from `100ms` to `20s`"),
 ];
 
-pub(crate) const HOOKS: [&str; 6] = ["address-up", "address-down", "start", "fit", "unfit", "node-lost"];
+pub(crate) const HOOKS: [&str; 6] = HookConfig::NAMES;
 pub(crate) const FENCES: [(Fence, &str); 3] =
     [(Fence::Packets, "packets"), (Fence::Guard, "guard"), (Fence::Kernel, "kernel")];
 
@@ -241,22 +241,6 @@ pub(super) fn digest_sections(config: &mut Config) {
     let digested =
         sections.into_iter().map(|(name, text)| (name, format!("{:016x}", digest(text.as_bytes()))));
     config.sections = digested.collect();
-}
-
-/// A check as the option `checks` takes it.
-pub fn check_in_words(check: &CheckConfig) -> String {
-    let CheckConfig { name, probe, serve_last, every, timeout, down_after, up_after, .. } = check;
-    let kind = match () {
-        () if probe.watches_process() => " process",
-        () if matches!(probe, Probe::Tcp(_)) => " tcp",
-        () if matches!(probe, Probe::File(_)) => " file",
-        () => "",
-    };
-    let last = if *serve_last { " if-down=serve-last" } else { "" };
-    let invert = if check.invert { " invert" } else { "" };
-    format!(
-        "{name}{kind}{last} every={every} timeout={timeout} down-after={down_after} up-after={up_after}{invert}"
-    )
 }
 
 /// Whether a check fails if its service hangs. The process is still there then, and its kernel accepts connections.

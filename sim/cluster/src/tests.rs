@@ -191,3 +191,32 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn settings_give_the_configuration_that_they_were_made_of() {
+    let layout = |settings: Vec<(&str, String)>| {
+        let settings = settings.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
+        Layout::new(&Setup { seed: 1, nodes: 4, settings, plant: None }).unwrap()
+    };
+    let given = [
+        ("nodes", "n2 n0 n1"),
+        ("witnesses", "n1"),
+        ("timing", "100ms"),
+        ("fence", "guard"),
+        ("vips", "3+1"),
+        ("prefer", "10.1.0.10@2+0"),
+        ("groups", "10.1.0.11+10.1.0.12"),
+        ("return-home", "true"),
+        ("return-home-after", "90s"),
+        ("checks", "web tcp every=2s, db invert"),
+        ("address-checks", "10.1.0.10 db web"),
+        ("priority", "10.1.0.10 n0=150 n2=90"),
+        ("weights", "10.1.0.10 web=-20"),
+        ("no-preempt", "10.1.0.10"),
+        ("hooks", "fit,node-lost"),
+        ("claims", "10.1.0.10"),
+        ("claims-at-once", "3"),
+    ];
+    let original = layout(given.map(|(name, value)| (name, value.to_owned())).into());
+    assert_eq!(layout(original.files[0].scenario_settings(&original.hosts, 10)).files[0], original.files[0]);
+}

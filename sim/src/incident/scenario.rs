@@ -5,7 +5,7 @@ use std::iter::{once, repeat};
 
 use standin_core::cluster::Config;
 use standin_recording::printable;
-use standin_sim_cluster::{ClusterKit, settings_of};
+use standin_sim_cluster::ClusterKit;
 
 use super::{Incident, timeline};
 use crate::kit::Kit as _;
@@ -151,7 +151,8 @@ impl Incident<'_> {
         text += "# The faults are inferred from what the nodes saw. Reloads, routes and second heartbeat paths are left out.\n";
         let _ = writeln!(text, "protocol cluster\nnodes {}\nseed {seed}", self.len());
         let nodes: Vec<_> = self.hosts.iter().map(|host| host.node).collect();
-        for (name, value) in settings_of::settings(config, &nodes, ADDRESSES_MAX)
+        for (name, value) in config
+            .scenario_settings(&nodes, ADDRESSES_MAX)
             .into_iter()
             .chain(self.leader_at(start).map(|host| ("first-leader", host.to_string())))
         {

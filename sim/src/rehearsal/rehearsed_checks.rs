@@ -3,7 +3,7 @@
 use standin_core::cluster::{CheckConfig, Config};
 use standin_core::time::Duration;
 use standin_sim_cluster::compat::leases_only;
-use standin_sim_cluster::options::{awaits_an_answer, check_in_words, is_for_addresses, names};
+use standin_sim_cluster::options::{awaits_an_answer, is_for_addresses, names};
 
 use crate::rehearsal::advice::{FASTER_CHECKS, SOON, Suggestion};
 use crate::rehearsal::troubles::{HANG, Kind, SERVICE, Service, millis};
@@ -131,5 +131,5 @@ fn missing_request(config: &Config) -> Option<Suggestion> {
 
 /// The value of the option `checks`.
 fn in_words(checks: &[CheckConfig]) -> String {
-    checks.iter().map(check_in_words).collect::<Vec<_>>().join(", ")
+    checks.iter().map(CheckConfig::scenario_words).collect::<Vec<_>>().join(", ")
 }
