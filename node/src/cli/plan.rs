@@ -9,6 +9,7 @@ use standin_core::cluster::Status;
 
 use super::failure::{Failure, Outcome, WELL};
 use super::table;
+use crate::cluster::last_reload::{LastReload, planned_restarts};
 use crate::cluster::{self, sources};
 
 /// The node of each floating address, by its own address: another file may number the nodes differently.
@@ -31,8 +32,8 @@ pub(crate) fn plan(status: &Status, path: &Path, as_json: bool) -> Outcome {
     let running: Vec<_> = status.nodes.iter().map(|node| node.address).collect();
     let added: Vec<_> = config.nodes.iter().filter(|node| !running.contains(node)).collect();
     let removed: Vec<_> = running.iter().filter(|node| !config.nodes.contains(node)).collect();
-    let restart = config.needs_restart_since(status.configured_fence, status.configured_port);
-    let restart = (status.config_file.is_some() && !restart.is_empty()).then(|| restart.join("; "));
+    let restart = planned_restarts(status, LastReload::read().ok().as_ref(), &file);
+    let restart = (!restart.is_empty()).then(|| restart.join("; "));
     let held = |holders: &Holders, address: &IpAddr| holders.get(address).copied().flatten();
     if as_json {
         let one = |address: &IpAddr| {

@@ -73,7 +73,7 @@ impl Loaded {
 pub(super) struct Active {
     pub(super) file: Arc<ClusterFile>,
     pub(super) edits: Edits,
-    last_reload: LastReload,
+    pub(super) last_reload: LastReload,
     pub(super) key: ClusterKey,
     pub(super) metrics: Metrics,
     net: Net,

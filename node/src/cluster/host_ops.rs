@@ -125,6 +125,7 @@ impl<E: Extension> ClusterHostOps<E> {
         self.duplicates.reloaded();
         self.recorder.reloaded(loaded.file.recorder);
         self.relay.set_ring(self.recorder.ring());
+        self.active.last_reload.set_ring_size(self.recorder.ring_size());
         self.active.reloaded(loaded);
     }
 
@@ -149,8 +150,11 @@ impl<E: Extension> ClusterHostOps<E> {
         if !matches!(response, Response::Reloaded { .. } | Response::Status { .. }) {
             return self.control.respond(request, response);
         }
-        if let Response::Reloaded { errors, needs_restart } = &mut response {
-            needs_restart.extend(self.recorder.needs_restart().filter(|_| errors.is_empty()));
+        if let Response::Reloaded { errors, needs_restart } = &mut response
+            && errors.is_empty()
+        {
+            // The machine's list lacks the recorder.
+            needs_restart.clone_from(&self.active.last_reload.needs_restart);
         }
         let Some(reply) = self.control.take_reply(request) else { return };
         let edits = self.active.edits.clone();
@@ -340,6 +344,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
 
     fn decided(&mut self, machine: &E::Machine, effects: &[Effect<E::Machine>], datagrams: &[Datagram]) {
         self.recorder.decided(machine, effects, datagrams);
+        self.active.last_reload.set_ring_size(self.recorder.ring_size());
     }
 
     fn turned(&mut self, machine: &E::Machine) {

@@ -6,9 +6,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use standin_core::cluster::{Fence, Status};
 
+use super::restart::FixedOptions;
 pub use super::sources::IN_FORCE;
 use super::sources::Sources;
+use super::timing::fence_to_config;
 use super::{ClusterFile, RUN};
 use crate::os::worker::RUN_FILES;
 use crate::runtime::jobs::files::{read_json, write_json};
@@ -30,16 +33,21 @@ pub struct LastReload {
     #[serde(default)]
     pub sections: BTreeMap<String, String>,
     /// `fence`, as the file had it at the start.
-    fence: Option<String>,
+    fence: Option<Fence>,
     /// `port`, as the file had it at the start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     port: Option<u16>,
+    /// The size of the recorder's ring, or 0 if the recorder does not run. Earlier releases do not write it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    ring_size: Option<u64>,
 }
 
 impl LastReload {
     /// Of a daemon that starts with this file.
     pub(super) fn none(file: &Path, cluster: &ClusterFile) -> Self {
-        Self { file: file.into(), fence: fence(cluster), port: cluster.port, ..Self::default() }
+        let fence = cluster.fence.map(fence_to_config);
+        let ring_size = Some(if cluster.recorder.enabled { cluster.recorder.ring_size } else { 0 });
+        Self { file: file.into(), fence, port: cluster.port, ring_size, ..Self::default() }
     }
 
     /// The daemon uses a file with this content from now on.
@@ -74,14 +82,55 @@ impl LastReload {
     /// What of this file would count from the next start only, a line each.
     #[must_use]
     pub fn needs_restart(&self, cluster: &ClusterFile) -> Vec<String> {
-        let changes = [
-            (fence(cluster) != self.fence, "changing `fence` requires a restart"),
-            (cluster.port != self.port, "changing `port` requires a restart of all nodes"),
-        ];
-        changes.into_iter().filter(|(differs, _)| *differs).map(|(_, change)| change.to_owned()).collect()
+        FixedOptions { fence: self.fence, port: self.port, ring_size: self.ring_size }.changes(cluster)
+    }
+
+    /// Records the size of the recorder's ring, or 0 if the recorder has stopped.
+    pub(super) fn set_ring_size(&mut self, size: u64) {
+        if self.ring_size.replace(size) != Some(size) {
+            self.write();
+        }
     }
 }
 
-fn fence(cluster: &ClusterFile) -> Option<String> {
-    cluster.fence.map(|fence| fence.name().to_owned())
+/// The changes that would need a restart if the daemon with this status reloaded `file`.
+///
+/// Only `last` has the recorder's state. It is ignored if it belongs to a daemon with another file.
+pub(crate) fn planned_restarts(
+    status: &Status,
+    last: Option<&LastReload>,
+    file: &ClusterFile,
+) -> Vec<String> {
+    let Some(active) = &status.config_file else { return Vec::new() };
+    let ring_size = last.filter(|last| last.file == Path::new(active)).and_then(|last| last.ring_size);
+    FixedOptions { fence: status.configured_fence, port: status.configured_port, ring_size }.changes(file)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn plan_and_reload_name_the_same_restarts() {
+        let file =
+            |options: &str| crate::cluster::parse(&format!("nodes = ['10.0.0.1']\n{options}\n")).unwrap();
+        let (off, small) = ("[recorder]\nenabled = false", "[recorder]\nring-size = '256KiB'");
+        for (before, after, expected) in [
+            ("fence = 'guard'", "fence = 'guard'", ""),
+            ("fence = 'guard'", "", "changing `fence` requires a restart"),
+            ("", "port = 5000", "changing `port` requires a restart of all nodes"),
+            ("", small, "changing `ring-size` requires a restart"),
+            (off, "", "turning the recorder on requires a restart"),
+            (small, off, ""),
+        ] {
+            let (before, after) = (file(before), file(after));
+            let daemon = LastReload::none(Path::new("standin.toml"), &before);
+            let stored: LastReload = serde_json::from_str(&serde_json::to_string(&daemon).unwrap()).unwrap();
+            let mut status = Status::default();
+            status.config_file = Some("standin.toml".into());
+            (status.configured_fence, status.configured_port) = (before.to_config().fence, before.port);
+            assert_eq!(daemon.needs_restart(&after).join("; "), expected);
+            assert_eq!(planned_restarts(&status, Some(&stored), &after).join("; "), expected);
+        }
+    }
 }

@@ -9,7 +9,7 @@
 //! | [`host`], `late_network`, `network_warnings` | what the file means on this host |
 //! | [`start`] | from the command line to a running driver |
 //! | `host_ops`, `facts` | the machine's jobs and facts |
-//! | `active`, `sections`, `status_access`, [`last_reload`] | loading and activating a configuration |
+//! | `active`, `restart`, `sections`, `status_access`, [`last_reload`] | loading and activating a configuration |
 //! | `probes`, `commands`, `claims` | running checks, hooks and claims |
 //! | `edits` | noticing files that were changed and not reloaded |
 //! | `fencing` | the guard, the packet fence and address lifetimes follow the lease |
@@ -43,6 +43,7 @@ mod options;
 mod probes;
 mod reader;
 pub(crate) mod recorder;
+mod restart;
 mod sections;
 pub(crate) mod sources;
 pub mod start;

@@ -44,6 +44,7 @@ use self::saver::Saver;
 pub(crate) use self::saver::{AFTER, BEFORE};
 use self::shadow::Shadow;
 use self::triggers::Triggers;
+use super::restart::recorder_change;
 use super::{RUN, STATE};
 use crate::os::log::{About, event};
 use crate::os::worker::RUN_FILES;
@@ -74,8 +75,6 @@ pub(super) struct Recorder {
     running: Option<Running>,
     /// The options at the start.
     options: RecorderOptions,
-    /// A reload has changed an option that cannot be applied.
-    needs_restart: bool,
     pub(super) counts: Arc<RecorderCounts>,
 }
 
@@ -101,7 +100,7 @@ impl Recorder {
         clock: Clock,
     ) -> Self {
         let counts = Arc::<RecorderCounts>::default();
-        let mut recorder = Self { running: None, options, needs_restart: false, counts };
+        let mut recorder = Self { running: None, options, counts };
         if !options.enabled {
             mapping::remove(Path::new(RUN));
         } else if let Err(error) = recorder.begin(startup.clone(), wrap, clock) {
@@ -214,17 +213,14 @@ impl Recorder {
             RUN_FILES.submit(RING, || mapping::remove(Path::new(RUN)));
         }
         self.running.iter().for_each(|running| running.saver.set_disk_size(options.disk_size));
-        self.needs_restart =
-            options.enabled && (self.running.is_none() || options.ring_size != self.options.ring_size);
-        if let Some(change) = self.needs_restart() {
+        if let Some(change) = recorder_change(self.ring_size(), options) {
             log(Level::Warn, "restart-needed", &serde_json::json!({ "change": change }), &change);
         }
     }
 
-    /// The change of the last reload that takes effect only after a restart.
-    pub(super) fn needs_restart(&self) -> Option<String> {
-        let what = if self.running.is_some() { "changing `ring-size`" } else { "turning the recorder on" };
-        self.needs_restart.then(|| format!("{what} requires a restart"))
+    /// The size of the ring, or 0 if nothing is recorded.
+    pub(super) const fn ring_size(&self) -> u64 {
+        if self.running.is_some() { self.options.ring_size } else { 0 }
     }
 
     /// The daemon exits in order. Waits briefly for an incident that is still being saved.
