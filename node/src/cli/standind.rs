@@ -125,6 +125,10 @@ struct Arguments {
     #[arg(long, exclusive = true)]
     clear_fence: bool,
 
+    /// For an upgrade from before 0.3.0: record this witness's current members as its default of `data-nodes`
+    #[arg(long, value_name = "FILE.toml", exclusive = true, hide = true)]
+    record_data_nodes: Option<PathBuf>,
+
     /// Write manual pages and completions into a directory
     #[arg(long, value_name = "DIR", exclusive = true, hide = true)]
     write_manual: Option<PathBuf>,
@@ -170,6 +174,11 @@ fn begin() -> Result<u8, StartupError> {
             .map_err(system("cannot write the manual"))?;
         return Ok(0);
     }
+    if let Some(file) = &arguments.record_data_nodes {
+        let report = gossip::recorded_data_nodes::record(file).map_err(StartupError::config)?;
+        let _ = io::stdout().write_all(report.as_bytes());
+        return Ok(0);
+    }
     if arguments.clear_fence {
         return fence::clear().map(|()| 0);
     }
@@ -204,7 +213,7 @@ fn is_ctdbd() -> bool {
 
 /// A member of a Redis Cluster, in the foreground.
 fn begin_gossip(file: &Path, form: Form) -> Result<u8, StartupError> {
-    let (settings, data_nodes) = gossip::settings::read_all(file).map_err(StartupError::config)?;
+    let (settings, data_nodes) = gossip::read_settings(file).map_err(StartupError::config)?;
     let state = StateFile::take_at_start(&settings.state_file())?;
     let _volume = log::begin(log::To::terminal(form), form, Level::Info);
     daemon::in_runtime(async {

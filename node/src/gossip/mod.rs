@@ -1,7 +1,7 @@
 //! The daemon in a Redis Cluster: its configuration file, its state file, and what its machine asks of the
 //! host.
 //!
-//! Reading order: `options` (the table of all options), [`settings`] (the file),
+//! Reading order: `options` (the table of all options), [`settings`] (the file), `recorded_data_nodes` (its addition after an upgrade),
 //! [`tls`] (certificates), `config_rewrite` (CONFIG REWRITE), `metrics`, [`state_file`] (locked while the daemon runs),
 //! then this file; `process_usage` has the figures for INFO.
 
@@ -9,6 +9,7 @@ mod config_rewrite;
 mod metrics;
 mod options;
 mod process_usage;
+pub(crate) mod recorded_data_nodes;
 pub mod settings;
 pub mod state_file;
 pub mod tls;
@@ -180,8 +181,17 @@ const CLIENTS_PATIENCE: std::time::Duration = std::time::Duration::from_secs(300
 /// # Errors
 /// If the system has no signals or no random numbers for us.
 pub async fn serve(file: &Path, settings: Settings, state: StateFile) -> io::Result<u8> {
-    let data_nodes = settings::read_all(file).map(|(_, data_nodes)| data_nodes).unwrap_or_default();
+    let data_nodes = read_settings(file).map(|(_, data_nodes)| data_nodes).unwrap_or_default();
     serve_with(file, settings, data_nodes, state).await
+}
+
+/// Reads the configuration file. Without `data-nodes`, the list that an upgrade has recorded applies.
+pub(crate) fn read_settings(file: &Path) -> Result<(Settings, DataNodes), String> {
+    let (settings, mut data_nodes) = settings::read_all(file)?;
+    if data_nodes.trusted.is_empty() {
+        data_nodes.trusted = recorded_data_nodes::read(file)?;
+    }
+    Ok((settings, data_nodes))
 }
 
 /// As [`serve`], with all that was read from `file`.

@@ -103,6 +103,7 @@ fn credentials<'a>(command: &str, words: &'a [Vec<u8>]) -> Option<(&'a [u8], &'a
 pub(super) fn log_in(machine: &mut Gossip, call: &Request<'_>, user: &[u8], password: &[u8]) -> Outcome {
     let (is_open, by_file) = (machine.config.password.is_none(), machine.file_admits(call, user, password));
     let anonymous = machine.anonymous_rights();
+    let trusts_no_master = !by_file && machine.trusts_no_master();
     let Some(login) = machine.clients.all.get_mut(&call.link).map(|it| &mut it.login) else { return Ok(()) };
     let verdict = login.verdict.take();
     if verdict != Some(Verdict::Accepted) && !by_file {
@@ -112,6 +113,9 @@ pub(super) fn log_in(machine: &mut Gossip, call: &Request<'_>, user: &[u8], pass
         } else if anonymous != Rights::None && names_no_user {
             "ERR AUTH <password> called without any password configured for the default user. Are you sure \
              your configuration is correct?"
+        } else if verdict.is_none() && trusts_no_master {
+            "WRONGPASS invalid username-password pair or user is disabled. This standin node accepts only its own \
+             `requirepass`, because its `data-nodes` lists no master that could check the login."
         } else {
             "WRONGPASS invalid username-password pair or user is disabled."
         });

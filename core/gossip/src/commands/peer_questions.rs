@@ -222,6 +222,12 @@ impl Gossip {
         self.data_nodes.trusts(&self.config, address)
     }
 
+    /// Whether there are masters with data, but none may be sent a password.
+    pub(super) fn trusts_no_master(&self) -> bool {
+        let masters = self.data_masters();
+        !masters.is_empty() && !masters.iter().any(|&(_, address, _)| self.is_trusted(address))
+    }
+
     /// The trusted masters whose turn it is to be asked about a user.
     fn judges(&mut self, out: &mut Outbox<Self>) -> Vec<SocketAddr> {
         let (mut trusted, others): (Vec<_>, Vec<_>) =
