@@ -4,6 +4,7 @@
 //! `xtask/package`.
 
 mod deb;
+mod frozen_paths;
 mod glibc;
 mod programs;
 mod rpm;
@@ -88,13 +89,19 @@ fn make_and_try(root: &Path, args: &Args) -> io::Result<i32> {
     if !args.trial {
         return Ok(0);
     }
+    // Only the Debian package rearranges the tree.
+    for (format, files) in [("deb", &tree.output.join("deb")), ("rpm", &tree.files), ("tarball", &tree.files)]
+    {
+        frozen_paths::check(root, format, files)?;
+    }
     tree.set_version(&format!("{version}+newer"))?;
     let debs = [&packages[0], &deb::make(&tree)?];
-    let status = try_out(root, "trial", &debs)?;
+    let status = try_out(root, "trial", &debs)?.max(try_out(root, "witness-trial", &debs)?);
     match &packages[..] {
         [_, rpm, tarball] if status == 0 => {
             let formats = try_out(root, "formats-trial", &[rpm, &rpm::make(&tree)?, tarball])?;
-            let witness = try_out(root, "witness-trial", &debs)?;
+            let witness = |package| try_out(root, "witness-trial", &[package, package]);
+            let witness = witness(rpm)?.max(witness(tarball)?);
             Ok(formats.max(witness).max(try_out(root, "ansible-trial", &debs)?))
         }
         _ => Ok(status),

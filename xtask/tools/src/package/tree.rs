@@ -34,7 +34,7 @@ const COMPLETIONS: [(&str, &str); 3] = [
 /// The files as they are installed, and what a package states about them.
 pub(super) struct Tree {
     /// The directory that has `usr`.
-    files: PathBuf,
+    pub(super) files: PathBuf,
     /// `xtask/package`.
     pub(super) sources: PathBuf,
     /// Where packages are written.
@@ -69,7 +69,7 @@ impl Tree {
         Ok(tree)
     }
 
-    /// Sets the version, which the configuration template also names.
+    /// Sets the version, which the configuration template also names. Upgrades of the RPM and the tarball read it there.
     pub(super) fn set_version(&mut self, version: &str) -> io::Result<()> {
         version.clone_into(&mut self.version);
         let template = output(Command::new(self.files.join("usr/sbin/standind")).arg("--template"))?;
