@@ -9,7 +9,7 @@ use core::net::IpAddr;
 use standin_base::bytes::{DecodeError, FrameBuffer, Framing};
 use standin_base::machine::{Effect, Endpoint, How, LinkId, LinkInput, PortId};
 
-use super::Out;
+use super::{Out, ToolEvent};
 use crate::types::RequestId;
 use crate::wire::ClientFraming;
 
@@ -105,6 +105,7 @@ impl Clients {
         &mut self,
         link: LinkId,
         input: &LinkInput<'_>,
+        events: &mut Vec<ToolEvent>,
         out: Out<'_>,
     ) -> Option<Vec<Vec<u8>>> {
         let mut frames = Vec::new();
@@ -121,7 +122,8 @@ impl Clients {
         let client = self.connected.get_mut(&link)?;
         if let LinkInput::Bytes(mut bytes) = *input {
             while let Some(frame) = client.frames.next_frame(&mut bytes).transpose() {
-                let Ok(frame) = frame else {
+                let Ok(frame) = frame.inspect_err(|error| events.push(ToolEvent::ClientRefused(*error)))
+                else {
                     self.close(link, out);
                     break;
                 };

@@ -17,8 +17,8 @@ use standin_cluster::{
 };
 use standin_leases::lists::exceeded_limit;
 
-use super::router::{Reply, ReplyTo};
-use super::{FIRST_ID, Out, WithCtdbTools};
+use super::router::{Reply, ReplyTo, Sender};
+use super::{FIRST_ID, Out, ToolEvent, WithCtdbTools};
 use crate::types::Opcode;
 use crate::wire::{self, AddrInfo, Interface, ReplyData, RequestData, Seconds, Text, TickleList, WireAddr};
 
@@ -92,7 +92,15 @@ impl WithCtdbTools {
                 return Some(Reply::failed("that is another node's ban"));
             }
             RequestData::SetBanState(ban) if ban.seconds == 0 => undrain(Maintenance::Banned),
-            RequestData::SetBanState(ban) => drain(Maintenance::Banned, Some(ban.seconds)),
+            RequestData::SetBanState(_) if !self.settings.allows_bans() => return Some(Reply::OK),
+            RequestData::SetBanState(ban) => {
+                let from = match reply_to {
+                    Some((Sender::Node(peer), _)) => Some(self.number_of(peer)),
+                    Some((Sender::Client(_), _)) | None => None,
+                };
+                self.tool_events.push(ToolEvent::Banned { seconds: ban.seconds, from });
+                drain(Maintenance::Banned, Some(ban.seconds))
+            }
             RequestData::TakeoverIp(ip) => Request::Move { address: ip.address.ip(), node: ip.pnn.0 },
             RequestData::TcpClient(one)
             | RequestData::TcpAdd(one)
@@ -130,6 +138,7 @@ impl WithCtdbTools {
             // `ctdb moveip` sends the first to all other nodes, but the leader has an address released when it moves.
             // `ctdb reloadnodes` never finds a change.
             RequestData::ReleaseIp(_) | RequestData::ReloadNodesFile => {}
+            RequestData::StatisticsReset => self.counters.reset(now, 0),
             RequestData::Shutdown => self.pass(now, Input::Order(Order::Stop)),
             RequestData::AddPublicIp(asked) => {
                 let new = self.new_address(asked)?;

@@ -2,8 +2,8 @@
 //!
 //! The adapter decides nothing: it answers from the machine's [`Status`], and turns commands into its
 //! [`Request`](standin_cluster::Request)s. `clients` and `previous_release` own the links, `router` passes packets between
-//! them, and `reports`, `commands` and `events` make the answers. [`types`] and [`wire`] are the protocol itself, which the
-//! CTDB machine uses too.
+//! them, and `reports`, `commands`, `settings` and `events` make the answers. [`types`], [`wire`], [`tunables`] and
+//! `statistics` are the protocol itself, which the CTDB machine uses too.
 //!
 //! **This crate is internal, and promises no stability.** Depend on `standin-core`, which re-exports its stable items.
 #![no_std]
@@ -19,14 +19,20 @@ mod events;
 mod previous_release;
 mod reports;
 mod router;
+mod settings;
+#[doc(hidden, alias = "internal")]
+pub mod statistics;
 #[cfg(test)]
 mod tests;
+pub mod tunables;
 pub mod types;
 pub mod wire;
 
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::net::SocketAddr;
 
+use standin_base::bytes::DecodeError;
 use standin_base::host;
 use standin_base::machine::{
     AddressLease, Datagram, DatagramPath, Deadline, Depth, Effect, Input, LinkId, LinkInput, Machine, Outbox,
@@ -38,7 +44,10 @@ use self::clients::Clients;
 use self::commands::Commands;
 use self::previous_release::PeerLinks;
 use self::router::Waiting;
-use crate::wire::TimeVal;
+use self::settings::Settings;
+use self::statistics::Counters;
+use crate::types::Pnn;
+use crate::wire::{DebugLevel, TimeVal};
 
 /// The adapter's own job and request ids begin here, above the machine's and the driver's.
 const FIRST_ID: u64 = 1 << 63;
@@ -59,12 +68,33 @@ pub struct WithCtdbTools {
     peers: PeerLinks,
     commands: Commands,
     waiting: Waiting,
+    #[cfg_attr(feature = "serde", serde(default))]
+    settings: Settings,
+    #[cfg_attr(feature = "serde", serde(default))]
+    counters: Counters,
+    /// Those of the last input. Nothing depends on them.
+    #[cfg_attr(feature = "serde", serde(skip))]
+    tool_events: Vec<ToolEvent>,
     /// The last status, with its revision and the second in which it was taken.
     #[cfg_attr(feature = "serde", serde(default, with = "cached_status"))]
     status: CachedStatus,
     pid: u32,
     /// Microseconds from 1970 to the start of the monotonic clock.
     time_offset: i64,
+}
+
+/// Something that a tool has done, and that concerns only the driver's log.
+#[doc(hidden, alias = "internal")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ToolEvent {
+    /// This node was banned, or its ban was renewed, `from` another node or by a local client.
+    Banned { seconds: u32, from: Option<Pnn> },
+    /// A tunable has a new value.
+    TunableSet { name: &'static str, from: u32, to: u32 },
+    /// The log level is to change.
+    LogLevelSet(DebugLevel),
+    /// A client has sent an invalid frame, and was disconnected.
+    ClientRefused(DecodeError),
 }
 
 impl WithCtdbTools {
@@ -81,10 +111,19 @@ impl WithCtdbTools {
             peers: PeerLinks::default(),
             commands: Commands::default(),
             waiting: Waiting::default(),
+            settings: Settings::default(),
+            counters: Counters::default(),
+            tool_events: Vec::new(),
             status: None,
             pid,
             time_offset: 0,
         }
+    }
+
+    /// What tools have done during the last input.
+    #[doc(hidden, alias = "internal")]
+    pub fn tool_events(&self) -> &[ToolEvent] {
+        &self.tool_events
     }
 
     /// The cluster's status. `ctdb ip -v` sends a control for each address, so it is not computed for each.
@@ -104,7 +143,7 @@ impl WithCtdbTools {
     }
 
     fn link_input(&mut self, now: Instant, link: LinkId, input: LinkInput<'_>, out: Out<'_>) {
-        if let Some(frames) = self.clients.link_input(link, &input, out) {
+        if let Some(frames) = self.clients.link_input(link, &input, &mut self.tool_events, out) {
             frames.iter().for_each(|frame| self.client_frame(now, link, frame, out));
             return self.forget_connections(now);
         }
@@ -130,6 +169,7 @@ impl WithCtdbTools {
             }
             for Datagram { peer, bytes } in self.effects.take_datagrams() {
                 self.copy_to_stream(now, peer.ip(), &bytes, out);
+                self.counters.keepalive_sent();
                 out.send_datagram(peer, bytes);
             }
         }
@@ -175,6 +215,7 @@ impl Machine for WithCtdbTools {
     type Notice = Notice;
 
     fn handle(&mut self, now: Instant, input: Input<'_, Self>, out: &mut Outbox<Self>) {
+        self.tool_events.clear();
         self.clients.listen_once(out);
         match input {
             Input::Wake => self.pass(now, Input::Wake),
@@ -207,6 +248,8 @@ impl Machine for WithCtdbTools {
     }
 
     fn datagram(&mut self, now: Instant, datagram: &Datagram, out: &mut Outbox<Self>) {
+        self.tool_events.clear();
+        self.counters.keepalive_heard();
         self.cluster.datagram(now, datagram, &mut self.effects);
         self.finish(now, out);
     }

@@ -1,5 +1,7 @@
 //! The controls that only read: views of the cluster's status.
 
+use alloc::boxed::Box;
+use alloc::format;
 use alloc::vec::Vec;
 use core::net::{IpAddr, Ipv4Addr, SocketAddr};
 
@@ -14,7 +16,7 @@ use super::router::Reply;
 use crate::types::{Capabilities, ControlFlags, Generation, NodeFlags, Opcode, Pnn, RecoveryMode, RunState};
 use crate::wire::{
     DbMap, Interface, InterfaceList, InterfaceName, NodeEntry, NodeMap, NodeReport, PublicIp, PublicIpInfo,
-    PublicIpList, ReplyData, RequestData, Text, Uptime, VnnMap, WireAddr,
+    PublicIpList, ReplyData, RequestData, Statistics, StatisticsList, Text, Uptime, VnnMap, WireAddr,
 };
 
 impl WithCtdbTools {
@@ -28,10 +30,22 @@ impl WithCtdbTools {
     ) -> Option<Reply> {
         let status = self.status(now);
         let own = status.node(status.this_node)?;
+        let clients = || self.clients.count(Socket::Control) + self.clients.count(Socket::ReadOnly);
         Some(Reply::Data(match request {
-            RequestData::Ping => {
-                let clients = self.clients.count(Socket::Control) + self.clients.count(Socket::ReadOnly);
-                return Some(Reply::Status(clients as i32));
+            RequestData::Ping => return Some(Reply::Status(clients() as i32)),
+            RequestData::Statistics => ReplyData::Statistics(Box::new(Statistics {
+                num_clients: clients() as u32,
+                started: self.time_of_day(self.counters.since().unwrap_or(Instant(0))),
+                current: self.time_of_day(now),
+                ..self.counters.counts(0)
+            })),
+            // Only CTDB's recovery daemon adds to the history.
+            RequestData::GetStatHistory => ReplyData::StatisticsList(StatisticsList::default()),
+            RequestData::DumpMemory => {
+                let (nodes, addresses) = (status.nodes.len(), status.addresses.len());
+                ReplyData::Raw(
+                    format!("{nodes} nodes\n{addresses} addresses\n{} clients\n", clients()).into_bytes(),
+                )
             }
             RequestData::GetPid => return Some(Reply::Status(self.pid.cast_signed())),
             RequestData::GetPnn => return Some(Reply::Status(own.number.cast_signed())),

@@ -69,6 +69,7 @@ impl WithCtdbTools {
         }
         // Like ctdbd, ignore a frame that is no packet.
         let Ok(Pdu { header, body }) = Pdu::decode(frame) else { return };
+        self.counters.client_heard(&body);
         let own = self.number_of(self.cluster.address());
         let to = if header.destination == Pnn::CURRENT_NODE { own } else { header.destination };
         if let Body::ControlRequest(request) = body {
@@ -124,6 +125,7 @@ impl WithCtdbTools {
     /// A packet from another node's adapter, or from a node of the previous release.
     pub(super) fn peer_frame(&mut self, now: Instant, peer: IpAddr, frame: &[u8], out: Out<'_>) {
         let Ok(Pdu { header, body }) = Pdu::decode(frame) else { return };
+        self.counters.node_heard(&body);
         match body {
             Body::Message(Message { srvid: SrvId::LEASES, data }) => self.leases_received(now, peer, data),
             Body::Message(_) | Body::Keepalive(_) | Body::Tunnel(_) | Body::Other { .. } => {}
@@ -145,9 +147,10 @@ impl WithCtdbTools {
     /// A control for this node.
     fn control(&mut self, now: Instant, reply_to: ReplyTo, request: ControlRequest<'_>, out: Out<'_>) {
         let reply = match request.decode_data() {
-            Ok(data) => {
-                self.report(now, &data, request.flags).or_else(|| self.command(now, reply_to, data, out))
-            }
+            Ok(data) => self
+                .report(now, &data, request.flags)
+                .or_else(|| self.setting(now, &data))
+                .or_else(|| self.command(now, reply_to, data, out)),
             Err(error) => Some(Reply::Failed(format!("control {}: {error}", request.opcode))),
         };
         if let Some(reply) = reply {
@@ -218,7 +221,10 @@ impl WithCtdbTools {
 
     fn send(&mut self, now: Instant, to: Sender, id: RequestId, body: Body<'_>, out: Out<'_>) {
         match to {
-            Sender::Client(link) => out.send(link, self.encode(self.cluster.address(), id, body)),
+            Sender::Client(link) => {
+                self.counters.sent_to_client();
+                out.send(link, self.encode(self.cluster.address(), id, body));
+            }
             Sender::Node(peer) => drop(self.send_to_node(now, peer, id, body, out)),
         }
     }
@@ -232,6 +238,7 @@ impl WithCtdbTools {
         body: Body<'_>,
         out: Out<'_>,
     ) -> bool {
+        self.counters.sent_to_node();
         let bytes = self.encode(peer, id, body);
         let Some(link) = self.peers.ctdb_link(peer) else {
             return self.cluster.send_tunnel(now, peer, bytes, &mut self.effects);
@@ -248,7 +255,7 @@ impl WithCtdbTools {
         bytes
     }
 
-    fn number_of(&self, node: IpAddr) -> Pnn {
+    pub(super) fn number_of(&self, node: IpAddr) -> Pnn {
         let number = self.cluster.node_list().and_then(|list| list.find(node));
         number.map_or(Pnn::UNKNOWN, |Member(number)| Pnn(number))
     }

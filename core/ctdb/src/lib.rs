@@ -59,13 +59,11 @@ mod reported_troubles;
 mod self_messages;
 mod simulated_databases;
 mod state;
-mod statistics;
 mod subscribers;
-pub mod tunables;
 mod tunnels;
 mod version_rules;
 
-pub use standin_ctdb_tools::{types, wire};
+pub use standin_ctdb_tools::{tunables, types, wire};
 
 pub(crate) use self::events::stem as script_stem;
 pub use self::events::{CHECK_OUTPUT, EVENTS, HOST_STATE, MOVES_OF, has_script_place_address};

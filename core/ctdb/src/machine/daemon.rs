@@ -8,6 +8,7 @@ use standin_base::machine::Effect;
 use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 use standin_base::timers::Timers;
+use standin_ctdb_tools::statistics::Counters;
 use standin_leases::addresses::kernel::Kernel;
 use standin_leases::addresses::reconcile::Reconciler;
 
@@ -27,7 +28,6 @@ use super::super::reported_troubles::Told;
 use super::super::self_messages::SelfMessages;
 use super::super::simulated_databases::Store;
 use super::super::state::State;
-use super::super::statistics::Counters;
 use super::super::subscribers::Subscribers;
 use super::super::tunnels::Tunnels;
 use super::super::types::{Capabilities, Generation, NodeFlags, Pnn, RecoveryMode, RunState};

@@ -61,13 +61,13 @@ const TABLE: &[Row] = &[
     Row { module: "cluster", may: &[] },
     Row { module: "recording", may: &[] },
     Row { module: "ctdb-tools", may: &[] },
+    Row { module: "ctdb-tools::tunables", may: &[] },
     Row { module: "ctdb-tools::types", may: &[] },
     Row { module: "ctdb-tools::wire", may: &[&["ctdb-tools::types"]] },
     // The rooms of the machine, where the parts meet: they see the whole folder.
     Row { module: "ctdb::machine", may: &[&["ctdb"]] },
     // Pure arithmetic over what a leader has gathered.
     Row { module: "ctdb::ipalloc", may: &[&["ctdb::types"]] },
-    Row { module: "ctdb::tunables", may: &[] },
     // The file of tunables is read against their table.
     Row { module: "ctdb::files", may: &[&["ctdb::compat", "ctdb::tunables"]] },
     Row { module: "ctdb::config", may: &[SHARED, &["ctdb::compat"]] },
@@ -292,7 +292,7 @@ mod tests {
         assert_eq!(refused("core/ctdb-tools/src/wire/header.rs", "use crate::state::State;").len(), 1);
         assert_eq!(refused("core/ctdb/src/files/nodes.rs", "use standin_base::text::Span;"), [""; 0]);
         assert_eq!(refused("core/ctdb/src/files/tunables.rs", "use crate::tunables::TABLE;"), [""; 0]);
-        assert_eq!(refused("core/ctdb/src/tunables.rs", "use crate::files::nodes;").len(), 1);
+        assert_eq!(refused("core/ctdb-tools/src/tunables.rs", "use crate::files::nodes;").len(), 1);
         assert_eq!(refused("core/ctdb/src/files/nodes.rs", "use crate::types::Pnn;").len(), 1);
     }
 

@@ -12,7 +12,7 @@ use super::wire::{Body, Counter as _, Latency, Statistics, TimeVal};
 /// The counters. What is a state rather than a count is filled in where they are shown.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Counters {
+pub struct Counters {
     counts: Box<Statistics>,
     /// Since when they count, if not since birth.
     since: Option<Instant>,
@@ -41,7 +41,7 @@ const fn one(counter: &mut u32) {
 
 impl Counters {
     /// STATISTICS_RESET.
-    pub(super) fn reset(&mut self, now: Instant, recoveries: u32) {
+    pub fn reset(&mut self, now: Instant, recoveries: u32) {
         *self.counts = Statistics::default();
         self.since = Some(now);
         self.recoveries = recoveries;
@@ -49,17 +49,17 @@ impl Counters {
     }
 
     /// What was counted in each of the last spans of time, newest first, at most 100.
-    pub(super) fn past(&self) -> Vec<Statistics> {
+    pub fn past(&self) -> Vec<Statistics> {
         self.past.entries.iter().copied().collect()
     }
 
     /// Since when nothing of the past is kept yet.
-    pub(super) const fn past_until(&self) -> Option<Instant> {
+    pub const fn past_until(&self) -> Option<Instant> {
         self.past.until
     }
 
     /// Adds what was counted since the last time to the past.
-    pub(super) fn remember(&mut self, now: Instant, recoveries: u32, started: TimeVal, current: TimeVal) {
+    pub fn remember(&mut self, now: Instant, recoveries: u32, started: TimeVal, current: TimeVal) {
         let counts = self.counts(recoveries);
         let entry = Statistics { started, current, ..counts.counted_since(&self.past.before) };
         self.past.entries.truncate(PAST_MAX - 1);
@@ -69,30 +69,30 @@ impl Counters {
     }
 
     /// Since when this counts, if not since birth.
-    pub(super) const fn since(&self) -> Option<Instant> {
+    pub const fn since(&self) -> Option<Instant> {
         self.since
     }
 
     /// The counts so far, with those of `recoveries` since birth that lie in this time.
-    pub(super) fn counts(&self, recoveries: u32) -> Statistics {
+    pub fn counts(&self, recoveries: u32) -> Statistics {
         Statistics { num_recoveries: recoveries.saturating_sub(self.recoveries), ..*self.counts }
     }
 
     /// A node's sign of life.
     #[inline]
-    pub(super) fn keepalive_heard(&mut self) {
+    pub fn keepalive_heard(&mut self) {
         one(&mut self.counts.node_packets_recv);
         one(&mut self.counts.keepalive_packets_recv);
     }
 
     /// A sign of life to a node.
-    pub(super) fn keepalive_sent(&mut self) {
+    pub fn keepalive_sent(&mut self) {
         one(&mut self.counts.keepalive_packets_sent);
         self.sent_to_node();
     }
 
     /// Any other packet of a node.
-    pub(super) fn node_heard(&mut self, body: &Body<'_>) {
+    pub fn node_heard(&mut self, body: &Body<'_>) {
         let counts = &mut *self.counts;
         one(&mut counts.node_packets_recv);
         let by_kind = &mut counts.node;
@@ -111,12 +111,12 @@ impl Counters {
     }
 
     /// A packet to a node.
-    pub(super) fn sent_to_node(&mut self) {
+    pub fn sent_to_node(&mut self) {
         one(&mut self.counts.node_packets_sent);
     }
 
     /// A client's packet.
-    pub(super) fn client_heard(&mut self, body: &Body<'_>) {
+    pub fn client_heard(&mut self, body: &Body<'_>) {
         let counts = &mut *self.counts;
         one(&mut counts.client_packets_recv);
         match body.operation() {
@@ -129,27 +129,27 @@ impl Counters {
     }
 
     /// A packet to a client.
-    pub(super) fn sent_to_client(&mut self) {
+    pub fn sent_to_client(&mut self) {
         one(&mut self.counts.client_packets_sent);
     }
 
     /// A control was not answered in time.
-    pub(super) fn control_timed_out(&mut self) {
+    pub fn control_timed_out(&mut self) {
         one(&mut self.counts.timeouts.control);
     }
 
     /// Whether the cluster lock is held was answered after so long.
-    pub(super) fn lock_checked(&mut self, after: Duration) {
+    pub fn lock_checked(&mut self, after: Duration) {
         add(&mut self.counts.reclock_ctdbd, seconds(after));
     }
 
     /// The cluster lock was taken after so long.
-    pub(super) fn lock_taken(&mut self, after: Duration) {
+    pub fn lock_taken(&mut self, after: Duration) {
         self.lock_waited(seconds(after));
     }
 
     /// A node waited so many seconds for the cluster lock, or says so.
-    pub(super) fn lock_waited(&mut self, seconds: f64) {
+    pub fn lock_waited(&mut self, seconds: f64) {
         if seconds.is_finite() && seconds >= 0.0 {
             add(&mut self.counts.reclock_recd, seconds);
         }
