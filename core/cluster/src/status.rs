@@ -50,6 +50,9 @@ pub struct Status {
     /// What this node's timing tolerates, and what it has measured.
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Option::is_none"))]
     pub timing: Option<TimingStatus>,
+    /// The edit of [`Warning::NotReloaded`] is valid and less than a minute old, so its reload is probably under way.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "core::ops::Not::not"))]
+    pub reload_expected: bool,
 }
 
 /// One node. Of a node that is down only its identity, `witness`, `votes`, `problems` and `paths` are known.
@@ -368,12 +371,15 @@ impl Status {
             .map(|one| one.address)
     }
 
-    /// Whether all addresses are served, and there is no problem or warning.
+    /// Whether all addresses are served, and there is no problem or warning other than an expected reload.
     #[must_use]
     pub fn is_healthy(&self) -> bool {
         self.majority != Some(false)
             && self.unserved().next().is_none()
-            && self.warnings.is_empty()
+            && self
+                .warnings
+                .iter()
+                .all(|one| self.reload_expected && matches!(one, Warning::NotReloaded { .. }))
             && self.nodes.iter().all(|node| node.problems.is_empty())
     }
 

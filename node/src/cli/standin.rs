@@ -60,7 +60,7 @@ enum Command {
     /// Show nodes, addresses, problems, and what would be down if one more node were lost
     Status {
         /// Print one line and exit like a Nagios plugin: 0 healthy, 1 degraded or at risk, 2 an address is not
-        /// served, 3 unknown (no daemon, or no quorum)
+        /// served, 3 unknown (no daemon, or only other nodes have a quorum)
         #[arg(long, conflicts_with = "json")]
         nagios: bool,
     },

@@ -1,7 +1,7 @@
 //! `standin status` and `standin addresses`: views of one [`Status`] for people, programs and monitoring systems.
 
 use serde_json::{Value, json};
-use standin_core::cluster::{AddressStatus, CheckStatus, NodeStatus, Status, Warning};
+use standin_core::cluster::{AddressStatus, CheckStatus, NodeStatus, Problem, Status, Warning};
 
 use super::failure::{Outcome, well_if};
 use super::{force_quorum, key, nodes, pause, table};
@@ -90,30 +90,40 @@ pub(crate) fn addresses(status: &Status, as_json: bool) -> u8 {
 
 /// Prints one line, and returns the exit status of a Nagios plugin.
 pub(crate) fn nagios(status: Outcome<Status>) -> u8 {
-    let (code, word, text) = match status {
-        Err(failure) => (3, "UNKNOWN", failure.what),
-        Ok(status) => {
-            let unserved = joined(status.unserved(), ", ");
-            let degraded = status.nodes.iter().filter(|node| !node.problems.is_empty());
-            let degraded =
-                degraded.map(|node| format!("node {}: {}", node.name(), nodes::state(&status, node)));
-            let warnings = status.warnings.iter().map(Warning::to_string);
-            let mut all: Vec<String> = degraded.chain(warnings).chain(status.risks()).collect();
-            if !unserved.is_empty() && !status.knows_holders() {
-                all.insert(0, format!("this node has no quorum, and cannot know who serves {unserved}"));
-                (3, "UNKNOWN", all.join("; "))
-            } else if !unserved.is_empty() {
-                all.insert(0, format!("not served: {unserved}"));
-                (2, "CRITICAL", all.join("; "))
-            } else if all.is_empty() && status.is_healthy() {
-                (0, "OK", format!("{} addresses are served", status.addresses.len()))
-            } else {
-                (1, "WARNING", all.join("; "))
-            }
-        }
-    };
+    let (code, word, text) =
+        status.map_or_else(|failure| (3, "UNKNOWN", failure.what), |status| nagios_result(&status));
     table::say(format_args!("{word}: {}", text.replace('\n', " ")));
     code
+}
+
+fn nagios_result(status: &Status) -> (u8, &'static str, String) {
+    let (unserved, risks) = (joined(status.unserved(), ", "), status.risks());
+    let (code, word, headline) = if unserved.is_empty() && risks.is_empty() && status.is_healthy() {
+        (0, "OK", Some(format!("{} addresses are served", status.addresses.len())))
+    } else if unserved.is_empty() {
+        (1, "WARNING", None)
+    } else if status.knows_holders() {
+        (2, "CRITICAL", Some(format!("not served: {unserved}")))
+    } else if others_have_quorum(status) {
+        (3, "UNKNOWN", Some(format!("this node has no quorum, and cannot know who serves {unserved}")))
+    } else {
+        (2, "CRITICAL", Some(format!("no quorum, and no node is known to serve {unserved}")))
+    };
+    let degraded = status.nodes.iter().filter(|node| !node.problems.is_empty());
+    let degraded = degraded.map(|node| format!("node {}: {}", node.name(), nodes::state(status, node)));
+    let warnings = status.warnings.iter().map(Warning::to_string);
+    (code, word, joined(headline.into_iter().chain(degraded).chain(warnings).chain(risks), "; "))
+}
+
+/// Whether a node without a quorum has evidence that others serve: it hears a node with a lease, or stands back for nodes
+/// with another list. `quorum_lost` alone does not tell, because not every daemon reports it.
+fn others_have_quorum(status: &Status) -> bool {
+    let is_evidence = |node: &NodeStatus| {
+        let has_any = |problems: &[Problem]| problems.iter().any(|one| node.problems.contains(one));
+        has_any(&[Problem::OtherNodeList, Problem::ObsoleteVersion])
+            || node.answers() && !has_any(&[Problem::NoMajority, Problem::Starting, Problem::ShuttingDown])
+    };
+    !status.quorum_lost && status.nodes.iter().filter(|node| node.number != status.this_node).any(is_evidence)
 }
 
 fn node_json(status: &Status, node: &NodeStatus) -> Value {
@@ -295,7 +305,9 @@ fn majority(status: &Status) -> String {
 fn summary(status: &Status) -> String {
     if status.is_healthy() {
         let is_safe = status.risks().is_empty();
-        return if is_safe {
+        return if is_safe && status.reload_expected {
+            "All addresses are served. A changed file is waiting for its reload."
+        } else if is_safe {
             "Cluster healthy."
         } else {
             "All addresses are served, but some are at risk: see above."
@@ -316,4 +328,30 @@ fn summary(status: &Status) -> String {
         count => format!("Addresses not served: {count} of {}", status.addresses.len()),
     };
     format!("Cluster degraded: {nodes}. {addresses}.")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn without_a_quorum_nagios_is_critical_unless_others_are_known_to_have_one() {
+        for (up, problem, quorum_lost, expected) in [
+            (false, Some(Problem::Lost), true, 2),
+            (false, Some(Problem::Lost), false, 2),
+            (true, Some(Problem::NoMajority), false, 2),
+            (true, Some(Problem::ShuttingDown), false, 2),
+            (false, Some(Problem::OtherNodeList), true, 2),
+            (false, Some(Problem::OtherNodeList), false, 3),
+            (true, None, false, 3),
+        ] {
+            let mut status = Status::default();
+            (status.majority, status.quorum_lost) = (Some(false), quorum_lost);
+            status.addresses.push(AddressStatus::new([192, 0, 2, 10].into()));
+            status.nodes.extend((0..5).map(|at| NodeStatus::new(at.into(), [10, 0, 0, at + 1].into())));
+            (status.nodes[0].up, status.nodes[1].up) = (true, up);
+            status.nodes[1].problems.extend(problem);
+            assert_eq!(nagios_result(&status).0, expected, "{status:?}");
+        }
+    }
 }

@@ -29,6 +29,8 @@ pub struct CheckOptions {
     pub invert: bool,
     /// The option `alarm`.
     pub alarm: Alarm,
+    /// Whether the file says `any-namespace = false`.
+    pub host_namespace_only: bool,
 }
 
 impl ClusterFile {

@@ -4,12 +4,13 @@
 
 use std::cell::{Cell, RefCell};
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use standin_core::cluster::Warning;
+use standin_core::cluster::{Status, Warning};
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -23,6 +24,8 @@ use crate::runtime::mutex::lock;
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a status waits for the files.
 const READ_TIMEOUT: Duration = Duration::from_millis(300);
+/// How long a valid edit may wait for its reload before the cluster counts as degraded.
+const GRACE_PERIOD: Duration = Duration::from_secs(60);
 
 /// Compares the files with the active configuration. Clones share their state.
 #[derive(Clone, Debug, Default)]
@@ -31,7 +34,7 @@ pub(super) struct Edits(Rc<State>);
 #[derive(Debug, Default)]
 struct State {
     active: RefCell<Option<Arc<Baseline>>>,
-    warning: RefCell<Option<Warning>>,
+    edit: RefCell<Option<Edit>>,
     turn: tokio::sync::Mutex<()>,
     /// When the comparison that is under way began.
     began: Cell<Option<Instant>>,
@@ -58,12 +61,14 @@ impl Edits {
         let baseline =
             Baseline { file: Arc::clone(file), sources: Arc::clone(sources), last: Mutex::default() };
         self.0.active.replace(Some(Arc::new(baseline)));
-        self.0.warning.take();
+        self.0.edit.take();
     }
 
-    /// The result of the last comparison.
-    pub(super) fn warning(&self) -> Option<Warning> {
-        self.0.warning.borrow().clone()
+    /// Adds the result of the last comparison to a status.
+    pub(super) fn add_to(&self, status: &mut Status) {
+        if let Some(edit) = &*self.0.edit.borrow() {
+            edit.add_to(status, SystemTime::now());
+        }
     }
 
     /// Compares again. Waits briefly for that, and not at all while the disk is known to hang.
@@ -82,8 +87,26 @@ impl Edits {
         self.0.began.set(None);
         // A reload in the meantime makes the result obsolete.
         if self.0.active.borrow().as_ref().is_some_and(|active| Arc::ptr_eq(active, &baseline)) {
-            self.0.warning.replace(found.unwrap_or_default());
+            self.0.edit.replace(found.unwrap_or_default());
         }
+    }
+}
+
+/// A difference between the files and the active configuration.
+#[derive(Debug)]
+struct Edit {
+    warning: Warning,
+    /// When the files last changed.
+    at: Option<SystemTime>,
+}
+
+impl Edit {
+    fn add_to(&self, status: &mut Status, now: SystemTime) {
+        // A file server's clock may be ahead.
+        let age = self.at.map(|at| now.duration_since(at).unwrap_or_else(|ahead| ahead.duration()));
+        let is_valid = matches!(self.warning, Warning::NotReloaded { valid: true, .. });
+        status.reload_expected = is_valid && age.is_some_and(|age| age < GRACE_PERIOD);
+        status.warnings.push(self.warning.clone());
     }
 }
 
@@ -97,25 +120,29 @@ struct Baseline {
 
 impl Baseline {
     /// Blocks.
-    fn compare(&self) -> Option<Warning> {
+    fn compare(&self) -> Option<Edit> {
         let main = &self.sources.main.path;
         let warning = |file: &Path, valid| Warning::NotReloaded { file: file.display().to_string(), valid };
         // A pipe cannot be read twice.
         if fs::metadata(main).is_ok_and(|it| !it.is_file() && !it.is_dir()) {
             return None;
         }
-        let Ok(now) = Sources::read(main) else { return Some(warning(&self.unreadable(), false)) };
+        let Ok(now) = Sources::read(main) else {
+            return Some(Edit { warning: warning(&self.unreadable(), false), at: None });
+        };
+        let at = changes(&self.sources, &now).filter_map(changed_at).max();
+        let edit = |warning| Edit { warning, at };
         let mut last = lock(&self.last);
         if let Some((_, found)) = last.as_ref().filter(|(sources, _)| *sources == now) {
-            return found.clone();
+            return found.clone().map(edit);
         }
-        let changed = first_change(&self.sources, &now)?;
+        let changed = changes(&self.sources, &now).next()?;
         let found = match parse_sources(&now) {
             Ok(file) if meaning(&file) == meaning(&self.file) => None,
             parsed => Some(warning(changed, parsed.is_ok())),
         };
         *last = Some((now, found.clone()));
-        found
+        found.map(edit)
     }
 
     /// The main file if that is what cannot be read, or else the directory of fragments.
@@ -125,11 +152,21 @@ impl Baseline {
     }
 }
 
-/// The first file that was changed, added or removed.
-fn first_change<'a>(before: &'a Sources, now: &'a Sources) -> Option<&'a Path> {
+/// The files that were changed or added, then those that were changed or removed.
+fn changes<'a>(before: &'a Sources, now: &'a Sources) -> impl Iterator<Item = &'a Path> {
     let not_in = |other: &Sources, one: &Source| !other.all().any(|same| same == one);
-    let changed = now.all().find(|one| not_in(before, one));
-    changed.or_else(|| before.all().find(|one| not_in(now, one))).map(|one| one.path.as_path())
+    let changed = now.all().filter(move |one| not_in(before, one));
+    changed.chain(before.all().filter(move |one| not_in(now, one))).map(|one| one.path.as_path())
+}
+
+/// When a file, or a symbolic link in its path, last changed. For a removed file, when its directory did. This is the
+/// inode's change time, because copying tools preserve the modification time.
+fn changed_at(path: &Path) -> Option<SystemTime> {
+    let file = path.ancestors().find_map(|path| fs::metadata(path).ok());
+    let links =
+        path.ancestors().filter_map(|path| fs::symlink_metadata(path).ok()).filter(fs::Metadata::is_symlink);
+    let seconds = links.chain(file).map(|inode| inode.ctime()).max()?;
+    UNIX_EPOCH.checked_add(Duration::from_secs(seconds.try_into().ok()?))
 }
 
 /// A configuration without the places of its parts.
@@ -148,7 +185,7 @@ mod tests {
     const MAIN: &str = "nodes = ['10.0.0.1']\n[[address]]\naddress = '192.0.2.10/24'\ninterface = 'eth0'\n";
 
     #[test]
-    fn only_an_edit_that_changes_the_meaning_is_reported() {
+    fn only_an_edit_that_changes_the_meaning_is_reported_and_a_valid_one_has_a_grace_period() {
         let root = tempfile::tempdir().unwrap();
         let (main, fragment) = (root.path().join("standin.toml"), root.path().join("standin.d/a.toml"));
         fs::create_dir(fragment.parent().unwrap()).unwrap();
@@ -171,7 +208,18 @@ mod tests {
             (&fragment.with_file_name("renamed.toml"), Some("port=4000".to_owned()), None),
         ] {
             text.as_ref().map_or_else(|| fs::remove_file(path), |text| fs::write(path, text)).unwrap();
-            assert_eq!([baseline.compare(), baseline.compare()], [expected.clone(), expected], "{text:?}");
+            let compare = || baseline.compare().map(|edit| edit.warning);
+            assert_eq!([compare(), compare()], [expected.clone(), expected.clone()], "{text:?}");
+
+            // An old modification time, as `cp -p` leaves it, does not shorten the grace period.
+            let _ = fs::File::open(path).and_then(|file| file.set_modified(UNIX_EPOCH));
+            let Some(edit) = baseline.compare() else { continue };
+            let healthy = [0, 61].map(|seconds| {
+                let mut status = Status::default();
+                edit.add_to(&mut status, SystemTime::now() + Duration::from_secs(seconds));
+                status.is_healthy()
+            });
+            assert_eq!(healthy, [expected == changed(path, true), false], "{text:?}");
         }
     }
 }

@@ -24,12 +24,13 @@ use super::connections::Connections;
 use super::control::Control;
 use super::facts::{self, DuplicateWatch, Kernel};
 use super::fencing::Fencing;
+use super::log::Log;
 use super::probes::Probes;
 use super::recorder::Recorder;
 use super::recorder::relay::Relay;
 use super::start::Extension;
 use super::views::Views;
-use super::{STATE, commands, log, maintenance_files};
+use super::{STATE, commands, maintenance_files};
 use crate::net::routes::worker::RouteWorker;
 use crate::os::blocking::{on_file, within};
 use crate::os::worker::RUN_FILES;
@@ -83,6 +84,7 @@ pub(super) struct Work {
     /// The number of dropped log lines that the machine knows of.
     log_lines_dropped: u64,
     claims: ClaimRunner,
+    log: Log,
     /// Limits the time spent on views.
     pace: Pace,
 }
@@ -122,6 +124,7 @@ impl<E: Extension> ClusterHostOps<E> {
         let Some(loaded) = self.work.loaded.take() else { return };
         self.extension.activated(&loaded.file, loaded.is_witness);
         self.probes.retain(|name| loaded.file.checks.iter().any(|check| check.name == name));
+        self.probes.configure(&loaded.file);
         self.duplicates.reloaded();
         self.recorder.reloaded(loaded.file.recorder);
         self.relay.set_ring(self.recorder.ring());
@@ -161,7 +164,7 @@ impl<E: Extension> ClusterHostOps<E> {
         spawn_local(async move {
             if let Response::Status { status } = &mut response {
                 edits.refresh().await;
-                status.warnings.extend(edits.warning());
+                edits.add_to(status);
             } else {
                 RUN_FILES.flushed().await;
             }
@@ -297,7 +300,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
     }
 
     fn noticed(&mut self, machine: &E::Machine, notice: &Notice) {
-        log::notice(notice, machine.as_ref().log_level(notice), &self.active.file);
+        self.work.log.notice(notice, machine.as_ref().log_level(notice), &self.active.file);
         if let Notice::ReloadFailed { errors } = notice {
             self.active.reload_failed(errors);
         } else if let Notice::Listening { .. } = notice {
@@ -336,6 +339,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
 
     fn giving(&mut self, now: Instant, input: &Input<'_, E::Machine>) {
         self.recorder.input(now, input);
+        self.extension.giving(input);
     }
 
     fn giving_datagram(&mut self, now: Instant, datagram: &Datagram) {
@@ -343,6 +347,8 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
     }
 
     fn decided(&mut self, machine: &E::Machine, effects: &[Effect<E::Machine>], datagrams: &[Datagram]) {
+        self.extension.decided(machine, effects);
+        self.work.log.follow(machine.as_ref());
         self.recorder.decided(machine, effects, datagrams);
         self.active.last_reload.set_ring_size(self.recorder.ring_size());
     }
@@ -369,6 +375,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
         self.work.pace.look(|| {
             self.views.metrics.fence_repairs = self.fencing.repairs();
             self.views.follow(cluster, &self.active.edits, self.clock.now());
+            self.extension.poll(cluster, self.clock.now());
             let dropped = os::log::dropped_lines();
             if std::mem::replace(&mut self.work.log_lines_dropped, dropped) != dropped {
                 let _ = self.facts.send(Fact::LogLinesDropped(dropped));

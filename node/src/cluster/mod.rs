@@ -34,7 +34,7 @@ mod ip_words;
 pub mod last_reload;
 pub(crate) mod late_network;
 mod link_sections;
-mod log;
+pub(crate) mod log;
 mod maintenance_files;
 mod names;
 mod network_warnings;

@@ -6,8 +6,8 @@ use std::rc::Rc;
 use std::{fs, io};
 
 use standin_core::cluster::{Cluster, Order, Startup};
-use standin_core::machine::Level;
-use standin_core::time::Duration;
+use standin_core::machine::{Effect, Input, Level};
+use standin_core::time::{Duration, Instant};
 use standin_recording::player::Recordable;
 use tokio::signal::unix::SignalKind;
 use tokio::sync::mpsc::unbounded_channel;
@@ -30,7 +30,7 @@ use crate::net::packet_fence::Owner;
 use crate::net::routes::remove_left_over;
 use crate::net::try_to_listen;
 use crate::os::daemon::{self, PidFile, on_signal};
-use crate::os::log::{self, Form};
+use crate::os::log::{self, Form, LevelControl};
 use crate::os::realtime;
 use crate::os::startup_error::{StartupError, Status, system};
 use crate::os::worker::RUN_FILES;
@@ -52,6 +52,14 @@ pub(crate) trait Extension: 'static {
     fn activated(&self, file: &ClusterFile, is_witness: bool);
     /// Its socket that `status-group` may use.
     fn read_only_socket(&self) -> PathBuf;
+    /// Logging has begun.
+    fn log_began(&mut self, level: LevelControl);
+    /// The machine is about to get this input.
+    fn giving(&mut self, input: &Input<'_, Self::Machine>);
+    /// The machine has handled an input or a datagram.
+    fn decided(&mut self, machine: &Self::Machine, effects: &[Effect<Self::Machine>]);
+    /// For work that takes time in proportion to the addresses. Not called after every input.
+    fn poll(&mut self, cluster: &Cluster, now: Instant);
     /// The daemon exits.
     fn ended(&self);
 }
@@ -70,7 +78,7 @@ fn start(
     path: &Path,
     (file, sources): (ClusterFile, Sources),
     form: Form,
-    extension: impl Extension,
+    mut extension: impl Extension,
 ) -> Result<u8, StartupError> {
     let (loaded, config) = Loaded::check(path, file, sources).map_err(StartupError::config)?;
     let port = effective_port(loaded.file.port);
@@ -79,7 +87,7 @@ fn start(
         let what = "not permitted to add addresses to interfaces: run it as root, or with CAP_NET_ADMIN and CAP_NET_RAW";
         return Err(StartupError { status: Status::Denied, what: what.into() });
     }
-    let _level = log::begin(log::To::terminal(form), form, Level::Info);
+    extension.log_began(log::begin(log::To::terminal(form), form, Level::Info));
     realtime::claim_resources(true, true, "");
     // Before there is anything to guard, and before the runtime.
     let guard = Guard::spawn().map_err(system("cannot start the guard"))?;
@@ -176,11 +184,13 @@ async fn drive<E: Extension>(
     let mut metrics = NodeMetrics::new(active.metrics.clone(), clock);
     metrics.recorder = Some(recorder.counts.clone());
     let machine = extension.wrap(Cluster::new(startup));
+    let probes = Rc::new(Probes::new(facts.clone(), Path::new(STATE)));
+    probes.configure(&active.file);
     let host = ClusterHostOps {
         key: KeyGuard::new(active.key.clone(), RUN.into()),
         fencing: Fencing::new(kernel.net.clone(), clock, guard, owner),
         duplicates: DuplicateWatch::new(kernel.net.clone()),
-        probes: Rc::new(Probes::new(facts.clone())),
+        probes,
         connections: Connections::start(kernel.net.clone(), facts.clone())
             .map_err(system("cannot start a thread"))?,
         views: Views::new(metrics),

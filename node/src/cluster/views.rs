@@ -36,7 +36,7 @@ impl Views {
         self.metrics.publish(|now| {
             let lease_left = cluster.lease_end().map_or(Duration::ZERO, |end| end.since(now));
             let mut status = cluster.status(now);
-            status.warnings.extend(edits.warning());
+            edits.add_to(&mut status);
             snapshot(&status, lease_left)
         });
         if self.service.is_heard() {

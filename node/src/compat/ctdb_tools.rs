@@ -8,11 +8,16 @@ use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use standin_core::cluster::{Cluster, WithCtdbTools};
+use standin_core::machine::{Effect, Input};
+use standin_core::time::Instant;
+use standin_ctdb_tools::ToolEvent;
 
+use super::log_events::LogEvents;
 use crate::cluster::start::{self, Extension};
 use crate::cluster::{Address, ClusterFile, RUN};
+use crate::ctdb::log_level;
 use crate::os::daemon::remove_at_exit;
-use crate::os::log::Form;
+use crate::os::log::{self, Form, LevelControl};
 use crate::os::startup_error::StartupError;
 use crate::os::syscalls;
 use crate::os::worker::RUN_FILES;
@@ -30,10 +35,14 @@ const SCRIPT: &str = "50.standin.script";
 /// # Errors
 /// Why it does not start.
 pub fn begin(file: &Path, log: Form) -> Result<u8, StartupError> {
-    start::run(file, log, CtdbTools)
+    start::run(file, log, CtdbTools::default())
 }
 
-struct CtdbTools;
+#[derive(Default)]
+struct CtdbTools {
+    level: Option<LevelControl>,
+    events: LogEvents,
+}
 
 impl Extension for CtdbTools {
     type Machine = WithCtdbTools;
@@ -60,6 +69,27 @@ impl Extension for CtdbTools {
 
     fn read_only_socket(&self) -> PathBuf {
         in_run(STATUS_SOCKET)
+    }
+
+    fn log_began(&mut self, level: LevelControl) {
+        self.level = Some(level);
+    }
+
+    fn giving(&mut self, input: &Input<'_, WithCtdbTools>) {
+        self.events.of_input(input).iter().for_each(log::notice);
+    }
+
+    fn decided(&mut self, machine: &WithCtdbTools, effects: &[Effect<WithCtdbTools>]) {
+        for event in machine.tool_events() {
+            if let (ToolEvent::LogLevelSet(level), Some(control)) = (event, &mut self.level) {
+                control.set(log_level(*level));
+            }
+        }
+        self.events.of_decisions(machine, effects).iter().for_each(log::notice);
+    }
+
+    fn poll(&mut self, cluster: &Cluster, now: Instant) {
+        self.events.conflicts(cluster, now).iter().for_each(log::notice);
     }
 
     fn ended(&self) {

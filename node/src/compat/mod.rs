@@ -7,6 +7,8 @@ pub(crate) mod cluster_file;
 pub(crate) mod ctdb_tools;
 #[cfg(feature = "tokio")]
 pub(crate) mod host_ops;
+#[cfg(feature = "tokio")]
+mod log_events;
 
 // Only a handle: what it shares is behind locks and channels.
 #[cfg(feature = "tokio")]

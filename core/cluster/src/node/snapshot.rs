@@ -64,6 +64,7 @@ impl Node {
             key: self.host.key.clone(),
             log_lines_dropped: self.host.log_lines_dropped,
             timing: Some(self.timing_status()),
+            reload_expected: false,
         };
         status.warnings = self.warnings(&status, &views);
         status.warnings.extend(self.timing_warnings(&views));

@@ -72,12 +72,14 @@ pub(super) const PROBE: &[Spec] = &[
         }),
     Spec::new("any-namespace")
         .takes("true or false")
-        .default("false")
+        .unset("they count, with a warning, until the host itself has run such a process", "false")
         .says(&["With `process`: whether processes in other network namespaces, such as containers, count too."])
         .read(|value, parsed| {
             let Test::Process(name) = parsed.check().test.clone() else { return Err(needs("process")) };
             if value.yes_no()? {
                 parsed.check().test = Test::Other(Probe::ProcessAnywhere(name));
+            } else {
+                parsed.check_options().host_namespace_only = true;
             }
             Ok(())
         }),

@@ -3,13 +3,14 @@
 //! | module | job |
 //! |---|---|
 //! | `command`, `user` | commands, and who runs them |
-//! | `process` | processes by name |
+//! | `process`, `host_processes` | processes by name, and which of them the host itself has run |
 //! | `network`, `http`, `tls` | TCP, HTTP and HTTPS |
 //! | `file` | files |
 //! | `requirements` | what checks need of this host |
 
 mod command;
 mod file;
+mod host_processes;
 mod http;
 mod network;
 mod process;
@@ -19,6 +20,7 @@ mod tests;
 mod tls;
 mod user;
 
+use std::path::Path;
 use std::time::Duration;
 
 use standin_core::cluster::{CommandEnd, Fact, Probe};
@@ -30,6 +32,7 @@ pub(super) use self::http::Url;
 pub(super) use self::network::Server;
 use self::process::Processes;
 pub(crate) use self::requirements::check_requirements;
+use super::ClusterFile;
 
 /// The result of a built-in probe: it passes, or ends like this.
 type Verdict = Result<(), CommandEnd>;
@@ -42,8 +45,15 @@ pub(super) struct Probes {
 }
 
 impl Probes {
-    pub(super) fn new(facts: UnboundedSender<Fact>) -> Self {
-        Self { commands: CommandRunner::default(), processes: Processes::new(facts) }
+    /// Reads from the `state` directory. Blocks.
+    pub(super) fn new(facts: UnboundedSender<Fact>, state: &Path) -> Self {
+        Self { commands: CommandRunner::default(), processes: Processes::new(facts, state) }
+    }
+
+    /// Applies the options that are no part of a [`Probe`].
+    pub(super) fn configure(&self, file: &ClusterFile) {
+        let host_only = file.check_options.iter().filter(|(_, options)| options.host_namespace_only);
+        self.processes.set_host_only(host_only.map(|(name, _)| name.clone()).collect());
     }
 
     /// Runs a check. Returns how it ended, and the last line that it printed.

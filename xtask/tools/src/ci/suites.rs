@@ -16,6 +16,7 @@ const QUICK: &[&str] = &["cli", "ctdb_machine", "gossip", "machines", "program",
 const LIVE_UNITS: &[&str] = &[
     "a_browser_draws_the_page",
     "a_command_runs_as_its_user",
+    "a_container_counts_until_the_host_has_run_the_process",
     "a_stopped_process_and_one_in_another_namespace_do_not_count",
     "a_split_brain_fails_the_run",
     "net::packet_fence::tests::",
