@@ -154,13 +154,7 @@ fn tell(moves: &[moves::Move], told: &Told<'_>) {
     for ((from, to, why), moves) in ways {
         let all: Vec<_> = moves.iter().map(|one| one.address).collect();
         let longest = moves.iter().map(|one| one.unserved).max().unwrap_or_default();
-        let facts = json!({
-            "addresses": all,
-            "from": from.map(|from| from.0),
-            "to": to.map(|to| to.0),
-            "unserved": longest.as_micros(),
-            "why": why,
-        });
+        let facts = log_facts(&all, from, to, longest, &why);
         let out = match longest {
             time if from == to => format!("{} ms", time.as_micros().div_ceil(1_000)),
             time if time < HEARD_WITHIN => "less than 0.1 s".to_owned(),
@@ -178,6 +172,17 @@ fn tell(moves: &[moves::Move], told: &Told<'_>) {
             (_, None) => tracing::warn!(kind = "moved", %facts, "moved {all}: NOT SERVED any more: {why}"),
         }
     }
+}
+
+/// The facts of the event `moved`.
+pub(crate) fn log_facts(
+    addresses: &[IpAddr],
+    from: Option<Pnn>,
+    to: Option<Pnn>,
+    unserved: Duration,
+    why: &str,
+) -> serde_json::Value {
+    json!({ "addresses": addresses, "from": from, "to": to, "unserved": unserved.as_micros(), "why": why })
 }
 
 fn shorten_list(all: &[IpAddr]) -> String {

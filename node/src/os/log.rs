@@ -7,6 +7,8 @@ mod journal;
 mod json;
 mod queue;
 pub(crate) mod stderr;
+#[cfg(test)]
+mod surface;
 
 use std::env;
 use std::fs::{File, OpenOptions};

@@ -56,12 +56,7 @@ impl Mapping {
                     "{}: {error}; the recording will not outlive a crash of the daemon",
                     path.display()
                 );
-                super::log(
-                    level,
-                    "recorder-in-memory",
-                    &serde_json::json!({ "problem": error.to_string() }),
-                    &text,
-                );
+                super::LogEvent::InMemory { problem: error.to_string() }.log(level, &text);
                 allocate(crate::os::syscalls::memory_file(c"standin-recording")?, size)?
             }
         };

@@ -9,10 +9,12 @@
 //! | `shadow` | a thread that runs a second machine on the redacted inputs, and takes the snapshots of that one |
 //! | `triggers` | which decisions make an incident |
 //! | `saver` | a thread that writes incidents to disk, within limits |
+//! | `log_event` | its own log events |
 //! | `archive` | finding recordings in the ring and on disk |
 //! | `relay` | serving them to other nodes, and fetching theirs for `standin incident` |
 
 pub(crate) mod archive;
+pub(crate) mod log_event;
 mod mapping;
 pub(crate) mod relay;
 mod saver;
@@ -29,7 +31,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use ring::rand::{SecureRandom as _, SystemRandom};
-use serde_json::Value;
 use standin_core::cluster::{Cluster, Done, Redactor, Startup};
 use standin_core::leases::lists::digest;
 use standin_core::machine::{Datagram, Effect, Input, Level};
@@ -39,6 +40,7 @@ use standin_recording::player::Recordable;
 use standin_recording::record::{Header, Record};
 
 use self::archive::{Archive, RING};
+use self::log_event::LogEvent;
 use self::mapping::Mapping;
 use self::saver::Saver;
 pub(crate) use self::saver::{AFTER, BEFORE};
@@ -46,7 +48,6 @@ use self::shadow::Shadow;
 use self::triggers::Triggers;
 use super::restart::recorder_change;
 use super::{RUN, STATE};
-use crate::os::log::{About, event};
 use crate::os::worker::RUN_FILES;
 use crate::runtime::clock::Clock;
 use crate::runtime::metrics::recorder::RecorderCounts;
@@ -214,7 +215,7 @@ impl Recorder {
         }
         self.running.iter().for_each(|running| running.saver.set_disk_size(options.disk_size));
         if let Some(change) = recorder_change(self.ring_size(), options) {
-            log(Level::Warn, "restart-needed", &serde_json::json!({ "change": change }), &change);
+            LogEvent::RestartNeeded { change: change.clone() }.log(Level::Warn, &change);
         }
     }
 
@@ -263,15 +264,6 @@ fn installation() -> u64 {
 }
 
 fn stopped(why: &dyn std::fmt::Display) {
-    let facts = serde_json::json!({ "problem": why.to_string() });
-    log(
-        Level::Warn,
-        "recorder-stopped",
-        &facts,
-        &format!("{why}; nothing is recorded, addresses are not affected"),
-    );
-}
-
-fn log(level: Level, kind: &str, facts: &Value, text: &str) {
-    event(level, kind, facts, About::default(), &format!("{kind} {text}"));
+    LogEvent::Stopped { problem: why.to_string() }
+        .log(Level::Warn, &format!("{why}; nothing is recorded, addresses are not affected"));
 }

@@ -12,7 +12,6 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::{thread, time};
 
-use serde_json::json;
 use standin_core::machine::Level;
 use standin_core::time::{Duration, Instant};
 use standin_recording::file::parts;
@@ -20,6 +19,7 @@ use standin_recording::ring::Content;
 use standin_recording::utc;
 
 use super::archive::{Archive, CRASHED_RING, StoredFile};
+use super::log_event::LogEvent;
 use super::mapping::has_room;
 use crate::runtime::metrics::recorder::RecorderCounts;
 
@@ -252,12 +252,8 @@ impl Store {
             Ok(Some(path)) => {
                 self.counts.saved.fetch_add(1, Ordering::Relaxed);
                 let file = path.display().to_string();
-                super::log(
-                    Level::Info,
-                    "incident-saved",
-                    &json!({ "file": file }),
-                    &format!("{file}; see `standin incident list`"),
-                );
+                LogEvent::Saved { file: file.clone() }
+                    .log(Level::Info, &format!("{file}; see `standin incident list`"));
             }
             Err(error) => {
                 self.counts.failed.fetch_add(1, Ordering::Relaxed);
@@ -266,12 +262,7 @@ impl Store {
                         "{}: {error}; until it is overwritten, the incident can be collected from the ring",
                         self.archive.directory.display()
                     );
-                    super::log(
-                        Level::Warn,
-                        "incident-not-saved",
-                        &json!({ "problem": error.to_string() }),
-                        &text,
-                    );
+                    LogEvent::NotSaved { problem: error.to_string() }.log(Level::Warn, &text);
                 }
             }
         }
