@@ -2,12 +2,13 @@
 
 use std::fs;
 use std::ops::{Deref, DerefMut};
-use std::process::{Child, Command};
+use std::process::{Child, Command, Stdio};
 
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use standin_testbed::CommandOutput;
 
 /// A process that is killed when this is dropped.
 #[derive(Debug)]
@@ -50,6 +51,13 @@ impl Drop for Process {
     fn drop(&mut self) {
         self.end();
     }
+}
+
+/// Runs the daemon with arguments that make it exit.
+pub(crate) fn run_standind(arguments: &[&str]) -> CommandOutput {
+    let program = ["60", env!("CARGO_BIN_EXE_standind")];
+    let mut command = Command::new("timeout");
+    command.args(program).args(arguments).stdin(Stdio::null()).output().expect("it runs").into()
 }
 
 /// A process's memory: `VmRSS` is resident, `VmHWM` the most that ever was, `VmLck` is never swapped out.

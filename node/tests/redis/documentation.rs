@@ -1,5 +1,5 @@
 //! The manual as a reader follows it: `docs/redis/witness.md` with every command as written and every line it
-//! promises; every log event explained.
+//! promises.
 
 use std::fs::{self, File};
 use std::path::Path;
@@ -7,15 +7,12 @@ use std::process::{Command, Stdio};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use standin_core::machine::Noticed;
-use standin_core::{ctdb, gossip};
 use standin_testbed::comes_true;
 
 use super::cluster::{Cluster, LONG};
 
 const MANUAL: &str = include_str!("../../../docs/redis/witness.md");
 const INSTALL: &str = include_str!("../../../docs/guides/install.md");
-const LOG_EVENTS: &str = include_str!("../../../docs/reference/log-events.md");
 
 /// Commands, and what they are said to print.
 struct Step<'a> {
@@ -109,18 +106,4 @@ fn the_manual_links_to_the_page_that_builds_the_package() {
         steps(INSTALL)[0].commands.contains("cargo xtask package")
             && MANUAL.contains("(../guides/install.md)")
     );
-}
-
-#[test]
-fn every_log_event_is_explained() {
-    let (of_ctdb, of_redis) =
-        LOG_EVENTS.split_once("## Redis Cluster: warnings and errors").expect("a part for each protocol");
-    for (part, kinds) in [(of_ctdb, ctdb::notice::Notice::KINDS), (of_redis, gossip::Notice::KINDS)] {
-        for kind in kinds {
-            assert!(
-                part.contains(&format!("`{kind}`")),
-                "docs/reference/log-events.md does not explain `{kind}`"
-            );
-        }
-    }
 }

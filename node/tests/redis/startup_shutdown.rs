@@ -10,40 +10,7 @@ use nix::sys::signal::Signal;
 use standin_testbed::CommandOutput;
 
 use super::cluster::Cluster;
-use super::common::folder::Folder;
-use super::common::process::Process;
-
-fn standind(arguments: &[&str]) -> CommandOutput {
-    let program = ["60", env!("CARGO_BIN_EXE_standind")];
-    let mut command = Command::new("timeout");
-    command.args(program).args(arguments).stdin(Stdio::null()).output().expect("it runs").into()
-}
-
-#[test]
-fn the_template_is_printed_and_taken() {
-    let said = standind(&["--gossip-template"]);
-    assert_eq!((said.status, said.err.as_str()), (0, ""));
-    assert!(said.out.contains("\n#node-timeout = \"15s\"\n"), "{}", said.out);
-    assert_eq!(standind(&["--gossip-template", "--strict"]).status, 64);
-    assert_eq!(standind(&["--gossip", "x.toml", "--base", "/x"]).status, 64);
-}
-
-#[test]
-fn a_wrong_file_is_told_and_nothing_begins() {
-    let folder = Folder::new("wrong");
-    let file = folder.write("w.toml", "prot = 6379\nnode-timeout = 15000\n");
-    let said = standind(&["--gossip", &file.display().to_string()]);
-    assert_eq!(said.status, 78, "{said:?}");
-    let at = file.display();
-    for line in [
-        &format!("standind: {at}:1:1: `prot` is not an option"),
-        "standind:     = did you mean `port`?",
-        &format!("standind: {at}:2:16: `15000` has no unit"),
-    ] {
-        assert!(said.err.contains(line), "{line}\n{}", said.err);
-    }
-    assert!(!folder.file("nodes.conf").exists());
-}
+use super::common::process::{Process, run_standind};
 
 #[test]
 fn a_state_file_has_one_daemon_and_a_wrong_one_none() {
@@ -53,7 +20,7 @@ fn a_state_file_has_one_daemon_and_a_wrong_one_none() {
     let toml = dir.join("standin.toml").display().to_string();
     let id = cluster.id(at);
     cluster.tell(at, "CLUSTER SAVECONFIG");
-    let said = standind(&["--gossip", &toml]);
+    let said = run_standind(&["--gossip", &toml]);
     assert_eq!(said.status, 78, "{said:?}");
     let pid = cluster.pid(at).expect("it runs");
     assert!(said.err.contains(&format!("process {pid} holds the state file")), "{}", said.err);
@@ -70,7 +37,7 @@ fn a_state_file_has_one_daemon_and_a_wrong_one_none() {
     let real = cluster.redis();
     let other = dir.join("other.toml");
     fs::write(&other, format!("dir = \"{}\"\n", cluster.dir(real).display())).expect("a file");
-    let said = standind(&["--gossip", &other.display().to_string()]);
+    let said = run_standind(&["--gossip", &other.display().to_string()]);
     assert!(said.status == 78 && said.err.contains("holds the state file"), "{said:?}");
 
     // Once it has ended, another process may take its file: the same node.

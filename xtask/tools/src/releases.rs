@@ -7,7 +7,7 @@ use std::{env, fs};
 use crate::build;
 use crate::failure::Failure;
 
-/// The commits of the releases that `node/tests/cluster_file/upgrade` runs.
+/// The commits of the releases that `node/tests/cluster/upgrade` runs.
 const RELEASES: [&str; 2] = ["908dc854", "46ad6a15"];
 /// The absolute path of a directory to use instead of `target/releases`, with `COMMIT/standind` and `COMMIT/standin`.
 const BUILDS: &str = "STANDIN_RELEASES";

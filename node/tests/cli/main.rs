@@ -1,0 +1,14 @@
+//! `standin` and `standind` without a cluster. These tests need neither root nor servers, and have no deadlines.
+
+mod commands;
+#[path = "../common/mod.rs"]
+mod common;
+mod documentation;
+#[path = "../../../tests/frozen/surface/mod.rs"]
+mod frozen;
+mod import;
+mod surface;
+mod witness;
+
+const STANDIN: &str = env!("CARGO_BIN_EXE_standin");
+const STANDIND: &str = env!("CARGO_BIN_EXE_standind");

@@ -1,0 +1,5 @@
+//! `standin import`, compared with real keepalived and run by real daemons.
+
+mod differential;
+mod live;
+mod mistakes;

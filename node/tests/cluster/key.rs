@@ -1,0 +1,316 @@
+//! A cluster by `standin.toml` gets a key while it serves, and another one; then what is forged, recorded or sent with a
+//! wrong key changes nothing.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{Read as _, Write as _};
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::path::Path;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+use socket2::{Domain, Protocol, Socket, Type};
+use standin_core::ctdb::types::{Generation, Pnn, RequestId};
+use standin_core::ctdb::wire::{Asked, Header, PublicIp, RequestData, WireAddr, encode_request};
+use standin_testbed::{Client, Observer, Options, Testbed, assert_in_time, test_has, usable};
+
+use crate::common::bed::{log, out_less_than, served_by_any, standind, unique, wait};
+
+const NODES: usize = 3;
+const LIMIT: Duration = Duration::from_secs(60);
+const PORT: u16 = 4379;
+/// The folder of a node's files, as the node sees it.
+const FILES: &str = "/etc/ctdb";
+
+/// The cluster, with a client and an observer.
+struct Cluster {
+    // First: it must stop before the hosts are torn down one by one.
+    observer: Observer,
+    client: Client,
+    bed: Testbed,
+}
+
+fn private(node: usize) -> Ipv4Addr {
+    Ipv4Addr::new(10, 77, 0, node as u8 + 1)
+}
+
+impl Cluster {
+    fn up() -> Self {
+        let mut bed = Testbed::up(&unique("key"), &Options::new(NODES, &standind())).unwrap();
+        bed.set_arguments(&["--config", &format!("{FILES}/standin.toml")]).unwrap();
+        let (client, observer) = (Client::start(&bed).unwrap(), Observer::start(&bed).unwrap());
+        let cluster = Self { bed, client, observer };
+        (0..NODES).for_each(|node| cluster.configure(node, ""));
+        cluster.bed.start_all().unwrap();
+        served_by_any(&cluster.client, &[0, 1, 2], LIMIT);
+        cluster
+    }
+
+    /// Writes a node's file, with these lines about the key.
+    fn configure(&self, node: usize, key: &str) {
+        let text = self.bed.cluster_file(&format!("status-group = 'games'\n{key}"));
+        fs::write(self.bed.folder(node).join("etc/standin.toml"), text).unwrap();
+    }
+
+    /// The status and what is said by a script that finds `standin`.
+    fn shell(&self, node: usize, script: &str) -> (i32, String) {
+        let folder = Path::new(env!("CARGO_BIN_EXE_standin")).parent().expect("it is in a folder").display();
+        let script = format!("exec 2>&1; PATH={folder}:$PATH; {script}");
+        let said = self.bed.shell(node, &script).unwrap();
+        (said.status, said.out)
+    }
+
+    fn status(&self, node: usize) -> Value {
+        let (_, said) = self.shell(node, "standin status --json");
+        serde_json::from_str(&said).unwrap_or_else(|error| panic!("{error}: {said}"))
+    }
+
+    fn wait_for_status(&self, node: usize, what: &str, is: impl Fn(&Value) -> bool) {
+        let instead = || format!("{what}: {}", self.shell(node, "standin status").1);
+        wait(LIMIT, || is(&self.status(node)), instead);
+    }
+
+    fn copy_key(&self, from: usize, to: usize) {
+        let key = |node: usize| self.bed.folder(node).join("etc/key");
+        // With its mode.
+        fs::copy(key(from), key(to)).unwrap();
+    }
+
+    /// Runs a script that has to succeed.
+    #[track_caller]
+    fn run(&self, node: usize, script: &str) {
+        let (status, said) = self.shell(node, script);
+        assert_eq!(status, 0, "{script}: {said}");
+    }
+
+    fn reload(&self, node: usize) {
+        self.run(node, "standin reload");
+    }
+
+    /// What `standin status` says on node 0 has these words.
+    #[track_caller]
+    fn tells(&self, words: &str) {
+        let said = self.shell(0, "standin status").1;
+        assert_in_time!(said.contains(words), "{said}");
+    }
+
+    /// Nothing has moved since, and no address was out for long.
+    fn nothing_happened(&self, since: Instant, what: &str) {
+        assert_eq!(self.observer.ever_twice(), [], "{what}: two hosts answered for one address");
+        println!("{what}: worst outage {:?}", out_less_than(&self.client, since, Duration::from_secs(1)));
+        // A host that stalls loses its lease, and with it its addresses.
+        assert_in_time!(self.moves(since) == 0, "{what}: an address has moved");
+    }
+
+    fn moves(&self, since: Instant) -> usize {
+        self.bed.addresses().iter().map(|address| self.client.moves(*address, since)).sum()
+    }
+
+    /// IP packets that come to a node while something happens.
+    fn record(&self, node: usize, meanwhile: impl FnOnce()) -> Vec<Vec<u8>> {
+        const IP: i32 = 0x0800;
+        let socket = self.bed.inside(node, || {
+            Socket::new(Domain::PACKET, Type::DGRAM, Some(Protocol::from(i32::from((IP as u16).to_be()))))
+        });
+        let mut socket = socket.unwrap().unwrap();
+        let _ = socket.set_recv_buffer_size(4 << 20);
+        meanwhile();
+        socket.set_nonblocking(true).unwrap();
+        let (mut packets, mut buffer) = (Vec::new(), vec![0; 65_536]);
+        while let Ok(length) = socket.read(&mut buffer) {
+            packets.push(buffer[..length].to_vec());
+        }
+        // To the port of nodes.
+        packets.retain(|packet| packet.len() > 28 && packet[22..24] == PORT.to_be_bytes());
+        packets
+    }
+
+    /// Sends whole IP packets from another host, whatever source they name.
+    fn play(&self, from: usize, packets: &[Vec<u8>]) {
+        let sent = self.bed.inside(from, || {
+            let socket = Socket::new(Domain::IPV4, Type::RAW, Some(Protocol::from(255))).unwrap();
+            for packet in packets {
+                let to = Ipv4Addr::new(packet[16], packet[17], packet[18], packet[19]);
+                let _ = socket.send_to(packet, &SocketAddr::new(to.into(), 0).into());
+            }
+        });
+        sent.unwrap();
+    }
+
+    /// Says this on a connection from one node's address to another; how much is answered before it ends.
+    fn say(&self, from: usize, to: usize, bytes: &[u8]) -> usize {
+        let said = self.bed.inside(from, || {
+            let mut stream = TcpStream::connect((private(to), PORT)).unwrap();
+            stream.set_read_timeout(Some(Duration::from_secs(1))).unwrap();
+            let _ = stream.write_all(bytes);
+            let mut answer = Vec::new();
+            let _ = stream.read_to_end(&mut answer);
+            answer.len()
+        });
+        said.unwrap()
+    }
+}
+
+/// Orders of node 2, as CTDB's protocol has them.
+fn order(to: usize, data: &RequestData) -> Vec<u8> {
+    let header = Header {
+        generation: Generation(1),
+        destination: Pnn(to as u32),
+        source: Pnn(2),
+        reqid: RequestId(7),
+    };
+    let mut bytes = Vec::new();
+    encode_request(&header, Asked::default(), data, &mut bytes);
+    bytes
+}
+
+/// What was sent on the connections of recorded packets, one each.
+fn streams(packets: &[Vec<u8>]) -> Vec<Vec<u8>> {
+    // By the sender's address and port.
+    let mut streams: BTreeMap<Vec<u8>, Vec<u8>> = BTreeMap::new();
+    for packet in packets.iter().filter(|packet| packet[9] == 6) {
+        let from = [&packet[12..16], &packet[20..22]].concat();
+        let data = 20 + usize::from(packet[32] >> 4) * 4;
+        let length = usize::from(u16::from_be_bytes([packet[2], packet[3]]));
+        streams.entry(from).or_default().extend(&packet[data..length]);
+    }
+    streams.into_values().filter(|bytes| !bytes.is_empty()).collect()
+}
+
+#[test]
+fn only_nodes_with_the_key_have_a_say() {
+    if !test_has(usable()) {
+        return;
+    }
+    let cluster = Cluster::up();
+    let Cluster { bed, .. } = &cluster;
+    let shutdown = |to: usize| order(to, &RequestData::Shutdown);
+    cluster.tells("Key: none, so anyone who can spoof a node's IP address can control the cluster");
+
+    // Without a key, forged packets count: those below are what they are meant to be.
+    let plain = cluster.record(1, || sleep(Duration::from_millis(500)));
+    assert!(plain.iter().any(|packet| packet[9] == 17), "nodes talk by UDP");
+    bed.stop(2).unwrap();
+    cluster.say(2, 1, &shutdown(1));
+    wait(LIMIT, || !bed.runs(1).unwrap(), || "a forged order stops a node that has no key".into());
+    [1, 2].iter().for_each(|&node| bed.start(node).unwrap());
+    cluster.wait_for_status(0, "all is well", |status| status["well"] == true);
+    // Until a start is over addresses are spread evenly.
+    sleep(Duration::from_secs(6));
+
+    // From no key to one, and to the next.
+    let key = format!("key-file = '{FILES}/key'");
+    let begin = Instant::now();
+    cluster.run(0, &format!("standin key {FILES}/key"));
+    for node in 0..NODES {
+        if node > 0 {
+            let lacking = &cluster.status(0)["key"]["nodes_lacking_it"];
+            assert_in_time!(lacking.as_array().unwrap().contains(&node.into()), "{lacking}");
+            cluster.copy_key(0, node);
+        }
+        cluster.configure(node, &format!("{key}\naccept-without-key = true"));
+        cluster.reload(node);
+        sleep(Duration::from_secs(1));
+    }
+    cluster.tells("Key: all nodes have it. Remove `accept-without-key`");
+    for node in 0..NODES {
+        cluster.configure(node, &key);
+        cluster.reload(node);
+    }
+    sleep(Duration::from_secs(6));
+    cluster.nothing_happened(begin, "a first key");
+    let begin = Instant::now();
+    cluster.run(0, &format!("standin key --next {FILES}/key"));
+    cluster.reload(0);
+    sleep(Duration::from_secs(1));
+    cluster.tells("Key: still missing on node 1 (10.77.0.2), 2 (10.77.0.3).");
+    for node in [1, 2] {
+        cluster.copy_key(0, node);
+        cluster.reload(node);
+    }
+    for node in 0..NODES {
+        cluster.run(node, &format!("sed -i 2d {FILES}/key"));
+        cluster.reload(node);
+    }
+    sleep(Duration::from_secs(6));
+    cluster.nothing_happened(begin, "another key");
+    cluster.wait_for_status(0, "all is well", |status| status["well"] == true);
+
+    // A user that only asks needs no root; what changes something is for root alone.
+    let install = "install -m 755 $(command -v standin) /run/standin-for-all";
+    cluster.run(0, install);
+    let as_games = |what: &str| {
+        cluster
+            .shell(0, &format!("setpriv --reuid=65534 --regid=60 --clear-groups /run/standin-for-all {what}"))
+    };
+    let (as_user, as_root) = (as_games("status"), cluster.shell(0, "standin status"));
+    assert_in_time!(as_user == as_root, "the status has changed: {as_user:?}, then {as_root:?}");
+    let (status, said) = as_games("drain 1");
+    assert!(status != 0 && said.contains("permission denied"), "{said}");
+    let (status, said) =
+        cluster.shell(0, "setpriv --reuid=65534 --regid=65534 --clear-groups /run/standin-for-all status");
+    assert!(status == 69 && said.contains("permission denied"), "{said}");
+
+    // A node with another key is out and named, and the others serve on.
+    let recorded = cluster.record(1, || {
+        bed.stop(2).unwrap();
+        bed.start(2).unwrap();
+        sleep(Duration::from_secs(3));
+    });
+    cluster.wait_for_status(0, "all is well", |status| status["well"] == true);
+    cluster.run(2, &format!("cp -p {FILES}/key {FILES}/right; standin key --replace {FILES}/key"));
+    cluster.reload(2);
+    served_by_any(&cluster.client, &[0, 1], LIMIT);
+    cluster.wait_for_status(0, "the wrong key is named", |status| {
+        let problems = status["nodes"][2]["problems"].to_string();
+        problems.contains("has a different key from this node") && problems.contains("standin reload")
+    });
+    let (status, said) = cluster
+        .shell(2, &format!("chmod 644 {FILES}/key; standin reload; standin check {FILES}/standin.toml"));
+    assert!(status == 78 && said.matches("mode 644, expected 600").count() == 2, "{said}");
+
+    // From the address of a node whose daemon does not run.
+    bed.stop(2).unwrap();
+    let lost = |node: usize| log(bed, node).matches("lease-lost").count();
+    let (begin, leases) = (Instant::now(), [0, 1].map(lost));
+    let address = WireAddr(SocketAddr::new(bed.addresses()[0].into(), 0));
+    for to in [0, 1] {
+        cluster.say(2, to, &shutdown(to));
+        cluster.say(2, to, &order(to, &RequestData::ReleaseIp(PublicIp { pnn: Pnn(2), address })));
+    }
+    let streams = streams(&recorded);
+    assert_in_time!(
+        streams.iter().any(|bytes| bytes.starts_with(&[0xff, 0xff, 0xff, b'K'])),
+        "{} streams",
+        streams.len()
+    );
+    streams.iter().for_each(|bytes| _ = cluster.say(2, 1, bytes));
+    for packets in [&plain, &recorded] {
+        (0..3).for_each(|_| cluster.play(2, packets));
+    }
+    assert!([0, 1].iter().all(|&node| bed.runs(node).unwrap()), "a daemon was stopped");
+    assert_eq!(cluster.status(0)["nodes"][2]["up"], false);
+
+    // Many of them cost no lease.
+    let sealed = recorded.iter().rfind(|packet| packet[9] == 17 && packet.len() > 100).expect("a heartbeat");
+    let mut forged = vec![sealed.clone(); 100];
+    forged.iter_mut().for_each(|packet| *packet.last_mut().unwrap() ^= 1);
+    let (flood, before) = (Instant::now(), bed.usage(1).unwrap().processor);
+    let mut count = 0;
+    while flood.elapsed() < Duration::from_secs(3) {
+        cluster.play(2, &forged);
+        count += forged.len();
+        sleep(Duration::from_millis(5));
+    }
+    let (took, lasted) = (bed.usage(1).unwrap().processor - before, flood.elapsed());
+    println!("{count} forged datagrams in {lasted:?} took {took:?} of a processor");
+    let kept_leases = [0, 1].map(lost) == leases;
+    assert!(!kept_leases || cluster.moves(begin) == 0, "forged or recorded packets moved an address");
+    cluster.nothing_happened(begin, "forged and recorded packets");
+    assert_in_time!(kept_leases, "a lease was lost");
+
+    cluster.run(2, &format!("mv {FILES}/right {FILES}/key"));
+    bed.start(2).unwrap();
+    cluster.wait_for_status(0, "all is well", |status| status["well"] == true);
+}
