@@ -9,7 +9,9 @@ use standin_testbed::test_network::wait_until_safe;
 use standin_testbed::{Network, Testbed, assert_in_time};
 
 use crate::common::bed::{log, wait};
-use crate::{ALL, LIMIT, NODES, STANDIN, hosts, nodes_line, prefer, shell, write};
+use crate::{
+    ALL, LIMIT, LONG_LEASES, NODES, STANDIN, hosts, nodes_line, prefer, shell, wait_until_healthy, write,
+};
 
 /// `/run/fault` has shell code that runs first on that host.
 const PROVIDER: &str = r#"[ ! -e /run/fault ] || . /run/fault
@@ -27,13 +29,13 @@ fn cloud(name: &str, count: usize, more: &str) -> Option<Testbed> {
     // Like a cloud's router, the last host answers ARP for the first address.
     shell(&bed, NODES, &format!("ip address add {ADDRESS}/32 dev eth1"));
     fs::write(bed.root(0).unwrap().join("run/shared/provider"), PROVIDER).unwrap();
-    let mut file = nodes_line(&ALL) + "metrics = '127.0.0.1:4380'\n";
+    let mut file = nodes_line(&ALL) + "metrics = '127.0.0.1:4380'\n" + more;
     for number in 1..=count {
         file +=
             &format!("[[address]]\naddress = '198.51.100.{number}/32'\ninterface = 'eth1'\n{}", prefer(0));
         file += "claim = 'sh /run/shared/provider'\n";
     }
-    write(&bed, &(file + more));
+    write(&bed, &file);
     Some(bed)
 }
 
@@ -96,7 +98,9 @@ fn a_running_take_does_not_outlive_its_lease() {
 
 #[test]
 fn status_why_and_metrics_show_how_a_claim_fails() {
-    let Some(bed) = cloud("claim-status", 1, "[claims]\ntimeout = '3s'\n") else { return };
+    let Some(bed) = cloud("claim-status", 1, &format!("{LONG_LEASES}[claims]\ntimeout = '3s'\n")) else {
+        return;
+    };
     fault(
         &bed,
         &ALL,
@@ -117,6 +121,8 @@ fn status_why_and_metrics_show_how_a_claim_fails() {
     prints(&bed, 2, "standin addresses; echo exit $?", "claim verified\nexit 0");
     assert!(ALL.iter().any(|&node| log(&bed, node).contains(&refusal)));
 
+    wait_until_healthy(&bed, &ALL);
+
     // A drain waits until the next holder is verified.
     let owner = || shell(&bed, 0, &format!("cat /run/shared/{ADDRESS}"));
     let holder = || ALL.into_iter().find(|node| owner().ends_with(&format!(".{}\n", node + 1))).unwrap();
@@ -124,7 +130,7 @@ fn status_why_and_metrics_show_how_a_claim_fails() {
     let drained = bed.shell(2, &format!("{STANDIN} drain {old} --force")).unwrap().out;
     assert_in_time!(drained.contains(&format!("{ADDRESS} is served by node")), "{drained}");
     let new = holder();
-    assert_in_time!(old != new, "the provider still points to the drained node");
+    assert_ne!(old, new, "the provider still points to the drained node");
 
     // A verification that hangs is killed, and moves nothing.
     fault(&bed, &[new], "echo waiting for the API; sleep 600");
@@ -133,29 +139,36 @@ fn status_why_and_metrics_show_how_a_claim_fails() {
         "curl -s --noproxy '*' 127.0.0.1:4380/metrics | grep -c 'action=.verify.,result=.unknown.. [1-9]'";
     prints(&bed, new, unknown, "1");
     prints(&bed, old, "standin addresses; echo exit $?", "exit 0");
-    assert_in_time!(holder() == new, "the address has moved");
+    assert_eq!(holder(), new, "the address has moved");
     assert!(!shell(&bed, new, &format!("{STANDIN} status || true")).contains("another device"));
 }
 
 #[test]
 fn a_failover_of_a_hundred_claimed_addresses_runs_few_calls_at_once() {
-    let Some(mut bed) = cloud("claim-many", 100, "[claims]\nat-once = 4\n") else { return };
-    // Each take notes how many calls are running.
+    let Some(mut bed) = cloud("claim-many", 100, &format!("{LONG_LEASES}[claims]\nat-once = 4\n")) else {
+        return;
+    };
+    // Each call locks the first free slot until it exits, so the highest slot tells how many have run at once.
     fault(
         &bed,
         &[1, 2],
-        "[ $1 != take ] || { pgrep -cx -P $(cat /run/standin/standind.pid) -r R,S,D standin-claim >>/run/calls; sleep 0.1; }",
+        "for slot in 1 2 3 4 5; do exec 9>/run/slot$slot; flock -n 9 && break; done
+        echo $slot >>/run/calls; [ $1 != take ] || sleep 0.1",
     );
     ALL.iter().for_each(|&node| bed.start(node).unwrap());
     prints(&bed, 0, "standin status; echo exit $?", "exit 0");
     let left = |bed: &Testbed| shell(bed, 1, "cat /run/shared/198.* | grep -cx 10.77.0.1 || true");
+    wait_until_healthy(&bed, &ALL);
+    // Calls that were cancelled during the start-up do not count.
+    for node in [1, 2] {
+        shell(&bed, node, "rm -f /run/calls");
+    }
     bed.power_off(0).unwrap();
     wait(LIMIT, || left(&bed) == "0\n", || left(&bed));
     prints(&bed, 1, "standin addresses; echo exit $?", "exit 0");
     let counts = [1, 2].map(|node| shell(&bed, node, "touch /run/calls; cat /run/calls")).concat();
     let most = counts.lines().map(|count| count.parse::<u32>().unwrap()).max().unwrap();
-    // After a lost lease, a call that is being killed may still be counted.
-    assert_in_time!((2..=4).contains(&most), "{most} calls at once");
+    assert!((2..=4).contains(&most), "{most} calls at once");
 }
 
 #[test]

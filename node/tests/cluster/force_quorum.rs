@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use standin_testbed::{Client, Network, Observer, Testbed, assert_in_time};
+use standin_testbed::{Client, Network, Observer, Testbed};
 
-use super::common::bed::{log, wait};
+use super::common::bed::{log, shows, wait};
 use super::{ALL, LIMIT, NODES, STANDIN, hosts, nodes_line, section, served_by, shell, write};
 
 /// Runs `standin` on node 0 without a terminal: what it prints, and its exit status.
@@ -19,9 +19,12 @@ fn wait_for_status(bed: &Testbed, words: &str) {
 }
 
 fn is_refused(bed: &Testbed, arguments: &str, words: &str) {
-    let (said, status) = standin(bed, arguments);
-    assert_eq!(status, 1, "{said}");
-    assert_in_time!(said.contains(words), "{said}");
+    let refusal = || {
+        let (said, status) = standin(bed, arguments);
+        assert_eq!(status, 1, "{said}");
+        said
+    };
+    shows(refusal, words);
 }
 
 #[test]
@@ -47,10 +50,10 @@ fn the_last_host_serves_once_no_other_answers_and_the_lost_ones_rejoin() {
     is_refused(&bed, "force-quorum", "Risk of split brain");
     let (said, status) = standin(&bed, "force-quorum --yes --json");
     let result: Value = serde_json::from_str(&said).unwrap();
-    assert_in_time!(status == 0 && result["voters"] == json!([0]) && result["stored"] == true, "{said}");
+    assert!(status == 0 && result["voters"] == json!([0]) && result["stored"] == true, "{said}");
     served_by(&client, &[0]);
     wait_for_status(&bed, "(split brain)");
-    assert_in_time!(log(&bed, 0).contains("quorum-forced"));
+    shows(|| log(&bed, 0), "quorum-forced");
 
     bed.stop(0).unwrap();
     bed.start(0).unwrap();

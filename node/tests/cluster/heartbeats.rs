@@ -9,13 +9,10 @@ use serde_json::{Value, json};
 use standin_testbed::test_network::http_get;
 use standin_testbed::{Client, Network, Observer, Testbed, assert_in_time};
 
-use super::common::bed::{log, wait};
-use super::{LIMIT, STANDIN, hosts, nodes_line, prefer, section, shell, write};
-
-fn status(bed: &Testbed, node: usize) -> Value {
-    let said = bed.shell(node, &format!("{STANDIN} status --json")).unwrap();
-    serde_json::from_str(&said.out).unwrap_or_default()
-}
+use super::common::bed::{assert_unless_stalled, log, shows, status, wait};
+use super::{
+    LIMIT, LONG_LEASES, STANDIN, hosts, nodes_line, prefer, section, shell, wait_until_healthy, write,
+};
 
 #[track_caller]
 fn status_shows(bed: &Testbed, node: usize, test: impl Fn(&Value) -> bool) {
@@ -70,7 +67,7 @@ fn heartbeats_overtake_a_full_queue() {
     };
     bed.inside(0, flood).unwrap();
     sleep(Duration::from_millis(1_500));
-    assert_in_time!(lost_leases(&bed) == before, "{}", log(&bed, 0));
+    assert_unless_stalled(&bed, lost_leases(&bed) == before, &log(&bed, 0));
 }
 
 #[test]
@@ -78,10 +75,14 @@ fn a_pair_with_two_paths_survives_the_loss_of_its_private_link() {
     let Some(bed) = hosts("beats-paths", 2) else { return };
     let address = bed.addresses()[0];
     let key = bed.make_key().unwrap();
-    let rest = format!("{key}\nmetrics = \"127.0.0.1:4380\"\n{}{}", section(&address), prefer(0));
+    let rest =
+        format!("{LONG_LEASES}{key}\nmetrics = \"127.0.0.1:4380\"\n{}{}", section(&address), prefer(0));
     write(&bed, &(nodes_line(&[0, 1]) + &rest));
     bed.start_all().unwrap();
     status_shows(&bed, 1, |status| status["well"] == true && status["addresses"][0]["node"] == 0);
+    wait_until_healthy(&bed, &[0]);
+    let releases = || log(&bed, 0).matches("releasing").count();
+    let before = releases();
     let observer = Observer::start(&bed).unwrap();
     let paths_are = |first: bool| {
         let path = |network: &str, up| json!({ "local": format!("{network}.2"), "remote": format!("{network}.1"), "up": up });
@@ -97,9 +98,11 @@ fn a_pair_with_two_paths_survives_the_loss_of_its_private_link() {
     paths_are(true);
 
     bed.cable(1, Network::Private, false).unwrap();
+    // Longer than a lease.
+    sleep(Duration::from_secs(4));
     paths_are(false);
-    let text = shell(&bed, 0, &format!("{STANDIN} status || true"));
-    assert_in_time!(text.contains("the heartbeat path between 10.77.0.1 and 10.77.0.2 is down"), "{text}");
+    let text = || shell(&bed, 0, &format!("{STANDIN} status || true"));
+    shows(text, "the heartbeat path between 10.77.0.1 and 10.77.0.2 is down");
     wait(LIMIT, || log(&bed, 0).contains("path-down"), || log(&bed, 0));
     let page = || bed.inside(1, || http_get("127.0.0.1:4380", "/metrics")).unwrap();
     wait(LIMIT, || page().contains("standin_path_up{node=\"10.77.0.1\",remote=\"10.77.0.1\"} 0"), page);
@@ -117,7 +120,7 @@ fn a_pair_with_two_paths_survives_the_loss_of_its_private_link() {
     bed.cable(1, Network::Private, true).unwrap();
     paths_are(true);
     assert_eq!(observer.ever_twice(), [], "two hosts answered for one address");
-    assert_in_time!(!log(&bed, 0).contains("releasing"), "{}", log(&bed, 0));
+    assert_eq!(releases(), before, "{}", log(&bed, 0));
 }
 
 #[test]
@@ -147,10 +150,11 @@ fn a_split_pair_leaves_clients_with_the_host_that_served_them() {
     let settled = Instant::now();
     sleep(Duration::from_secs(4));
     let turns: usize = addresses.iter().map(|address| client.moves(*address, settled)).sum();
+    // A holder that answers its rival's announcement late lets the cache turn for that long.
     assert_in_time!(turns == 0, "announcements have turned the client's cache {turns} times");
 
     bed.heal(Network::Private).unwrap();
     let holds_one = |node| bed.addresses_on(node).unwrap().len() == 1;
     wait(LIMIT, || holds_one(0) && holds_one(1) && is_as_before(), || format!("{:?}", client.all()));
-    assert_in_time!(releases() == before, "a host has released the address that it served");
+    assert_unless_stalled(&bed, releases() == before, "a host has released the address that it served");
 }

@@ -5,10 +5,10 @@ use std::net::TcpStream;
 
 use serde_json::{Value, json};
 use standin_testbed::test_network::http_get;
-use standin_testbed::{Network, Testbed, assert_in_time};
+use standin_testbed::{Network, Testbed};
 
-use super::common::bed::{log, wait};
-use super::{ALL, LIMIT, NODES, STANDIN, hosts, nodes_line, prefer, section, write};
+use super::common::bed::{assert_unless_stalled, log, shows};
+use super::{ALL, LONG_LEASES, NODES, STANDIN, hosts, nodes_line, prefer, section, write};
 
 const METRICS: &str = "127.0.0.1:4380";
 
@@ -16,15 +16,19 @@ fn standin(bed: &Testbed, node: usize, arguments: &str) -> String {
     bed.shell(node, &format!("{STANDIN} {arguments} 2>&1")).unwrap().out
 }
 
-fn shows(text: impl Fn() -> String, part: &str) {
-    wait(LIMIT, || text().contains(part), || format!("no {part:?} in {}", text()));
-}
-
 #[test]
 fn a_restart_is_no_warning_and_a_lost_quorum_is_an_outage_of_its_true_length() {
     let Some(bed) = hosts("toml-history", NODES) else { return };
     let address = bed.addresses()[0];
-    write(&bed, &format!("{}metrics = '{METRICS}'\n{}{}", nodes_line(&ALL), section(&address), prefer(0)));
+    write(
+        &bed,
+        &format!(
+            "{}{LONG_LEASES}metrics = '{METRICS}'\n{}{}",
+            nodes_line(&ALL),
+            section(&address),
+            prefer(0)
+        ),
+    );
     let status = || standin(&bed, 2, "status");
     let metrics = || bed.inside(2, || http_get(METRICS, "/metrics")).unwrap();
     let last = || {
@@ -40,7 +44,7 @@ fn a_restart_is_no_warning_and_a_lost_quorum_is_an_outage_of_its_true_length() {
     shows(status, "Cluster healthy");
     shows(|| last().to_string(), "to_address");
     let logs = ALL.map(|node| log(&bed, node)).concat();
-    assert_in_time!(!logs.contains("WARN node-") && !logs.contains("WARN lease-"), "{logs}");
+    assert_unless_stalled(&bed, !logs.contains("WARN node-") && !logs.contains("WARN lease-"), &logs);
 
     bed.partition(Network::Private, &[&[0], &[1], &[2]]).unwrap();
     shows(|| last().to_string(), "provisional");

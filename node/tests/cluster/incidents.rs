@@ -11,8 +11,10 @@ use standin_recording::file::parts;
 use standin_recording::record::{Record, records};
 use standin_testbed::{Client, CommandOutput, Network, Testbed, assert_in_time};
 
-use super::common::bed::{log, served_by_any, wait};
-use super::{ALL, LIMIT, NODES, STANDIN, hosts, nodes_line, prefer, section, shell, write};
+use super::common::bed::{assert_unless_stalled, log, served_by_any, shows, wait};
+use super::{
+    ALL, LIMIT, NODES, STANDIN, hosts, nodes_line, prefer, section, shell, wait_until_healthy, write,
+};
 
 /// In the text and the output of commands.
 const SECRET: &str = "hunter2";
@@ -21,10 +23,6 @@ const MARKUP: &str = "<b>&x";
 
 /// A directory as the nodes see it; outside it is `log`.
 const SHARED: &str = "/var/log/ctdb";
-
-fn shows(text: impl Fn() -> String, part: &str) {
-    wait(LIMIT, || text().contains(part), || format!("no {part:?} in {}", text()));
-}
 
 fn standin(bed: &Testbed, node: usize, arguments: &str) -> String {
     bed.shell(node, &format!("{STANDIN} {arguments} 2>&1")).unwrap().out
@@ -89,6 +87,7 @@ fn a_partition_and_a_power_loss_are_recorded_collected_and_replayed() {
     sleep(Duration::from_millis(1_500));
     bed.heal(Network::Private).unwrap();
     sleep(Duration::from_secs(2));
+    wait_until_healthy(&bed, &ALL);
     let lost = Instant::now();
     bed.power_off(2).unwrap();
     served_by_any(&client, &[0, 1], LIMIT);
@@ -121,7 +120,8 @@ fn a_partition_and_a_power_loss_are_recorded_collected_and_replayed() {
     );
     let last = account["addresses"][1]["outages"].as_array().unwrap().last().unwrap();
     let reported = (last["to_us"].as_f64().unwrap() - last["from_us"].as_f64().unwrap()) / 1e6;
-    assert_in_time!(last["before"] == 2 && (reported - measured).abs() < 0.2, "{measured} s: {last}");
+    assert_unless_stalled(&bed, last["before"] == 2, &last.to_string());
+    assert_in_time!((reported - measured).abs() < 0.2, "{measured} s: {last}");
     let page = fs::read_to_string(file.with_file_name("page.html")).unwrap();
     assert!(page.contains("\\u003cb>&x") && !page.contains(MARKUP));
 
@@ -141,6 +141,7 @@ fn a_partition_and_a_power_loss_are_recorded_collected_and_replayed() {
 
     let derived = replay(&file, &["--into-scenario", "incident.scn"]).out;
     let scenario = fs::read_to_string(file.with_file_name("incident.scn")).unwrap();
+    // Faults are inferred from gaps between heartbeats, which a stall of the lost host leaves too.
     assert_in_time!(derived.contains("it fails over the same way"), "{derived}{scenario}");
     assert_in_time!(
         scenario.contains("partition private n0 n2 | n1") && scenario.contains("power-off n2"),

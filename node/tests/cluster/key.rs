@@ -9,16 +9,18 @@ use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use nix::sys::socket::{setsockopt, sockopt};
 use serde_json::Value;
 use socket2::{Domain, Protocol, Socket, Type};
 use standin_core::ctdb::types::{Generation, Pnn, RequestId};
 use standin_core::ctdb::wire::{Asked, Header, PublicIp, RequestData, WireAddr, encode_request};
 use standin_testbed::{Client, Observer, Options, Testbed, assert_in_time, test_has, usable};
 
-use crate::common::bed::{log, out_less_than, served_by_any, standind, unique, wait};
+use crate::common::bed::{
+    assert_unless_stalled, log, out_less_than, served_by_any, shows, standind, unique, wait,
+};
+use crate::{ALL, LIMIT, NODES, wait_out_start_up, wait_until_healthy};
 
-const NODES: usize = 3;
-const LIMIT: Duration = Duration::from_secs(60);
 const PORT: u16 = 4379;
 /// The folder of a node's files, as the node sees it.
 const FILES: &str = "/etc/ctdb";
@@ -88,11 +90,10 @@ impl Cluster {
         self.run(node, "standin reload");
     }
 
-    /// What `standin status` says on node 0 has these words.
+    /// Waits until `standin status` on node 0 has these words.
     #[track_caller]
     fn tells(&self, words: &str) {
-        let said = self.shell(0, "standin status").1;
-        assert_in_time!(said.contains(words), "{said}");
+        shows(|| self.shell(0, "standin status").1, words);
     }
 
     /// Nothing has moved since, and no address was out for long.
@@ -100,7 +101,7 @@ impl Cluster {
         assert_eq!(self.observer.ever_twice(), [], "{what}: two hosts answered for one address");
         println!("{what}: worst outage {:?}", out_less_than(&self.client, since, Duration::from_secs(1)));
         // A host that stalls loses its lease, and with it its addresses.
-        assert_in_time!(self.moves(since) == 0, "{what}: an address has moved");
+        assert_unless_stalled(&self.bed, self.moves(since) == 0, &format!("{what}: an address has moved"));
     }
 
     fn moves(&self, since: Instant) -> usize {
@@ -114,7 +115,8 @@ impl Cluster {
             Socket::new(Domain::PACKET, Type::DGRAM, Some(Protocol::from(i32::from((IP as u16).to_be()))))
         });
         let mut socket = socket.unwrap().unwrap();
-        let _ = socket.set_recv_buffer_size(4 << 20);
+        // Beyond `rmem_max`, which holds only a few seconds of packets.
+        setsockopt(&socket, sockopt::RcvBufForce, &(16 << 20)).unwrap();
         meanwhile();
         socket.set_nonblocking(true).unwrap();
         let (mut packets, mut buffer) = (Vec::new(), vec![0; 65_536]);
@@ -195,9 +197,7 @@ fn only_nodes_with_the_key_have_a_say() {
     cluster.say(2, 1, &shutdown(1));
     wait(LIMIT, || !bed.runs(1).unwrap(), || "a forged order stops a node that has no key".into());
     [1, 2].iter().for_each(|&node| bed.start(node).unwrap());
-    cluster.wait_for_status(0, "all is well", |status| status["well"] == true);
-    // Until a start is over addresses are spread evenly.
-    sleep(Duration::from_secs(6));
+    wait_out_start_up(bed, &ALL);
 
     // From no key to one, and to the next.
     let key = format!("key-file = '{FILES}/key'");
@@ -205,8 +205,9 @@ fn only_nodes_with_the_key_have_a_say() {
     cluster.run(0, &format!("standin key {FILES}/key"));
     for node in 0..NODES {
         if node > 0 {
-            let lacking = &cluster.status(0)["key"]["nodes_lacking_it"];
-            assert_in_time!(lacking.as_array().unwrap().contains(&node.into()), "{lacking}");
+            cluster.wait_for_status(0, "the node lacks the key", |status| {
+                status["key"]["nodes_lacking_it"].as_array().is_some_and(|all| all.contains(&node.into()))
+            });
             cluster.copy_key(0, node);
         }
         cluster.configure(node, &format!("{key}\naccept-without-key = true"));
@@ -223,7 +224,6 @@ fn only_nodes_with_the_key_have_a_say() {
     let begin = Instant::now();
     cluster.run(0, &format!("standin key --next {FILES}/key"));
     cluster.reload(0);
-    sleep(Duration::from_secs(1));
     cluster.tells("Key: still missing on node 1 (10.77.0.2), 2 (10.77.0.3).");
     for node in [1, 2] {
         cluster.copy_key(0, node);
@@ -244,8 +244,7 @@ fn only_nodes_with_the_key_have_a_say() {
         cluster
             .shell(0, &format!("setpriv --reuid=65534 --regid=60 --clear-groups /run/standin-for-all {what}"))
     };
-    let (as_user, as_root) = (as_games("status"), cluster.shell(0, "standin status"));
-    assert_in_time!(as_user == as_root, "the status has changed: {as_user:?}, then {as_root:?}");
+    wait(LIMIT, || as_games("status") == cluster.shell(0, "standin status"), || as_games("status").1);
     let (status, said) = as_games("drain 1");
     assert!(status != 0 && said.contains("permission denied"), "{said}");
     let (status, said) =
@@ -256,7 +255,9 @@ fn only_nodes_with_the_key_have_a_say() {
     let recorded = cluster.record(1, || {
         bed.stop(2).unwrap();
         bed.start(2).unwrap();
-        sleep(Duration::from_secs(3));
+        wait_until_healthy(bed, &ALL);
+        // Some heartbeats of the complete cluster.
+        sleep(Duration::from_secs(1));
     });
     cluster.wait_for_status(0, "all is well", |status| status["well"] == true);
     cluster.run(2, &format!("cp -p {FILES}/key {FILES}/right; standin key --replace {FILES}/key"));
@@ -280,7 +281,7 @@ fn only_nodes_with_the_key_have_a_say() {
         cluster.say(2, to, &order(to, &RequestData::ReleaseIp(PublicIp { pnn: Pnn(2), address })));
     }
     let streams = streams(&recorded);
-    assert_in_time!(
+    assert!(
         streams.iter().any(|bytes| bytes.starts_with(&[0xff, 0xff, 0xff, b'K'])),
         "{} streams",
         streams.len()

@@ -3,10 +3,10 @@
 use std::fs;
 
 use serde_json::Value;
-use standin_testbed::{Network, Testbed, assert_in_time};
+use standin_testbed::{Network, Testbed};
 
 use super::common::bed::{log, wait};
-use super::{ALL, LIMIT, NODES, STANDIN, hosts, nodes_line, prefer, section, shell, write};
+use super::{ALL, LIMIT, LONG_LEASES, NODES, STANDIN, hosts, nodes_line, prefer, section, shell, write};
 
 /// One address that prefers node 0 and returns there at once. Node 2 is a witness.
 fn cluster(name: &str) -> Option<Testbed> {
@@ -14,7 +14,10 @@ fn cluster(name: &str) -> Option<Testbed> {
     let witness = format!("witnesses = {:?}\n", Network::Private.address(2));
     let rest = "[placement]\nreturn-home = true\nreturn-home-after = \"0s\"\n\
                 [[check]]\nname = \"web\"\ncommand = \"test ! -e /run/sick\"\nevery = \"200ms\"\n";
-    write(&bed, &(nodes_line(&ALL) + &witness + &section(&bed.addresses()[0]) + &prefer(0) + rest));
+    write(
+        &bed,
+        &(nodes_line(&ALL) + LONG_LEASES + &witness + &section(&bed.addresses()[0]) + &prefer(0) + rest),
+    );
     bed.start_all().unwrap();
     ALL.iter().for_each(|node| shows(&bed, *node, |it| it["well"] == true && holder(it) == 0));
     Some(bed)
@@ -36,7 +39,7 @@ fn standin(bed: &Testbed, node: usize, arguments: &str) -> String {
 
 fn fails(bed: &Testbed, node: usize, arguments: &str, (status, words): (i32, &str)) {
     let said = bed.shell(node, &format!("{STANDIN} {arguments}")).unwrap();
-    assert_in_time!(said.status == status && said.err.contains(words), "{arguments}: {said:?}");
+    assert!(said.status == status && said.err.contains(words), "{arguments}: {said:?}");
 }
 
 #[test]
@@ -48,7 +51,7 @@ fn a_pause_keeps_an_address_on_a_failing_host_and_commands_give_reasons() {
     shows(&bed, 1, |it| it["nodes"][0]["healthy"] == false);
     let status = bed.shell(1, &format!("{STANDIN} status --json")).unwrap().out;
     let status: Value = serde_json::from_str(&status).unwrap();
-    assert_in_time!(holder(&status) == 0 && bed.addresses_on(0).unwrap() == [address], "{status}");
+    assert!(holder(&status) == 0 && bed.addresses_on(0).unwrap() == [address], "{status}");
     assert!(status["pause"]["by"] == 2 && status["pause"]["seconds_left"].as_u64() > Some(3_000), "{status}");
     fails(&bed, 1, &format!("move {address} 0"), (1, "check web is down"));
     fails(&bed, 1, &format!("move {address} 2"), (1, "is a witness"));

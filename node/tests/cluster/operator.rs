@@ -5,10 +5,12 @@ use std::net::Ipv4Addr;
 use std::time::Instant;
 
 use serde_json::Value;
-use standin_testbed::{Client, Network, Testbed, assert_in_time};
+use standin_testbed::{Client, Network, Testbed};
 
 use super::common::bed::{log, wait};
-use super::{ALL, LIMIT, NODES, STANDIN, hosts, nodes_line, prefer, section, served_by, shell, write};
+use super::{
+    ALL, LIMIT, LONG_LEASES, NODES, STANDIN, hosts, nodes_line, prefer, section, served_by, shell, write,
+};
 
 /// Runs `standin` on node 0: what it prints, and its exit status.
 fn standin(bed: &Testbed, arguments: &str) -> (String, i32) {
@@ -50,14 +52,14 @@ fn an_operator_is_told_what_is_out_while_it_is_and_why() {
     let sections = ALL.map(|node| section(&addresses[node]) + &prefer(node)).concat();
     let check = "[[check]]\nname = \"web\"\ncommand = \"test ! -e /run/sick || { echo disk full; exit 3; }\"\nevery = \"300ms\"\n";
     let home = "[placement]\nreturn-home = true\nreturn-home-after = \"1s\"\n";
-    let file = nodes_line(&ALL) + &sections + home + check;
+    let file = nodes_line(&ALL) + LONG_LEASES + &sections + home + check;
     write(&bed, &file);
     let client = Client::asking(&bed, addresses).unwrap();
     ALL.iter().for_each(|&node| bed.start(node).unwrap());
     served_by(&client, &ALL);
     all_is_well(&bed);
-    let nagios = standin(&bed, "status --nagios");
-    assert_in_time!(nagios == ("OK: 3 addresses are served\n".into(), 0), "{nagios:?}");
+    let nagios = || standin(&bed, "status --nagios");
+    wait(LIMIT, || nagios() == ("OK: 3 addresses are served\n".into(), 0), || nagios().0);
     let [_, address, _] = addresses else { panic!("three addresses") };
 
     // A cable, a check, an address that vanishes: the cause with its evidence.

@@ -2,17 +2,20 @@
 
 use std::time::{Duration, Instant};
 
-use standin_testbed::{Client, Error, Network, Testbed};
+use standin_testbed::{Client, Network, Testbed};
 
 use super::common::bed::{out_less_than, served_by_any, wait};
-use super::{ALL, LIMIT, NODES, STANDIN, hosts, nodes_line, prefer, section, served_by, shell, write};
+use super::{
+    ALL, LIMIT, LONG_LEASES, NODES, STANDIN, hosts, nodes_line, prefer, section, served_by, shell,
+    wait_out_start_up, write,
+};
 
 const COMMANDS: [&str; 5] = ["start", "fit", "unfit", "address-up", "address-down"];
 
 /// One address wants to be on node 1 and brings a route, a rule and a label along. `more`: options of its own.
 fn file(bed: &Testbed, more: &str) -> String {
     let [first, second, third] = [0, 1, 2].map(|at| section(&bed.addresses()[at]));
-    let mut text = format!("{}{first}{}{more}\n{second}{third}", nodes_line(&ALL), prefer(1));
+    let mut text = format!("{}{LONG_LEASES}{first}{}{more}\n{second}{third}", nodes_line(&ALL), prefer(1));
     text += "[[check]]\nname = \"daemon\"\nprocess = \"servant\"\n";
     text += "[[check]]\nname = \"base\"\ncommand = \"test ! -e /run/sick\"\nif-down = \"serve-last\"\n[commands]\n";
     let command =
@@ -76,7 +79,7 @@ fn what_comes_with_an_address_follows_it_and_a_stopped_service_costs_seconds() {
     shows(&bed, 1, "cat /run/standin/in-force.toml", ":new", true);
 
     // A service ends.
-    std::thread::sleep(Duration::from_secs(3));
+    wait_out_start_up(&bed, &ALL);
     let begin = Instant::now();
     shell(&bed, 1, "kill -9 $(pgrep -x servant)");
     served_by(&client, &[0, 2]);
@@ -101,7 +104,7 @@ fn what_comes_with_an_address_follows_it_and_a_stopped_service_costs_seconds() {
     out_less_than(&client, begin, Duration::from_secs(2));
 
     // Nothing is left of a daemon that is killed.
-    let holder = client.answers(home).ok_or_else(|| Error::late("no answer within 200 ms")).unwrap();
+    let holder = ALL.into_iter().find(|&node| bed.addresses_on(node).unwrap().contains(&home)).unwrap();
     shows(&bed, holder, "ip rule", &rule, true);
     bed.kill(holder).unwrap();
     shows(&bed, holder, "ip -4 route show table all; ip -4 rule", "100", false);

@@ -11,7 +11,10 @@ use standin_testbed::{Client, Observer, Testbed, assert_in_time};
 
 use super::common::bed::{log, out_less_than, served_by_any, wait};
 use super::common::tcx::{accept_all_by_tcx, has_tcx};
-use super::{ALL, LIMIT, NODES, OTHERS_OF_FIRST, STANDIN, hosts, nodes_line, prefer, section, shell, write};
+use super::{
+    ALL, LIMIT, NODES, OTHERS_OF_FIRST, STANDIN, hosts, nodes_line, prefer, section, shell,
+    wait_until_healthy, write,
+};
 
 /// Three hosts with one address, which the first one serves.
 struct Cluster {
@@ -77,8 +80,9 @@ fn a_connection_survives_a_lapse_unless_its_address_has_moved() {
         assert_in_time!(read.is_ok(), "after a {name} of all hosts: {read:?}\n{}", log(bed, 0));
         cluster.served_by(&[0]);
     }
-    let timing = cluster.status()["timing"].take();
-    assert_in_time!(timing["fits"] == false && timing["longest_stall_ms"].as_u64() >= Some(300), "{timing}");
+    let timing = || cluster.status()["timing"].take();
+    wait(LIMIT, || timing()["longest_stall_ms"].as_u64() >= Some(300), || timing().to_string());
+    assert_eq!(timing()["fits"], false);
 
     // The others take over while the stalled host still has the address behind its fence.
     bed.pause(0, true).unwrap();
@@ -86,7 +90,7 @@ fn a_connection_survives_a_lapse_unless_its_address_has_moved() {
     assert_in_time!(cluster.first_has_address(), "the guard has removed the address");
     bed.pause(0, false).unwrap();
     let read = server.read_exact(&mut [0]).map_err(|error| error.kind());
-    assert_in_time!(read != Err(std::io::ErrorKind::WouldBlock), "the connection has outlived a move");
+    assert_ne!(read, Err(std::io::ErrorKind::WouldBlock), "the connection has outlived a move");
     cluster.served_by(&[0]);
     assert_eq!(cluster.observer.ever_twice(), [], "two hosts answered for one address");
 }
@@ -167,7 +171,8 @@ fn peers_that_have_restarted_accept_a_sealed_death_notice() {
     for node in OTHERS_OF_FIRST {
         cluster.bed.stop(node).unwrap();
         cluster.bed.start(node).unwrap();
-        // Until it grants leases again.
+        wait_until_healthy(&cluster.bed, &[node]);
+        // Its start-up silence, during which it grants no leases.
         sleep(Duration::from_secs(3));
     }
     kill_the_holder(&cluster);

@@ -3,6 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
+use serde_json::Value;
 use standin_testbed::{Client, Program, Testbed, assert_in_time, comes_true};
 
 /// The daemon that was built for these tests.
@@ -58,4 +59,34 @@ pub(crate) fn out_less_than(client: &Client, since: Instant, limit: Duration) ->
 #[track_caller]
 pub(crate) fn wait(limit: Duration, is_so: impl Fn() -> bool, instead: impl Fn() -> String) {
     assert_in_time!(comes_true(limit, is_so), "{}", instead());
+}
+
+/// Waits until a text contains `part`.
+#[track_caller]
+pub(crate) fn shows(text: impl Fn() -> String, part: &str) {
+    wait(Duration::from_secs(60), || text().contains(part), || format!("no {part:?} in {}", text()));
+}
+
+/// The output of `standin status --json` on a node; null if no daemon answers.
+pub(crate) fn status(bed: &Testbed, node: usize) -> Value {
+    let output = bed.shell(node, concat!(env!("CARGO_BIN_EXE_standin"), " status --json"));
+    output.ok().and_then(|output| serde_json::from_str(&output.out).ok()).unwrap_or_default()
+}
+
+/// Asserts a result that only a lapsed lease may change. A failure counts as lateness only if a daemon has measured a stall.
+#[track_caller]
+pub(crate) fn assert_unless_stalled(bed: &Testbed, holds: bool, message: &str) {
+    if holds {
+        return;
+    }
+    for node in 0..bed.len() {
+        let timing = status(bed, node)["timing"].take();
+        let ms = |field: &str| timing[field].as_u64().unwrap_or(0);
+        // The stalls of a heartbeat's sender and of its receiver add up.
+        assert_in_time!(
+            2 * ms("longest_stall_ms") <= ms("tolerated_stall_ms"),
+            "{message}\nnode {node} has stalled: {timing}"
+        );
+    }
+    panic!("{message}");
 }

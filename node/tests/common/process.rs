@@ -27,6 +27,13 @@ impl Process {
         kill(self.pid(), signal).unwrap();
     }
 
+    /// Gives its main thread real-time scheduling, where the machine allows that.
+    pub(crate) fn prefer_to_other_programs(&self) {
+        let _ = Command::new("chrt")
+            .args(["--fifo", "--reset-on-fork", "--pid", "1", &self.pid().to_string()])
+            .status();
+    }
+
     /// `kill -9`, and waits for its end.
     pub(crate) fn end(&mut self) {
         let _ = self.0.kill();

@@ -182,11 +182,12 @@ fn with_a_lock_only_its_holders_side_serves_more() {
     let held = |node: usize| hosts.bed.addresses_on(node).unwrap();
     let before: Vec<_> = others(node).into_iter().map(held).collect();
     hosts.bed.partition(Network::Private, &[&[], &[node]]).unwrap();
-    sleep(Duration::from_secs(40));
+    wait_for("the leader serves all", || held(node) == hosts.bed.addresses());
+    // Time for the others to attempt a recovery.
+    sleep(Duration::from_secs(12));
     // The leader kept the lock: its side goes on, the others cannot recover.
     let after: Vec<_> = others(node).into_iter().map(held).collect();
     assert_eq!(after, before, "no recovery without the lock");
-    assert_in_time!(held(node) == hosts.bed.addresses(), "the leader serves only {:?}", held(node));
     hosts.bed.heal(Network::Private).unwrap();
     hosts.all_by(&[0, 1, 2], 90);
 }
@@ -215,7 +216,7 @@ fn standind_serves_beside_a_stock_node_with_a_database() {
     hosts.all_by(&[0, 2], 60);
     hosts.bed.start(1).unwrap();
     hosts.all_by(&[0, 1, 2], 90);
-    assert_in_time!(hosts.bed.leader(1).unwrap() == 0, "who can recover databases leads");
+    wait_for("the node that can recover databases leads", || hosts.bed.leader(1) == Ok(0));
     hosts.bed.power_off(0).unwrap();
     hosts.all_by(&[1, 2], 90);
 }

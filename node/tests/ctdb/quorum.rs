@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use standin_testbed::{Client, Network, Observer, Options, Program, Testbed, assert_in_time};
 use standin_testbed::{has_ctdb, test_has, usable};
 
-use crate::common::bed::{log, others, out_less_than, served_by_each, standind, unique, wait};
+use crate::common::bed::{log, others, out_less_than, served_by_each, standind, status, unique, wait};
 use crate::common::tcx::{programs_by_tcx, without_tcx};
 
 const NODES: usize = 3;
@@ -166,7 +166,12 @@ fn leases_come_and_go_node_by_node() {
         }
         if program != Program::Ctdbd {
             // Until a node lives by its lease, others wait for it as long as CTDB does.
-            sleep(Duration::from_secs(5));
+            for node in ALL {
+                let status = || status(&cluster.bed, node);
+                wait(BACK, || status()["majority"] == true, || status().to_string());
+            }
+            // Its next heartbeats tell them.
+            sleep(Duration::from_secs(2));
             cluster.bed.power_off(0).unwrap();
             cluster.served_by(&others(0), MOVED);
             cluster.bed.power_on(0).unwrap();

@@ -284,8 +284,12 @@ fn malformed_client_requests_get_an_error_and_a_close() {
 fn asks_in_minutes(cluster: &Cluster, at: usize, stream: &TcpStream) -> bool {
     let peer = stream.local_addr().expect("it has one");
     let command = format!("ss -tnoH state established dst {peer}");
-    let output = cluster.host(at).within(|| Command::new("sh").args(["-c", &command]).output());
-    let told = String::from_utf8(output.expect("ss is installed").stdout).expect("text");
+    let socket = || {
+        let output = cluster.host(at).within(|| Command::new("sh").args(["-c", &command]).output());
+        String::from_utf8(output.expect("ss is installed").stdout).expect("text")
+    };
+    cluster.wait("the node has accepted the connection", |_| socket().contains("timer:(keepalive,"));
+    let told = socket();
     let (_, timer) = told.split_once("timer:(keepalive,").unwrap_or_else(|| panic!("no keepalive: {told}"));
     timer.split(',').next().is_some_and(|left| left.contains("min"))
 }
@@ -295,10 +299,10 @@ fn a_node_timeout_that_is_changed_counts_for_those_who_come_later() {
     let Some(mut cluster) = Cluster::new("patience") else { return };
     for at in [cluster.redis(), cluster.standin("")] {
         let before = bus(&cluster, at);
+        cluster.wait("the first timeout applies", |it| !asks_in_minutes(it, at, &before));
         cluster.tell(at, "CONFIG SET cluster-node-timeout 90000");
         let after = bus(&cluster, at);
-        sleep(Duration::from_millis(500));
         let asks = [&before, &after].map(|stream| asks_in_minutes(&cluster, at, stream));
-        assert_in_time!(asks == [false, true], "node {at}: {asks:?}");
+        assert_eq!(asks, [false, true], "node {at}");
     }
 }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::thread::sleep;
 
 use standin_core::gossip::resp::Value;
-use standin_testbed::{Error, assert_in_time, test_has};
+use standin_testbed::{Error, test_has};
 
 use super::client::{text, values};
 use super::cluster::{Cluster, NODE_TIMEOUT, able};
@@ -189,7 +189,12 @@ fn forgotten_nodes_stay_away(mut cluster: Cluster) {
         cluster.wait("all have forgotten it", |it| it.meshed(&all));
     }
     sleep(NODE_TIMEOUT * 2);
-    assert_in_time!(cluster.meshed(&all), "{}", cluster.told());
+    assert!(
+        all.iter().all(|&at| cluster.nodes(at).len() <= all.len()),
+        "a forgotten node is back\n{}",
+        cluster.told()
+    );
+    cluster.wait("the others are linked", |it| it.meshed(&all));
 }
 
 fn names_are_known(mut cluster: Cluster) {

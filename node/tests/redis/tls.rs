@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
-use standin_testbed::{CommandOutput, assert_in_time};
+use standin_testbed::CommandOutput;
 
 use super::cluster::{Cluster, LONG};
 
@@ -139,7 +139,7 @@ fn node_without_a_signed_certificate_is_refused() {
     thread::sleep(super::cluster::NODE_TIMEOUT * 2);
     let is_member = |by| [stranger, plain].iter().any(|&of| cluster.seen(by, of).is_some());
     assert!(!is_member(real) && !is_member(member), "another node is a member\n{}", cluster.told());
-    assert_in_time!(cluster.meshed(&[real, member]), "{}", cluster.told());
+    cluster.wait("the members are linked", |it| it.meshed(&[real, member]));
 }
 
 #[test]
@@ -209,7 +209,7 @@ fn a_hangup_has_new_connections_see_the_certificates_as_they_are_then() {
     assert_eq!(cli(&cluster, member, "node", "ping").out, "PONG\n");
     assert!(!cli(&cluster, member, "old", "ping").out.contains("PONG"));
     thread::sleep(super::cluster::NODE_TIMEOUT);
-    assert_in_time!(cluster.meshed(&[real, member]), "links that stand go on\n{}", cluster.told());
+    cluster.wait("existing links still work", |it| it.meshed(&[real, member]));
 
     // A node that has the new ones is a member, by links in both directions.
     let new = cluster.redis_with(|conf| theirs(&folder, conf));

@@ -5,11 +5,9 @@ use std::fs;
 use std::thread::sleep;
 use std::time::Duration;
 
-use standin_testbed::assert_in_time;
-
 use super::{Reader, blocks, has_programs, page};
 use crate::LIMIT;
-use crate::common::bed::wait;
+use crate::common::bed::{assert_unless_stalled, wait};
 
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../xtask/package/claim-aws");
 const PROXY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/manual/aws_proxy.py");
@@ -27,12 +25,12 @@ fn a_route_on_aws_survives_a_refusal_throttling_and_a_late_call() {
     aws.fault(0, "UnauthorizedOperation");
     aws.follow("## AWS: a private address", "## AWS: an elastic IP");
     aws.prints(2, "standin addresses", &format!("{ROUTED}  1 (10.0.0.2) …claim verified"));
-    assert_in_time!(aws.route_target() == Some(1), "{}", aws.calls());
+    aws.assert_routes_to(1);
     aws.prints(0, "journalctl", "…(UnauthorizedOperation) when calling the ReplaceRoute operation…");
 
     aws.fault(1, "RequestLimitExceeded");
     aws.prints(2, "standin addresses", &format!("{ROUTED}  1 (10.0.0.2) …(RequestLimitExceeded)…"));
-    assert_in_time!(aws.route_target() == Some(1), "{}", aws.calls());
+    aws.assert_routes_to(1);
     aws.fault(1, "");
 
     aws.late_call(2, Duration::ZERO);
@@ -218,7 +216,7 @@ impl Aws {
             Some(changes.next()?.1.parse::<f64>().unwrap() - late)
         };
         wait(LIMIT, || correction().is_some(), calls);
-        assert_in_time!(self.route_target() == Some(holder), "{}", calls());
+        self.assert_routes_to(holder);
         self.reader.on(host, "kill -CONT $(cat /run/standin.pid)");
         self.prints(other, "standin status", "Cluster healthy.");
         correction().unwrap()
@@ -241,6 +239,11 @@ impl Aws {
     /// The proxy's log.
     fn calls(&self) -> String {
         fs::read_to_string(self.reader.bed.root(3).unwrap().join("run/proxy.log")).unwrap()
+    }
+
+    #[track_caller]
+    fn assert_routes_to(&self, host: usize) {
+        assert_unless_stalled(&self.reader.bed, self.route_target() == Some(host), &self.calls());
     }
 
     fn route_target(&self) -> Option<usize> {

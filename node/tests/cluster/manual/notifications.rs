@@ -98,6 +98,10 @@ fn follow_the_guide(name: &str, addresses: usize) {
     expect(&["more address events"]);
     for host in 0..3 {
         let log = reader.on(host, "journalctl");
+        assert!(
+            log.lines().all(|line| !line.contains("hook-failed") || !line.contains("exited with")),
+            "{log}"
+        );
         assert_in_time!(!log.contains("hook-failed"), "{log}");
     }
 

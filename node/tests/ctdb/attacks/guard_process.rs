@@ -5,7 +5,6 @@ use std::path::PathBuf;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use standin_testbed::assert_in_time;
 use standin_testbed::test_network::{in_namespace, ip, shown, wait_until, wait_until_safe};
 
 use super::test_daemon::{Daemon, TestDir};
@@ -40,9 +39,15 @@ fn guard_of(daemon: &Daemon<'_>) -> Option<Pid> {
     children.split_whitespace().find(is_guard).and_then(|pid| pid.parse().ok()).map(Pid::from_raw)
 }
 
-/// A guard that has just begun knows by then what is held.
-fn ready() {
-    std::thread::sleep(std::time::Duration::from_millis(500));
+/// Waits until a new guard has been told what is held: it has greeted the daemon, and neither has any work left.
+fn wait_until_instructed(daemon: &Daemon<'_>) {
+    let is_idle = |pid: Pid| {
+        let mut threads = fs::read_dir(format!("/proc/{pid}/task")).unwrap().flatten();
+        threads.all(|thread| {
+            fs::read_to_string(thread.path().join("stat")).is_ok_and(|stat| stat.contains(") S "))
+        })
+    };
+    wait_until("the guard is instructed", || guard_of(daemon).is_some_and(is_idle) && is_idle(daemon.pid()));
 }
 
 /// An operator adds the address once more on either interface, without its mask, and then this is done to
@@ -146,17 +151,17 @@ fn a_guard_that_dies_is_replaced_at_once_and_then_now_and_then() {
         let mut daemon = dir.start();
         holds(&dir);
         let first = guard_of(&daemon).unwrap();
+        let killed = std::time::Instant::now();
         kill(first, Signal::SIGKILL).unwrap();
         wait_until("another", || guard_of(&daemon).is_some_and(|guard| guard != first));
         wait_until("a word of it", || dir.log().contains("guard process exited"));
         let second = guard_of(&daemon).unwrap();
-        ready();
+        wait_until_instructed(&daemon);
         kill(second, Signal::SIGKILL).unwrap();
-        std::thread::sleep(std::time::Duration::from_millis(500));
-        assert_in_time!(guard_of(&daemon).is_none_or(|guard| guard == second), "{}", dir.log());
         wait_until("a third", || guard_of(&daemon).is_some_and(|guard| guard != second));
+        assert!(killed.elapsed().as_secs() >= 10, "two restarts within ten seconds: {}", dir.log());
         assert_eq!(dir.log().matches("guard process exited").count(), 2, "{}", dir.log());
-        ready();
+        wait_until_instructed(&daemon);
         daemon.child.end();
         wait_until_safe("the release", || all_shown().is_empty());
     });

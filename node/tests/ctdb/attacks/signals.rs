@@ -129,13 +129,19 @@ fn ends_during(dir: &TestDir, event: &str) {
 fn second_sigterm_changes_nothing() {
     on_loopback(TestDir::new, |dir| {
         let mark = dir.base().join("ended");
-        let body = format!("[ $1 = shutdown ] && sleep 1 && echo x >> {}; exit 0", mark.display());
+        let running = dir.base().join("running");
+        let body = format!(
+            "[ $1 = shutdown ] || exit 0; touch {0}; while [ -e {0} ]; do sleep 0.2; done; echo x >>{1}",
+            running.display(),
+            mark.display()
+        );
         dir.script("events/legacy/00.test.script", &body);
         let mut daemon = dir.start();
         daemon.signal(Signal::SIGTERM);
-        std::thread::sleep(std::time::Duration::from_millis(300));
+        wait_until("the shutdown script runs", || running.exists());
         daemon.signal(Signal::SIGTERM);
         daemon.signal(Signal::SIGINT);
+        fs::remove_file(running).unwrap();
         assert_eq!(daemon.ended().code(), Some(0), "{}", dir.log());
         assert_eq!(fs::read_to_string(mark).unwrap(), "x\n", "the event has run once, to its end");
     });

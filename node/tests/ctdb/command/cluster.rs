@@ -39,12 +39,21 @@ impl Cluster {
             command.arg("--foreground").args(arguments).stdin(Stdio::null());
             command.arg("--metrics").arg(format!("127.0.0.{}:4380", node + 1));
             command.stderr(fs::File::create(base.join("log")).unwrap());
-            cluster.daemons.push(Process::start(&mut command));
+            let daemon = Process::start(&mut command);
+            // Test mode has no real-time scheduling. A daemon that waits 260 ms for a processor can lose its lease,
+            // and with it its addresses and the manual moves to it.
+            daemon.prefer_to_other_programs();
+            cluster.daemons.push(daemon);
         }
         wait_until("all is well", || cluster.standin(0, "status").status == 0);
         let log = |node| fs::read_to_string(cluster.base(node).join("log")).unwrap();
         let knows_all = |node| log(node).matches("UNHEALTHY to OK").count() >= 3;
         wait_until("each node knows it of the others", || (0..3).all(knows_all));
+        // Until each node has an address, one may move between two commands.
+        wait_until("the addresses are spread", || {
+            let held = cluster.json(1, "addresses")["addresses"].take();
+            (0..3).all(|node| (0..3).any(|at| held[at]["node"] == node))
+        });
         cluster
     }
 

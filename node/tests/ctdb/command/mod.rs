@@ -4,10 +4,7 @@
 mod cluster;
 mod metrics;
 
-use std::collections::BTreeSet;
-
 use serde_json::{Value, json};
-use standin_testbed::assert_in_time;
 use standin_testbed::test_network::{in_namespace, wait_until, wait_until_safe};
 
 use self::cluster::Cluster;
@@ -17,11 +14,6 @@ use self::metrics::Prometheus;
 fn status_tells_who_serves_what_and_what_is_out() {
     in_namespace(|| {
         let mut cluster = Cluster::start("status", &[]);
-        // Until each node has an address, one may move between two commands.
-        wait_until("the addresses are spread", || {
-            let held = cluster.json(1, "addresses")["addresses"].take();
-            (0..3).all(|node| (0..3).any(|at| held[at]["node"] == node))
-        });
         let said = cluster.standin(1, "status");
         assert_eq!(said.status, 0, "{}{}", said.out, said.err);
         assert!(said.out.ends_with("\nCluster healthy.\n"), "{}", said.out);
@@ -82,16 +74,19 @@ fn status_tells_who_serves_what_and_what_is_out() {
 fn each_node_sees_the_majority_that_is_there() {
     in_namespace(|| {
         let mut cluster = Cluster::start("majority", &["--quorum"]);
-        assert_in_time!((0..3).all(|node| cluster.json(node, "status")["majority"] == true));
+        wait_until("each node sees it", || {
+            (0..3).all(|node| cluster.json(node, "status")["majority"] == true)
+        });
         let prometheus = Prometheus::start(&cluster);
         let alerts = "ALERTS{severity='critical',alertstate='firing'}";
         if let Some(prometheus) = &prometheus {
             prometheus.try_dashboard();
-            let firing = prometheus.query(alerts);
-            assert_in_time!(firing.is_empty(), "{firing:?}");
+            wait_until("no alert fires", || prometheus.query(alerts).is_empty());
         }
         metrics::promtool(&["check", "metrics"], &metrics::page(0));
-        assert_in_time!(metrics::page(0).contains("\nstandin_addresses_unserved 0\n"));
+        wait_until("all addresses are served", || {
+            metrics::page(0).contains("\nstandin_addresses_unserved 0\n")
+        });
         cluster.kill(1);
         cluster.kill(2);
         wait_until_safe("node 0 sees none", || cluster.json(0, "status")["majority"] == false);
@@ -220,7 +215,6 @@ fn a_file_is_checked_and_planned_before_it_is_read() {
     in_namespace(|| {
         let mut cluster = Cluster::start("plan", &[]);
         let holders = || [0, 1, 2].map(|at| cluster.json(0, "addresses")["addresses"][at]["node"].as_u64());
-        wait_until("each node has one", || holders().iter().collect::<BTreeSet<_>>().len() == 3);
         let node = holders().map(|node| format!("127.0.0.{}", node.unwrap() + 1));
         let other = node[2].as_str();
         let text = format!(
@@ -281,8 +275,6 @@ fn a_plan_leaves_addresses_where_operators_moved_them() {
         let file = cluster.base(0).join("standin.toml");
         let text = format!("{nodes}{}{}[placement]\nreturn-home = true\n", section(1), section(2));
         std::fs::write(&file, text).unwrap();
-        // So long after a start addresses are still spread evenly.
-        std::thread::sleep(std::time::Duration::from_secs(6));
         for address in ["192.168.100.1", "192.168.100.2"] {
             assert_eq!(cluster.standin(1, &format!("move {address} 0")).status, 0);
         }
@@ -290,7 +282,7 @@ fn a_plan_leaves_addresses_where_operators_moved_them() {
         for node in 0..3 {
             let moves = cluster.json(node, &format!("plan {}", file.display()))["moves"].take();
             let moved: Vec<_> = moves.as_array().unwrap().iter().map(|one| &one["address"]).collect();
-            assert_in_time!(moved == ["192.168.100.3"], "only the one that is in no section: {moves}");
+            assert_eq!(moved, ["192.168.100.3"], "only the one that is in no section: {moves}");
         }
     });
 }
@@ -300,7 +292,6 @@ fn a_plan_leaves_addresses_where_operators_moved_them() {
 fn an_address_that_is_moved_to_its_own_node_stays_there() {
     in_namespace(|| {
         let cluster = Cluster::start("move-here", &["--quorum"]);
-        std::thread::sleep(std::time::Duration::from_secs(6));
         let mut text = "nodes = ['127.0.0.1', '127.0.0.2', '127.0.0.3']\n".to_owned();
         for held in cluster.json(0, "addresses")["addresses"].as_array().unwrap() {
             let (address, node) = (held["address"].as_str().unwrap(), held["node"].as_u64().unwrap());
@@ -313,6 +304,6 @@ fn an_address_that_is_moved_to_its_own_node_stays_there() {
         let file = cluster.base(0).join("standin.toml");
         std::fs::write(&file, text + "[placement]\nreturn-home = true\n").unwrap();
         let plan = cluster.json(0, &format!("plan {}", file.display()));
-        assert_in_time!(plan["moves"] == json!([]), "{plan}");
+        assert_eq!(plan["moves"], json!([]), "{plan}");
     });
 }

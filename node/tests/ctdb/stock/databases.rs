@@ -2,8 +2,6 @@
 //! programs wrote is on both after every recovery, also when one of them has died and come back.
 //! Or we follow, and no stock node waits for an answer of ours.
 
-use standin_testbed::assert_in_time;
-
 use super::cluster::{Cluster, Program};
 
 const STOCK: [usize; 2] = [1, 2];
@@ -11,7 +9,7 @@ const STOCK: [usize; 2] = [1, 2];
 /// A recovery that we lead.
 fn recover(cluster: &Cluster) {
     let before = cluster.generation(1);
-    assert_in_time!(cluster.leader(1) == Some(0), "we lead");
+    cluster.wait("we lead", |it| it.leader(1) == Some(0));
     cluster.tell(2, "recover");
     cluster.wait("another generation", |it| it.is_well(1) && it.generation(1) != before);
 }
@@ -74,8 +72,7 @@ fn databases_of_stock_nodes_survive_recoveries_led_by_standind() {
     for _ in 0..2 {
         recover(&cluster);
         for node in STOCK {
-            let status = cluster.tool(node, "status").out;
-            assert_in_time!(status.matches(" OK").count() == 3, "{status}");
+            cluster.wait("all nodes are OK", |it| it.tool(node, "status").out.matches(" OK").count() == 3);
         }
         assert_holds(&cluster, "vol.tdb", &volatile);
         assert_holds(&cluster, "alone.tdb", &[("x", "y")]);
@@ -127,7 +124,7 @@ fn clients_of_a_volatile_database_do_not_wait_for_standind() {
     cluster.wait("we are up", |it| it.tool(0, "pnn").status == 0);
     cluster.start_others();
     cluster.wait("served by all", |it| it.is_well(1) && it.is_served_by(&[1], &[0, 1, 2]));
-    assert_in_time!(cluster.leader(1) == Some(0), "we lead while there is nothing to recover");
+    cluster.wait("we lead while there is nothing to recover", |it| it.leader(1) == Some(0));
     cluster.tell(1, "attach vol.tdb");
     cluster.tell(1, "attach pers.tdb persistent");
     cluster.wait("the stock node leads", |it| it.leader(0) == Some(1) && locates_alone(it));

@@ -1,7 +1,5 @@
 //! Beside real ctdbd: the stock tool, asked on every node, must see one healthy cluster.
 
-use standin_testbed::assert_in_time;
-
 use super::cluster::{Cluster, Program};
 use crate::common::bed::others;
 
@@ -23,8 +21,7 @@ fn lives(cluster: &Cluster, ours: &[usize]) {
     cluster.start_all();
     wait_whole(cluster, "served by all", &ALL);
     for node in 0..3 {
-        let status = cluster.tool(node, "status").out;
-        assert_in_time!(status.matches(" OK").count() == 3, "{status}");
+        cluster.wait("all nodes are OK", |it| it.tool(node, "status").out.matches(" OK").count() == 3);
     }
     // Every leader in turn gives way, and every node takes part again.
     for _ in 0..3 {

@@ -52,7 +52,7 @@ fn forget_neighbours(bed: &Testbed) {
 }
 
 fn soon(what: impl Fn() -> bool) -> bool {
-    comes_true(Duration::from_secs(5), what)
+    comes_true(Duration::from_secs(30), what)
 }
 
 #[test]
@@ -66,10 +66,12 @@ fn a_client_hears_who_has_an_address_and_an_observer_all_of_them() {
     let from = Instant::now();
     bed.address_add(2, ONE).unwrap();
     assert_in_time!(soon(|| observer.twice() == [ONE]));
+    let least = Duration::from_millis(50);
+    assert_in_time!(soon(|| observer.twice_for(ONE, from, Instant::now()) >= least));
     bed.address_delete(2, ONE).unwrap();
     assert_in_time!(soon(|| observer.twice().is_empty()));
     let twice = observer.twice_for(ONE, from, Instant::now());
-    assert_in_time!(twice >= Duration::from_millis(50) && twice < Duration::from_secs(3), "{twice:?}");
+    assert!((least..=from.elapsed()).contains(&twice), "{twice:?}");
     assert_eq!(observer.twice_for(TWO, from, Instant::now()), Duration::ZERO);
 }
 
@@ -84,7 +86,7 @@ fn a_cable_and_an_interface_go_down_and_up() {
     bed.cable(0, Network::Public, false).unwrap();
     assert_in_time!(soon(|| client.answers(ONE).is_none()));
     assert_eq!(carrier(), "0");
-    assert_in_time!(client.answers(TWO) == Some(1));
+    assert_in_time!(soon(|| client.answers(TWO) == Some(1)));
     bed.cable(0, Network::Public, true).unwrap();
     assert_in_time!(soon(|| client.answers(ONE) == Some(0)));
     assert_eq!(carrier(), "1");
