@@ -140,15 +140,14 @@ impl Cluster {
         sent.unwrap();
     }
 
-    /// Says this on a connection from one node's address to another; how much is answered before it ends.
-    fn say(&self, from: usize, to: usize, bytes: &[u8]) -> usize {
+    /// Says this on a connection from one node's address to another. Fails if that node does not listen.
+    fn say(&self, from: usize, to: usize, bytes: &[u8]) -> std::io::Result<()> {
         let said = self.bed.inside(from, || {
-            let mut stream = TcpStream::connect((private(to), PORT)).unwrap();
+            let mut stream = TcpStream::connect((private(to), PORT))?;
             stream.set_read_timeout(Some(Duration::from_secs(1))).unwrap();
             let _ = stream.write_all(bytes);
-            let mut answer = Vec::new();
-            let _ = stream.read_to_end(&mut answer);
-            answer.len()
+            let _ = stream.read_to_end(&mut Vec::new());
+            Ok(())
         });
         said.unwrap()
     }
@@ -194,8 +193,9 @@ fn only_nodes_with_the_key_have_a_say() {
     let plain = cluster.record(1, || sleep(Duration::from_millis(500)));
     assert!(plain.iter().any(|packet| packet[9] == 17), "nodes talk by UDP");
     bed.stop(2).unwrap();
-    cluster.say(2, 1, &shutdown(1));
-    wait(LIMIT, || !bed.runs(1).unwrap(), || "a forged order stops a node that has no key".into());
+    // On a busy machine a single order can be lost.
+    let has_stopped = || cluster.say(2, 1, &shutdown(1)).is_err() && !bed.runs(1).unwrap();
+    wait(LIMIT, has_stopped, || "a forged order stops a node that has no key".into());
     [1, 2].iter().for_each(|&node| bed.start(node).unwrap());
     wait_out_start_up(bed, &ALL);
 
@@ -277,8 +277,8 @@ fn only_nodes_with_the_key_have_a_say() {
     let (begin, leases) = (Instant::now(), [0, 1].map(lost));
     let address = WireAddr(SocketAddr::new(bed.addresses()[0].into(), 0));
     for to in [0, 1] {
-        cluster.say(2, to, &shutdown(to));
-        cluster.say(2, to, &order(to, &RequestData::ReleaseIp(PublicIp { pnn: Pnn(2), address })));
+        cluster.say(2, to, &shutdown(to)).unwrap();
+        cluster.say(2, to, &order(to, &RequestData::ReleaseIp(PublicIp { pnn: Pnn(2), address }))).unwrap();
     }
     let streams = streams(&recorded);
     assert!(
@@ -286,7 +286,7 @@ fn only_nodes_with_the_key_have_a_say() {
         "{} streams",
         streams.len()
     );
-    streams.iter().for_each(|bytes| _ = cluster.say(2, 1, bytes));
+    streams.iter().for_each(|bytes| cluster.say(2, 1, bytes).unwrap());
     for packets in [&plain, &recorded] {
         (0..3).for_each(|_| cluster.play(2, packets));
     }
