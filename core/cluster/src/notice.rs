@@ -269,7 +269,7 @@ notices! {
     /// A majority knows the serial number under which this node has acquired these addresses.
     "serial" Debug SerialIssued { addresses: Vec<IpAddr>, serial: u64 } [addresses, serial] =>
         "{serial} for {}", match &addresses[..] { [one] => one.to_string(), all => format!("{} addresses", all.len()) };
-    /// That file is damaged or unreadable. The node continues with the others' value, and replaces it. Check the disk.
+    /// The stored serial is damaged or unreadable, so the node continues with the others' value. Check the disk.
     "serial-not-read" Warn SerialNotRead { problem: String } [] =>
         "cannot use /var/lib/standin/serial: {problem}; continuing with the value that the other nodes know";
     /// `/var/lib/standin/serial` cannot be written. The node retries every second. Failover is not affected. Repair the

@@ -46,7 +46,7 @@ struct Arguments {
     #[arg(long, value_name = "PATH", global = true)]
     socket: Option<PathBuf>,
 
-    /// Print JSON, as described in docs/reference/standin-command.md
+    /// Print JSON, as described in docs/reference/control-protocol.md
     #[arg(long, global = true)]
     json: bool,
 

@@ -12,6 +12,8 @@ mod nodes;
 mod placement;
 mod probe;
 mod recorder;
+#[cfg(test)]
+mod reference_pages;
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};

@@ -141,16 +141,6 @@ fn more_addresses_than_nodes_can_tell_each_other_of_are_refused() {
 }
 
 #[test]
-fn the_manual_has_the_template() {
-    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/configuration.md");
-    let page = std::fs::read_to_string(page).unwrap();
-    assert!(
-        page.contains(&template()),
-        "put the output of `standind --template` into docs/reference/configuration.md"
-    );
-}
-
-#[test]
 fn readme_and_getting_started_show_the_smallest_cluster_with_a_key() {
     let with_key = SMALL.replacen('\n', "\nkey-file = \"/etc/standin/key\"\n", 1);
     for page in [include_str!("../../../README.md"), include_str!("../../../docs/getting-started.md")] {

@@ -4,17 +4,17 @@ use standin_core::cluster::problem_kinds;
 use standin_core::machine::Noticed;
 use standin_core::{ctdb, gossip};
 
-const LOG_EVENTS: &str = include_str!("../../../docs/reference/log-events.md");
-
+/// The cluster machine's page is generated, and has its own test.
 #[test]
 fn every_log_event_is_explained() {
-    let (of_ctdb, of_redis) =
-        LOG_EVENTS.split_once("## Redis Cluster: warnings and errors").expect("a part for each protocol");
-    for (part, kinds) in [(of_ctdb, ctdb::notice::Notice::KINDS), (of_redis, gossip::Notice::KINDS)] {
+    for (manual, page, kinds) in [
+        ("CTDB", include_str!("../../../docs/ctdb/log-events.md"), ctdb::notice::Notice::KINDS),
+        ("Redis", include_str!("../../../docs/redis/log-events.md"), gossip::Notice::KINDS),
+    ] {
         for kind in kinds {
             assert!(
-                part.contains(&format!("`{kind}`")),
-                "docs/reference/log-events.md does not explain `{kind}`"
+                page.contains(&format!("`{kind}`")),
+                "the {manual} manual's log-events.md lacks `{kind}`"
             );
         }
     }

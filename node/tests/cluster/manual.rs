@@ -13,6 +13,7 @@
 //! Commands with expected output are repeated until they print it, and their exit status is ignored.
 
 mod clouds;
+mod haproxy;
 mod kubernetes;
 mod notifications;
 mod patroni;
@@ -49,11 +50,12 @@ start() {
     case $unit in
         standin) set -- standind --config ;;
         nginx) cp -n /bin/sleep /run/nginx; set -- /run/nginx infinity ;;
+        haproxy) set -- haproxy -db -f /etc/haproxy/haproxy.cfg ;;
         *) exit 5 ;;
     esac
     setsid "$@" </dev/null >>/var/log/ctdb/standind.log 2>&1 &
     echo $! >"/run/$unit.pid"
-    [ "$unit" = nginx ] || until standin addresses >/dev/null 2>&1; [ $? != 69 ]; do sleep 0.1; done
+    [ "$unit" != standin ] || until standin addresses >/dev/null 2>&1; [ $? != 69 ]; do sleep 0.1; done
 }
 stop() {
     kill "$(cat "/run/$unit.pid")" || exit
@@ -62,6 +64,7 @@ stop() {
 case "$*" in
     "start $unit" | "enable --now $unit") start ;;
     "stop $unit" | "disable --now $unit") stop ;;
+    "restart haproxy") [ ! -e /run/haproxy.pid ] || stop; start ;;
     "restart standin") stop; start; until standin status >/dev/null; do sleep 0.1; done ;;
     *) echo "the test has no substitute for: systemctl $*" >&2; exit 1 ;;
 esac
@@ -77,6 +80,7 @@ esac
 #[test]
 fn getting_started_and_troubleshooting() {
     let Some(mut reader) = Reader::with_cluster("guide-start", 3) else { return };
+    reader.follow_text(&section("guides/monitoring.md", "Nagios and Icinga"));
     let page = page("guides/troubleshooting.md");
     let (first, rest) = page.split_once("## Two of three hosts are gone").unwrap();
     let (recovery, others) = rest.split_once("\n## ").unwrap();
@@ -102,8 +106,26 @@ fn second_heartbeat_path() {
     }
     reader.follow_text(&before("guides/two-nodes.md", "Add a witness"));
     reader.wait_until_healthy();
-    reader.follow("guides/network.md");
+    reader.follow_text(&section("guides/network.md", "A second heartbeat path"));
     reader.wait_until_healthy();
+    reader.follow_text(&section("guides/network.md", "Check the gateway"));
+}
+
+#[test]
+fn the_firewall_rule_admits_heartbeats_and_commands() {
+    if !has_programs(&["nft"]) {
+        return;
+    }
+    let Some(mut reader) = Reader::new("guide-nft", 3) else { return };
+    reader.configure(blocks(&page("getting-started.md"))[0].1);
+    let chain = "nft add chain inet filter input '{ type filter hook input priority 0; policy drop; }'";
+    let replies = "nft add rule inet filter input meta l4proto tcp ct state established accept";
+    reader.run(&format!("# On every host\nnft add table inet filter; {chain}; {replies}"), None);
+    reader.follow_text(&section("guides/network.md", "Firewalls"));
+    reader.follow("getting-started.md");
+    // The status reports blocked UDP, and a command for another node needs TCP.
+    reader.wait_until_healthy();
+    reader.on(0, "standin drain 10.0.0.3");
 }
 
 #[test]

@@ -1,13 +1,15 @@
-//! The guide "Notifications by mail or webhook", with receivers that are slow or dead at first.
+//! The packaged script `notify`, set up as the monitoring guide says, with receivers that are slow or dead at first.
 
 use std::fs;
 
 use serde_json::Value;
 use standin_testbed::assert_in_time;
 
-use super::{Reader, has_programs, page};
+use super::{Reader, has_programs, section};
 use crate::LIMIT;
 use crate::common::bed::wait;
+
+const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../xtask/package/notify");
 
 /// Accepts a mail once `/run/shared/mail-works` exists, and hangs until then.
 const SENDMAIL: &str = r#"[ "$*" = "-i -t" ] || exit 64
@@ -43,6 +45,19 @@ fn slow_100_addresses_cause_no_flood() {
     follow_the_guide("guide-flood", 100);
 }
 
+#[test]
+fn missing_and_invalid_settings_are_reported() {
+    let Some(reader) = Reader::new("guide-unset", 1) else { return };
+    for (prepare, message) in [
+        ("true", "cannot read /etc/standin/notify.conf"),
+        ("echo PAUSE=1 >notify.conf", "has no destination"),
+        ("echo MAIL_TO=root PAUSE=soon >notify.conf", "PAUSE is 'soon'"),
+    ] {
+        let output = reader.execute(0, &format!("cd /etc/standin; {prepare}; {SCRIPT} test"));
+        assert!(output.status == 78 && output.err.contains(message), "{output:?}");
+    }
+}
+
 fn follow_the_guide(name: &str, addresses: usize) {
     if !has_programs(&["curl", "jq", "python3"]) {
         return;
@@ -66,8 +81,9 @@ fn follow_the_guide(name: &str, addresses: usize) {
     let status = |reader: &Reader| reader.on(0, "standin status || true");
     wait(LIMIT, || held(&reader, 1) == addresses, || status(&reader));
     reader.wait_until_healthy();
-    let (guide, url) =
-        (page("guides/monitoring.md"), "URL=https://chat.example.com/hooks/standin\nPAUSE=30\n");
+    let guide =
+        section("guides/monitoring.md", "Mail and webhooks").replace("/usr/lib/standin/notify", SCRIPT);
+    let url = "URL='https://chat.example.com/hooks/standin'\nPAUSE=30\n";
     assert!(guide.contains(url));
     reader.follow_text(&guide.replace(url, &format!("URL=http://10.0.0.4:8080/\nPAUSE=0\n{no_proxy}\n")));
 

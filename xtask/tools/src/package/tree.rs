@@ -10,12 +10,13 @@ use super::programs::Program;
 use super::tools::{self, copy, empty_directory, output};
 
 /// Files of `xtask/package`, where they go, and their mode.
-const TEXTS: [(&str, &str, u32); 7] = [
+const TEXTS: [(&str, &str, u32); 8] = [
     ("standin.service", "usr/lib/systemd/system", 0o644),
     ("standin-ctdb.service", "usr/lib/systemd/system", 0o644),
     ("standin-witness.service", "usr/lib/systemd/system", 0o644),
     ("ctdb-node-lost", "usr/lib/standin", 0o755),
     ("claim-aws", "usr/lib/standin", 0o755),
+    ("notify", "usr/lib/standin", 0o755),
     ("witness-files", "usr/lib/standin", 0o755),
     ("lifecycle", "usr/lib/standin", 0o755),
 ];
@@ -116,7 +117,7 @@ impl Tree {
         Ok(())
     }
 
-    /// Adds the manual, the scenarios that it links to, and the licenses.
+    /// Adds the manual, example scenarios, and the licenses.
     fn add_documents(&self, root: &Path) -> io::Result<()> {
         let docs = self.files.join(DOCS);
         copy_directory(&root.join("docs"), &docs.join("docs"))?;
@@ -130,13 +131,11 @@ impl Tree {
                 0o644,
             )?;
         }
-        let pages = fs::read_to_string(root.join("scenarios/README.md"))?
-            + &fs::read_to_string(root.join("docs/ctdb/reference.md"))?;
-        for linked in pages.split(['(', ')']).filter(|part| part.ends_with(".scn")) {
-            let linked = Path::new("scenarios").join(linked.trim_start_matches("../../scenarios/"));
-            copy(&root.join(&linked), &docs.join(&linked), 0o644)?;
+        let scenarios = fs::read_to_string(self.sources.join("scenarios.txt"))?;
+        for name in scenarios.lines().filter(|line| !line.starts_with('#')) {
+            copy(&root.join(name), &docs.join(name), 0o644)?;
         }
-        for name in ["README.md", "CHANGELOG.md", "SECURITY.md", "scenarios/README.md"] {
+        for name in ["README.md", "CHANGELOG.md", "SECURITY.md", "scenarios/README.md", "ansible/README.md"] {
             copy(&root.join(name), &docs.join(name), 0o644)?;
         }
         for name in ["LICENSE-MIT", "LICENSE-APACHE"] {
