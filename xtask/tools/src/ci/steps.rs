@@ -22,7 +22,7 @@ pub(super) struct Step {
 pub(super) enum Work {
     /// `cargo ARGS…`
     Cargo(&'static [&'static str]),
-    /// A program on the `PATH`, without arguments.
+    /// A program on the `PATH` or in the repository, without arguments.
     Tool(&'static str),
     /// Lints every shell script.
     Shellcheck,
@@ -178,6 +178,7 @@ pub(super) const STEPS: &[Step] = &[
     Step { name: "slow-tests", work: Work::Tests(Suite::Slow), slow: true, ..LIVE },
     Step { name: "slowreplay", work: Work::Replay, slow: true, ..COMPUTES },
     Step { name: "workflows", work: Work::Tool("actionlint"), slow: true, ..COMPUTES },
+    Step { name: "site", work: Work::Tool(".ci/site"), tool: Some("mdbook"), slow: true, ..COMPUTES },
     Step { name: "packages", work: Work::Cargo(&["xtask", "package", "--try"]), ..SLOW },
     Step { name: "fuzz", work: Work::Cargo(&["xtask", "fuzz", "--seconds", "10"]), ..SLOW },
 ];
