@@ -1,6 +1,7 @@
 //! Decisions as they are recorded: for each its kind, and a digest of all of it that is not redacted text.
 //!
 //! The decisions on one input are its effects, then its datagrams, then the end of the lease with the next deadline.
+//! The digests of datagrams and log events are read from other builds' recordings, so they must not change.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -83,6 +84,33 @@ pub fn encode<M: Recordable>(machine: &M, effects: &[Effect<M>], datagrams: &[Da
 #[must_use]
 pub const fn count(encoded: &[u8]) -> usize {
     encoded.len() / SIZE
+}
+
+fn digests(encoded: &[u8], kind: Kind) -> impl Iterator<Item = u32> {
+    let of_kind = encoded.as_chunks::<SIZE>().0.iter().filter(move |one| one[0] == kind as u8);
+    of_kind.map(|&[_, digest @ ..]| u32::from_le_bytes(digest))
+}
+
+/// The [`datagram_digest`] of each datagram that was sent.
+pub fn sent(encoded: &[u8]) -> impl Iterator<Item = u32> {
+    digests(encoded, Kind::Datagram)
+}
+
+/// What its sender has recorded of a datagram.
+#[must_use]
+pub fn datagram_digest(to: SocketAddr, bytes: &[u8]) -> u32 {
+    (Digest::default().socket(to).bytes(bytes).0 >> 32) as u32
+}
+
+/// The name and the [`subject_digest`] of each log event.
+pub(crate) fn logged(encoded: &[u8]) -> impl Iterator<Item = (&'static str, u32)> {
+    digests(encoded, Kind::Notice)
+        .filter_map(|digest| Some((*Notice::KINDS.get(digest as usize & 0xff)?, digest >> 8)))
+}
+
+/// What is recorded of a log event with these hashed fields.
+pub(crate) fn subject_digest(words: &[u64]) -> u32 {
+    (words.iter().copied().fold(Digest::default(), Digest::add).0 >> 40) as u32
 }
 
 /// The position of the first decision that differs.

@@ -6,6 +6,7 @@
 //! | [`record`] | records, and their frames |
 //! | [`encoder`], [`decisions`] | from the machine's inputs and effects to records |
 //! | [`player`] | from records back to a running machine; snapshots |
+//! | [`events`] | what happened, in an encoding that does not depend on the build |
 //! | [`ring`] | the file in `/run` |
 //! | [`mod@file`] | stored and collected files, and what is wrong with them |
 //! | [`collection`] | the messages with which a node fetches another's recordings |
@@ -14,6 +15,7 @@
 pub mod collection;
 pub mod decisions;
 pub mod encoder;
+pub mod events;
 pub mod file;
 pub mod player;
 pub mod record;

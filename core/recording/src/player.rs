@@ -87,6 +87,12 @@ pub struct Snapshot {
     pub plain_size: usize,
 }
 
+/// The JSON of a snapshot.
+pub(crate) fn inflate(state: &[u8]) -> Result<Vec<u8>, String> {
+    decompress_to_vec_with_limit(state, JSON_MAX)
+        .map_err(|error| format!("a snapshot cannot be decompressed: {error}"))
+}
+
 /// A machine that follows a recording.
 #[derive(Clone, Debug)]
 pub struct Player {
@@ -99,9 +105,7 @@ impl Player {
     /// # Errors
     /// If it is not the state of this build's machine.
     pub fn restore(state: &[u8]) -> Result<Self, String> {
-        let json = decompress_to_vec_with_limit(state, JSON_MAX)
-            .map_err(|error| format!("a snapshot cannot be decompressed: {error}"))?;
-        let machine = serde_json::from_slice(&json)
+        let machine = serde_json::from_slice(&inflate(state)?)
             .map_err(|error| format!("a snapshot cannot be decoded: {error}"))?;
         Ok(Self { machine })
     }

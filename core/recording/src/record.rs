@@ -114,9 +114,15 @@ impl fmt::Display for Damage {
 impl<'a> Record<'a> {
     /// Appends its frame.
     pub fn write(&self, out: &mut Vec<u8>) {
+        self.write_with(&[], out);
+    }
+
+    /// Appends a frame with it and its [encoded events](crate::events::encode).
+    pub fn write_with(&self, events: &[u8], out: &mut Vec<u8>) {
         let start = out.len();
         out.extend_from_slice(&[0; FRAME_HEAD]);
         append(self, out);
+        out.extend_from_slice(events);
         let (head, body) = out[start..].split_at_mut(FRAME_HEAD);
         head[..4].copy_from_slice(&(body.len() as u32).to_le_bytes());
         head[4..].copy_from_slice(&checksum(body).to_le_bytes());
@@ -127,16 +133,7 @@ impl<'a> Record<'a> {
     /// # Errors
     /// If they do not begin with a valid frame.
     pub fn read(bytes: &'a [u8]) -> Result<(Self, usize), Damage> {
-        let (&[a, b, c, d, e, f, g, h], rest) = bytes.split_first_chunk().ok_or(Damage::Torn)?;
-        let length = u32::from_le_bytes([a, b, c, d]) as usize;
-        if !(1..=RECORD_MAX).contains(&length) {
-            return Err(Damage::Length(length));
-        }
-        let body = rest.get(..length).ok_or(Damage::Torn)?;
-        if checksum(body) != u32::from_le_bytes([e, f, g, h]) {
-            return Err(Damage::Checksum);
-        }
-        Ok((postcard::from_bytes(body).or(Err(Damage::Invalid))?, FRAME_HEAD + length))
+        Frame::read(bytes).map(|frame| (frame.record, frame.length))
     }
 
     /// Its time, if it is an input.
@@ -156,6 +153,42 @@ impl<'a> Record<'a> {
             | Self::End { .. } => None,
         }
     }
+}
+
+/// A record with the rest of its frame.
+#[derive(Debug)]
+pub struct Frame<'a> {
+    /// The record.
+    pub record: Record<'a>,
+    /// Its [encoded events](crate::events::decode); empty if none were recorded.
+    pub events: &'a [u8],
+    /// The length of the whole frame.
+    pub length: usize,
+}
+
+impl<'a> Frame<'a> {
+    fn read(bytes: &'a [u8]) -> Result<Self, Damage> {
+        let (&[a, b, c, d, e, f, g, h], rest) = bytes.split_first_chunk().ok_or(Damage::Torn)?;
+        let length = u32::from_le_bytes([a, b, c, d]) as usize;
+        if !(1..=RECORD_MAX).contains(&length) {
+            return Err(Damage::Length(length));
+        }
+        let body = rest.get(..length).ok_or(Damage::Torn)?;
+        if checksum(body) != u32::from_le_bytes([e, f, g, h]) {
+            return Err(Damage::Checksum);
+        }
+        let (record, events) = postcard::take_from_bytes(body).or(Err(Damage::Invalid))?;
+        Ok(Self { record, events, length: FRAME_HEAD + length })
+    }
+}
+
+/// The frames in these bytes up to the first that is not valid.
+pub fn frames(mut bytes: &[u8]) -> impl Iterator<Item = Frame<'_>> {
+    std::iter::from_fn(move || {
+        let frame = Frame::read(bytes).ok()?;
+        bytes = &bytes[frame.length..];
+        Some(frame)
+    })
 }
 
 /// The records in these bytes up to the first that is not valid, each with the position at which it begins.

@@ -82,13 +82,19 @@ impl SnapshotWriter {
         Self { size, written: 0 }
     }
 
-    /// Adds a snapshot of the machine after so many bytes of records.
+    /// Adds a snapshot of the machine after so many bytes of records, with its encoded events.
     ///
     /// # Errors
     /// If it is too large, or cannot be written.
-    pub fn add(&mut self, file: &File, position: u64, snapshot: &Record<'_>) -> io::Result<()> {
+    pub fn add(
+        &mut self,
+        file: &File,
+        position: u64,
+        snapshot: &Record<'_>,
+        events: &[u8],
+    ) -> io::Result<()> {
         let (mut entry, capacity) = (Vec::new(), self.size / 4);
-        snapshot.write(&mut entry);
+        snapshot.write_with(events, &mut entry);
         let length = entry.len() as u64;
         entry.extend([position, length].into_iter().flat_map(u64::to_le_bytes));
         // The previous snapshot has to stay intact while this one is written.
@@ -186,6 +192,14 @@ impl Content {
             .contains(&position)
             .then(|| self.append_since(position, false, &mut bytes))?;
         Some(bytes)
+    }
+
+    /// The frames that lead up to a position from the last snapshot before it.
+    #[must_use]
+    pub fn leading_to(&self, position: u64) -> Option<Vec<u8>> {
+        let (from, snapshot) = self.snapshots.iter().rfind(|(at, _)| *at <= position)?;
+        let records = self.records.get((from - self.start) as usize..(position - self.start) as usize)?;
+        Some([&snapshot[..], records].concat())
     }
 
     fn append_since(&self, from: u64, crashed: bool, out: &mut Vec<u8>) {

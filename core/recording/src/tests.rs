@@ -97,7 +97,7 @@ fn a_ring_has_a_snapshot_and_all_later_records_however_often_it_wraps() {
         (SnapshotWriter::new(size), ring::records_capacity(size), Rng::new(1, 0), 0);
     for at in 0..120_u64 {
         if at.is_multiple_of(8) {
-            writer.add(&file, written, &snapshot(at, &vec![1; rng.below(20_000) as usize])).unwrap();
+            writer.add(&file, written, &snapshot(at, &vec![1; rng.below(20_000) as usize]), &[]).unwrap();
         }
         let mut frame = Vec::new();
         Record::Bytes { at: at + 1, link: 1, bytes: &vec![2; rng.below(10_000) as usize] }.write(&mut frame);
@@ -116,6 +116,6 @@ fn a_ring_has_a_snapshot_and_all_later_records_however_often_it_wraps() {
         set(Field::RecordsWritten, written);
     }
     assert!(written > 2 * capacity && Content::read(&file).unwrap().since(0).is_none());
-    let too_large = writer.add(&file, written, &snapshot(0, &vec![1; 40_000])).unwrap_err();
+    let too_large = writer.add(&file, written, &snapshot(0, &vec![1; 40_000]), &[]).unwrap_err();
     assert!(too_large.to_string().contains("`ring-size` of at least 1MiB"), "{too_large}");
 }

@@ -7,8 +7,9 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
+use standin_recording::events;
 use standin_recording::file::parts;
-use standin_recording::record::{Record, records};
+use standin_recording::record::{Record, frames, records};
 use standin_testbed::{Client, CommandOutput, Network, Testbed, assert_in_time};
 
 use super::common::bed::{assert_unless_stalled, log, served_by_any, shows, wait};
@@ -44,6 +45,13 @@ fn replay(file: &Path, arguments: &[&str]) -> CommandOutput {
 fn save(bed: &Testbed, node: usize) -> Vec<u8> {
     shell(bed, node, &format!("{STANDIN} incident save --output {SHARED}/incident"));
     fs::read(bed.folder(node).join("log/incident")).unwrap()
+}
+
+/// The events of a file, which must have them for every input that its daemons have handled.
+fn events_of(file: &[u8]) -> String {
+    let all = parts(file).flat_map(|part| frames(part.frames));
+    let all = all.filter(|frame| matches!(frame.record, Record::Snapshot { .. } | Record::Decisions(_)));
+    format!("{:?}", all.flat_map(|frame| events::decode(frame.events).unwrap()).collect::<Vec<_>>())
 }
 
 /// The same file with the first record changed that `change` has a replacement for.
@@ -135,6 +143,9 @@ fn a_partition_and_a_power_loss_are_recorded_collected_and_replayed() {
             && states.contains("[redacted "),
         "{states}"
     );
+    let stored = fs::read_dir(bed.folder(0).join("moves/incidents")).unwrap().next().unwrap().unwrap().path();
+    let events = [events_of(&bytes), events_of(&fs::read(stored).unwrap())];
+    assert!(events.iter().all(|all| all.contains("check-down") && !all.contains(SECRET)));
     for recorded in [String::from_utf8_lossy(&bytes).into_owned(), trace, states, page] {
         assert!(!recorded.contains(SECRET));
     }
@@ -235,4 +246,27 @@ fn a_crash_is_saved_by_the_next_start_and_full_file_systems_stop_only_the_record
     write(&bed, &(text + "[recorder]\nenabled = false\n"));
     shell(&bed, 0, &format!("{STANDIN} reload"));
     assert!(standin(&bed, 0, "incident list").contains("it is not recording"));
+}
+
+#[test]
+fn the_state_directory_of_0_3_0_opens_and_its_incident_is_listed_saved_and_told() {
+    let Some(bed) = hosts("toml-old-state", 1) else { return };
+    let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/frozen/incidents/231268b9");
+    let copied =
+        Command::new("cp").arg("-r").arg(sample.join("state/.")).arg(bed.folder(0).join("moves")).status();
+    assert!(copied.unwrap().success());
+    write(&bed, &fs::read_to_string(sample.join("standin.toml")).unwrap());
+    let check = || {
+        let list = standin(&bed, 0, "incident list");
+        assert!(list.contains("node 10.89.0.3 lost; failover from a lost node"), "{list}");
+        shell(&bed, 0, &format!("{STANDIN} incident save 20261229T040026Z --output {SHARED}/incident"));
+        let told = replay(&bed.folder(0).join("log/incident"), &["--other-build"]);
+        assert!(told.out.contains("10.89.1.12: 1.020 s at 5.105, moved from n2 to n0"), "{told:?}");
+        assert!(standin(&bed, 0, "why 10.89.1.12").contains("node 10.89.0.3 was lost"));
+    };
+    check();
+    shell(&bed, 0, "ip address add 10.89.0.1/24 dev eth0");
+    bed.start(0).unwrap();
+    wait(LIMIT, || standin(&bed, 0, "status").contains("10.89.0.3"), || log(&bed, 0));
+    check();
 }

@@ -4,13 +4,12 @@ use std::fmt::Write as _;
 use std::net::IpAddr;
 
 use serde_json::{Value, json};
-use standin_core::cluster::Notice;
-use standin_core::machine::{Level, Noticed as _};
+use standin_recording::events::{Event, Logged};
 use standin_recording::{printable, utc};
 
 use super::faults::seconds;
 use super::load::other_build;
-use super::observe::Event;
+use super::observe::Source;
 use super::timeline::Outage;
 use super::{DaemonRun, Incident};
 use crate::world::ids::HostId;
@@ -137,19 +136,41 @@ impl Incident<'_> {
             Some(format!(
                 "The replay of {} stops at {}: {}",
                 run.host,
-                time(run.end()),
+                time(run.clock.moment(run.played.reached)),
                 run.played.stop.as_ref()?
             ))
         });
         let (stopped, count) =
             (stopped.collect::<Vec<_>>(), self.runs.iter().map(|run| run.played.decisions).sum::<u64>());
-        match (stopped.is_empty(), self.problems.is_empty()) {
-            (true, true) => format!("All {count} decisions are identical to the recorded ones."),
-            (true, false) => {
-                format!("Replayed as far as valid: all {count} decisions are identical to the recorded ones.")
-            }
-            (false, _) => stopped.join("\n"),
+        let hosts = |is_meant: &dyn Fn(&DaemonRun<'_>) -> bool| {
+            let all: Vec<_> = self.all_hosts().filter(|host| self.runs_of(*host).any(is_meant)).collect();
+            (!all.is_empty()).then(|| joined(&all))
+        };
+        let mut lines = Vec::new();
+        for (source, words) in [
+            (Source::Events, "read from the recorded events"),
+            (Source::Heartbeats, "derived from the recorded heartbeats and marks"),
+        ] {
+            lines.extend(
+                hosts(&|run| run.seen.source == source)
+                    .map(|all| format!("The account of {all} is {words}.")),
+            );
         }
+        let why = self.runs.iter().find_map(|run| run.played.skipped.as_ref());
+        if let Some((all, why)) = hosts(&|run| run.played.skipped.is_some()).zip(why) {
+            lines.push(format!("Another build recorded {all}, and no decisions were compared: {why}."));
+        }
+        if !stopped.is_empty() {
+            lines.extend(stopped);
+        } else if !self.is_compared() {
+            lines.extend(
+                (count > 0).then(|| format!("In the other recordings, all {count} decisions are identical.")),
+            );
+        } else {
+            let all = if self.problems.is_empty() { "All" } else { "Replayed as far as valid: all" };
+            lines.push(format!("{all} {count} decisions are identical to the recorded ones."));
+        }
+        lines.join("\n")
     }
 
     /// For programs.
@@ -160,6 +181,7 @@ impl Incident<'_> {
                 "other_build": other_build(&run.part.header).is_some(), "aligned_by_messages": run.clock.by_messages,
                 "crashed": run.part.crashed, "inputs": run.played.inputs, "decisions": run.played.decisions,
                 "stop": run.played.stop.as_ref().map(ToString::to_string),
+                "not_compared": run.played.skipped, "account_from": run.seen.source,
             })
         };
         let hosts = self.all_hosts().zip(&self.hosts).map(|(id, host)| {
@@ -177,7 +199,8 @@ impl Incident<'_> {
             json!({ "address": holders.address, "downtime_us": total(true), "split_brain_us": total(false), "outages": each.collect::<Vec<_>>() })
         });
         json!({
-            "version": 1, "identical": self.stops().next().is_none(), "problems": self.problems,
+            "version": 1, "identical": self.is_compared() && self.stops().next().is_none(),
+            "compared": self.is_compared(), "problems": self.problems,
             "began": format!("{}Z", utc(self.began).replace(' ', "T")), "length_us": self.end,
             "hosts": hosts.collect::<Vec<_>>(), "events": events.collect::<Vec<_>>(), "addresses": addresses.collect::<Vec<_>>(),
         })
@@ -188,15 +211,10 @@ impl Incident<'_> {
     }
 
     pub(super) fn describe_run(&self, run: &DaemonRun<'_>) -> String {
-        let mut words = format!(
-            "{} to {}: {} inputs, {} decisions",
-            time(run.start()),
-            time(run.end()),
-            run.played.inputs,
-            run.played.decisions
-        );
+        let mut words = format!("{} to {}: {} inputs", time(run.start()), time(run.end()), run.played.inputs);
+        words.extend(run.played.skipped.is_none().then(|| format!(", {} decisions", run.played.decisions)));
         words.extend(
-            (run.part.crashed && run.played.reached == run.part.last).then_some("; then the daemon crashed"),
+            (run.part.crashed && run.seen.until == run.part.last).then_some("; then the daemon crashed"),
         );
         words
             .extend((!run.clock.by_messages && self.runs.len() > 1).then_some("; placed by its time of day"));
@@ -254,17 +272,11 @@ impl Incident<'_> {
         let settled = self.settled().min(self.focus());
         for run in &self.runs {
             for (at, event) in &run.seen.events {
-                let (at, Event::Notice(notice, level)) = (run.clock.moment(*at), event) else { continue };
-                let Some((addresses, text)) = self.in_words(notice, *level).filter(|_| at > settled) else {
+                let (at, Event::Logged(line)) = (run.clock.moment(*at), event) else { continue };
+                let Some((addresses, text)) = self.in_words(line).filter(|_| at > settled) else {
                     continue;
                 };
-                all.push(Entry {
-                    at,
-                    host: Some(run.host),
-                    kind: Notice::KINDS[notice.kind()].into(),
-                    addresses,
-                    text,
-                });
+                all.push(Entry { at, host: Some(run.host), kind: line.kind.clone(), addresses, text });
             }
         }
         all.sort_by_key(|entry| entry.at);
@@ -288,43 +300,36 @@ impl Incident<'_> {
         merged
     }
 
-    /// A notice that matters, with `{}` for its addresses.
-    #[expect(clippy::wildcard_enum_match_arm, reason = "other notices matter if they are warnings")]
-    fn in_words(&self, notice: &Notice, level: Level) -> Option<(Vec<IpAddr>, String)> {
+    /// A log event that matters, with `{}` for its addresses.
+    fn in_words(&self, line: &Logged) -> Option<(Vec<IpAddr>, String)> {
         let host =
             |node: &IpAddr| self.host_of(*node).map_or_else(|| node.to_string(), |host| host.to_string());
-        let text = match notice {
-            Notice::Acquired { address, .. } => return Some((vec![*address], "acquires {}".into())),
-            Notice::Released { address } => return Some((vec![*address], "releases {}".into())),
-            Notice::Claimed { address, .. } => {
-                return Some((vec![*address], "has claimed {} at the provider".into()));
+        let text = match (&line.kind[..], &line.nodes[..]) {
+            ("taken", _) => "acquires {}".into(),
+            ("released", _) => "releases {}".into(),
+            ("claimed", _) => "has claimed {} at the provider".into(),
+            ("moved", [from, to]) => {
+                let why = line.subject.split(": last heard").next().unwrap_or_default();
+                format!("records that {{}} moved from {} to {}: {why}", host(from), host(to))
             }
-            Notice::Moved { addresses, from_address: Some(from), to_address: Some(to), why, .. } => {
-                let why = why.split(": last heard").next().unwrap_or(why);
-                return Some((
-                    addresses.clone(),
-                    format!("records that {{}} moved from {} to {}: {why}", host(from), host(to)),
-                ));
-            }
-            Notice::Listening { .. } => "starts".into(),
-            Notice::NodeDown { at, .. } => format!("counts {} as lost", host(at)),
-            Notice::DaemonDied { at, .. } => {
+            ("listening", _) => "starts".into(),
+            ("node-dead", [at]) => format!("counts {} as lost", host(at)),
+            ("daemon-died", [at]) => {
                 format!("learns from the guard of {} that its daemon has died", host(at))
             }
-            Notice::NodeUp { at, .. } => format!("hears {}", host(at)),
-            Notice::LeaseLost => "loses its lease: no majority has renewed it".into(),
-            Notice::LeaseAcquired => "has a lease".into(),
-            Notice::Elected => "is elected leader, and assigns the addresses".into(),
-            Notice::LeaseEnded { at, .. } => {
+            ("node-connected", [at]) => format!("hears {}", host(at)),
+            ("lease-lost", _) => "loses its lease: no majority has renewed it".into(),
+            ("lease-taken", _) => "has a lease".into(),
+            ("leases-led", _) => "is elected leader, and assigns the addresses".into(),
+            ("lease-ended", [at]) => {
                 format!("decides as leader that the lease of {} has ended: its addresses fail over", host(at))
             }
-            Notice::Reloaded { .. } => "reloads its configuration".into(),
-            Notice::CheckUp { .. } | Notice::AddressCheckDown { .. } => notice.to_string(),
-            Notice::HolderUnknown { .. } => return None,
-            _ if level >= Level::Warn => notice.to_string(),
-            _ => return None,
+            ("reloaded", _) => "reloads its configuration".into(),
+            ("check-up" | "address-check-down", _) => line.text.clone(),
+            ("holder-unknown", _) => return None,
+            _ => return line.is_warning.then(|| (Vec::new(), line.text.clone())),
         };
-        Some((Vec::new(), text))
+        Some((line.addresses.clone(), text))
     }
 }
 

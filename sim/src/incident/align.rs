@@ -5,9 +5,10 @@
 //! exchanged no message with the others.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use rustc_hash::FxHashMap;
+use standin_recording::decisions::datagram_digest;
 use standin_recording::file::Part;
 
 use super::DaemonRun;
@@ -101,14 +102,18 @@ pub(super) fn match_messages<'a>(
         (Vec::<Message<'a>>::new(), FxHashMap::<(u32, u32, &[u8]), usize>::default());
     let host = |address: IpAddr| host_at.get(&address.to_canonical()).copied();
     for (place, run) in runs.iter().enumerate() {
-        for &(at, from, bytes) in &run.seen.received {
-            let Some(from) = host(from) else { continue };
+        let own: Vec<_> =
+            host_at.iter().filter(|(_, host)| **host == run.host).map(|(own, _)| *own).collect();
+        for &(at, sender, bytes) in &run.seen.received {
+            let Some(from) = host(sender.ip()) else { continue };
             places.entry((from.0, run.host.0, bytes)).or_insert_with(|| {
                 messages.push(Message {
                     from,
                     to: run.host,
                     bytes: bytes.into(),
-                    sent: None,
+                    sent: own
+                        .iter()
+                        .find_map(|own| sent_without_replay(runs, from, (*own, sender.port()).into(), bytes)),
                     received: Some((place, at)),
                 });
                 messages.len() - 1
@@ -132,6 +137,13 @@ pub(super) fn match_messages<'a>(
         }
     }
     messages
+}
+
+/// When a host has sent a datagram, according to the digests of a run that was not replayed.
+fn sent_without_replay(runs: &[DaemonRun<'_>], from: HostId, to: SocketAddr, bytes: &[u8]) -> Option<Stamp> {
+    let mut senders =
+        runs.iter().enumerate().filter(|(_, run)| run.host == from && !run.seen.sent_digests.is_empty());
+    senders.find_map(|(place, run)| Some((place, *run.seen.sent_digests.get(&datagram_digest(to, bytes))?)))
 }
 
 /// Sets the runs' clocks, so that the timeline begins with the first recording. Returns the time of day then.

@@ -107,7 +107,10 @@ impl Replay {
             written += &format!("Wrote the page {}.\n", page.display());
         }
         if let Some(path) = &self.into_scenario {
-            let (file, (text, result)) = (AtomicFile::begin(path)?, incident.scenario());
+            let unknown =
+                "this build cannot read all of the recorded configuration: use the build that recorded it";
+            let (text, result) = incident.scenario().ok_or_else(|| Refusal::file(path, unknown))?;
+            let file = AtomicFile::begin(path)?;
             file.finish(|out| out.write_all(text.as_bytes()))?;
             written += &format!(
                 "Wrote the scenario {0}; in the simulator {result}.\nRun it with: standin-sim scenario run {0}\n",
@@ -146,7 +149,8 @@ fn compare_each(directory: &Path) -> Result<u8, Refusal> {
         let loaded = load(&inputs, false);
         loaded.problems.iter().for_each(|problem| eprintln!("error: {problem}"));
         problems.extend(loaded.problems);
-        for (part, mut player) in loaded.parts {
+        for (part, start) in loaded.parts {
+            let Ok(mut player) = start.player else { continue };
             let played = play(&part, &mut player, (0, u64::MAX), &mut |_| ());
             (count, decisions) = (count + 1, decisions + played.decisions);
             played.stop.iter().for_each(|stop| {

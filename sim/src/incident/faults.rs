@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use standin_core::cluster::{Notice, Request};
-use standin_core::time::Duration;
+use standin_core::cluster::Request;
+use standin_recording::events::Event;
 
-use super::observe::Event;
 use super::spans::Spans;
 use super::{DaemonRun, Incident};
 use crate::world::ids::HostId;
@@ -97,7 +96,7 @@ fn absences(incident: &Incident<'_>, host: HostId, gap_max: u64) -> Vec<Fault> {
     for (from, to) in unknown.iter() {
         let last = incident
             .runs_of(host)
-            .find(|run| run.end().0.abs_diff(from) <= gap_max && run.played.reached == run.part.last);
+            .find(|run| run.end().0.abs_diff(from) <= gap_max && run.seen.until == run.part.last);
         let told = last.and_then(|run| {
             run.seen
                 .events
@@ -105,10 +104,8 @@ fn absences(incident: &Incident<'_>, host: HostId, gap_max: u64) -> Vec<Fault> {
                 .find(|(_, event)| matches!(event, Event::Stop))
                 .map(|(at, _)| run.clock.moment(*at).0)
         });
-        let has_stopped =
-            |event: &Event| matches!(event, Event::Notice(Notice::NodeStopped { at, .. }, _) if *at == node);
-        let has_died =
-            |event: &Event| matches!(event, Event::Notice(Notice::DaemonDied { at, .. }, _) if *at == node);
+        let has_stopped = |event: &Event| matches!(event, Event::Logged(it) if it.kind == "node-stopped" && it.nodes == [node]);
+        let has_died = |event: &Event| matches!(event, Event::Logged(it) if it.kind == "daemon-died" && it.nodes == [node]);
         let (at, verb, undo, words) = if last.is_some_and(|run| run.part.crashed)
             || is_reported(from.saturating_sub(gap_max), from + gap_max, &has_died)
         {
@@ -146,9 +143,7 @@ fn absences(incident: &Incident<'_>, host: HostId, gap_max: u64) -> Vec<Fault> {
     faults.extend(
         incident
             .runs_of(host)
-            .filter(|run| {
-                run.part.crashed && run.played.reached == run.part.last && run.end() == incident.end
-            })
+            .filter(|run| run.part.crashed && run.seen.until == run.part.last && run.end() == incident.end)
             .map(|run| {
                 let fault = Fault::on(
                     host,
@@ -252,7 +247,7 @@ fn cut_faults(at: u64, until: Option<u64>, links: &Links) -> Vec<Fault> {
 }
 
 /// Adds what has happened to a host's checks and interfaces, and what operators have asked for there.
-#[expect(clippy::wildcard_enum_match_arm, reason = "few notices are about a fault")]
+#[expect(clippy::wildcard_enum_match_arm, reason = "few events are about a fault")]
 fn on_host(incident: &Incident<'_>, run: &DaemonRun<'_>, faults: &mut Vec<Fault>) {
     let host = run.host;
     for (local, event) in &run.seen.events {
@@ -260,10 +255,10 @@ fn on_host(incident: &Incident<'_>, run: &DaemonRun<'_>, faults: &mut Vec<Fault>
         // A check's service has changed within the interval before the first of the runs that count.
         let before_runs = |name: &str, is_up: bool| {
             let check = run.seen.config_at(*local).checks.iter().find(|check| check.name == name);
-            let runs = check.map_or(Duration::ZERO, |it| {
-                it.every.times((if is_up { it.up_after } else { it.down_after }).into())
+            let runs = check.map_or(0, |it| {
+                it.every.saturating_mul((if is_up { it.up_after } else { it.down_after }).into())
             });
-            at.saturating_sub(runs.0.saturating_sub(check.map_or(0, |it| it.every.0 / 2)))
+            at.saturating_sub(runs.saturating_sub(check.map_or(0, |it| it.every / 2)))
         };
         let (at, step, undo, words) = match event {
             Event::WasDown(check) => (
@@ -272,36 +267,36 @@ fn on_host(incident: &Incident<'_>, run: &DaemonRun<'_>, faults: &mut Vec<Fault>
                 format!("check-fine {host} {check}"),
                 format!("check {check} fails on {host}"),
             ),
-            Event::Notice(Notice::CheckDown { check, .. } | Notice::AddressCheckDown { check, .. }, _) => (
-                before_runs(check, false),
-                format!("check-fail {host} {check}"),
-                format!("check-fine {host} {check}"),
-                format!("check {check} begins to fail on {host}"),
+            Event::Logged(line) if matches!(&line.kind[..], "check-down" | "address-check-down") => (
+                before_runs(&line.subject, false),
+                format!("check-fail {host} {}", line.subject),
+                format!("check-fine {host} {}", line.subject),
+                format!("check {} begins to fail on {host}", line.subject),
             ),
-            Event::Notice(Notice::LinkDown { interface }, _) if *local > STARTING => (
+            Event::Logged(line) if line.kind == "link-down" && *local > STARTING => (
                 at,
                 format!("cable-pull {host} public"),
                 format!("cable-plug {host} public"),
-                format!("{interface} of {host} loses its link"),
+                format!("{} of {host} loses its link", line.subject),
             ),
-            Event::Notice(Notice::InterfaceUnreachable { interface, .. }, _) => (
+            Event::Logged(line) if line.kind == "interface-unreachable" => (
                 at,
                 format!("uplink-down {host}"),
                 format!("uplink-up {host}"),
-                format!("clients cannot reach {interface} of {host}"),
+                format!("clients cannot reach {} of {host}", line.subject),
             ),
             Event::WasDrained(node) => {
                 let Some(node) = incident.host_of(*node) else { continue };
                 (0, format!("drain {node} force"), format!("undrain {node}"), format!("{node} is drained"))
             }
-            Event::Notice(notice, _) => {
-                let (undone, at) = match notice {
-                    Notice::CheckUp { check } => {
-                        (format!("check-fine {host} {check}"), before_runs(check, true))
+            Event::Logged(line) => {
+                let (undone, at) = match (&line.kind[..], &line.addresses[..]) {
+                    ("check-up", _) => {
+                        (format!("check-fine {host} {}", line.subject), before_runs(&line.subject, true))
                     }
-                    Notice::LinkUp { .. } => (format!("cable-plug {host} public"), at),
-                    Notice::InterfaceReachable { .. } => (format!("uplink-up {host}"), at),
-                    Notice::AddressMissing { address } => {
+                    ("link-up", _) => (format!("cable-plug {host} public"), at),
+                    ("interface-reachable", _) => (format!("uplink-up {host}"), at),
+                    ("address-wrong", [address]) => {
                         faults.push(Fault::on(
                             host,
                             at,
@@ -318,8 +313,9 @@ fn on_host(incident: &Incident<'_>, run: &DaemonRun<'_>, faults: &mut Vec<Fault>
                 open.for_each(|fault| fault.until = Some(Moment(at).max(fault.at)));
                 continue;
             }
-            Event::Request(request, node) => {
-                let step = request_step(request, host, node.and_then(|node| incident.host_of(node)));
+            Event::Request { json, node } => {
+                let Ok(request) = serde_json::from_str(json) else { continue };
+                let step = request_step(&request, host, node.and_then(|node| incident.host_of(node)));
                 faults.extend(
                     step.map(|step| {
                         Fault::on(host, at, step.clone(), format!("an operator asks for `{step}`"))
@@ -327,7 +323,7 @@ fn on_host(incident: &Incident<'_>, run: &DaemonRun<'_>, faults: &mut Vec<Fault>
                 );
                 continue;
             }
-            Event::Stop | Event::Closed => continue,
+            _ => continue,
         };
         if !faults.iter().any(|fault| fault.step == step && fault.until.is_none()) {
             faults.push(Fault::on(host, at, step, words).undone_by(undo, None));

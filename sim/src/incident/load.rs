@@ -6,7 +6,7 @@ use std::io::{self, Read as _};
 use std::net::IpAddr;
 use std::path::Path;
 
-use standin_core::cluster::Config;
+use standin_recording::events::{Outline, Reader};
 use standin_recording::file::{self, Part, SIZE_MAX, Section, parse};
 use standin_recording::player::Player;
 use standin_recording::record::{Collection, Header};
@@ -18,6 +18,7 @@ const VERSION: &str = env!("STANDIN_VERSION");
 /// The most problems that are listed for one file, and the most recordings that are replayed together.
 const PROBLEMS_MAX: usize = 10;
 const PARTS_MAX: usize = 1_000;
+const USE_OTHER_BUILD: &str = "use that build, or replay it up to the first difference with --other-build";
 
 /// The content of a file.
 pub(crate) struct Input {
@@ -52,11 +53,36 @@ impl Input {
     }
 }
 
-/// What can be replayed.
+/// What a recording begins with.
+pub(crate) struct Start {
+    pub(super) outline: Outline,
+    /// The machine; or why there is none, in which case the recording is of another build and its events can be read.
+    pub(super) player: Result<Player, String>,
+}
+
+impl Start {
+    fn of(part: &Part<'_>, with_other_builds: bool) -> Result<Self, String> {
+        let replayed = |player: Player| Self {
+            outline: Outline::of(player.machine().as_ref().config(), part.header.node),
+            player: Ok(player),
+        };
+        let Some(other) = other_build(&part.header) else { return restore(part, 0).map(replayed) };
+        let restored = match with_other_builds {
+            // The snapshot of a daemon that is starting may load although later ones do not.
+            true => restore(part, u64::MAX).and_then(|_| restore(part, 0)),
+            false => Err(USE_OTHER_BUILD.to_owned()),
+        };
+        restored.map(replayed).or_else(|why| match Reader::new(part) {
+            Some(reader) => Ok(Self { outline: reader.outline, player: Err(why) }),
+            None => Err(format!("{other}; {why}")),
+        })
+    }
+}
+
+/// What can be replayed or read.
 #[derive(Default)]
 pub(crate) struct Loaded<'a> {
-    /// Each with its machine at the first snapshot.
-    pub(crate) parts: Vec<(Part<'a>, Player)>,
+    pub(crate) parts: Vec<(Part<'a>, Start)>,
     /// Why nodes have none.
     pub(super) missing: BTreeMap<IpAddr, String>,
     /// The time of day that the first file was saved for.
@@ -137,18 +163,16 @@ impl<'a> Loaded<'a> {
         let (mut problems, mut usable, mut missing) = (Vec::new(), Vec::new(), collection.missing);
         for part in parts {
             let (node, other) = (part.header.node, other_build(&part.header));
-            let restored = match &other {
-                _ if self.parts.len() + usable.len() >= PARTS_MAX => {
-                    Err(format!("more than {PARTS_MAX} recordings"))
-                }
-                Some(other) if !with_other_builds => Err(format!(
-                    "{other}; use that build, or replay it up to the first difference with --other-build"
-                )),
-                Some(other) => restore(&part, 0).map_err(|why| format!("{other}; {why}")),
-                None => restore(&part, 0),
+            let start = match self.parts.len() + usable.len() < PARTS_MAX {
+                true => Start::of(&part, with_other_builds),
+                false => Err(format!("more than {PARTS_MAX} recordings")),
             };
-            match restored {
-                Ok(first) => usable.push((part, first)),
+            match start {
+                Ok(start) => {
+                    let refused = other.filter(|_| !with_other_builds);
+                    problems.extend(refused.map(|other| format!("{node}: {other}; {USE_OTHER_BUILD}")));
+                    usable.push((part, start));
+                }
                 Err(why) => {
                     problems.push(format!("{node}: {why}"));
                     missing.push((node, "it was not replayed".into()));
@@ -186,10 +210,9 @@ impl<'a> Loaded<'a> {
 }
 
 /// Why two recordings cannot be of one cluster.
-fn other_cluster((known, one): &(Part<'_>, Player), (new, other): &(Part<'_>, Player)) -> Option<String> {
-    let (one, other, node) =
-        (one.machine().as_ref().config(), other.machine().as_ref().config(), new.header.node);
-    let addresses = |config: &Config| config.addresses.iter().map(|one| one.address).collect::<BTreeSet<_>>();
+fn other_cluster((known, one): &(Part<'_>, Start), (new, other): &(Part<'_>, Start)) -> Option<String> {
+    let (one, other, node) = (&one.outline, &other.outline, new.header.node);
+    let addresses = |config: &Outline| config.addresses.iter().copied().collect::<BTreeSet<_>>();
     let (ours, theirs) = (addresses(one), addresses(other));
     if !other.nodes.iter().any(|node| one.nodes.contains(node)) {
         Some(format!("{node} has no node in common with {}", known.header.node))

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `load` | reads files, and sets aside what is damaged or of another cluster or build |
 //! | `play` | replays one run of a daemon, and compares its decisions |
-//! | `observe` | what that shows of the daemon and its peers, by its own clock |
+//! | `observe` | what the replay, or else the recorded events, show of the daemon and its peers |
 //! | `align` | one timeline for all clocks, from the messages between them |
 //! | `timeline`, `spans` | the hosts' states and the addresses' holders on it |
 //! | `faults` | the faults that explain it |
@@ -77,14 +77,14 @@ impl<'a> Incident<'a> {
     pub(crate) fn replay(loaded: Loaded<'a>) -> Self {
         let Loaded { parts, missing, incident, problems } = loaded;
         let replayed: Vec<_> =
-            parts.into_iter().map(|(part, first)| (observe::replay(&part, &first), part)).collect();
+            parts.into_iter().map(|(part, start)| (observe::observe(&part, start), part)).collect();
         let configs = || replayed.iter().flat_map(|((_, seen), _)| &seen.configs).map(|(_, config)| config);
         let named = configs().flat_map(|config| config.nodes.iter().copied());
         let mut hosts: Vec<Host> = Vec::new();
         for node in named.chain(replayed.iter().map(|(_, part)| part.header.node)) {
             if hosts.iter().all(|host| host.node != node) {
                 let name = configs().find_map(|config| config.names.get(&node));
-                let name = name.map_or_else(|| node.to_string(), ToString::to_string);
+                let name = name.map_or_else(|| node.to_string(), |name| standin_recording::printable(name));
                 hosts.push(Host { node, name, missing: missing.get(&node).cloned() });
             }
         }
@@ -130,6 +130,11 @@ impl<'a> Incident<'a> {
         self.runs.iter().filter_map(|run| run.played.stop.as_ref())
     }
 
+    /// Whether the decisions of every recording were compared, at least up to a difference.
+    fn is_compared(&self) -> bool {
+        self.runs.iter().all(|run| run.played.skipped.is_none())
+    }
+
     fn all_hosts(&self) -> impl Iterator<Item = HostId> + use<> {
         (0..self.len()).map(HostId)
     }
@@ -173,14 +178,14 @@ impl DaemonRun<'_> {
         self.clock.moment(self.part.first)
     }
 
-    /// The last input that was replayed.
+    /// The last input that the account covers.
     fn end(&self) -> Moment {
-        self.clock.moment(self.played.reached)
+        self.clock.moment(self.seen.until)
     }
 
-    /// Times of this daemon on the timeline, as far as it was replayed.
+    /// Times of this daemon on the timeline, as far as the account covers it.
     fn spans(&self, local: &Spans) -> Spans {
-        let moment = |at: u64| self.clock.moment(at.clamp(self.part.first, self.played.reached)).0;
+        let moment = |at: u64| self.clock.moment(at.clamp(self.part.first, self.seen.until)).0;
         local.iter().map(|(from, to)| (moment(from), moment(to))).collect()
     }
 

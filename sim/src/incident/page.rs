@@ -31,6 +31,7 @@ impl Incident<'_> {
             (format!("Incident of {} UTC", &self.utc(cursor)[..19]), format!("{command} --trace"));
         let is_identical = self.stops().next().is_none();
         let (verdict, tone) = match (is_identical, self.problems.is_empty()) {
+            (true, _) if !self.is_compared() => ("Not compared", Tone::Caution),
             (true, true) => ("Identical", Tone::Good),
             (true, false) => ("Incomplete", Tone::Caution),
             (false, _) => ("Differs", Tone::Failed),

@@ -33,6 +33,14 @@ pub(crate) struct Played {
     /// The time of the last input.
     pub(super) reached: u64,
     pub(crate) stop: Option<Stop>,
+    /// Why a recording of another build was not replayed.
+    pub(super) skipped: Option<String>,
+}
+
+impl Played {
+    pub(super) fn skipped(why: String) -> Self {
+        Self { skipped: Some(why), ..Self::default() }
+    }
 }
 
 /// Why a replay has stopped early.

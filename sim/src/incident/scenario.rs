@@ -3,11 +3,11 @@
 use std::fmt::Write as _;
 use std::iter::{once, repeat};
 
-use standin_core::cluster::Config;
+use standin_recording::events::SCENARIO_ADDRESSES_MAX as ADDRESSES_MAX;
 use standin_recording::printable;
 use standin_sim_cluster::ClusterKit;
 
-use super::{Incident, timeline};
+use super::{DaemonRun, Incident, timeline};
 use crate::kit::Kit as _;
 use crate::outcome::Verdict;
 use crate::scenario::parse::parse;
@@ -21,8 +21,6 @@ const FAULTS_AT: u64 = 10 * SECOND;
 const MOVES_AT: u64 = 16 * SECOND;
 /// When the recorded time begins in it: a second before the first fault.
 const BEGINS_AT: u64 = 19 * SECOND;
-/// So many addresses show what all do.
-const ADDRESSES_MAX: usize = 200;
 const SEEDS: u64 = 4;
 /// So many faults before the incident may be left out.
 const LATER_STARTS: usize = 2;
@@ -37,27 +35,27 @@ enum Expects {
 }
 
 impl Incident<'_> {
-    /// The scenario, and what its run in the simulator has shown.
-    pub(crate) fn scenario(&self) -> (String, String) {
+    /// The scenario, and what its run in the simulator has shown. `None` if the configuration is not fully known.
+    pub(crate) fn scenario(&self) -> Option<(String, String)> {
         // Moving an address pins it, so that is only done where the placement differs.
         let variants = [(1, false)].into_iter().chain((1..=SEEDS).map(|seed| (seed, true)));
         let starts = self.scenario_starts();
         for (start, (seed, with_moves)) in starts.iter().flat_map(|at| repeat(*at).zip(variants.clone())) {
-            let text = self.write_scenario(start, seed, with_moves, Expects::Hosts);
+            let text = self.write_scenario(start, seed, with_moves, Expects::Hosts)?;
             if run(&text).is_ok() {
                 let has_moves = text.contains("expect within");
-                return (
+                return Some((
                     text,
                     if has_moves { "it fails over the same way" } else { "no address moves in it" }.into(),
-                );
+                ));
             }
         }
-        let text = self.write_scenario(starts[0], 1, true, Expects::Answers);
+        let text = self.write_scenario(starts[0], 1, true, Expects::Answers)?;
         let result = match run(&text) {
             Ok(()) => "it fails over too, but not to the same hosts".into(),
             Err(why) => format!("it does NOT go the same way: {}", printable(&why)),
         };
-        (text, result)
+        Some((text, result))
     }
 
     /// Where in the recording a scenario may begin, the best first; never empty.
@@ -74,13 +72,14 @@ impl Incident<'_> {
         once(first).chain(later).collect()
     }
 
-    fn write_scenario(&self, start: Moment, seed: u64, with_moves: bool, expects: Expects) -> String {
+    fn write_scenario(&self, start: Moment, seed: u64, with_moves: bool, expects: Expects) -> Option<String> {
         let shifted = |at: Moment| BEGINS_AT + at.since(start).0;
-        let config = self.config_at(start);
+        let run = self.run_at(start);
+        let config = run.seen.config_at(run.clock.local(start));
         let addresses = || {
             self.addresses
                 .iter()
-                .filter(|one| config.addresses.iter().take(ADDRESSES_MAX).any(|it| it.address == one.address))
+                .filter(|one| config.addresses.iter().take(ADDRESSES_MAX).any(|it| *it == one.address))
         };
 
         // A time, a step, and the lines that follow it.
@@ -119,9 +118,7 @@ impl Incident<'_> {
         steps.sort_by_key(|(at, ..)| *at);
 
         // A step is followed by the arrivals that it has caused, with time to spare for the phases of timers.
-        let slack = SECOND
-            + config.checks.iter().map(|check| check.every.0).max().unwrap_or(0)
-            + config.timing.timing().lease.0;
+        let slack = SECOND + config.checks.iter().map(|check| check.every).max().unwrap_or(0) + config.lease;
         let mut end = steps.last().map_or(BEGINS_AT, |(at, ..)| *at);
         for holders in addresses() {
             for (place, (at, hosts)) in holders.changes.iter().enumerate().filter(|(_, (at, _))| *at > start)
@@ -150,23 +147,31 @@ impl Incident<'_> {
         );
         text += "# The faults are inferred from what the nodes saw. Reloads, routes and second heartbeat paths are left out.\n";
         let _ = writeln!(text, "protocol cluster\nnodes {}\nseed {seed}", self.len());
-        let nodes: Vec<_> = self.hosts.iter().map(|host| host.node).collect();
-        for (name, value) in config
-            .scenario_settings(&nodes, ADDRESSES_MAX)
+        for (name, value) in self
+            .settings_at(start)?
             .into_iter()
             .chain(self.leader_at(start).map(|host| ("first-leader", host.to_string())))
         {
-            let _ = writeln!(text, "set {name} {}", line(&value));
+            let _ = writeln!(text, "set {} {}", line(name), line(&value));
         }
         text.extend(steps.into_iter().map(|(_, step, after)| format!("{step}\n{after}")));
-        text + &format!("end {}\n", time((end + 5 * SECOND).next_multiple_of(SECOND)))
+        Some(text + &format!("end {}\n", time((end + 5 * SECOND).next_multiple_of(SECOND))))
     }
 
-    /// The configuration of a host that has a recording of this moment, or else of any.
-    fn config_at(&self, at: Moment) -> &Config {
-        let run =
-            self.runs.iter().find(|run| (run.start()..=run.end()).contains(&at)).unwrap_or(&self.runs[0]);
-        run.seen.config_at(run.clock.local(at))
+    /// A recording of this moment, or else any.
+    fn run_at(&self, at: Moment) -> &DaemonRun<'_> {
+        self.runs.iter().find(|run| (run.start()..=run.end()).contains(&at)).unwrap_or(&self.runs[0])
+    }
+
+    fn settings_at(&self, at: Moment) -> Option<Vec<(&str, String)>> {
+        let (run, nodes) = (self.run_at(at), self.hosts.iter().map(|host| host.node).collect::<Vec<_>>());
+        let (local, full) = (run.clock.local(at), &run.seen.full_configs);
+        if let Some((_, config)) = full.iter().rfind(|(since, _)| *since <= local).or(full.first()) {
+            return Some(config.scenario_settings(&nodes, ADDRESSES_MAX));
+        }
+        let outline = run.seen.config_at(local);
+        (outline.nodes == nodes && !outline.scenario.is_empty())
+            .then(|| outline.scenario.iter().map(|(name, value)| (&name[..], value.clone())).collect())
     }
 
     fn leader_at(&self, at: Moment) -> Option<HostId> {

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use standin_core::cluster::Config;
+use standin_recording::events::Outline;
 
 use super::spans::Spans;
 use super::{DaemonRun, Incident};
@@ -87,14 +87,12 @@ impl Holders {
 pub(super) fn holders(incident: &Incident<'_>) -> Vec<Holders> {
     let configs = incident.runs.iter().flat_map(|run| &run.seen.configs);
     let mut known = BTreeSet::new();
-    let addresses = configs
-        .flat_map(|(_, config)| &config.addresses)
-        .map(|one| one.address)
-        .filter(|address| known.insert(*address));
+    let addresses =
+        configs.flat_map(|(_, config)| &config.addresses).copied().filter(|address| known.insert(*address));
     let by_others: Vec<_> =
         incident.all_hosts().map(|host| incident.heard(host).without(&incident.covered(host))).collect();
-    let configured = |config: Option<&(u64, Config)>| -> BTreeSet<IpAddr> {
-        config.iter().flat_map(|(_, config)| &config.addresses).map(|one| one.address).collect()
+    let configured = |config: Option<&(u64, Outline)>| -> BTreeSet<IpAddr> {
+        config.iter().flat_map(|(_, config)| &config.addresses).copied().collect()
     };
     let first = incident.runs.iter().min_by_key(|run| run.start());
     let last = incident.runs.iter().max_by_key(|run| run.end());

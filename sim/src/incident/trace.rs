@@ -3,10 +3,11 @@
 use standin_core::cluster::Notice;
 use standin_core::leases::message::Message;
 use standin_core::machine::{Datagram, Effect, Noticed as _};
+use standin_recording::events::Event;
 use standin_recording::player::{Daemon, Given};
 use standin_recording::printable;
 
-use super::observe::Event;
+use super::observe::Source;
 use super::play::{play, restore};
 use super::{Incident, timeline};
 use crate::trace::{Line, debug_text};
@@ -38,10 +39,18 @@ impl Incident<'_> {
                     printable(&notice.to_string()),
                 )
             };
-            let from = if inputs_from > run.end() { u64::MAX } else { run.clock.local(inputs_from) };
-            for (at, event) in run.seen.events.iter().filter(|(at, _)| *at < from) {
-                if let Event::Notice(notice, _) = event {
-                    lines.push(of_notice(*at, notice));
+            let has_inputs = inputs_from <= run.end() && run.played.skipped.is_none();
+            let from = if has_inputs { run.clock.local(inputs_from) } else { u64::MAX };
+            for (at, event) in
+                run.seen.events.iter().filter(|(at, _)| !(from..=run.played.reached).contains(at))
+            {
+                if let Event::Logged(line) = event {
+                    lines.push((
+                        run.clock.moment(*at),
+                        Some(run.host),
+                        &line.kind[..],
+                        printable(&line.text),
+                    ));
                 }
             }
             let Some(mut player) = (from < u64::MAX).then(|| restore(&run.part, from).ok()).flatten() else {
@@ -71,7 +80,7 @@ impl Incident<'_> {
             at,
             host,
             columns: columns(&states, at),
-            kind: kind.to_owned(),
+            kind: printable(kind),
             text,
             hash: 0,
         };
@@ -89,6 +98,9 @@ impl Incident<'_> {
         else {
             return "no recording of this time".into();
         };
+        if run.seen.source != Source::Replay && run.clock.local(at) >= run.played.reached {
+            return "this time was not replayed: use the build that recorded it".into();
+        }
         let until = run.clock.local(at).min(run.played.reached);
         restore(&run.part, until).map_or_else(std::convert::identity, |mut player| {
             play(&run.part, &mut player, (until, until), &mut |_| ());

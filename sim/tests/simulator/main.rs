@@ -3,6 +3,7 @@
 mod checks;
 mod guide_example;
 mod history;
+mod incidents;
 mod kits;
 mod page;
 mod peer;

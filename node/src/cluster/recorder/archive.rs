@@ -5,13 +5,14 @@ use std::fs::{self, File};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Instant, SystemTime};
 
 use standin_recording::collection::{Catalogue, Event, Query};
 use standin_recording::file::{Part, SIZE_MAX, parts};
 use standin_recording::ring::Content;
 
 use super::super::{RUN, STATE};
+use super::annotation::{TIME_MAX, section_with_events};
 
 /// The ring's name in the run directory.
 pub(super) const RING: &str = "recording";
@@ -100,7 +101,8 @@ impl Archive {
         });
         let mut all: Vec<_> = best.into_values().collect();
         all.sort_by_key(|(first, ..)| *first);
-        all.into_iter().map(|(.., bytes)| bytes).collect::<Vec<_>>().concat()
+        let deadline = Instant::now() + TIME_MAX;
+        all.into_iter().map(|(.., bytes)| section_with_events(bytes, deadline)).collect::<Vec<_>>().concat()
     }
 
     /// Skips what cannot be read, and what follows damage.

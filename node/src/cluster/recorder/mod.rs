@@ -10,9 +10,11 @@
 //! | `triggers` | which decisions make an incident |
 //! | `saver` | a thread that writes incidents to disk, within limits |
 //! | `log_event` | its own log events |
+//! | `annotation` | adding the events that later releases read, when records are saved or collected |
 //! | `archive` | finding recordings in the ring and on disk |
 //! | `relay` | serving them to other nodes, and fetching theirs for `standin incident` |
 
+mod annotation;
 pub(crate) mod archive;
 pub(crate) mod log_event;
 mod mapping;

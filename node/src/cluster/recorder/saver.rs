@@ -18,6 +18,7 @@ use standin_recording::file::parts;
 use standin_recording::ring::Content;
 use standin_recording::utc;
 
+use super::annotation::{TIME_MAX, frames_with_events, section_with_events};
 use super::archive::{Archive, CRASHED_RING, StoredFile};
 use super::log_event::LogEvent;
 use super::mapping::has_room;
@@ -97,12 +98,21 @@ struct Store {
     spent: (u64, time::Instant),
     /// The last write has failed, and that has been logged.
     is_failing: bool,
+    /// How long a write may spend on adding events.
+    annotation_time: time::Duration,
     counts: Arc<RecorderCounts>,
 }
 
 impl Store {
     fn new(archive: Archive, disk_size: u64, counts: Arc<RecorderCounts>) -> Self {
-        Self { archive, disk_size, spent: (0, time::Instant::now()), is_failing: false, counts }
+        Self {
+            archive,
+            disk_size,
+            spent: (0, time::Instant::now()),
+            is_failing: false,
+            annotation_time: TIME_MAX,
+            counts,
+        }
     }
 
     fn run(mut self, crashed: Option<Content>, tasks: &Receiver<Task>) {
@@ -138,7 +148,10 @@ impl Store {
                     open.iter_mut().for_each(|episode| self.write(episode));
                     open.take_if(|episode| now >= episode.ends);
                 }
-                Ok(Task::Finish(_done)) => return open.iter_mut().for_each(|episode| self.write(episode)),
+                Ok(Task::Finish(_done)) => {
+                    self.annotation_time = EXIT_TIMEOUT / 2;
+                    return open.iter_mut().for_each(|episode| self.write(episode));
+                }
                 Err(RecvTimeoutError::Disconnected) => {
                     return open.iter_mut().for_each(|episode| self.write(episode));
                 }
@@ -159,6 +172,8 @@ impl Store {
             && let Some(bytes) = content.since(*position)
             && let Ok(stored) = fs::metadata(&*path)
         {
+            let earlier = content.leading_to(*position).unwrap_or_default();
+            let bytes = frames_with_events(&earlier, &bytes, time::Instant::now() + self.annotation_time);
             // The incident itself is on disk, and matters more than its aftermath.
             if stored.len() + bytes.len() as u64 <= self.disk_size {
                 self.append(path, &bytes)?;
@@ -194,6 +209,10 @@ impl Store {
         let mut bytes = part.cut(at.saturating_sub(BEFORE.0), u64::MAX);
         if bytes.len() as u64 > self.disk_size / 2 {
             bytes = part.cut(at.saturating_sub(Duration::from_secs(5).0), u64::MAX);
+        }
+        let annotated = section_with_events(bytes.clone(), time::Instant::now() + self.annotation_time);
+        if annotated.len() as u64 <= self.disk_size {
+            bytes = annotated;
         }
         DirBuilder::new().recursive(true).mode(0o700).create(&self.archive.directory)?;
         let number = self.archive.stored().last().map_or(0, |file| file.number).saturating_add(1);

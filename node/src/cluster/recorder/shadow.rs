@@ -11,6 +11,7 @@ use standin_core::cluster::Fact;
 use standin_core::host;
 use standin_core::machine::Input;
 use standin_core::time::{Duration, Instant};
+use standin_recording::events::{Observer, encode};
 use standin_recording::player::{Given, Player};
 use standin_recording::record::{Record, records};
 use standin_recording::ring::{SnapshotWriter, records_capacity};
@@ -145,7 +146,10 @@ impl Follower {
             interval = interval.times(taken.plain_size.div_ceil(SMALL) as u64);
             let record =
                 Record::Snapshot { at: self.now.0, unix_offset: self.unix_offset, state: &taken.state };
-            self.writer.add(&self.file, self.position, &record).map_err(|error| error.to_string())
+            let (_, events) = Observer::begin(self.now.0, self.player.machine().as_ref());
+            self.writer
+                .add(&self.file, self.position, &record, &encode(&events))
+                .map_err(|error| error.to_string())
         });
         self.next = (self.now + interval, self.position + self.bytes_between);
         self.counts.set_up(result.is_ok());

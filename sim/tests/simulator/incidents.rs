@@ -1,0 +1,176 @@
+//! Recordings of earlier builds keep their account. The samples in `tests/frozen/incidents` are never recorded again.
+
+use std::fs;
+use std::process::Command;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use miniz_oxide::deflate::compress_to_vec;
+use miniz_oxide::inflate::decompress_to_vec;
+use serde_json::{Value, json};
+use standin_recording::file::{Section, begin, parse, parts};
+use standin_recording::record::{Frame, Record, frames};
+
+use super::{root, take, temporary};
+
+fn sample(name: &str) -> Vec<u8> {
+    fs::read(root().join("tests/frozen/incidents").join(name)).unwrap()
+}
+
+/// The exit status and the standard output.
+fn replay(recording: &[u8], options: &[&str]) -> (i32, String) {
+    static COUNT: AtomicU32 = AtomicU32::new(0);
+    let file = temporary(&format!("incident-{}", COUNT.fetch_add(1, Ordering::Relaxed)));
+    fs::write(&file, recording).unwrap();
+    let output = Command::new(env!("CARGO_BIN_EXE_standin-sim"))
+        .args(["replay", &file])
+        .args(options)
+        .output()
+        .unwrap();
+    fs::remove_file(file).unwrap();
+    eprint!("{}", String::from_utf8_lossy(&output.stderr));
+    (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
+}
+
+fn account(recording: &[u8]) -> Value {
+    serde_json::from_str(&replay(recording, &["--other-build", "--json"]).1).unwrap()
+}
+
+/// The file as another build's, with what `write` makes of each frame.
+fn rewritten(file: &[u8], write: impl Fn(Frame<'_>, &mut Vec<u8>)) -> Vec<u8> {
+    let mut out = Vec::new();
+    for section in parse(file).0 {
+        match section {
+            Section::Collection(collection) => out.extend(begin(&Record::Collection(collection.into()))),
+            Section::Part(mut part) => {
+                part.header.sources = "0".into();
+                out.extend(begin(&Record::Header(part.header.into())));
+                frames(part.frames).for_each(|frame| write(frame, &mut out));
+            }
+        }
+    }
+    out
+}
+
+/// The file without events, and with a field of its snapshots renamed, as if this build expected another.
+fn without_field(file: &[u8], field: &str) -> Vec<u8> {
+    rewritten(file, |frame, out| {
+        let Record::Snapshot { at, unix_offset, state } = frame.record else {
+            return frame.record.write(out);
+        };
+        let json = String::from_utf8(decompress_to_vec(state).unwrap()).unwrap();
+        let state = &compress_to_vec(json.replace(&format!("\"{field}\":"), "\"renamed\":").as_bytes(), 1);
+        Record::Snapshot { at, unix_offset, state }.write(out);
+    })
+}
+
+fn assert_shows_the_power_loss(text: &str) {
+    let original = String::from_utf8(sample("231268b9/incident.txt")).unwrap();
+    let wanted =
+        [" n2 falls", " n2 as lost", " as leader ", " acquires ", " releases ", " asks for ", " s at "];
+    let lines: Vec<_> = original.lines().filter(|line| wanted.iter().any(|it| line.contains(it))).collect();
+    assert_eq!(lines.len(), 12);
+    lines.iter().for_each(|line| assert!(text.contains(line), "no {line:?} in\n{text}"));
+}
+
+#[test]
+fn a_recording_of_0_3_0_keeps_its_account() {
+    let (status, text) = replay(&sample("231268b9/incident"), &["--other-build"]);
+    assert_eq!(status, i32::from(text.contains("a decision differs")), "{text}");
+    assert_shows_the_power_loss(&text);
+    let (status, text) = replay(&sample("231268b9/incident"), &[]);
+    assert_eq!(status, 65);
+    assert_shows_the_power_loss(&text);
+    let stored = sample("231268b9/state/incidents/000001-20261229T040026Z.rec");
+    assert!(replay(&stored, &["--other-build"]).1.contains("1.020 s at 5.105, moved from n2 to n0"));
+}
+
+#[test]
+fn its_account_is_derived_if_its_snapshots_do_not_load() {
+    // Of every snapshot, of a running node only, of the configuration, and the whole state.
+    for field in ["jobs", "holdings", "hooks", "cluster"] {
+        let file = without_field(&sample("231268b9/incident"), field);
+        let (status, text) = replay(&file, &["--other-build"]);
+        assert!(status == 0 && text.contains("no decisions were compared"), "{field}: {text}");
+        assert!(
+            text.contains("marks an incident: node 10.89.0.3 lost") && !text.contains("identical"),
+            "{text}"
+        );
+        assert_shows_the_power_loss(&text);
+        let account = account(&file);
+        assert_eq!([&account["identical"], &account["compared"]], [false, false]);
+        assert_eq!(account["hosts"][1]["recordings"][0]["aligned_by_messages"], true);
+    }
+}
+
+#[test]
+fn a_recording_that_begins_long_after_the_start_knows_the_holders() {
+    let file = without_field(&sample("231268b9/incident"), "jobs");
+    let late = parts(&file).next().unwrap().cut(5_000_000, u64::MAX);
+    let (_, text) = replay(&late, &["--other-build"]);
+    assert!(
+        text.contains("Downtime:\n  10.89.1.12: 1.020 s at 0.353, moved from n2 to n0\n  For a"),
+        "{text}"
+    );
+}
+
+#[test]
+fn every_output_works_without_a_replay() {
+    let (file, page) = (without_field(&sample("231268b9/incident"), "jobs"), temporary("derived.html"));
+    let scenario = temporary("derived.scn");
+    let (status, text) =
+        replay(&file, &["--other-build", "--trace=inputs", "--html", &page, "--into-scenario", &scenario]);
+    assert!(status == 0 && text.contains(" node-dead "), "{text}");
+    assert!(take(&page).contains("Not compared") && take(&scenario).contains("power-off n2"));
+    assert!(replay(&file, &["--other-build", "--state", "n0@8s"]).1.contains("was not replayed"));
+}
+
+/// `incident.json` is what the recording build has printed after a replay.
+fn sample_with_events() -> (Vec<u8>, Value) {
+    (sample("with-events/incident"), serde_json::from_slice(&sample("with-events/incident.json")).unwrap())
+}
+
+#[test]
+fn recorded_events_give_the_whole_account_whatever_becomes_of_snapshots_and_inputs() {
+    let (file, original) = sample_with_events();
+    for keeps_snapshots in [false, true] {
+        let file = rewritten(&file, |Frame { mut record, events, .. }, out| {
+            if let Record::Input { json, .. } | Record::Done { json, .. } = &mut record {
+                *json = "unknown";
+            } else if let (Record::Snapshot { state, .. }, false) = (&mut record, keeps_snapshots) {
+                *state = b"unknown";
+            }
+            record.write_with(events, out);
+        });
+        let account = account(&file);
+        assert_eq!(
+            (&account["events"], &account["addresses"]),
+            (&original["events"], &original["addresses"])
+        );
+        assert_eq!(account["hosts"][0]["recordings"][0]["account_from"], "events");
+    }
+}
+
+#[test]
+fn the_account_continues_after_a_different_decision() {
+    let (file, original) = sample_with_events();
+    let file = rewritten(&file, |Frame { record, events, .. }, out| {
+        let Record::Decisions(all) = record else { return record.write_with(events, out) };
+        Record::Decisions(&[all, &[0; 5]].concat()).write_with(events, out);
+    });
+    let account = account(&file);
+    assert_eq!((&account["identical"], &account["addresses"]), (&json!(false), &original["addresses"]));
+}
+
+#[test]
+fn derived_downtime_agrees_with_a_replay() {
+    let (file, original) = sample_with_events();
+    let derived = account(&without_field(&file, "jobs"));
+    assert_eq!(derived["hosts"][0]["recordings"][0]["account_from"], "heartbeats");
+    for (place, expected) in original["addresses"].as_array().unwrap().iter().enumerate() {
+        let (found, downtime) =
+            (&derived["addresses"][place], |it: &Value| it["downtime_us"].as_u64().unwrap());
+        // The crash in the sample counts from the last input, which is 51 ms before the guard's notice.
+        assert!(downtime(found).abs_diff(downtime(expected)) < 60_000, "{found}\n{expected}");
+        assert_eq!(found["split_brain_us"], 0);
+    }
+}
