@@ -6,7 +6,7 @@ use standin_core::cluster::{CheckStatus, Cluster};
 
 use super::RUN;
 use crate::os::worker::RUN_FILES;
-use crate::runtime::jobs::files::write_json;
+use crate::runtime::private_files::{public_failure, write_both};
 
 pub use crate::compat::cluster_file::checks::*;
 
@@ -23,7 +23,11 @@ impl ChecksFile {
     pub(super) fn follow(&mut self, cluster: &Cluster) {
         if !self.written.as_ref().is_some_and(|written| written.iter().eq(cluster.checks())) {
             let checks = self.written.insert(cluster.checks().cloned().collect()).clone();
-            RUN_FILES.submit(STATES, move || write_json(&Path::new(RUN).join(STATES), &checks));
+            RUN_FILES.submit(STATES, move || {
+                let mut public = checks.clone();
+                public.iter_mut().for_each(|check| check.failure = public_failure(&check.failure));
+                write_both(&Path::new(RUN).join(STATES), &public, &checks);
+            });
         }
     }
 }

@@ -14,9 +14,10 @@ use super::sources::Sources;
 use super::timing::fence_to_config;
 use super::{ClusterFile, RUN};
 use crate::os::worker::RUN_FILES;
-use crate::runtime::jobs::files::{read_json, write_json};
+use crate::runtime::jobs::files::read_json;
+use crate::runtime::private_files::{WITHHELD, private_path, write_both};
 
-const NAME: &str = "reload.json";
+pub(super) const NAME: &str = "reload.json";
 
 /// The file below [`RUN`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,17 +67,34 @@ impl LastReload {
         self.write();
     }
 
-    /// What the daemon on this host says.
+    /// What the daemon on this host says. Only root and `status-group` get the text of errors.
     ///
     /// # Errors
     /// If none by such a file has run since the host started.
     pub fn read() -> io::Result<Self> {
-        read_json(&Path::new(RUN).join(NAME))
+        let path = Path::new(RUN).join(NAME);
+        let public: Self = read_json(&path)?;
+        // After a downgrade, the private file is out of date.
+        Ok(read_json::<Self>(&private_path(&path))
+            .ok()
+            .filter(|full| full.public() == public)
+            .unwrap_or(public))
+    }
+
+    /// The same with only the place of each error: a message may quote the file.
+    fn public(&self) -> Self {
+        let stem = self.file.with_extension("");
+        let is_place = |text: &str| text.starts_with(&*stem.to_string_lossy()) && !text.contains(' ');
+        let withheld = |line: &String| match line.split_once(": ") {
+            Some((place, _)) if is_place(place) => format!("{place}: {WITHHELD}"),
+            _ => WITHHELD.into(),
+        };
+        Self { wrong: self.wrong.iter().map(withheld).collect(), ..self.clone() }
     }
 
     pub(super) fn write(&self) {
         let copy = self.clone();
-        RUN_FILES.submit(NAME, move || write_json(&Path::new(RUN).join(NAME), &copy));
+        RUN_FILES.submit(NAME, move || write_both(&Path::new(RUN).join(NAME), &copy.public(), &copy));
     }
 
     /// What of this file would count from the next start only, a line each.

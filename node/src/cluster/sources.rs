@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::fs;
 use std::io::{self, ErrorKind, Write as _};
 use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use standin_core::text::Problems;
@@ -90,6 +90,8 @@ impl Sources {
     /// Replaces the copy in the run directory, which can be read like any configuration. Blocks.
     pub(super) fn write_copy(&self, run: &Path) -> io::Result<()> {
         let write = |path: PathBuf, bytes: &[u8]| {
+            // An existing copy would keep its mode.
+            let _ = fs::set_permissions(&path, fs::Permissions::from_mode(0o600));
             fs::File::options()
                 .write(true)
                 .create(true)

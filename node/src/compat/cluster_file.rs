@@ -92,16 +92,25 @@ pub(crate) mod start {
 }
 
 pub(crate) mod checks {
+    use std::io;
     use std::path::Path;
-    use std::{fs, io};
 
     use serde::{Deserialize, Serialize};
 
     use crate::cluster::checks::STATES;
+    use crate::runtime::jobs::files::read_json;
+    use crate::runtime::private_files::{private_path, public_failure};
 
     #[deprecated(note = "read the JSON of the file `STATES` in that folder")]
     pub fn states(run: &Path) -> io::Result<Vec<CheckState>> {
-        serde_json::from_slice(&fs::read(run.join(STATES))?).map_err(io::Error::other)
+        let mut states: Vec<CheckState> = read_json(&run.join(STATES))?;
+        let private: Vec<CheckState> = read_json(&private_path(&run.join(STATES))).unwrap_or_default();
+        for (state, full) in states.iter_mut().zip(private) {
+            if state.name == full.name && state.failure == public_failure(&full.failure) {
+                state.failure = full.failure;
+            }
+        }
+        Ok(states)
     }
 
     /// What a node says of a check that is down and leaves it what no other node can serve.

@@ -9,6 +9,7 @@
 //! | `streams` | the kernel's sockets, optionally with TLS or the cluster key, or madsim's |
 //! | `cluster_key` | authenticates traffic between nodes |
 //! | `jobs` | files, scripts and the cluster lock |
+//! | `private_files` | text that only root and `status-group` may read |
 //! | `metrics` | the Prometheus server |
 
 pub mod clock;
@@ -32,6 +33,8 @@ pub(crate) mod mutex;
 pub(crate) mod pace;
 #[cfg(feature = "tokio")]
 pub(crate) mod priority;
+#[cfg(feature = "tokio")]
+pub(crate) mod private_files;
 #[cfg(any(feature = "tokio", madsim))]
 pub mod streams;
 #[cfg(any(feature = "tokio", madsim))]

@@ -1,12 +1,15 @@
 //! `moves.json`, the stored history of moves: one line of JSON for each. Later releases add fields, which earlier
 //! ones ignore.
 //!
+//! Everybody may read it. A move whose reason quotes a command's output is also in `moves-private.json`, with that output.
+//!
 //! Nothing waits for the disk, and only the history suffers if it is full: what cannot be written is lost.
 
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::net::IpAddr;
+use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -18,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use standin_core::cluster::{MoveRecord, MoveStage};
 
 use super::mutex::lock;
+use super::private_files::{self, private_path, public_reason};
 use crate::os::blocking;
 
 /// Moves that are kept.
@@ -103,12 +107,21 @@ pub(crate) fn last_holders(records: &[Record]) -> BTreeMap<IpAddr, Option<(u32, 
 /// # Errors
 /// If there is a file, and it cannot be read.
 pub fn read(file: &Path) -> io::Result<Vec<Move>> {
-    read_lines(file)
+    Ok(read_records(file)?.into_iter().map(|record| record.moved).collect())
 }
 
-/// The same with all fields.
+/// The same with all fields. Reasons are complete if the caller may read the private file.
 pub(crate) fn read_records(file: &Path) -> io::Result<Vec<Record>> {
-    read_lines(file)
+    let mut records: Vec<Record> = read_lines(file)?;
+    let key = |one: &Move| (one.time.clone(), one.address, public_reason(&one.why));
+    let private: Vec<Move> = read_lines(&private_path(file)).unwrap_or_default();
+    let reasons: BTreeMap<_, _> = private.into_iter().map(|one| (key(&one), one.why)).collect();
+    for Record { moved, .. } in &mut records {
+        if let Some(why) = reasons.get(&key(moved)) {
+            moved.why.clone_from(why);
+        }
+    }
+    Ok(records)
 }
 
 fn read_lines<T: DeserializeOwned>(file: &Path) -> io::Result<Vec<T>> {
@@ -152,6 +165,10 @@ impl MovesFile {
         let (lines, (to_disk, moves)) = (known.len(), sync_channel(WAITING));
         let (running, ended) = sync_channel(0);
         thread::Builder::new().name("moves".into()).spawn(move || {
+            if let Err(error) = withhold_old_output(&file) {
+                let _ = fs::set_permissions(&file, fs::Permissions::from_mode(0o600));
+                tracing::warn!(%error, "cannot remove the output of checks from {}", file.display());
+            }
             write_all(&file, lines, &moves);
             drop(running);
         })?;
@@ -188,13 +205,37 @@ fn write_all(file: &Path, mut lines: usize, moves: &Receiver<Vec<Record>>) {
     }
 }
 
-/// Adds lines in one piece.
+/// The lines of the public file for these moves, and those of the private file.
+fn encode(moves: &[Record]) -> io::Result<(String, String)> {
+    let (mut public, mut private) = (String::new(), String::new());
+    for one in moves {
+        let mut shown = one.clone();
+        shown.moved.why = public_reason(&one.moved.why);
+        public += &(serde_json::to_string(&shown)? + "\n");
+        if shown.moved.why != one.moved.why {
+            private += &(serde_json::to_string(one)? + "\n");
+        }
+    }
+    Ok((public, private))
+}
+
 fn append(file: &Path, moves: &[Record]) -> io::Result<()> {
     if let Some(folder) = file.parent() {
         fs::create_dir_all(folder)?;
     }
+    let (public, private) = encode(moves)?;
+    let details = match private.is_empty() {
+        true => Ok(()),
+        false => append_lines(&private_path(file), 0o600, &private)
+            .and_then(|_| private_files::share(&private_path(file))),
+    };
+    append_lines(file, 0o666, &public).and(details)
+}
+
+/// Adds lines in one piece. `mode` is for a new file.
+fn append_lines(file: &Path, mode: u32, lines: &str) -> io::Result<fs::File> {
     let mut text = Vec::new();
-    let mut file = OpenOptions::new().read(true).append(true).create(true).open(file)?;
+    let mut file = OpenOptions::new().read(true).append(true).create(true).mode(mode).open(file)?;
     if file.seek(SeekFrom::End(-1)).is_ok() {
         let mut last = [0];
         file.read_exact(&mut last)?;
@@ -203,22 +244,40 @@ fn append(file: &Path, moves: &[Record]) -> io::Result<()> {
             text.push(b'\n');
         }
     }
-    for one in moves {
-        serde_json::to_writer(&mut text, one)?;
-        text.push(b'\n');
-    }
-    file.write_all(&text)
+    text.extend_from_slice(lines.as_bytes());
+    file.write_all(&text).map(|()| file)
 }
 
-/// Leaves the last moves only: the old file, or the new one, and never half of one.
+/// Leaves the last moves only.
 fn shorten(file: &Path) -> io::Result<usize> {
     let moves = read_records(file)?;
     let kept = &moves[moves.len().saturating_sub(KEPT)..];
-    let new = file.with_extension("new");
+    replace(file, kept).map(|()| kept.len())
+}
+
+/// Moves the output that an earlier release has written to the public file into the private one.
+fn withhold_old_output(file: &Path) -> io::Result<()> {
+    let _ = fs::remove_file(file.with_extension("new"));
+    let text = fs::read(file).unwrap_or_default();
+    let has_output = |line: &str| {
+        // A torn line may have some too.
+        let why = serde_json::from_str::<Move>(line).map_or_else(|_| line.into(), |one| one.why);
+        public_reason(&why) != why
+    };
+    if String::from_utf8_lossy(&text).lines().any(has_output) {
+        replace(file, &read_records(file)?)
+    } else {
+        Ok(())
+    }
+}
+
+/// Replaces each of the two files atomically.
+fn replace(file: &Path, moves: &[Record]) -> io::Result<()> {
+    let ((public, private), new) = (encode(moves)?, file.with_extension("new"));
+    private_files::replace(&private_path(file), private.as_bytes())?;
     let _ = fs::remove_file(&new);
-    append(&new, kept)?;
-    fs::rename(&new, file)?;
-    Ok(kept.len())
+    append_lines(&new, 0o666, &public)?.sync_data()?;
+    fs::rename(&new, file)
 }
 
 #[cfg(test)]
@@ -241,6 +300,30 @@ mod tests {
         let expected =
             [([192, 0, 2, 2].into(), None), ([192, 0, 2, 3].into(), Some((1, [10, 0, 0, 2].into())))];
         assert_eq!(last_holders(&parse_lines(text.as_bytes())), expected.into());
+    }
+
+    #[test]
+    fn output_stays_private_through_upgrades_and_downgrades() {
+        let directory = tempfile::tempdir().unwrap();
+        let (file, mut all) = (directory.path().join("moves.json"), Vec::new());
+        for number in 0..4 {
+            let mut one = moved(number);
+            one.moved.time = number.to_string();
+            one.moved.why = format!("node 1 was unhealthy: check db is down: timed out: hunter{number}");
+            if number % 2 == 0 {
+                // As 0.3.0 writes it, and then a torn line.
+                let line = serde_json::to_string(&one).unwrap();
+                append_lines(&file, 0o644, &format!("{line}\n{}", &line[..line.len() - 2])).unwrap();
+                withhold_old_output(&file).unwrap();
+            } else {
+                append(&file, std::slice::from_ref(&one)).unwrap();
+            }
+            all.push(one);
+            let public = fs::read_to_string(&file).unwrap();
+            assert!(!public.contains("hunter") && parse(public.as_bytes()).len() == all.len(), "{public}");
+            assert_eq!(fs::metadata(private_path(&file)).unwrap().permissions().mode() & 0o777, 0o600);
+            assert_eq!(read_records(&file).unwrap(), all);
+        }
     }
 
     #[test]

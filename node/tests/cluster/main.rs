@@ -8,6 +8,7 @@ mod claims;
 mod common;
 mod compatibility;
 mod control_protocol;
+mod exit_statuses;
 mod fence;
 mod force_quorum;
 #[path = "../../../tests/frozen/surface/mod.rs"]
@@ -24,6 +25,7 @@ mod manual;
 mod names;
 mod operator;
 mod options;
+mod private_text;
 mod resets;
 mod samba;
 mod stalls;

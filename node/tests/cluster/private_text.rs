@@ -1,0 +1,47 @@
+//! Lines of the configuration and the output of checks are only for root and `status-group`.
+
+use std::fs;
+
+use super::common::bed::wait;
+use super::{LIMIT, STANDIN, hosts, nodes_line, section, shell, write};
+
+const SECRET: &str = "hunter2";
+
+#[test]
+fn only_root_and_the_status_group_read_errors_and_output_in_new_and_old_files() {
+    let Some(bed) = hosts("toml-private", 1) else { return };
+    let configure = |head: &str, option: &str| {
+        let check = format!("[[check]]\nname = 'db'\n{option} = '[ ! -e /run/sick ] || ! echo {SECRET}'\n");
+        write(&bed, &format!("{}{head}\n{}{check}", nodes_line(&[0]), section(&bed.addresses()[0])));
+    };
+    let shows = |command: &str, wanted: &str| {
+        let output = || bed.shell(0, command).unwrap().out;
+        wait(LIMIT, || output().contains(wanted), || format!("`{command}` lacks {wanted:?}: {}", output()));
+    };
+    // The files in which a user of this group finds a text.
+    let finds = |group: &str, text: &str, files: &str| {
+        let grep = format!("grep -rls -D skip '{text}' /run/standin /var/lib/standin");
+        let user = format!("setpriv --reuid 65534 --regid {group} --clear-groups");
+        shows(&format!("echo found $({user} {grep} | sed 's,.*/,,' | sort)."), &format!("found {files}."));
+    };
+    let old = format!(
+        r#"{{"time":"2026-12-26T00:55:46.799692Z","address":"192.0.2.10","from":0,"to":null,"why":"node 0 was unhealthy: check old is down: exited with status 1: {SECRET}"}}"#
+    );
+    fs::write(bed.folder(0).join("moves/moves.json"), old).unwrap();
+    configure("status-group = 'daemon'", "command");
+    bed.start(0).unwrap();
+    shows("cat /var/lib/standin/moves.json", "can serve it");
+    shell(&bed, 0, "touch /run/sick");
+    shows("cat /var/lib/standin/moves.json", "check db is down");
+    configure("status-group = 'daemon'", "comand");
+    shell(&bed, 0, "kill -HUP $(cat /run/standin/standind.pid)");
+
+    finds("daemon", SECRET, "checks-private.json moves-private.json reload-private.json");
+    finds("65534", "only for root", "checks.json moves.json reload.json");
+    finds("65534", SECRET, "");
+    shows(&format!("{STANDIN} why 192.0.2.10"), SECRET);
+
+    configure("", "command");
+    shell(&bed, 0, &format!("{STANDIN} reload"));
+    finds("daemon", SECRET, "");
+}
