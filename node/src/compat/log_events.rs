@@ -81,7 +81,7 @@ impl LogEvents {
     fn of_notice(&mut self, cluster: &Cluster, notice: &cluster::Notice) -> Option<Notice> {
         match notice {
             cluster::Notice::Acquiring { address, .. } | cluster::Notice::Acquired { address, .. } => {
-                _ = self.own.insert(*address)
+                self.own.insert(*address);
             }
             cluster::Notice::Released { address } | cluster::Notice::AcquireFailed { address } => {
                 self.own.remove(address);

@@ -3,6 +3,7 @@
 use std::fs;
 
 use serde_json::{Value, json};
+use standin_testbed::{Testbed, has_ctdb, test_has};
 
 use crate::common::bed::{log, standind, wait};
 use crate::{FILE, LIMIT, NODES, STANDIN, hosts, prefer, shell, transcript, write};
@@ -10,6 +11,28 @@ use crate::{FILE, LIMIT, NODES, STANDIN, hosts, prefer, shell, transcript, write
 #[test]
 fn the_stock_tool_prints_what_it_printed_with_the_previous_release() {
     transcript::replay("toml-tool", &standind());
+}
+
+#[test]
+fn a_cluster_starts_from_the_state_directory_of_231268b9() {
+    let Some(bed) = hosts("toml-state", NODES) else { return };
+    let sample = |name: &str| {
+        let path = format!("{}/../tests/frozen/files/231268b9-state/{name}", env!("CARGO_MANIFEST_DIR"));
+        fs::read_to_string(path).unwrap().replace("10.89.0.", "10.77.0.")
+    };
+    write(&bed, &bed.cluster_file("timing = '1s'"));
+    for node in 0..NODES {
+        for name in ["grant-limit", "moves.json", "nodes", "pause-version", "serial"] {
+            fs::write(bed.folder(node).join("moves").join(name), sample(name)).unwrap();
+        }
+    }
+    bed.start_all().unwrap();
+    crate::wait_until_healthy(&bed, &crate::ALL);
+    let (before, after) = (sample("nodes"), shell(&bed, 0, "cat /var/lib/standin/nodes"));
+    let (_, identity_and_nodes) = before.split_once(" cluster ").unwrap();
+    assert!(after.ends_with(identity_and_nodes), "{after}");
+    let why = shell(&bed, 0, &format!("{STANDIN} why 10.89.1.12"));
+    assert!(why.contains("1.0 s") && why.contains("was lost: last heard at 04:00:25.783"), "{why}");
 }
 
 #[test]
@@ -58,13 +81,7 @@ fn the_json_log_has_the_fields_of_earlier_releases() {
     shell(&bed, 0, "echo 1 >/proc/sys/net/ipv6/conf/eth1/disable_ipv6");
     bed.set_arguments(&["--config", FILE, "--log", "json"]).unwrap();
     bed.start_all().unwrap();
-    let expect = |node: usize, kind: &str, field: &str, value: Value| {
-        let is_it =
-            |line: Value| line["fields"]["kind"] == kind && line["fields"].pointer(field) == Some(&value);
-        let is_logged =
-            || log(&bed, node).lines().filter_map(|line| serde_json::from_str(line).ok()).any(is_it);
-        wait(LIMIT, is_logged, || format!("no `{kind}` with {field} = {value}: {}", log(&bed, node)));
-    };
+    let expect = |node, kind, field, value| wait_for_event(&bed, node, kind, field, &value);
     expect(0, "flags-changed", "/facts/cause", json!("Monitor"));
     expect(0, "take-failed", "/facts/status", json!(-1));
     expect(0, "hook-failed", "/address", json!("10.78.1.1"));
@@ -76,4 +93,56 @@ fn the_json_log_has_the_fields_of_earlier_releases() {
     expect(1, "flags-changed", "/facts/cause", json!("Itself"));
     shell(&bed, 0, &format!("{STANDIN} undrain 0"));
     expect(0, "flags-changed", "/facts/cause", json!({ "Told": "Client" }));
+}
+
+#[test]
+fn the_json_log_has_the_events_of_earlier_releases_and_follows_setdebug() {
+    let Some(mut bed) = hosts("toml-events", NODES).filter(|_| test_has(has_ctdb())) else { return };
+    let rest = format!(
+        "{}[[address]]\naddress = '10.78.1.1/16'\ninterface = 'eth1'\n{}",
+        crate::LONG_LEASES,
+        prefer(0)
+    );
+    write(&bed, &(crate::nodes_line(&crate::ALL) + &rest));
+    bed.set_arguments(&["--config", FILE, "--log", "json"]).unwrap();
+    bed.start_all().unwrap();
+    crate::wait_out_start_up(&bed, &crate::ALL);
+    let expect = |node, kind, facts| wait_for_event(&bed, node, kind, "/facts", &facts);
+    let succeeds = |node, line: &str| bed.tool(node, &Vec::from_iter(line.split(' '))).unwrap().ok();
+    shell(&bed, 1, &format!("{STANDIN} move 10.78.1.1 0"));
+
+    shell(&bed, 1, "ip address add 10.78.1.1/16 dev eth1");
+    expect(1, "address-conflict", json!({ "address": "10.78.1.1", "holder": 0 }));
+
+    assert!(succeeds(1, "ban 100 -n 0"));
+    expect(0, "banned", json!({ "seconds": 100, "cause": { "Told": { "Node": 1 } } }));
+    expect(0, "dropping-all", json!({ "cause": "Inactive", "held": 1 }));
+    assert!(succeeds(0, "unban"));
+    expect(0, "unbanned", json!({}));
+
+    assert!(!succeeds(0, "setvar KeepaliveLimit 2") && succeeds(0, "setvar NoIPFailback 0"));
+    expect(0, "tunable-set", json!({ "name": "NoIPFailback", "from": 1, "to": 0 }));
+
+    assert!(!log(&bed, 0).contains("DEBUG") && succeeds(0, "setdebug INFO"));
+    crate::wait_until_healthy(&bed, &crate::ALL);
+    shell(&bed, 0, &format!("{STANDIN} move 10.78.1.1 2 && {STANDIN} move 10.78.1.1 0"));
+    expect(0, "announcing", json!({ "address": "10.78.1.1" }));
+
+    write(&bed, &(crate::nodes_line(&crate::OTHERS) + &rest));
+    crate::ALL
+        .into_iter()
+        .for_each(|node| drop(shell(&bed, node, "kill -HUP $(cat /run/standin/standind.pid)")));
+    let counts = json!({ "count": 2, "added": 0, "removed": 1, "deleted": 1, "undeleted": 0, "changed": 0 });
+    expect(0, "nodes-reloaded", counts);
+    let bystander = log(&bed, 2);
+    for kind in ["banned", "unbanned", "dropping-all", "address-conflict", "release-failed"] {
+        assert!(!bystander.contains(&format!("\"{kind}\"")), "{bystander}");
+    }
+}
+
+/// Waits for a line of the JSON log in which `field`, a JSON pointer below `fields`, has this value.
+fn wait_for_event(bed: &Testbed, node: usize, kind: &str, field: &str, value: &Value) {
+    let is_it = |line: Value| line["fields"]["kind"] == kind && line["fields"].pointer(field) == Some(value);
+    let is_logged = || log(bed, node).lines().filter_map(|line| serde_json::from_str(line).ok()).any(is_it);
+    wait(LIMIT, is_logged, || format!("no `{kind}` with {field} = {value}: {}", log(bed, node)));
 }

@@ -53,7 +53,7 @@ fn a_restart_is_no_warning_and_a_lost_quorum_is_an_outage_of_its_true_length() {
         shown.contains("cannot know") && !shown.contains("NOT SERVED") && !shown.contains("leads"),
         "{shown}"
     );
-    assert!(standin(&bed, 2, "status --nagios").starts_with("UNKNOWN: "));
+    assert!(standin(&bed, 2, "status --nagios").starts_with("CRITICAL: no quorum"));
     assert!(log(&bed, 2).contains("WARN holder-unknown"), "{}", log(&bed, 2));
     shows(metrics, "standin_problem{kind=\"no_majority\"} 1");
     shows(metrics, &format!("standin_address_able{{address=\"{address}\"}} 0"));

@@ -62,6 +62,9 @@ fn names_and_fragments_arrive_by_reload_and_move_nothing() {
         wait_for("standin.toml has changed on this host and was not reloaded", || {
             standin(&bed, node, "status")
         });
+        // A script may test the status between the edit and its reload.
+        let tested = || bed.shell(node, &format!("{STANDIN} status")).unwrap();
+        wait(LIMIT, || tested().ok(), || tested().out);
         shell(&bed, node, &format!("{STANDIN} reload"));
         wait_until_healthy(&bed);
     }
@@ -81,6 +84,7 @@ fn names_and_fragments_arrive_by_reload_and_move_nothing() {
     assert_eq!(status(&bed, 0)["troubles"], json!([]));
     fs::write(&fragment, range("wbe1")).unwrap();
     wait_for("standin_problem{kind=\"not_reloaded\"} 1", metrics);
+    shell(&bed, 0, &format!("{STANDIN} status; test $? = 1"));
     shell(&bed, 0, "kill -HUP $(cat /run/standin/standind.pid)");
     wait_for("standin.d/web.toml:4:10: no node has the name `wbe1`", || log(&bed, 0));
     assert!(
