@@ -88,9 +88,26 @@ fn passwords_go_only_to_listed_nodes() {
         let witness = master_and_witness(&mut cluster, options);
         cluster.tell(0, "ACL SETUSER app on >pw +@all");
         cluster.tell(witness, "CONFIG SET requirepass own");
-        assert!(ask_as(&cluster, witness, "app pw", "PING").starts_with("-WRONGPASS"));
+        let refused = ask_as(&cluster, witness, "app pw", "PING");
+        assert!(refused.starts_with("-WRONGPASS") && refused.contains("`data-nodes`"), "{refused}");
         cluster.wait("it is logged", |it| it.log(witness).contains("data-nodes-missing"));
         assert!(!cluster.ask(0, "INFO commandstats").expect("a reply").contains("cmdstat_auth"));
+    }
+}
+
+#[test]
+fn the_list_that_an_upgrade_recorded_applies_unless_the_option_is_set() {
+    for (recorded, options, is_trusted) in
+        [("10.0.0.1", "", true), ("10.0.0.9", "", false), ("10.0.0.1", "data-nodes = '10.0.0.9'", false)]
+    {
+        let Some(mut cluster) = Cluster::new("recorded") else { return };
+        std::fs::create_dir_all(cluster.dir(1)).unwrap();
+        std::fs::write(cluster.dir(1).join("standin.toml.data-nodes"), recorded).unwrap();
+        let witness = master_and_witness(&mut cluster, options);
+        cluster.tell(0, "ACL SETUSER app on >pw +@all");
+        let [right, wrong] = ["app pw", "app wrong"].map(|login| ask_as(&cluster, witness, login, "PING"));
+        assert_eq!(right == "PONG", is_trusted, "{right}");
+        assert!(wrong.starts_with("-WRONGPASS") && wrong.contains("data-nodes") != is_trusted, "{wrong}");
     }
 }
 
