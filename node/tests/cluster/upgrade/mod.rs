@@ -9,8 +9,8 @@ use standin_testbed::{CommandOutput, Program, Testbed};
 
 use crate::transcript;
 
-/// The release that a cluster can be upgraded from node by node.
-const PREVIOUS: &str = "908dc854";
+/// The oldest release that a cluster can be upgraded from node by node.
+const OLDEST: &str = "908dc854";
 
 /// The daemon of an earlier release.
 fn release(commit: &str) -> Program {
@@ -34,6 +34,6 @@ fn standin(bed: &Testbed, node: usize, arguments: &str) -> CommandOutput {
 
 #[test]
 #[ignore = "slow: needs builds of earlier releases"]
-fn slow_the_recorded_session_of_the_ctdb_tool_is_that_of_the_previous_release() {
-    transcript::replay("tool-previous", &release(PREVIOUS));
+fn slow_the_recorded_session_of_the_ctdb_tool_is_that_of_908dc854() {
+    transcript::replay("tool-previous", &release(OLDEST));
 }

@@ -1,11 +1,11 @@
-//! A rolling upgrade from the previous release and back, under a client that asks every 20 ms.
+//! A rolling upgrade from each earlier release and back, under a client that asks every 20 ms.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use standin_testbed::{Client, Network, Observer, Options, Program, Testbed, has_ctdb, test_has, usable};
 
-use super::{PREVIOUS, release, standin, standin_of};
+use super::{OLDEST, release, standin, standin_of};
 use crate::LIMIT;
 use crate::common::bed::{log, out_less_than, served_by_any, standind, unique, wait};
 
@@ -106,11 +106,11 @@ impl Cluster {
     }
 
     /// Restarts the previous release, upgrades it, and goes back.
-    fn upgrade_and_downgrade(mut self) {
+    fn upgrade_and_downgrade(mut self, commit: &str) {
         let begin = Instant::now();
-        self.roll(&release(PREVIOUS));
+        self.roll(&release(commit));
         let restart = out_less_than(&self.client, begin, LIMIT);
-        for (what, daemon) in [("upgrade", standind()), ("downgrade", release(PREVIOUS))] {
+        for (what, daemon) in [("upgrade", standind()), ("downgrade", release(commit))] {
             let begin = Instant::now();
             self.roll(&daemon);
             println!(
@@ -123,66 +123,38 @@ impl Cluster {
     }
 }
 
-fn upgrade(name: &str, nodes: usize, prepare: impl FnOnce(&Testbed) -> &'static str) {
-    if let Some(cluster) = Cluster::start(name, vec![release(PREVIOUS); nodes], prepare) {
-        cluster.upgrade_and_downgrade();
+fn upgrade(commit: &str, name: &str, nodes: usize, prepare: impl FnOnce(&Testbed) -> &'static str) {
+    if let Some(cluster) = Cluster::start(name, vec![release(commit); nodes], prepare) {
+        cluster.upgrade_and_downgrade(commit);
     }
 }
 
-#[test]
-#[ignore = "slow: needs builds of earlier releases"]
-fn slow_three_nodes_without_a_key() {
-    upgrade("up-three", 3, |_| "");
-}
-
-#[test]
-#[ignore = "slow: needs builds of earlier releases"]
-fn slow_three_nodes_with_a_key() {
-    upgrade("up-three-key", 3, |bed| bed.make_key().unwrap());
-}
-
-#[test]
-#[ignore = "slow: needs builds of earlier releases"]
-fn slow_a_pair_without_a_key() {
-    upgrade("up-pair", 2, |_| "");
-}
-
-#[test]
-#[ignore = "slow: needs builds of earlier releases"]
-fn slow_a_pair_with_a_key() {
-    upgrade("up-pair-key", 2, |bed| bed.make_key().unwrap());
-}
-
-#[test]
-#[ignore = "slow: needs builds of earlier releases"]
-fn slow_three_nodes_where_udp_is_blocked() {
-    let Some(mut cluster) = Cluster::start("up-tcp", vec![release(PREVIOUS); 3], |_| "") else { return };
+fn upgrade_without_udp(commit: &str) {
+    let Some(mut cluster) = Cluster::start("up-tcp", vec![release(commit); 3], |_| "") else { return };
     cluster.udp_blocked = true;
     cluster.bed.drop_udp(true).unwrap();
     let warns = || standin(&cluster.bed, 0, "status").out.contains("open UDP port");
     wait(LIMIT, warns, || log(&cluster.bed, 0));
     cluster.settle();
-    cluster.upgrade_and_downgrade();
+    cluster.upgrade_and_downgrade(commit);
 }
 
 /// Node 0 still runs the previous release.
-#[test]
-#[ignore = "slow: needs builds of earlier releases"]
-fn slow_a_mixed_cluster_stays_connected_takes_commands_and_fails_over() {
-    let daemons = vec![release(PREVIOUS), standind(), standind()];
+fn run_mixed_cluster(commit: &str) {
+    let daemons = vec![release(commit), standind(), standind()];
     let cluster = test_has(has_ctdb()).then(|| Cluster::start("up-mixed", daemons, |_| "")).flatten();
     let Some(mut cluster) = cluster else { return };
     let (bed, client, begin) = (&cluster.bed, &cluster.client, Instant::now());
     let logged = log(bed, 0).len();
 
     for (from, to) in [(0, 1), (1, 0)] {
-        // On the previous release these commands never return.
-        let timeout = if from == 0 { 3 } else { 30 };
+        let never_returns = from == 0 && commit == OLDEST;
+        let timeout = if never_returns { 3 } else { 30 };
         let tool = |command: &str| {
             let script =
                 format!("CTDB_SOCKET=/run/standin/ctdbd.socket timeout {timeout} ctdb {command} -n {to}");
             let said = bed.shell(from, &script).unwrap();
-            assert!(said.ok() || from == 0, "ctdb {command} on node {from}: {said:?}");
+            assert!(said.ok() || never_returns, "ctdb {command} on node {from}: {said:?}");
         };
         tool("disable");
         served_by_any(client, &[from, 2], LIMIT);
@@ -192,7 +164,7 @@ fn slow_a_mixed_cluster_stays_connected_takes_commands_and_fails_over() {
     // The previous `standin` on its own daemon, and on this one as after a downgrade of the package.
     for node in [0, 1] {
         let previous = |arguments: &str| {
-            let said = standin_of(&release(PREVIOUS), bed, node, arguments);
+            let said = standin_of(&release(commit), bed, node, arguments);
             assert!(said.ok(), "standin {arguments} on node {node}: {said:?}");
         };
         previous("drain 2 --for 10m");
@@ -204,7 +176,7 @@ fn slow_a_mixed_cluster_stays_connected_takes_commands_and_fails_over() {
         }
         previous("status");
     }
-    // The previous release closes a link after 25 to 30 seconds without a packet.
+    // 908dc854 closes a link after 25 to 30 seconds without a packet.
     sleep(Duration::from_secs(35));
     let since = log(bed, 0).split_off(logged);
     assert!(!since.contains("node-dead"), "{since}");
@@ -219,3 +191,49 @@ fn slow_a_mixed_cluster_stays_connected_takes_commands_and_fails_over() {
     }
     assert_eq!(cluster.observer.ever_twice(), [], "two hosts answered for one address");
 }
+
+/// A module with all tests for one release.
+macro_rules! tests_from {
+    ($module:ident, $commit:literal) => {
+        mod $module {
+            #[test]
+            #[ignore = "slow: needs builds of earlier releases"]
+            fn slow_three_nodes_without_a_key() {
+                super::upgrade($commit, "up-three", 3, |_| "");
+            }
+
+            #[test]
+            #[ignore = "slow: needs builds of earlier releases"]
+            fn slow_three_nodes_with_a_key() {
+                super::upgrade($commit, "up-three-key", 3, |bed| bed.make_key().unwrap());
+            }
+
+            #[test]
+            #[ignore = "slow: needs builds of earlier releases"]
+            fn slow_a_pair_without_a_key() {
+                super::upgrade($commit, "up-pair", 2, |_| "");
+            }
+
+            #[test]
+            #[ignore = "slow: needs builds of earlier releases"]
+            fn slow_a_pair_with_a_key() {
+                super::upgrade($commit, "up-pair-key", 2, |bed| bed.make_key().unwrap());
+            }
+
+            #[test]
+            #[ignore = "slow: needs builds of earlier releases"]
+            fn slow_three_nodes_where_udp_is_blocked() {
+                super::upgrade_without_udp($commit);
+            }
+
+            #[test]
+            #[ignore = "slow: needs builds of earlier releases"]
+            fn slow_a_mixed_cluster_stays_connected_takes_commands_and_fails_over() {
+                super::run_mixed_cluster($commit);
+            }
+        }
+    };
+}
+
+tests_from!(from_908dc854, "908dc854");
+tests_from!(from_231268b9, "231268b9");
