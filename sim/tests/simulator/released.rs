@@ -26,6 +26,11 @@ fn commands_and_flags_stay() {
     surface::commands::check("standin-sim", simulator);
 }
 
+#[test]
+fn exit_statuses_stay() {
+    surface::exit_statuses::check_offline("simulator", env!("CARGO_BIN_EXE_standin-sim"));
+}
+
 /// Runs command lines in a directory with these files, and compares the fields of their output with a list. A line's
 /// output is the `.json` file that it ends with, or else its standard output.
 fn check_json(list: &str, files: &[(&str, &str)], lines: &[(&str, &str)]) {

@@ -1,11 +1,12 @@
 //! Lists of what users rely on outside of Rust, which may only grow: commands, flags, options, JSON fields, metrics,
-//! log events and the environment of hooks.
+//! log events, exit statuses and the environment of hooks.
 //!
 //! The lists are in `lists/`. Each package with a program has a test module `surface` that uses this one, asks the
 //! program what it offers, and compares that with a list.
 #![allow(dead_code, reason = "each test program uses a part")]
 
 pub(crate) mod commands;
+pub(crate) mod exit_statuses;
 pub(crate) mod json;
 
 use std::collections::BTreeSet;

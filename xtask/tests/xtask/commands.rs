@@ -12,6 +12,11 @@ fn the_surface_of_commands_and_flags_stays() {
 }
 
 #[test]
+fn exit_statuses_stay() {
+    surface::exit_statuses::check_offline("no compiler", env!("CARGO_BIN_EXE_xtask"));
+}
+
+#[test]
 fn commands_of_other_programs_are_passed_on() {
     for (line, passed) in [
         ("sim --seed 7", "sim --seed 7"),

@@ -35,3 +35,8 @@ fn flags_of_standind_stay() {
 fn commands_and_flags_of_standin_stay() {
     commands::check("standin", || Command::new(STANDIN));
 }
+
+#[test]
+fn exit_statuses_without_a_daemon_stay() {
+    crate::frozen::exit_statuses::check_offline("offline", STANDIN);
+}
