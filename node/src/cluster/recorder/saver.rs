@@ -7,9 +7,9 @@ use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
+use std::sync::{Arc, OnceLock};
 use std::{thread, time};
 
 use standin_core::machine::Level;
@@ -49,7 +49,10 @@ enum Task {
 }
 
 /// The heartbeat thread's end.
-pub(super) struct Saver(SyncSender<Task>);
+pub(super) struct Saver {
+    tasks: SyncSender<Task>,
+    finishing: Arc<OnceLock<time::Instant>>,
+}
 
 impl Saver {
     /// Starts the thread, which first saves the ring of a `crashed` daemon.
@@ -61,22 +64,24 @@ impl Saver {
     ) -> io::Result<Self> {
         let (tasks, received) = sync_channel(64);
         let store = Store::new(archive, disk_size, counts);
+        let finishing = Arc::clone(&store.finishing);
         thread::Builder::new().name("incidents".into()).spawn(move || store.run(crashed, &received))?;
-        Ok(Self(tasks))
+        Ok(Self { tasks, finishing })
     }
 
     pub(super) fn incident(&self, at: Instant) {
-        let _ = self.0.try_send(Task::Incident(at));
+        let _ = self.tasks.try_send(Task::Incident(at));
     }
 
     pub(super) fn set_disk_size(&self, bytes: u64) {
-        let _ = self.0.try_send(Task::DiskSize(bytes));
+        let _ = self.tasks.try_send(Task::DiskSize(bytes));
     }
 
     /// Completes the current file, unless the disk hangs.
     pub(super) fn finish(self) {
+        self.finishing.get_or_init(time::Instant::now);
         let (done, wait) = sync_channel(0);
-        let _ = self.0.try_send(Task::Finish(done));
+        let _ = self.tasks.try_send(Task::Finish(done));
         let _ = wait.recv_timeout(EXIT_TIMEOUT);
     }
 }
@@ -98,8 +103,8 @@ struct Store {
     spent: (u64, time::Instant),
     /// The last write has failed, and that has been logged.
     is_failing: bool,
-    /// How long a write may spend on adding events.
-    annotation_time: time::Duration,
+    /// When the daemon has begun to wait for the last write.
+    finishing: Arc<OnceLock<time::Instant>>,
     counts: Arc<RecorderCounts>,
 }
 
@@ -110,7 +115,7 @@ impl Store {
             disk_size,
             spent: (0, time::Instant::now()),
             is_failing: false,
-            annotation_time: TIME_MAX,
+            finishing: Arc::default(),
             counts,
         }
     }
@@ -149,7 +154,6 @@ impl Store {
                     open.take_if(|episode| now >= episode.ends);
                 }
                 Ok(Task::Finish(_done)) => {
-                    self.annotation_time = EXIT_TIMEOUT / 2;
                     return open.iter_mut().for_each(|episode| self.write(episode));
                 }
                 Err(RecvTimeoutError::Disconnected) => {
@@ -165,6 +169,12 @@ impl Store {
         episode.next_write = (time::Instant::now() + WRITE_EVERY).min(episode.ends);
     }
 
+    /// Whether a write that begins now may go on adding events. A shutdown cuts that short, or the records would be lost.
+    fn annotation_limit(&self) -> impl Fn() -> bool + Sync + use<> {
+        let (began, finishing) = (time::Instant::now(), Arc::clone(&self.finishing));
+        move || began.elapsed() < TIME_MAX && finishing.get().is_none_or(|at| at.elapsed() < EXIT_TIMEOUT / 2)
+    }
+
     /// Returns the path of a new file.
     fn extend(&mut self, episode: &mut Episode) -> io::Result<Option<PathBuf>> {
         let content = Content::read(self.archive.ring.as_ref().ok_or(io::ErrorKind::NotFound)?)?;
@@ -173,7 +183,7 @@ impl Store {
             && let Ok(stored) = fs::metadata(&*path)
         {
             let earlier = content.leading_to(*position).unwrap_or_default();
-            let bytes = frames_with_events(&earlier, &bytes, time::Instant::now() + self.annotation_time);
+            let bytes = frames_with_events(&earlier, &bytes, &self.annotation_limit());
             // The incident itself is on disk, and matters more than its aftermath.
             if stored.len() + bytes.len() as u64 <= self.disk_size {
                 self.append(path, &bytes)?;
@@ -210,7 +220,7 @@ impl Store {
         if bytes.len() as u64 > self.disk_size / 2 {
             bytes = part.cut(at.saturating_sub(Duration::from_secs(5).0), u64::MAX);
         }
-        let annotated = section_with_events(bytes.clone(), time::Instant::now() + self.annotation_time);
+        let annotated = section_with_events(bytes.clone(), &self.annotation_limit());
         if annotated.len() as u64 <= self.disk_size {
             bytes = annotated;
         }
