@@ -8,7 +8,7 @@
 //! | the machine | `machine` routes inputs to the parts and acts on their results |
 //! | an observer | `moves` derives the history of address moves from the machine's notices and state |
 //!
-//! Parts do not call each other, except as listed in `xtask/src/tidy/layers.rs`. Packets that a node sends to itself are
+//! Parts do not call each other, except as listed in `xtask/tools/src/tidy/layers.rs`. Packets that a node sends to itself are
 //! queued in `self_messages` and handled before the current input ends. `Config::fixes` selects the deliberate
 //! differences from ctdbd: all are on by default, and a scenario's `set strict 1` turns them off.
 //!

@@ -14,12 +14,14 @@ const QUICK: &[&str] = &["cli", "ctdb_machine", "gossip", "machines", "program",
 
 /// Parts of the names of those tests in the quick programs and libraries that do need root or a system package.
 const LIVE_UNITS: &[&str] = &[
-    "a_browser_draws_the_page",
+    "a_command_that_misbehaves",
     "a_command_runs_as_its_user",
     "a_container_counts_until_the_host_has_run_the_process",
     "a_stopped_process_and_one_in_another_namespace_do_not_count",
     "a_split_brain_fails_the_run",
     "net::packet_fence::tests::",
+    "pgrep_finds_neither_its_shell",
+    "tracked_processes_match_their_arguments",
 ];
 
 const SIMULATION: &str = "standin-simulation";

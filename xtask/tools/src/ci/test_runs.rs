@@ -33,7 +33,6 @@ pub(super) fn build_all(root: &Path) -> Result<i32, String> {
 }
 
 /// The command that runs a suite, by cargo-nextest where it is installed. Without it nothing is retried.
-/// A user's arguments replace the suite's filter.
 pub(super) fn tests(root: &Path, step: &str, suite: Suite, user: &[OsString]) -> Result<Command, String> {
     if !matches!(suite, Suite::Simulation | Suite::SlowSimulation) {
         // Tests of other packages run these too, which cargo does not know.
@@ -53,9 +52,13 @@ pub(super) fn tests(root: &Path, step: &str, suite: Suite, user: &[OsString]) ->
         cargo.arg("test").args(args);
     }
     if user.is_empty() {
-        cargo.args(["--no-fail-fast", "--"]).args(suite.filter());
+        cargo.arg("--no-fail-fast");
     }
     cargo.args(user);
+    if !user.iter().any(|arg| arg == "--") {
+        cargo.arg("--");
+    }
+    cargo.args(suite.filter());
     Ok(cargo)
 }
 
