@@ -124,13 +124,21 @@ impl Cluster {
 }
 
 fn upgrade(commit: &str, name: &str, nodes: usize, prepare: impl FnOnce(&Testbed) -> &'static str) {
-    if let Some(cluster) = Cluster::start(name, vec![release(commit); nodes], prepare) {
+    if let Some(cluster) = Cluster::start(&bed_name(name, commit), vec![release(commit); nodes], prepare) {
         cluster.upgrade_and_downgrade(commit);
     }
 }
 
+/// Under plain `cargo test`, the tests of all releases share a process.
+fn bed_name(test: &str, commit: &str) -> String {
+    format!("{test}-{}", &commit[..2])
+}
+
 fn upgrade_without_udp(commit: &str) {
-    let Some(mut cluster) = Cluster::start("up-tcp", vec![release(commit); 3], |_| "") else { return };
+    let Some(mut cluster) = Cluster::start(&bed_name("up-tcp", commit), vec![release(commit); 3], |_| "")
+    else {
+        return;
+    };
     cluster.udp_blocked = true;
     cluster.bed.drop_udp(true).unwrap();
     let warns = || standin(&cluster.bed, 0, "status").out.contains("open UDP port");
@@ -142,7 +150,9 @@ fn upgrade_without_udp(commit: &str) {
 /// Node 0 still runs the previous release.
 fn run_mixed_cluster(commit: &str) {
     let daemons = vec![release(commit), standind(), standind()];
-    let cluster = test_has(has_ctdb()).then(|| Cluster::start("up-mixed", daemons, |_| "")).flatten();
+    let cluster = test_has(has_ctdb())
+        .then(|| Cluster::start(&bed_name("up-mixed", commit), daemons, |_| ""))
+        .flatten();
     let Some(mut cluster) = cluster else { return };
     let (bed, client, begin) = (&cluster.bed, &cluster.client, Instant::now());
     let logged = log(bed, 0).len();
