@@ -131,12 +131,11 @@ fn upgrade(commit: &str, name: &str, nodes: usize, prepare: impl FnOnce(&Testbed
 
 /// Under plain `cargo test`, the tests of all releases share a process.
 fn bed_name(test: &str, commit: &str) -> String {
-    format!("{test}-{}", &commit[..2])
+    format!("{}-{test}", &commit[..2])
 }
 
 fn upgrade_without_udp(commit: &str) {
-    let Some(mut cluster) = Cluster::start(&bed_name("up-tcp", commit), vec![release(commit); 3], |_| "")
-    else {
+    let Some(mut cluster) = Cluster::start(&bed_name("tcp", commit), vec![release(commit); 3], |_| "") else {
         return;
     };
     cluster.udp_blocked = true;
@@ -150,9 +149,8 @@ fn upgrade_without_udp(commit: &str) {
 /// Node 0 still runs the previous release.
 fn run_mixed_cluster(commit: &str) {
     let daemons = vec![release(commit), standind(), standind()];
-    let cluster = test_has(has_ctdb())
-        .then(|| Cluster::start(&bed_name("up-mixed", commit), daemons, |_| ""))
-        .flatten();
+    let cluster =
+        test_has(has_ctdb()).then(|| Cluster::start(&bed_name("mixed", commit), daemons, |_| "")).flatten();
     let Some(mut cluster) = cluster else { return };
     let (bed, client, begin) = (&cluster.bed, &cluster.client, Instant::now());
     let logged = log(bed, 0).len();
@@ -209,25 +207,25 @@ macro_rules! tests_from {
             #[test]
             #[ignore = "slow: needs builds of earlier releases"]
             fn slow_three_nodes_without_a_key() {
-                super::upgrade($commit, "up-three", 3, |_| "");
+                super::upgrade($commit, "three", 3, |_| "");
             }
 
             #[test]
             #[ignore = "slow: needs builds of earlier releases"]
             fn slow_three_nodes_with_a_key() {
-                super::upgrade($commit, "up-three-key", 3, |bed| bed.make_key().unwrap());
+                super::upgrade($commit, "three-key", 3, |bed| bed.make_key().unwrap());
             }
 
             #[test]
             #[ignore = "slow: needs builds of earlier releases"]
             fn slow_a_pair_without_a_key() {
-                super::upgrade($commit, "up-pair", 2, |_| "");
+                super::upgrade($commit, "pair", 2, |_| "");
             }
 
             #[test]
             #[ignore = "slow: needs builds of earlier releases"]
             fn slow_a_pair_with_a_key() {
-                super::upgrade($commit, "up-pair-key", 2, |bed| bed.make_key().unwrap());
+                super::upgrade($commit, "pair-key", 2, |bed| bed.make_key().unwrap());
             }
 
             #[test]
