@@ -12,14 +12,14 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::node_list::NodeList;
 use standin_leases::{Plant, node_list_file};
 
-use super::config::{Fence, Startup};
-use super::context::{Context, Purpose};
-use super::control::{Request, Response};
-use super::host::{Done, Fact, Job, Order};
-use super::listeners::Listeners;
-use super::node::Node;
-use super::notice::Notice;
-use super::{Cluster, PEER_PORT};
+use crate::api::config::{Fence, Startup};
+use crate::api::control::{Request, Response};
+use crate::api::host::{Done, Fact, Job, Order};
+use crate::api::notice::Notice;
+use crate::context::{Context, Purpose};
+use crate::node::Node;
+use crate::transport::listeners::Listeners;
+use crate::{Cluster, PEER_PORT};
 
 /// The exit status of a refused start (`EX_CONFIG`).
 const EXIT_CONFIG: u8 = 78;

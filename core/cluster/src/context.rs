@@ -7,10 +7,10 @@ use core::net::IpAddr;
 use standin_base::machine::{Effect, JobId, Outbox};
 use standin_base::time::Instant;
 
-use super::Cluster;
-use super::control::RequestId;
-use super::host::Job;
-use super::notice::Notice;
+use crate::Cluster;
+use crate::api::control::RequestId;
+use crate::api::host::Job;
+use crate::api::notice::Notice;
 
 /// What a job's result is for.
 #[derive(Clone, Debug)]

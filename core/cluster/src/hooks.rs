@@ -11,11 +11,11 @@ use core::net::IpAddr;
 
 use standin_base::host::Placed;
 
-use super::config::{Config, HookConfig};
-use super::context::{Context, Purpose};
-use super::host::Job;
-use super::notice::Notice;
-use super::serials::Serial;
+use crate::addresses::serials::Serial;
+use crate::api::config::{Config, HookConfig};
+use crate::api::host::Job;
+use crate::api::notice::Notice;
+use crate::context::{Context, Purpose};
 
 /// The most hooks in one queue. Beyond that the two oldest that wait are dropped: an event and its opposite.
 const QUEUED_MAX: usize = 64;

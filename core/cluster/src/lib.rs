@@ -4,29 +4,28 @@
 //! run and what their results mean, the order of hooks, which fence is used, what a reload changes, and when routes are
 //! retried. A driver only carries out [`Job`]s and reports [`Fact`]s.
 //!
-//! | files | job |
-//! |---|---|
-//! | `config` `host` `control` `status` `notice` | the public types |
-//! | `problems` `problem_counts` | the kinds of problems that status, metrics and alert rules share |
-//! | `plan` | a dry run of the placement, from a status |
-//! | `scenario_settings` | a configuration as the settings of a scenario |
-//! | `redaction` | removes the text and output of commands from inputs, for the flight recorder |
-//! | `criteria` | the checks and scores of single addresses |
-//! | `boot` | from the first input until the node takes part |
-//! | `node` | the running node: routes each input to a part, then settles what follows from it |
-//! | `node/*` | what concerns several parts: lease messages, offers, the fence, commands, reloads, moves, outages, warnings, losses, snapshots, shutdown |
-//! | `quorum` `assignment` | parts: this node's leases and node list; the leader's placement |
-//! | `grant_limit` `delays` | parts: the stored limit for long timings; measured stalls and round trips |
-//! | `peers` `heartbeat` `datagram` `streams` `wire` | parts: what other nodes report, and how it travels |
-//! | `paths` `listeners` | parts: the heartbeat paths of nodes that have several addresses, and their ports |
-//! | `local` `routes` `connections` | parts: addresses on this host, and what follows them |
-//! | `resets` `client_lists` | part: the connections of clients, which the next holder of their address resets |
-//! | `claims` `claim_types` | part: the calls that make a provider route an address to this host |
-//! | `serials` `serial_file` | parts: the numbers that rise with each move of an address, and their storage |
-//! | `checks` `hooks` `drains` | parts: health, hooks and maintenance |
-//! | `pause` `paused_placement` `stored` | the pause of automatic moves, the leader's part in it, and small values on disk |
+//! | module | job | state |
+//! |---|---|---|
+//! | `api/` | the public types: configuration, jobs, requests, status, problems, log events | |
+//! | `context` `changes` `settings` `host_facts` `stored` | what all parts share | `ChangeTracker` `Settings` `HostFacts` |
+//! | `transport/` | wire formats, heartbeat paths, TCP streams; which peers are up or lost | `Transport` `Peers` |
+//! | `quorum/` | this node's lease and node list; its timing and its fence | `Quorum` `Pace` |
+//! | `health/` | health checks, and the scores of single addresses | `HealthChecks` |
+//! | `shutdown` | the stages of a graceful stop | `Shutdown` |
+//! | `addresses/` | addresses on this host: announcements, routes, claims, serial numbers | `Addresses` |
+//! | `hooks` | the order in which hooks run | `Hooks` |
+//! | `clients/` | the connections of clients, which the next holder resets | `Clients` |
+//! | `maintenance/` | `drain` and `pause` | `MaintenanceState` |
+//! | `placement/` | what this node offers, what the leader assigns, and the dry run `plan` | `OwnReport` `Assignment` |
+//! | `report/` | the status, its warnings, why a node does not serve, log levels | `Alerts` |
+//! | `history/` | the record of moves and their downtime | `Moves` |
+//! | `commands/` | `move`, `force-quorum`, `reload`, and forwarding to another node | `Commands` |
+//! | `node/` | the running node: routes each input to a part, then settles what follows from it | `Node` |
+//! | `boot` | from the first input until the node takes part | `Boot` |
+//! | `redaction` | removes the text and output of commands from inputs, for the flight recorder | |
 //!
-//! Each part owns its state, and calls no other.
+//! A module uses only those above it in this table. A part owns its state, takes the other parts that it needs as
+//! arguments, and never receives `Node`. If it changes something that is reported, it returns `Changed`, which `Node` records.
 //!
 //! **This crate is internal, and promises no stability.** Depend on `standin-core`, which re-exports its stable items.
 #![no_std]
@@ -36,48 +35,29 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
-mod assignment;
+mod addresses;
+mod api;
 mod boot;
-mod checks;
-mod claim_types;
-mod claims;
-mod client_lists;
-mod config;
-mod connections;
+mod changes;
+mod clients;
+mod commands;
 mod context;
-mod control;
-mod criteria;
-mod datagram;
-mod delays;
-mod drains;
-mod grant_limit;
-mod heartbeat;
+mod health;
+mod history;
 mod hooks;
-mod host;
-mod host_name;
-mod listeners;
-mod local;
+mod host_facts;
+mod maintenance;
 mod node;
-mod notice;
-mod paths;
-mod pause;
-mod paused_placement;
-mod peers;
-mod plan;
-mod probe;
-mod problem_counts;
-mod problems;
+mod placement;
 mod quorum;
 mod redaction;
-mod resets;
-mod routes;
-mod scenario_settings;
-mod serial_file;
-mod serials;
-mod status;
+mod report;
+mod settings;
+mod shutdown;
 mod stored;
-mod streams;
-mod wire;
+#[cfg(test)]
+mod testing;
+mod transport;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -92,31 +72,31 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::Leases;
 use standin_leases::node_list::NodeList;
 
-use self::boot::Boot;
-pub use self::claim_types::{ClaimAction, ClaimOptions, ClaimResult, ClaimState, ClaimStatus};
-pub use self::config::{
+pub use self::api::claim_types::{ClaimAction, ClaimOptions, ClaimResult, ClaimState, ClaimStatus};
+pub use self::api::config::{
     AddressConfig, Alarm, CheckConfig, Config, Fence, HookConfig, LinkConfig, PATHS_MAX, PORT,
     PRIORITY_DEFAULT, Probe, SCORES, Startup, TimingProfile,
 };
-use self::context::{Context, Jobs};
-pub use self::control::{Maintenance, Request, RequestId, Response};
-pub use self::delays::TimingStatus;
-pub use self::heartbeat::{FlagsCause, NodeFlags, RequestOrigin};
-pub use self::host::{
+pub use self::api::control::{Maintenance, Request, RequestId, Response};
+pub use self::api::host::{
     CommandEnd, Connection, Done, Fact, Job, MoveRecord, MoveStage, Order, RouteFailure, RouteSet,
 };
-pub use self::host_name::HostName;
-use self::node::Node;
-pub use self::notice::Notice;
-pub use self::plan::plan;
-pub use self::probe::{FileProbe, HttpProbe, ProgramProbe};
-pub use self::problem_counts::problem_kinds;
-pub use self::redaction::Redactor;
-pub use self::resets::{CONNECTIONS_MAX, ConnectionCounts};
-pub use self::status::{
+pub use self::api::host_name::HostName;
+pub use self::api::node_flags::{FlagsCause, NodeFlags, RequestOrigin};
+pub use self::api::notice::Notice;
+pub use self::api::probe::{FileProbe, HttpProbe, ProgramProbe};
+pub use self::api::problem_counts::problem_kinds;
+pub use self::api::status::{
     AddressStatus, CheckStatus, InterfaceStatus, KeyStatus, NodeName, NodeStatus, OtherHolder, PathStatus,
     PeerKey, Problem, Score, Status, Warning, rounded_up, summarise,
 };
+pub use self::api::timing_status::TimingStatus;
+use self::boot::Boot;
+pub use self::clients::resets::{CONNECTIONS_MAX, ConnectionCounts};
+use self::context::{Context, Jobs};
+use self::node::Node;
+pub use self::placement::plan::plan;
+pub use self::redaction::Redactor;
 
 /// The port on which the machine accepts other nodes' streams at its first address.
 pub const PEER_PORT: PortId = PortId(0);
@@ -124,7 +104,7 @@ pub const PEER_PORT: PortId = PortId(0);
 /// Whether a port is one on which the machine accepts other nodes' streams, at any of its addresses.
 #[must_use]
 pub const fn is_peer_port(port: PortId) -> bool {
-    port.0 == PEER_PORT.0 || port.0 >= listeners::FIRST_ADDITIONAL_PORT
+    port.0 == PEER_PORT.0 || port.0 >= transport::listeners::FIRST_ADDITIONAL_PORT
 }
 
 /// One node of a cluster that `standin.toml` configures.
@@ -182,19 +162,19 @@ impl Cluster {
     /// The list of nodes that this node uses.
     #[must_use]
     pub fn node_list(&self) -> Option<&NodeList> {
-        self.node().map(|node| node.quorum().membership.list())
+        self.node().map(|node| node.quorum().membership().list())
     }
 
     /// When this node's lease ends; none without one.
     #[must_use]
     pub fn lease_end(&self) -> Option<Instant> {
-        self.node()?.quorum().leases.lease_end()
+        self.node()?.quorum().leases().lease_end()
     }
 
     /// Whether this node assigns the addresses.
     #[must_use]
     pub fn is_leader(&self) -> bool {
-        self.node().map(Node::quorum).is_some_and(|quorum| quorum.leader() == Some(quorum.me))
+        self.node().map(Node::quorum).is_some_and(|quorum| quorum.leader() == Some(quorum.me()))
     }
 
     /// When the last heartbeat of each other node has arrived, by UDP or TCP.
@@ -281,7 +261,7 @@ impl Cluster {
 
     /// The addresses that the leader has assigned to this node, whether the kernel has them yet or not.
     pub fn assigned_addresses(&self) -> impl Iterator<Item = IpAddr> {
-        self.node().into_iter().flat_map(|node| node.quorum().leases.serving())
+        self.node().into_iter().flat_map(|node| node.quorum().leases().serving())
     }
 
     /// The addresses that this node has acquired and not released.
@@ -350,7 +330,7 @@ impl Cluster {
     /// This node's state in the lease protocol.
     #[doc(hidden, alias = "internal")]
     pub fn leases(&self) -> Option<&Leases> {
-        self.node().map(|node| &node.quorum().leases)
+        self.node().map(|node| node.quorum().leases())
     }
 
     /// Whether the host has, or may have, an address that is not assigned to this node.

@@ -12,10 +12,10 @@ use alloc::vec::Vec;
 use standin_base::bytes::Framing as _;
 use standin_base::machine::LinkId;
 
-use super::config::{Config, HookConfig, Probe};
-use super::host::{CommandEnd, Done, Order};
-use super::probe::ProgramProbe;
-use super::wire::{Frames, MAGIC, Message};
+use crate::api::config::{Config, HookConfig, Probe};
+use crate::api::host::{CommandEnd, Done, Order};
+use crate::api::probe::ProgramProbe;
+use crate::transport::wire::{Frames, MAGIC, Message};
 
 /// The kinds of frames that may hold such text: `Details`, `CommandResult`, `Tunnel` and `Relay`.
 const WITH_TEXT: [u8; 4] = [1, 4, 7, 100];
@@ -225,9 +225,9 @@ impl CtdbPackets {
 
 #[cfg(test)]
 mod tests {
-    use super::super::status::CheckStatus;
-    use super::super::wire::Details;
     use super::*;
+    use crate::api::status::CheckStatus;
+    use crate::transport::wire::Details;
 
     fn encoded(message: &Message) -> Vec<u8> {
         let mut bytes = Vec::new();

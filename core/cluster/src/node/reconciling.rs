@@ -1,40 +1,53 @@
 //! Brings the host's addresses in line with the assignment, and tells the other parts what that has changed.
 
+use alloc::string::String;
 use core::net::IpAddr;
 
+use standin_base::host::Placed;
+use standin_base::time::Duration;
 use standin_leases as leases;
 
 use super::Node;
+use crate::addresses::claiming::Published;
+use crate::addresses::is_assigned;
+use crate::addresses::local::Outcome;
 use crate::context::Context;
-use crate::local::Outcome;
+use crate::history::repair;
+use crate::transport::wire::Message;
 
 impl Node {
-    pub(super) fn is_assigned(&self, address: IpAddr) -> bool {
-        self.quorum.leases.serves(address) && !self.shutdown.is_releasing()
-    }
-
-    pub(crate) fn is_unwanted(&self, address: IpAddr) -> bool {
-        self.local.may_be_here(address) && !self.quorum.leases.serves(address)
-    }
-
     /// Takes the next step for each address whose assignment or kernel state has changed.
     pub(super) fn reconcile(&mut self, cx: &mut Context<'_>) {
-        while let Some(address) = self.local.next_marked() {
-            self.before_reconcile(cx, address);
-            let was_kept = self.local.kept_place(address).cloned();
-            let outcome = match self.quorum.leases.keeps(address) && self.local.configured(address).is_some()
-            {
-                true => self.local.keep(cx, address),
-                false => self.local.reconcile(cx, address, self.is_assigned(address)),
-            };
-            if self.local.has_several_links(address) {
-                self.routes.mark();
-            }
-            self.follow_claim(cx, address, &outcome);
-            self.after_reconcile(cx, address, &outcome, was_kept.as_ref());
-            if !self.blocked.is_empty() && !self.is_unwanted(address) {
-                self.blocked_revision += u64::from(self.blocked.remove(&address));
-            }
+        while let Some(address) = self.addresses.next_marked() {
+            let is_assigned = is_assigned(address, &self.quorum, &self.shutdown);
+            self.clients.before_reconcile(
+                cx,
+                (address, is_assigned),
+                &self.peers,
+                &self.transport,
+                &self.quorum,
+                &self.addresses,
+            );
+            let was_kept = self.addresses.local().kept_place(address).cloned();
+            let outcome = self.addresses.reconcile(cx, address, &self.quorum, &self.shutdown);
+            let published = self.addresses.follow_claim(
+                cx,
+                address,
+                &outcome,
+                &self.settings,
+                &mut self.quorum,
+                &self.shutdown,
+            );
+            self.claim_published(cx, address, published);
+            self.clients.after_reconcile(
+                cx,
+                (address, &outcome, was_kept.as_ref()),
+                &self.settings,
+                &self.peers,
+                &mut self.transport,
+                &self.addresses,
+            );
+            self.addresses.unblock_if_wanted(address, &self.quorum);
             let report = match outcome {
                 Outcome::Pending => continue,
                 Outcome::Absent(_) => leases::Input::TakenOff(address),
@@ -42,17 +55,103 @@ impl Node {
                     leases::Input::IsOn(address)
                 }
             };
-            if matches!(outcome, Outcome::Acquired(_)) && self.is_apart(cx) && self.has_had_partner(cx) {
-                self.provisional.insert(address);
-                self.clock.contested = cx.now;
-            } else if matches!(outcome, Outcome::Absent(_)) {
-                self.provisional.remove(&address);
-            }
+            self.addresses.follow_provisional(cx, address, &outcome, &self.quorum, &self.pace);
             self.address_changed(cx, outcome);
-            if self.quorum.leases.is_relevant(&report) {
+            if self.quorum.leases().is_relevant(&report) {
                 self.quorum.input(cx.now, report);
                 self.apply_lease_effects(cx);
             }
         }
+    }
+
+    /// Issues serials and runs claims. To be called after reconciling.
+    pub(super) fn poll_serials_and_claims(&mut self, cx: &mut Context<'_>) {
+        let run_hook = |cx: &mut Context<'_>, place: &Placed, serial| {
+            self.hooks.serial_issued(cx, &self.settings.config.hooks, place, serial);
+        };
+        self.changes.record(self.addresses.poll_serials(
+            cx,
+            run_hook,
+            &mut self.transport,
+            &mut self.quorum,
+            &self.pace,
+        ));
+        let Some((addresses, changed)) =
+            self.addresses.poll_claims(cx, &self.peers, &self.quorum, &self.pace)
+        else {
+            return;
+        };
+        for address in addresses {
+            let published = self.addresses.publish_claim(cx, address, &mut self.quorum, &self.shutdown);
+            self.claim_published(cx, address, published);
+        }
+        self.changes.record(changed);
+    }
+
+    fn claim_published(&mut self, cx: &mut Context<'_>, address: IpAddr, published: Published) {
+        self.changes.record(published.changed);
+        if published.affects_holder {
+            self.moves.observe_holder(cx.now, address, &overview!(self), &self.transport);
+            self.commands.move_arrived(cx, address, &self.settings, &mut self.transport, &self.addresses);
+        }
+    }
+
+    /// Follows what reconciling an address on this host has found.
+    fn address_changed(&mut self, cx: &mut Context<'_>, outcome: Outcome) {
+        let is_exclusive = matches!(outcome, Outcome::Acquired(_)) && !self.quorum.membership().is_pair();
+        let address = match outcome {
+            Outcome::Pending | Outcome::Present | Outcome::Absent(None) => return,
+            Outcome::Acquired(place) => {
+                self.addresses.announce(cx, place.address);
+                self.address_hook(cx, &place, true);
+                self.commands.move_arrived(
+                    cx,
+                    place.address,
+                    &self.settings,
+                    &mut self.transport,
+                    &self.addresses,
+                );
+                place.address
+            }
+            Outcome::Absent(Some(place)) => {
+                self.address_hook(cx, &place, false);
+                place.address
+            }
+            Outcome::Repaired { since, from, to } => {
+                self.address_repaired(cx, cx.now.since(since), from, &to);
+                to.address
+            }
+        };
+        self.addresses.mark_routes_of(address);
+        self.moves.observe_holder(cx.now, address, &overview!(self), &self.transport);
+        if is_exclusive {
+            self.moves.acquired_exclusively(cx.now, address, &self.quorum, &self.pace);
+        }
+    }
+
+    fn address_hook(&mut self, cx: &mut Context<'_>, place: &Placed, up: bool) {
+        let now = cx.now;
+        let serial = if up {
+            self.addresses.serials().current(place.address)
+        } else {
+            self.addresses.serials().last(place.address)
+        };
+        self.hooks.address_event(cx, &self.settings.config.hooks, (place, up, serial), || {
+            self.moves.hook_reason(now, place.address, up, &overview!(self))
+        });
+    }
+
+    fn address_repaired(&mut self, cx: &mut Context<'_>, downtime: Duration, from: String, place: &Placed) {
+        let (address, to) = (place.address, place.interface.clone());
+        self.addresses.announce(cx, address);
+        if from == to {
+            // What the hook has set up may have vanished with the address.
+            let reason = self.moves.describe(&repair(from.clone(), to.clone()), &self.settings, &self.host);
+            let serial = self.addresses.serials().current(address);
+            self.hooks.address_event(cx, &self.settings.config.hooks, (place, true, serial), || reason);
+        }
+        let message = Message::Repaired { address, from: from.clone(), to: to.clone(), downtime: downtime.0 };
+        self.transport.broadcast(cx, &message);
+        self.moves.repaired(cx.now, (self.quorum.me(), address), (from, to), downtime);
     }
 }

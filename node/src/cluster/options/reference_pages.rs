@@ -24,7 +24,7 @@ fn the_options_are_current() {
 
 #[test]
 fn the_log_events_are_current() {
-    let source = read("core/cluster/src/notice.rs");
+    let source = read("core/cluster/src/api/notice.rs");
     let mut events = events(&source);
     assert_eq!(events.iter().map(|event| event.name).collect::<Vec<_>>(), Notice::KINDS);
     events.sort_by_key(|event| event.name);

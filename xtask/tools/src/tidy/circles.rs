@@ -9,7 +9,7 @@ use super::rust_tokens::{Token, code, tokens};
 use super::{Finding, Repo};
 
 const CHECK: &str = "circles";
-const MACHINES: &[&str] = &["core/ctdb/src/machine/", "core/gossip/src/machine/"];
+const MACHINES: &[&str] = &["core/cluster/src/node/", "core/ctdb/src/machine/", "core/gossip/src/machine/"];
 
 /// A call from one file into another.
 struct Call<'a> {
@@ -103,6 +103,15 @@ mod tests {
         let files = [(A, "fn one(&self) {\n self.two() }"), (B, "fn two(&self) { self.one() }")];
         let back = "`two` is in b.rs, which calls back: b.rs calls `one` of a.rs";
         assert_eq!(said(check, &files)[0], format!("{A}:2: circles: {back}"));
+    }
+
+    #[test]
+    fn the_cluster_machine_is_checked() {
+        let files = [
+            ("core/cluster/src/node/a.rs", "fn one(&self) { self.two() }"),
+            ("core/cluster/src/node/b.rs", "fn two(&self) { self.one() }"),
+        ];
+        assert_eq!(said(check, &files).len(), 2);
     }
 
     #[test]

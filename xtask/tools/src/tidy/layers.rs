@@ -47,6 +47,17 @@ const WORDS: &[&str] = &[
     "gossip::password",
 ];
 
+/// What all parts of the cluster machine may use.
+const CLUSTER_SHARED: &[&str] = &[
+    "cluster::api",
+    "cluster::changes",
+    "cluster::context",
+    "cluster::host_facts",
+    "cluster::settings",
+    "cluster::stored",
+    "cluster::testing",
+];
+
 /// The layers, lowest first.
 const TABLE: &[Row] = &[
     Row { module: "base::rng", may: &[&["base::time"]] },
@@ -58,7 +69,104 @@ const TABLE: &[Row] = &[
     Row { module: "base::text", may: &[&["base::time"]] },
     Row { module: "base::*", may: &[] },
     Row { module: "leases", may: &[] },
-    Row { module: "cluster", may: &[] },
+    Row { module: "cluster::api", may: &[] },
+    // The context names the machine, whose outbox it is.
+    Row { module: "cluster::context", may: &[&["cluster::api", "cluster::Cluster"]] },
+    Row { module: "cluster::testing", may: &[&["cluster::api", "cluster::context", "cluster::Cluster"]] },
+    Row { module: "cluster::settings", may: &[&["cluster::api"]] },
+    Row { module: "cluster::host_facts", may: &[&["cluster::api", "cluster::changes", "cluster::context"]] },
+    Row { module: "cluster::transport", may: &[CLUSTER_SHARED, &["cluster::PEER_PORT"]] },
+    Row { module: "cluster::quorum", may: &[CLUSTER_SHARED, &["cluster::transport"]] },
+    Row { module: "cluster::health", may: &[CLUSTER_SHARED, &["cluster::transport"]] },
+    Row { module: "cluster::shutdown", may: &[CLUSTER_SHARED, &["cluster::transport", "cluster::quorum"]] },
+    Row {
+        module: "cluster::addresses",
+        may: &[CLUSTER_SHARED, &["cluster::transport", "cluster::quorum", "cluster::shutdown"]],
+    },
+    Row { module: "cluster::hooks", may: &[CLUSTER_SHARED, &["cluster::addresses"]] },
+    Row {
+        module: "cluster::clients",
+        may: &[CLUSTER_SHARED, &["cluster::transport", "cluster::quorum", "cluster::addresses"]],
+    },
+    Row {
+        module: "cluster::maintenance",
+        may: &[
+            CLUSTER_SHARED,
+            &["cluster::transport", "cluster::quorum", "cluster::shutdown", "cluster::addresses"],
+        ],
+    },
+    Row {
+        module: "cluster::placement",
+        may: &[
+            CLUSTER_SHARED,
+            &[
+                "cluster::transport",
+                "cluster::quorum",
+                "cluster::health",
+                "cluster::shutdown",
+                "cluster::addresses",
+                "cluster::maintenance",
+            ],
+        ],
+    },
+    Row {
+        module: "cluster::report",
+        may: &[
+            CLUSTER_SHARED,
+            &[
+                "cluster::transport",
+                "cluster::quorum",
+                "cluster::health",
+                "cluster::addresses",
+                "cluster::maintenance",
+                "cluster::placement",
+            ],
+        ],
+    },
+    Row {
+        module: "cluster::history",
+        may: &[
+            CLUSTER_SHARED,
+            &["cluster::transport", "cluster::quorum", "cluster::addresses", "cluster::report"],
+        ],
+    },
+    Row {
+        module: "cluster::commands",
+        may: &[
+            CLUSTER_SHARED,
+            &["cluster::transport", "cluster::quorum", "cluster::addresses", "cluster::report"],
+        ],
+    },
+    Row {
+        module: "cluster::node",
+        may: &[
+            CLUSTER_SHARED,
+            &[
+                "cluster::transport",
+                "cluster::quorum",
+                "cluster::health",
+                "cluster::shutdown",
+                "cluster::addresses",
+                "cluster::hooks",
+                "cluster::clients",
+                "cluster::maintenance",
+                "cluster::placement",
+                "cluster::report",
+                "cluster::history",
+                "cluster::commands",
+                "cluster::Cluster",
+            ],
+        ],
+    },
+    Row {
+        module: "cluster::boot",
+        may: &[
+            CLUSTER_SHARED,
+            &["cluster::transport", "cluster::node", "cluster::Cluster", "cluster::PEER_PORT"],
+        ],
+    },
+    Row { module: "cluster::redaction", may: &[&["cluster::api", "cluster::transport"]] },
+    Row { module: "cluster::*", may: &[] },
     Row { module: "recording", may: &[] },
     Row { module: "ctdb-tools", may: &[] },
     Row { module: "ctdb-tools::tunables", may: &[] },

@@ -228,7 +228,7 @@ mod tests {
     fn only_its_own_scenarios_show_the_notices_of_the_cluster_machine() {
         let story = |protocol: &str, unseen: &str| {
             let snapshot = format!("# {protocol}, nodes 3\nlink-up\n");
-            let notices = ("core/cluster/src/notice.rs", NOTICE);
+            let notices = ("core/cluster/src/api/notice.rs", NOTICE);
             said(
                 check,
                 &[notices, ("scenarios/a.scn", ""), ("scenarios/a.snap", &snapshot), (UNSEEN, unseen)],

@@ -1,0 +1,173 @@
+//! How claims meet the rest of the node: an address with a claim is served only once that is verified, and is left to other
+//! nodes if the provider refuses it here.
+
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::host::Placed;
+use standin_base::time::Duration;
+use standin_leases::lists::Lists;
+
+use super::local::Outcome;
+use super::{Addresses, is_assigned};
+use crate::api::host::CommandEnd;
+use crate::changes::Changed;
+use crate::context::Context;
+use crate::quorum::Quorum;
+use crate::quorum::timing::Pace;
+use crate::settings::Settings;
+use crate::shutdown::Shutdown;
+use crate::transport::peers::Peers;
+
+/// What telling the other nodes of an address's claim has changed.
+#[must_use]
+pub(crate) struct Published {
+    pub(crate) changed: Changed,
+    /// This node has begun or ceased to count as the address's holder.
+    pub(crate) affects_holder: bool,
+}
+
+impl Addresses {
+    /// Whether this node has an address in its kernel and, if that has a claim, at the provider.
+    pub(crate) fn serves(&self, address: IpAddr) -> bool {
+        self.local.serves(address) && !self.claims.is_unverified(address)
+    }
+
+    /// Begins or ends the claim of an address that has just been reconciled, before the leases report it as held.
+    pub(crate) fn follow_claim(
+        &mut self,
+        cx: &mut Context<'_>,
+        address: IpAddr,
+        outcome: &Outcome,
+        settings: &Settings,
+        quorum: &mut Quorum,
+        shutdown: &Shutdown,
+    ) -> Published {
+        if !self.claims.is_configured(address) && !self.claims.holds(address) {
+            // The other nodes must not show a lost address as served either.
+            let is_news = !self.is_withdrawn(address, quorum, shutdown)
+                && quorum.leases_mut().set_unverified(cx.now, address, self.local.is_lost(address));
+            return Published { changed: Changed::STATUS.when(is_news), affects_holder: false };
+        }
+        let is_wanted = quorum.leases().serves(address) && !self.is_withdrawn(address, quorum, shutdown);
+        match self.local.place(address).filter(|_| is_wanted) {
+            Some(place) => {
+                let is_new = matches!(outcome, Outcome::Acquired(_));
+                self.claims.hold(cx, (place, is_new), quorum.leases().incarnation(), || {
+                    claim_environment(place, settings.endpoint.ip())
+                });
+                self.claims.set_serial(cx.now, address, self.serials.current(address));
+            }
+            None => self.claims.give_up(cx, address),
+        }
+        self.publish_claim(cx, address, quorum, shutdown)
+    }
+
+    /// Whether heartbeats still list an address as held, although this node is exiting or its file has dropped it. If it
+    /// was not verified, they must go on saying so.
+    fn is_withdrawn(&self, address: IpAddr, quorum: &Quorum, shutdown: &Shutdown) -> bool {
+        quorum.leases().serves(address)
+            && (shutdown.is_releasing() || self.local.configured(address).is_none())
+    }
+
+    /// Tells the other nodes whether an address that is here waits for its verification.
+    pub(crate) fn publish_claim(
+        &mut self,
+        cx: &mut Context<'_>,
+        address: IpAddr,
+        quorum: &mut Quorum,
+        shutdown: &Shutdown,
+    ) -> Published {
+        let is_unverified =
+            self.claims.holds(address) && self.claims.is_unverified(address) || self.local.is_lost(address);
+        let is_news = !self.is_withdrawn(address, quorum, shutdown)
+            && quorum.leases_mut().set_unverified(cx.now, address, is_unverified);
+        // The lease may have ended since the claim began.
+        let affects_holder =
+            is_news && (self.claims.holds(address) || is_assigned(address, quorum, shutdown));
+        Published { changed: Changed::STATUS.when(is_news), affects_holder }
+    }
+
+    pub(crate) fn claim_finished(
+        &mut self,
+        cx: &mut Context<'_>,
+        address: IpAddr,
+        (end, output): (&CommandEnd, &str),
+        cluster_started: bool,
+        settings: &Settings,
+    ) {
+        // An unknown result must move no served address: neither with its group, nor to restore the balance.
+        let may_leave = !settings.config.return_home
+            && cluster_started
+            && !settings.config.group_of(address).into_iter().any(|one| self.serves(one));
+        self.claims.finished(cx, address, (end, output), may_leave);
+    }
+
+    /// Starts calls, and follows their results. To be called after reconciling, so that a lost lease comes first.
+    /// Returns the addresses whose claims are to be published again.
+    pub(crate) fn poll_claims(
+        &mut self,
+        cx: &mut Context<'_>,
+        peers: &Peers,
+        quorum: &Quorum,
+        pace: &Pace,
+    ) -> Option<(Vec<IpAddr>, Changed)> {
+        let leases = quorum.leases();
+        let lease = leases.lease_end().filter(|end| cx.now < *end).map(|_| leases.incarnation());
+        let is_apart = !self.claims.is_idle() && pace.is_apart(cx, quorum);
+        let is_free =
+            |address| !is_apart && peers.iter().all(|(_, peer)| !peer.lists.holds.contains(&address));
+        self.claims.poll(cx, lease, is_free);
+        let changes = self.claims.take_changes()?;
+        Some((changes.addresses.into_iter().collect(), Changed::OFFERS.when(changes.failures)))
+    }
+
+    /// Makes this node the last resort for the addresses that it has failed to claim, and for their groups.
+    pub(crate) fn withhold_refused_claims(&self, lists: &mut Lists, settings: &Settings) {
+        let withheld: BTreeSet<IpAddr> =
+            self.claims.withheld().flat_map(|one| settings.config.group_of(one)).collect();
+        if !withheld.is_empty() {
+            let Lists { offers, failed, refused, .. } = lists;
+            refused.extend(offers.iter().chain(failed.iter()).copied().filter(|one| withheld.contains(one)));
+            offers.retain(|address| !withheld.contains(address));
+            failed.retain(|address| !withheld.contains(address));
+        }
+    }
+
+    /// How much longer a move of an address may take because of the claims of its group.
+    pub(crate) fn claim_time(&self, address: IpAddr, settings: &Settings) -> Duration {
+        let has_claim =
+            settings.config.group_of(address).into_iter().any(|one| self.claims.is_configured(one));
+        if has_claim { settings.config.claims.move_timeout() } else { Duration::ZERO }
+    }
+
+    /// Whether this node waits for the verification of an address, or of another in its group.
+    pub(crate) fn is_claiming_group(&self, address: IpAddr, settings: &Settings) -> bool {
+        settings
+            .config
+            .group_of(address)
+            .into_iter()
+            .any(|one| self.claims.holds(one) && self.claims.is_unverified(one))
+    }
+
+    /// Why this node leaves an address to others, if that is because of a claim, in words that follow the node's name.
+    pub(crate) fn claim_refusal(&self, address: IpAddr, settings: &Settings) -> Option<String> {
+        let group = settings.config.group_of(address);
+        let refused = self.claims.withheld().find(|one| group.contains(one))?;
+        let problem = self.claims.problem(refused)?;
+        Some(format!("could not claim {refused} ({problem}): repair that, then run `standin reload` there"))
+    }
+}
+
+fn claim_environment(place: &Placed, node: IpAddr) -> Vec<(String, String)> {
+    let variables = [
+        ("ADDRESS", place.address.to_string()),
+        ("PREFIX", place.prefix.to_string()),
+        ("INTERFACE", place.interface.clone()),
+        ("NODE", node.to_string()),
+    ];
+    variables.into_iter().map(|(name, value)| (["STANDIN_", name].concat(), value)).collect()
+}

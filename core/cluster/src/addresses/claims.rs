@@ -1,0 +1,429 @@
+//! Claims: the calls that make a provider route this node's addresses to it, and the addresses that it leaves to other
+//! nodes because those calls fail. `docs/development/claims.md` has the rules and their reasons.
+
+mod progress;
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::host::Placed;
+use standin_base::machine::JobId;
+use standin_base::time::{Duration, Instant};
+use standin_leases::{Plant, Plants};
+
+use self::progress::{Event, Progress, doubled};
+use super::serials::Serial;
+use crate::api::claim_types::{ClaimAction, ClaimOptions, ClaimResult};
+use crate::api::config::AddressConfig;
+use crate::api::host::{CommandEnd, Job};
+use crate::api::notice::Notice;
+use crate::api::probe::ProgramProbe;
+use crate::context::{Context, Purpose};
+use crate::transport::wire::ClaimFailure;
+
+/// For how long after it has left a refused address is withheld, the first time and at most. The time doubles.
+const WITHHELD: Duration = Duration::from_secs(15);
+const WITHHELD_MAX: Duration = Duration::from_secs(480);
+/// A `release` may wait this long, and run as long. It then ends while the next holder still verifies often.
+const RELEASE_WITHIN: Duration = Duration::from_secs(20);
+/// One of so many calls is the one that has waited longest, if it has waited for `STARVING`.
+const FAIR_EVERY: u32 = 4;
+const STARVING: Duration = Duration::from_secs(5);
+/// The most failures that a node reports to the others.
+const REPORTED_MAX: usize = 1_000;
+
+/// A command, and what it is run for.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Target {
+    command: ProgramProbe,
+    place: Placed,
+    environment: Vec<(String, String)>,
+    /// No call starts before the address has its serial.
+    serial: Option<Serial>,
+    /// The incarnation of the lease under which the address was acquired.
+    incarnation: u64,
+}
+
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Claim {
+    target: Target,
+    progress: Progress,
+    /// A `take` has been started.
+    is_taken: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Call {
+    job: JobId,
+    action: ClaimAction,
+    started: Instant,
+}
+
+/// An address that this node has failed to claim, and has not verified since.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Penalty {
+    times: u32,
+    /// Until when it is withheld, if it is: for ever while it is still here.
+    until: Option<Instant>,
+    problem: String,
+}
+
+/// The order in which calls start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Urgency {
+    Take,
+    FirstVerification,
+    Verification,
+    Release,
+}
+
+/// What the rest of the node must follow.
+#[derive(Debug, Default)]
+pub(crate) struct Changes {
+    /// The addresses that may have become verified, or unverified.
+    pub(crate) addresses: BTreeSet<IpAddr>,
+    /// [`Claims::failures`] may have changed.
+    pub(crate) failures: bool,
+}
+
+/// The claims of this node. Each address has one call at a time.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Claims {
+    plants: Plants,
+    options: ClaimOptions,
+    /// The commands of the file, also on a witness.
+    commands: BTreeMap<IpAddr, ProgramProbe>,
+    held: BTreeMap<IpAddr, Claim>,
+    /// The addresses whose `release` waits or runs, and when they were given up.
+    releases: BTreeMap<IpAddr, (Target, Instant)>,
+    running: BTreeMap<IpAddr, Call>,
+    penalties: BTreeMap<IpAddr, Penalty>,
+    /// How many calls have started ahead of one that has waited longer.
+    overtaken: u32,
+    /// [`poll`](Self::poll) has nothing to do before this.
+    due: Option<Instant>,
+    changed: BTreeSet<IpAddr>,
+    failures_changed: bool,
+}
+
+impl Claims {
+    pub(crate) fn new(plants: Plants) -> Self {
+        Self { plants, ..Self::default() }
+    }
+
+    /// Uses these claims from now on. Addresses that were refused get another chance.
+    pub(crate) fn configure(&mut self, now: Instant, addresses: &[AddressConfig], options: ClaimOptions) {
+        self.options = options;
+        self.commands = addresses.iter().filter_map(|one| Some((one.address, one.claim.clone()?))).collect();
+        self.failures_changed |= !self.penalties.is_empty();
+        self.penalties.clear();
+        self.held.values_mut().for_each(|claim| claim.progress.reloaded(now, &options));
+        self.due = (!self.held.is_empty() || !self.releases.is_empty()).then_some(now);
+    }
+
+    /// Whether the file has a claim for an address.
+    pub(crate) fn is_configured(&self, address: IpAddr) -> bool {
+        self.commands.contains_key(&address)
+    }
+
+    /// Whether an address has a claim, and the provider has not confirmed that it routes it here.
+    pub(crate) fn is_unverified(&self, address: IpAddr) -> bool {
+        self.is_configured(address) && !self.held.get(&address).is_some_and(|it| it.progress.is_verified)
+    }
+
+    /// Whether this node claims an address, or has verified it.
+    pub(crate) fn holds(&self, address: IpAddr) -> bool {
+        self.held.contains_key(&address)
+    }
+
+    /// An address is assigned to this node and at `place`. Begins its claim, or follows a change of that.
+    pub(super) fn hold(
+        &mut self,
+        cx: &mut Context<'_>,
+        (place, is_new): (&Placed, bool),
+        incarnation: u64,
+        environment: impl FnOnce() -> Vec<(String, String)>,
+    ) {
+        let address = place.address;
+        let (command, known) = (self.commands.get(&address), self.held.get(&address));
+        if command.map(|command| (command, place)) == known.map(|it| (&it.target.command, &it.target.place)) {
+            return;
+        }
+        let command = command.cloned();
+        let was_served = known.map_or(!is_new, |known| known.progress.may_be_served());
+        // Releasing the former claim could cut off an address that stays here.
+        self.end(cx, address);
+        self.releases.remove(&address);
+        let Some(command) = command else { return };
+        cx.notice(Notice::Claiming { address });
+        let target =
+            Target { command, place: place.clone(), environment: environment(), serial: None, incarnation };
+        self.held
+            .insert(address, Claim { target, progress: Progress::new(cx.now, was_served), is_taken: false });
+        if let Some(until) = self.penalties.get_mut(&address).and_then(|penalty| penalty.until.as_mut()) {
+            *until = Instant::NEVER;
+        }
+    }
+
+    /// Follows the serial of an address that is claimed.
+    pub(super) fn set_serial(&mut self, now: Instant, address: IpAddr, serial: Option<Serial>) {
+        if let Some(claim) = self.held.get_mut(&address).filter(|claim| claim.target.serial != serial) {
+            (claim.target.serial, self.due) = (serial, Some(now));
+        }
+    }
+
+    /// An address is not assigned to this node any more. Kills its call, and queues its `release`.
+    pub(super) fn give_up(&mut self, cx: &mut Context<'_>, address: IpAddr) {
+        if self.holds(address)
+            && let Some(Claim { target, is_taken: true, .. }) = self.end(cx, address)
+        {
+            self.releases.insert(address, (target, cx.now));
+        }
+    }
+
+    fn end(&mut self, cx: &mut Context<'_>, address: IpAddr) -> Option<Claim> {
+        self.kill(cx, address);
+        self.changed.insert(address);
+        self.due = Some(cx.now);
+        if let Some(Penalty { times, until: Some(until), .. }) = self.penalties.get_mut(&address) {
+            *until = cx.now + doubled(WITHHELD, *times, WITHHELD_MAX);
+        }
+        let claim = self.held.remove(&address)?;
+        self.failures_changed |= claim.progress.problem.is_some();
+        Some(claim)
+    }
+
+    fn kill(&mut self, cx: &mut Context<'_>, address: IpAddr) {
+        let Some(Call { job, action, .. }) = self.running.remove(&address) else { return };
+        if action == ClaimAction::Take && self.plants.has(Plant::TakeOutlivesLease) {
+            cx.jobs.finish(job);
+            return;
+        }
+        cx.cancel(job);
+        if action == ClaimAction::Take {
+            cx.notice(Notice::ClaimCancelled { address });
+        }
+    }
+
+    /// Another node has had an address of this one, and may have made a call for it.
+    pub(crate) fn watch(&mut self, now: Instant, address: IpAddr) {
+        if let Some(claim) = self.held.get_mut(&address) {
+            claim.progress.watch(now);
+            self.due = Some(now);
+        }
+    }
+
+    /// The call of an address has ended. `may_leave`: it may move although the provider has refused nothing.
+    pub(crate) fn finished(
+        &mut self,
+        cx: &mut Context<'_>,
+        address: IpAddr,
+        (end, output): (&CommandEnd, &str),
+        may_leave: bool,
+    ) {
+        let Some(Call { action, started, .. }) = self.running.remove(&address) else { return };
+        self.due = Some(cx.now);
+        let (mut result, failure) = (ClaimResult::of(end), end.failure(output));
+        let Some(Claim { progress, .. }) = self.held.get_mut(&address) else {
+            self.releases.remove(&address);
+            if let Some(failure) = failure {
+                let problem = alloc::format!("`{}` {failure}", action.name());
+                cx.notice(Notice::ClaimFailed { address, problem });
+            }
+            return;
+        };
+        if result == ClaimResult::Unknown && self.plants.has(Plant::UnknownCountsAsRefusal) {
+            result = ClaimResult::No;
+        }
+        if action == ClaimAction::Verify
+            && !progress.is_verified
+            && self.plants.has(Plant::TakeCountsAsVerified)
+        {
+            result = ClaimResult::Yes;
+        }
+        let before = progress.problem.clone();
+        let event = progress.finished((started, cx.now), (result, failure), &self.options);
+        if progress.is_verified && self.plants.has(Plant::ClaimIsVerifiedOnce) {
+            progress.due = Instant::NEVER;
+        }
+        self.failures_changed |= progress.problem != before;
+        self.changed.insert(address);
+        if let Some(problem) = progress.problem.clone().filter(|_| before.is_none()) {
+            cx.notice(Notice::ClaimFailed { address, problem });
+        }
+        match event {
+            Some(Event::Verified) => {
+                cx.notice(Notice::Claimed { address, took: cx.now.since(progress.since) });
+                self.failures_changed |= self.penalties.remove(&address).is_some();
+            }
+            Some(Event::Lost) => cx.notice(Notice::ClaimLost { address }),
+            Some(Event::Unanswered) if !may_leave => {}
+            Some(Event::Refused | Event::Unanswered) if !self.plants.has(Plant::RefusedClaimIsKept) => {
+                let penalty = self.penalties.entry(address).or_default();
+                penalty.problem = progress.problem.clone().unwrap_or_default();
+                if penalty.until.replace(Instant::NEVER).is_none() {
+                    penalty.times = penalty.times.saturating_add(1);
+                    self.failures_changed = true;
+                    cx.notice(Notice::ClaimRefused { address, problem: penalty.problem.clone() });
+                }
+            }
+            Some(Event::Refused | Event::Unanswered) | None => {}
+        }
+    }
+
+    /// Starts the calls that are due. `lease` is the incarnation of this node's lease, if it has one. `is_free` tells
+    /// whether no other node can have claimed an address yet.
+    pub(crate) fn poll(
+        &mut self,
+        cx: &mut Context<'_>,
+        lease: Option<u64>,
+        is_free: impl Fn(IpAddr) -> bool,
+    ) {
+        let now = cx.now;
+        if self.due.is_none_or(|due| now < due) && (lease.is_some() || self.releases.is_empty()) {
+            return;
+        }
+        for penalty in self.penalties.values_mut() {
+            self.failures_changed |= penalty.until.take_if(|until| now >= *until).is_some();
+        }
+        let is_obsolete = |(address, (target, since)): &(&IpAddr, &(Target, Instant))| {
+            let is_late = || now.since(*since) >= RELEASE_WITHIN || !is_free(**address);
+            lease != Some(target.incarnation) || !self.running.contains_key(address) && is_late()
+        };
+        let obsolete: Vec<IpAddr> =
+            self.releases.iter().filter(is_obsolete).map(|(address, _)| *address).collect();
+        obsolete.into_iter().for_each(|address| self.drop_release(cx, address));
+        while lease.is_some()
+            && let Some(address) = self.next(cx)
+        {
+            self.start(cx, address);
+        }
+        // What is due and has not started waits for a call to end.
+        let calls = self.waiting().map(|(_, due, _)| due);
+        let penalties = self.penalties.values().filter_map(|penalty| penalty.until);
+        self.due = calls.chain(penalties).filter(|due| *due > now).min();
+    }
+
+    fn drop_release(&mut self, cx: &mut Context<'_>, address: IpAddr) {
+        self.releases.remove(&address);
+        self.kill(cx, address);
+    }
+
+    /// The calls that are not running, each with when it is due.
+    fn waiting(&self) -> impl Iterator<Item = (Urgency, Instant, IpAddr)> {
+        let held = self.held.iter().filter(|(_, claim)| claim.target.serial.is_some());
+        let held = held.map(|(address, Claim { progress, .. })| {
+            let urgency = match progress.action {
+                ClaimAction::Take => Urgency::Take,
+                _ if progress.is_verified => Urgency::Verification,
+                ClaimAction::Verify | ClaimAction::Release => Urgency::FirstVerification,
+            };
+            (urgency, progress.due, *address)
+        });
+        let releases = self.releases.iter().map(|(address, (_, since))| (Urgency::Release, *since, *address));
+        held.chain(releases).filter(|(.., address)| !self.running.contains_key(address))
+    }
+
+    /// The address whose call starts next, if there is room for it. A `release` is killed to make room for a claim.
+    fn next(&mut self, cx: &mut Context<'_>) -> Option<IpAddr> {
+        let now = cx.now;
+        let (urgency, due, address) = self.waiting().filter(|(_, due, _)| *due <= now).min()?;
+        let limit = self.options.at_once.max(1) as usize;
+        while self.running.len() >= limit && !self.plants.has(Plant::ClaimsAreUnbounded) {
+            let release = self.running.iter().find(|(_, call)| call.action == ClaimAction::Release);
+            let (&release, _) = release.filter(|_| urgency != Urgency::Release)?;
+            self.drop_release(cx, release);
+        }
+        let claims = self.waiting().filter(|(urgency, ..)| *urgency != Urgency::Release);
+        let oldest = claims.map(|(_, due, address)| (due, address)).min();
+        let starving = oldest.filter(|(oldest, _)| *oldest < due && now.since(*oldest) >= STARVING);
+        self.overtaken = if starving.is_some() { (self.overtaken + 1) % FAIR_EVERY } else { 0 };
+        Some(starving.filter(|_| self.overtaken == 0).map_or(address, |(_, oldest)| oldest))
+    }
+
+    fn start(&mut self, cx: &mut Context<'_>, address: IpAddr) {
+        let (target, action, timeout) = match self.held.get_mut(&address) {
+            Some(claim) => {
+                claim.is_taken = true;
+                (&claim.target, claim.progress.action, self.options.timeout)
+            }
+            None => {
+                (&self.releases[&address].0, ClaimAction::Release, self.options.timeout.min(RELEASE_WITHIN))
+            }
+        };
+        let (command, mut environment) = (target.command.clone(), target.environment.clone());
+        let serial = target.serial.into_iter().flat_map(Serial::variables);
+        environment.extend(serial.map(|(name, value)| (["STANDIN_", name].concat(), value)));
+        environment.push(("STANDIN_ACTION".into(), action.name().into()));
+        let job =
+            cx.start(Purpose::Claim(address), Job::Claim { address, action, command, environment, timeout });
+        self.running.insert(address, Call { job, action, started: cx.now });
+    }
+
+    /// Kills the calls that still run when the daemon exits.
+    pub(crate) fn abandon(&mut self, cx: &mut Context<'_>) {
+        self.releases.clear();
+        self.running
+            .keys()
+            .copied()
+            .collect::<Vec<_>>()
+            .into_iter()
+            .for_each(|address| self.kill(cx, address));
+    }
+
+    pub(super) fn take_changes(&mut self) -> Option<Changes> {
+        (self.failures_changed || !self.changed.is_empty()).then(|| Changes {
+            addresses: core::mem::take(&mut self.changed),
+            failures: core::mem::take(&mut self.failures_changed),
+        })
+    }
+
+    /// The addresses that are left to other nodes.
+    pub(crate) fn withheld(&self) -> impl Iterator<Item = IpAddr> {
+        self.penalties.iter().filter(|(_, penalty)| penalty.until.is_some()).map(|(address, _)| *address)
+    }
+
+    /// How the last call of an address that is here has failed, or why the address is withheld.
+    pub(crate) fn problem(&self, address: IpAddr) -> Option<&String> {
+        let own = self.held.get(&address).and_then(|claim| claim.progress.problem.as_ref());
+        own.or_else(|| self.penalties.get(&address).filter(|it| it.until.is_some()).map(|it| &it.problem))
+    }
+
+    /// What other nodes are told of failing calls.
+    pub(crate) fn failures(&self) -> Vec<ClaimFailure> {
+        let withheld: BTreeSet<IpAddr> = self.withheld().collect();
+        let others = self.held.keys().filter(|address| !withheld.contains(address));
+        let failure = |address: &IpAddr| {
+            let problem = self.problem(*address)?.clone();
+            Some(ClaimFailure { address: *address, withheld: withheld.contains(address), problem })
+        };
+        withheld.iter().chain(others).filter_map(failure).take(REPORTED_MAX).collect()
+    }
+
+    pub(crate) const fn next_deadline(&self) -> Option<Instant> {
+        self.due
+    }
+
+    pub(crate) fn is_idle(&self) -> bool {
+        self.running.is_empty() && self.releases.is_empty()
+    }
+
+    /// # Panics
+    /// If an invariant is broken.
+    pub(crate) fn check(&self) {
+        for (address, call) in &self.running {
+            let is_release = call.action == ClaimAction::Release;
+            assert!(
+                self.releases.contains_key(address) == is_release && self.holds(*address) != is_release,
+                "a call is for an address that is held, or being released"
+            );
+        }
+    }
+}

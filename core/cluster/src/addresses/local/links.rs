@@ -1,0 +1,200 @@
+//! Which interfaces count for an address.
+//!
+//! A link-local address belongs to its interfaces: elsewhere on the host the same bits are the host's own address. It
+//! may be on several links at once, under one lease. An interface that clients cannot reach is used last.
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::address_options::is_link_local;
+use standin_base::host::{Fact, Placed};
+use standin_leases::addresses::reconcile::Then;
+
+use super::LocalAddresses;
+use crate::api::config::{AddressConfig, LinkConfig};
+use crate::api::host::{Job, RouteSet};
+use crate::api::notice::Notice;
+use crate::context::{Context, Purpose};
+
+impl LocalAddresses {
+    /// Adds the configured interfaces to the scopes. Former ones stay until the address has left them.
+    pub(super) fn widen_scopes(&mut self) {
+        for one in self.configured.values().filter(|one| is_link_local(one.address)) {
+            self.scopes.entry(one.address).or_default().extend(one.interfaces.iter().cloned());
+        }
+    }
+
+    /// Each link-local address with the indices of its interfaces.
+    pub(crate) fn link_scopes(&self) -> impl Iterator<Item = (IpAddr, Vec<u32>)> {
+        self.scopes.iter().map(|(address, names)| {
+            (*address, names.iter().filter_map(|name| self.kernel.index_of(name)).collect())
+        })
+    }
+
+    /// Follows the reports that matter although the address is on another interface too.
+    pub(super) fn follow_places(&mut self, fact: &Fact) {
+        if let Fact::Appeared(place) | Fact::Vanished(place) = fact {
+            let (address, has_several) = (place.address, self.has_several_links(place.address));
+            self.held_revision += u64::from(has_several);
+            if has_several || self.scopes.contains_key(&address) {
+                self.reconciler.mark(address);
+            }
+        } else if let Fact::Interface { name, .. } | Fact::InterfaceGone { name } = fact {
+            for (address, _) in self.scopes.iter().filter(|(_, names)| names.contains(name)) {
+                self.config_revision += 1;
+                self.reconciler.mark(*address);
+            }
+        }
+    }
+
+    /// Where the kernel has a floating address.
+    fn places(&self, address: IpAddr) -> Vec<Placed> {
+        let mut places = self.kernel.places_of(address);
+        if is_link_local(address) {
+            let scope = self.scopes.get(&address);
+            places.retain(|place| scope.is_some_and(|names| names.contains(&place.interface)));
+        }
+        places
+    }
+
+    pub(super) fn is_here(&self, address: IpAddr) -> bool {
+        self.kernel.holds(address) && (!is_link_local(address) || !self.places(address).is_empty())
+    }
+
+    /// The places of an address that no job is changing. Logs stray ones, and narrows its scope.
+    pub(super) fn inspect(&mut self, cx: &mut Context<'_>, address: IpAddr) -> Vec<Placed> {
+        let (places, config) = (self.places(address), self.configured.get(&address));
+        let is_configured = |name: &String| config.is_some_and(|one| one.interfaces.contains(name));
+        if let Some(scope) = self.scopes.get_mut(&address) {
+            let is_left =
+                |name: &String| !is_configured(name) && places.iter().all(|at| at.interface != *name);
+            self.config_revision += scope.extract_if(.., is_left).count() as u64;
+            if scope.is_empty() {
+                self.scopes.remove(&address);
+            }
+        } else if config.is_some() {
+            let held = self.held.get(&address).map(|held| &held.place.interface);
+            let is_own =
+                |name| is_configured(name) || [held, self.chosen.get(&address)].contains(&Some(name));
+            for Placed { interface, .. } in places.iter().filter(|place| !is_own(&place.interface)) {
+                cx.notice(Notice::StrayAddress { address, interface: interface.clone() });
+            }
+        }
+        places
+    }
+
+    pub(crate) fn has_several_links(&self, address: IpAddr) -> bool {
+        self.configured.get(&address).is_some_and(|one| !one.links.is_empty())
+    }
+
+    /// Adds an address to its links other than that of `target`, and takes their places out of `places`. Returns whether
+    /// a job has started.
+    pub(super) fn add_to_other_links(
+        &mut self,
+        cx: &mut Context<'_>,
+        target: &Placed,
+        places: &mut Vec<Placed>,
+    ) -> bool {
+        let (address, mut missing) = (target.address, Vec::new());
+        let links = self.configured.get(&address).into_iter().flat_map(|one| &one.links);
+        for LinkConfig { interfaces, .. } in links.filter(|link| !link.interfaces.contains(&target.interface))
+        {
+            let is_usable = |at: &Placed| self.usable(interfaces).any(|name| *name == at.interface);
+            if let Some(at) = places.iter().position(is_usable) {
+                // With another prefix it stays among the places that are to be removed, and is added afterwards.
+                if places[at].prefix == target.prefix {
+                    places.remove(at);
+                }
+            } else if let Some(name) = self.usable(interfaces).next() {
+                missing.push(Placed { interface: name.clone(), ..target.clone() });
+            }
+        }
+        missing.retain(|place| self.reconciler.step(place, Vec::new()).then == Then::Add);
+        for place in &missing {
+            if !self.held.contains_key(&address) {
+                cx.notice(Notice::Acquiring { address, interface: place.interface.clone() });
+            }
+            // The announcements begin anew once it is there.
+            self.stop_announcing(address);
+            self.reconciler.started(address);
+            cx.start(Purpose::AddAddress(address), Job::AddAddress(place.clone()));
+        }
+        !missing.is_empty()
+    }
+
+    /// Where a held address is: one place on each of its links.
+    pub(crate) fn held_places(&self, address: IpAddr) -> impl Iterator<Item = Placed> {
+        let first = self.held.get(&address).map(|held| held.place.clone());
+        let mut others = Vec::new();
+        if let Some(first) = first.as_ref().filter(|_| self.has_several_links(address)) {
+            others = self.places(address);
+            others.retain(|place| place.interface != first.interface && self.kernel.is_up(&place.interface));
+        }
+        first.into_iter().chain(others)
+    }
+
+    pub(super) fn announce_on_each_link(&self, cx: &mut Context<'_>, address: IpAddr) {
+        for Placed { interface, .. } in self.held_places(address) {
+            cx.run(Job::Announce { interface, address });
+        }
+    }
+
+    /// The routes and rules of the held addresses.
+    pub(crate) fn routes(&self) -> Vec<RouteSet> {
+        let has_routes = |one: &&AddressConfig| !one.routes.is_empty() || !one.rules.is_empty();
+        let mut sets = Vec::new();
+        for config in self.held.keys().filter_map(|address| self.configured.get(address)).filter(has_routes) {
+            for Placed { address, interface, .. } in self.held_places(config.address) {
+                let link = config.links.iter().find(|link| link.interfaces.contains(&interface));
+                let (routes, rules) =
+                    link.map_or((&config.routes, &config.rules), |it| (&it.routes, &it.rules));
+                let (routes, rules) = (routes.clone(), rules.clone());
+                sets.push(RouteSet { address, interface, routes, rules, metric: None });
+            }
+        }
+        sets
+    }
+
+    /// Those of these interfaces that have a link, without the unreachable ones unless all are.
+    pub(super) fn usable<'n>(&self, names: &'n [String]) -> impl Iterator<Item = &'n String> {
+        let any_works = !self.problems.is_empty() && names.iter().any(|name| self.works(name));
+        names.iter().filter(move |name| if any_works { self.works(name) } else { self.kernel.is_up(name) })
+    }
+
+    fn works(&self, name: &str) -> bool {
+        self.kernel.is_up(name) && !self.problems.contains_key(name)
+    }
+
+    /// Whether clients could reach an address here on each of its links.
+    pub(crate) fn is_reachable(&self, address: IpAddr) -> bool {
+        let any_works = |names: &[String]| names.iter().any(|name| self.works(name));
+        self.configured.get(&address).is_some_and(|one| {
+            any_works(&one.interfaces) && one.links.iter().all(|link| any_works(&link.interfaces))
+        })
+    }
+
+    /// Clients cannot reach these interfaces from now on.
+    pub(crate) fn set_problems(&mut self, cx: &mut Context<'_>, problems: BTreeMap<String, String>) {
+        let before = core::mem::replace(&mut self.problems, problems);
+        if before == self.problems {
+            return;
+        }
+        for (name, problem) in self.problems.iter().filter(|(name, now)| before.get(*name) != Some(now)) {
+            cx.notice(Notice::InterfaceUnreachable { interface: name.clone(), problem: problem.clone() });
+        }
+        for interface in before.into_keys() {
+            if self.problems.contains_key(&interface) {
+                continue;
+            }
+            let is_there = |address: &IpAddr| self.held_places(*address).any(|at| at.interface == interface);
+            let there: Vec<IpAddr> = self.held.keys().copied().filter(is_there).collect();
+            // Reconciling announces them again.
+            there.into_iter().for_each(|address| self.stop_announcing(address));
+            cx.notice(Notice::InterfaceReachable { interface });
+        }
+        self.link_revision += 1;
+        self.mark_all();
+    }
+}

@@ -1,0 +1,347 @@
+//! The floating addresses on this host, and what follows each: announcements, routes, claims and serial numbers.
+
+pub(crate) mod claiming;
+mod claims;
+pub(crate) mod local;
+mod numbering;
+mod pair;
+pub(crate) mod reachability;
+mod routes;
+mod serial_file;
+pub(crate) mod serials;
+
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::host::{AddressError, FileError};
+use standin_base::time::Instant;
+use standin_leases::lists::Lists;
+use standin_leases::{Leases, Member, Plant};
+
+use self::claims::Claims;
+use self::local::{LocalAddresses, Outcome};
+use self::routes::Routes;
+use self::serial_file::SerialFile;
+use self::serials::Serials;
+use crate::api::config::Startup;
+use crate::api::host::Fact;
+use crate::changes::Changed;
+use crate::context::Context;
+use crate::quorum::Quorum;
+use crate::settings::Settings;
+use crate::shutdown::Shutdown;
+use crate::transport::datagram::Counter;
+
+/// What this host does to serve the addresses that are assigned to it.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Addresses {
+    local: LocalAddresses,
+    routes: Routes,
+    claims: Claims,
+    serials: Serials,
+    serial_file: SerialFile,
+    /// Left from an earlier lease, so the packet fence must go on blocking them.
+    blocked: BTreeSet<IpAddr>,
+    /// Grows whenever `blocked` changes.
+    blocked_revision: u64,
+    /// The held addresses that the partner of a pair may serve too.
+    provisional: BTreeSet<IpAddr>,
+    /// When a provisional address was last acquired, or claimed by another host.
+    contested: Instant,
+    /// Until when the partner of a pair counts as serving, because it has answered for a provisional address.
+    partner_serves_until: Instant,
+    had_stored_list: bool,
+}
+
+impl Addresses {
+    pub(crate) fn new(
+        cx: &mut Context<'_>,
+        startup: &Startup,
+        local: LocalAddresses,
+        had_stored_list: bool,
+        voters: usize,
+    ) -> Self {
+        let serial_file = SerialFile::open(cx, &startup.stored_serial);
+        Self {
+            local,
+            routes: Routes::default(),
+            claims: Claims::new(startup.plants),
+            serials: Serials::new(cx.now, serial_file.stored(), had_stored_list, voters, startup.plants),
+            serial_file,
+            blocked: BTreeSet::new(),
+            blocked_revision: 0,
+            provisional: BTreeSet::new(),
+            contested: cx.now,
+            partner_serves_until: cx.now,
+            had_stored_list,
+        }
+    }
+
+    /// Follows the configuration. Returns how many addresses were added and removed.
+    pub(crate) fn configure(&mut self, cx: &mut Context<'_>, settings: &Settings) -> ((u32, u32), Changed) {
+        self.routes.reloaded();
+        self.claims.configure(cx.now, &settings.config.addresses, settings.config.claims);
+        (self.local.configure(cx, settings.config.addresses_of(settings.endpoint.ip())), Changed::OFFERS)
+    }
+
+    /// Takes in a fact about interfaces or addresses. Returns any other.
+    pub(crate) fn take_fact(&mut self, cx: &mut Context<'_>, fact: Fact) -> Option<Fact> {
+        self.local.take_fact(cx, fact)
+    }
+
+    pub(crate) fn assigned(&mut self, address: IpAddr) {
+        self.serials.assigned(address, self.local.holds(address));
+        self.local.mark(address);
+    }
+
+    pub(crate) fn unassigned(&mut self, address: IpAddr) {
+        self.serials.unassigned(address);
+        self.local.mark(address);
+    }
+
+    /// Whether the host has, or may have, an address that is not assigned to this node.
+    pub(crate) fn is_unwanted(&self, address: IpAddr, quorum: &Quorum) -> bool {
+        self.local.may_be_here(address) && !quorum.leases().serves(address)
+    }
+
+    /// Takes the next step that brings an address in line with the assignment.
+    pub(crate) fn reconcile(
+        &mut self,
+        cx: &mut Context<'_>,
+        address: IpAddr,
+        quorum: &Quorum,
+        shutdown: &Shutdown,
+    ) -> Outcome {
+        let outcome = match quorum.leases().keeps(address) && self.local.configured(address).is_some() {
+            true => self.local.keep(cx, address),
+            false => self.local.reconcile(cx, address, is_assigned(address, quorum, shutdown)),
+        };
+        if self.local.has_several_links(address) {
+            self.routes.mark();
+        }
+        outcome
+    }
+
+    /// A new lease opens the packet fence, but not for the addresses that an earlier one has left.
+    pub(crate) fn block_leftovers(&mut self, quorum: &Quorum) {
+        self.blocked = self.local.guarded().filter(|address| self.is_unwanted(*address, quorum)).collect();
+        self.blocked_revision += 1;
+    }
+
+    /// Ends the block of an address that is gone, or assigned here again.
+    pub(crate) fn unblock_if_wanted(&mut self, address: IpAddr, quorum: &Quorum) {
+        if !self.blocked.is_empty() && !self.is_unwanted(address, quorum) {
+            self.blocked_revision += u64::from(self.blocked.remove(&address));
+        }
+    }
+
+    /// An address has arrived or left, so its routes and rules have to follow.
+    pub(crate) fn mark_routes_of(&mut self, address: IpAddr) {
+        if self.local.configured(address).is_none_or(|one| !one.routes.is_empty() || !one.rules.is_empty()) {
+            self.routes.mark();
+        }
+    }
+
+    pub(crate) fn poll_routes(&mut self, cx: &mut Context<'_>) {
+        self.routes.poll(cx, || self.serials.with_metrics(self.local.routes()));
+    }
+
+    pub(crate) fn announcement_dropped(
+        &mut self,
+        cx: &mut Context<'_>,
+        address: IpAddr,
+        settings: &Settings,
+        quorum: &Quorum,
+    ) {
+        // Without a lease this node's own fence drops them.
+        if quorum.leases().serves(address) && !settings.plants.has(Plant::UnannouncedAddressIsKept) {
+            self.local.announcement_dropped(cx, address);
+        }
+    }
+
+    /// A node that lost its vote by a force is back. It may have drawn the clients to itself meanwhile.
+    pub(crate) fn reclaim_clients(&mut self, cx: &Context<'_>, returned: Member, quorum: &Quorum) {
+        if quorum.membership().list().lost().any(|lost| lost == returned) {
+            let held: Vec<IpAddr> = self.local.held().map(|place| place.address).collect();
+            held.into_iter().for_each(|address| self.local.announce(cx, address));
+        }
+    }
+
+    /// Whether a node holds addresses, and none of ours: it only has an outdated line in its file.
+    pub(crate) fn belongs_to_another_cluster(&self, lists: &Lists) -> bool {
+        let is_ours = |address: &IpAddr| self.local.configured(*address).is_some();
+        !lists.holds.is_empty() && self.local.configured_count() > 0 && !lists.holds.iter().any(is_ours)
+    }
+
+    pub(crate) fn check(&self) {
+        self.local.check();
+        self.claims.check();
+    }
+
+    /// The wanted routes, or those in the kernel, may have changed.
+    #[inline]
+    pub(crate) fn mark_routes(&mut self) {
+        self.routes.mark();
+    }
+
+    /// The write has ended. Of failures in a row the first is logged.
+    #[inline]
+    pub(crate) fn serial_stored(&mut self, cx: &mut Context<'_>, result: Result<(), FileError>) {
+        self.serial_file.written(cx, result);
+    }
+
+    /// A job that adds or removes an address has ended.
+    #[inline]
+    pub(crate) fn job_finished(
+        &mut self,
+        cx: &mut Context<'_>,
+        address: IpAddr,
+        adding: bool,
+        result: Result<(), AddressError>,
+    ) {
+        self.local.job_finished(cx, address, adding, result);
+    }
+
+    /// Schedules the retries that are due.
+    #[inline]
+    pub(crate) fn poll_retries(&mut self, now: Instant) {
+        self.local.poll_retries(now);
+    }
+
+    /// Kills the calls that still run when the daemon exits.
+    #[inline]
+    pub(crate) fn abandon_claims(&mut self, cx: &mut Context<'_>) {
+        self.claims.abandon(cx);
+    }
+
+    /// Schedules a check of every address that is here, or on its way.
+    #[inline]
+    pub(crate) fn mark_all(&mut self) {
+        self.local.mark_all();
+    }
+
+    /// Takes in the counter of a datagram, before anything is answered. Earlier releases send none.
+    #[inline]
+    pub(crate) fn counter_received(&mut self, now: Instant, counter: Option<Counter>) {
+        self.serials.received(now, counter);
+    }
+
+    /// A node has answered a heartbeat of this incarnation: with a grant for this `number`, or 0.
+    #[inline]
+    pub(crate) fn heartbeat_answered(
+        &mut self,
+        from: Member,
+        number: u64,
+        counter: Option<Counter>,
+        leases: &Leases,
+    ) {
+        self.serials.answered(from, number, counter, leases);
+    }
+
+    /// An operator has made this node serve without the majority, whose last numbers it may not know.
+    #[inline]
+    pub(crate) fn quorum_forced(&mut self) {
+        self.serials.quorum_forced();
+    }
+
+    /// The next address that needs [`reconcile`](Self::reconcile).
+    #[inline]
+    pub(crate) fn next_marked(&mut self) -> Option<IpAddr> {
+        self.local.next_marked()
+    }
+
+    /// Schedules the announcements of a held address from the first round on.
+    #[inline]
+    pub(crate) fn announce(&mut self, cx: &Context<'_>, address: IpAddr) {
+        self.local.announce(cx, address);
+    }
+
+    #[inline]
+    pub(crate) fn heartbeat_sent(&mut self, number: u64) {
+        self.serials.heartbeat_sent(number);
+    }
+
+    /// Another node has had an address of this one, and may have made a call for it.
+    #[inline]
+    pub(crate) fn watch_claim(&mut self, now: Instant, address: IpAddr) {
+        self.claims.watch(now, address);
+    }
+
+    #[inline]
+    pub(crate) const fn local(&self) -> &LocalAddresses {
+        &self.local
+    }
+
+    #[inline]
+    pub(crate) const fn claims(&self) -> &Claims {
+        &self.claims
+    }
+
+    #[inline]
+    pub(crate) const fn serials(&self) -> &Serials {
+        &self.serials
+    }
+
+    #[inline]
+    pub(crate) const fn routes(&self) -> &Routes {
+        &self.routes
+    }
+
+    #[inline]
+    pub(crate) const fn blocked(&self) -> &BTreeSet<IpAddr> {
+        &self.blocked
+    }
+
+    #[inline]
+    pub(crate) const fn blocked_revision(&self) -> u64 {
+        self.blocked_revision
+    }
+
+    #[inline]
+    pub(crate) const fn provisional(&self) -> &BTreeSet<IpAddr> {
+        &self.provisional
+    }
+}
+
+/// Whether this node is to serve an address now.
+pub(crate) fn is_assigned(address: IpAddr, quorum: &Quorum, shutdown: &Shutdown) -> bool {
+    quorum.leases().serves(address) && !shutdown.is_releasing()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{ADDRESS, Harness, host, second, startup};
+    use crate::transport::peers::Peers;
+
+    impl Addresses {
+        pub(crate) fn for_test() -> Self {
+            let mut harness = Harness::default();
+            let mut addresses =
+                Self::new(&mut harness.at(0), &startup(), LocalAddresses::default(), false, 3);
+            _ = addresses.configure(&mut harness.at(0), &Settings::new(&startup()));
+            addresses
+        }
+    }
+
+    #[test]
+    fn a_node_that_holds_only_unknown_addresses_belongs_to_another_cluster() {
+        let (addresses, mut lists) = (Addresses::for_test(), Lists::default());
+        assert!(!addresses.belongs_to_another_cluster(&lists));
+        lists.holds.extend([host(99)]);
+        assert!(addresses.belongs_to_another_cluster(&lists));
+        lists.holds.extend([ADDRESS]);
+        assert!(!addresses.belongs_to_another_cluster(&lists));
+    }
+
+    #[test]
+    fn a_provisional_address_counts_as_shared_shortly_after_the_partner_has_answered() {
+        let (mut addresses, peers, quorum) = (Addresses::for_test(), Peers::for_test(), Quorum::for_test());
+        addresses.provisional.insert(ADDRESS);
+        addresses.partner_answered(&Harness::default().at(10));
+        assert!(addresses.may_be_shared(second(12), ADDRESS, &peers, &quorum));
+        assert!(!addresses.may_be_shared(second(13), ADDRESS, &peers, &quorum));
+    }
+}

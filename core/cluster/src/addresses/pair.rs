@@ -1,0 +1,135 @@
+//! What the neighbours are told while the two nodes of a pair are apart, and when they meet again.
+//!
+//! A node cannot tell a dead partner from one that is cut off, so what it takes over without the partner is
+//! *provisional*. If another host answers for such an address, this node neither announces nor defends it: the clients
+//! stay with the host that has their connections.
+
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::time::{Duration, Instant};
+use standin_leases::lists::Lists;
+
+use super::Addresses;
+use super::local::Outcome;
+use crate::api::status::OtherHolder;
+use crate::context::Context;
+use crate::host_facts::HostFacts;
+use crate::quorum::Quorum;
+use crate::quorum::timing::Pace;
+use crate::transport::peers::Peers;
+
+/// If no other host has answered for this long, the partner is down and the clients are this node's.
+const PROVISIONAL_FOR: Duration = Duration::from_secs(30);
+
+/// How long a node of a pair waits for a silent partner to answer for an address, before it resets that partner's clients.
+const PARTNER_ANSWERS_WITHIN: Duration = Duration::from_millis(300);
+/// For how long its answer counts. The host asks again after two seconds.
+const ANSWER_COUNTS_FOR: Duration = Duration::from_millis(2_500);
+
+impl Addresses {
+    /// Whether the partner has ever run. If not, another host that answers is the program that this node replaces.
+    fn has_had_partner(&self, cx: &Context<'_>, quorum: &Quorum) -> bool {
+        let leases = quorum.leases();
+        self.had_stored_list || leases.others().any(|other| leases.silence(cx.now, other).is_some())
+    }
+
+    pub(crate) fn follow_provisional(
+        &mut self,
+        cx: &Context<'_>,
+        address: IpAddr,
+        outcome: &Outcome,
+        quorum: &Quorum,
+        pace: &Pace,
+    ) {
+        if matches!(outcome, Outcome::Acquired(_))
+            && pace.is_apart(cx, quorum)
+            && self.has_had_partner(cx, quorum)
+        {
+            self.provisional.insert(address);
+            self.contested = cx.now;
+        } else if matches!(outcome, Outcome::Absent(_)) {
+            self.provisional.remove(&address);
+        }
+    }
+
+    /// Sends the announcements that are due.
+    pub(crate) fn poll_announcements(&mut self, cx: &mut Context<'_>, host: &HostFacts, quorum: &Quorum) {
+        if host.other_holders.iter().any(|other| self.provisional.contains(&other.address)) {
+            self.contested = cx.now;
+        }
+        if !self.provisional.is_empty()
+            && (!quorum.membership().is_pair() || cx.now.since(self.contested) >= PROVISIONAL_FOR)
+        {
+            self.provisional.clear();
+        }
+        let yields =
+            |address| self.provisional.contains(&address) && is_answered(&host.other_holders, address);
+        self.local.poll_announcements(cx, |address| quorum.leases().serves(address) && !yields(address));
+    }
+
+    /// Other hosts have begun to answer for addresses of this node, or have stopped.
+    pub(crate) fn other_holders_changed(&mut self, cx: &Context<'_>, now: &[OtherHolder], host: &HostFacts) {
+        for OtherHolder { address, .. } in &host.other_holders {
+            if self.provisional.contains(address) && !is_answered(now, *address) {
+                self.local.announce(cx, *address);
+            }
+        }
+    }
+
+    /// A peer's heartbeat has arrived: `returned` after a silence, and with other lists than `before` if those are given.
+    /// An address that the partner may have announced meanwhile is announced again, once the partner does not have it.
+    pub(crate) fn partner_heard(
+        &mut self,
+        cx: &Context<'_>,
+        (at, returned): (IpAddr, bool),
+        before: Option<&Lists>,
+        peers: &Peers,
+        quorum: &Quorum,
+        pace: &Pace,
+    ) {
+        let is_pair = quorum.membership().is_pair();
+        let settles = !self.provisional.is_empty() && !pace.is_apart(cx, quorum);
+        if !(settles || is_pair && (returned || before.is_some())) {
+            return;
+        }
+        let Some(peer) = peers.get(at) else { return };
+        if !quorum.leases().voters().contains(&peer.member) {
+            return;
+        }
+        let own = self.local.held().map(|place| place.address);
+        for address in own.filter(|address| !has(&peer.lists, *address)).collect::<Vec<_>>() {
+            let was_provisional = settles && self.provisional.remove(&address);
+            if was_provisional || returned || before.is_some_and(|before| has(before, address)) {
+                self.claims.watch(cx.now, address);
+                self.local.announce(cx, address);
+            }
+        }
+    }
+
+    /// The silent partner of a pair has answered for an address that this node has taken over.
+    pub(crate) fn partner_answered(&mut self, cx: &Context<'_>) {
+        self.partner_serves_until = cx.now + ANSWER_COUNTS_FOR;
+    }
+
+    /// Whether the partner of a pair may be serving an address too.
+    pub(crate) fn may_be_shared(
+        &self,
+        now: Instant,
+        address: IpAddr,
+        peers: &Peers,
+        quorum: &Quorum,
+    ) -> bool {
+        let is_contested = now < self.partner_serves_until.max(self.contested + PARTNER_ANSWERS_WITHIN);
+        is_contested && self.provisional.contains(&address)
+            || quorum.membership().is_pair() && peers.iter().any(|(_, peer)| peer.serves(address))
+    }
+}
+
+fn has(lists: &Lists, address: IpAddr) -> bool {
+    lists.holds.contains(&address) || lists.leaving.contains(&address)
+}
+
+fn is_answered(others: &[OtherHolder], address: IpAddr) -> bool {
+    others.iter().any(|other| other.address == address)
+}

@@ -1,0 +1,68 @@
+//! Served means reachable: an address whose routes fail here, or whose interface clients cannot reach, is left to other
+//! nodes. If none can do better it is still served, and the status has a warning.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::time::Instant;
+use standin_leases::Plant;
+use standin_leases::addresses::reason::Obstacle;
+use standin_leases::lists::Lists;
+
+use super::Addresses;
+use crate::api::config::AddressConfig;
+use crate::api::host::RouteFailure;
+use crate::changes::Changed;
+use crate::context::Context;
+use crate::settings::Settings;
+use crate::transport::peers::Peers;
+use crate::transport::wire::Details;
+
+const NO_LINK: &str = "has no link";
+
+impl Addresses {
+    /// Makes this node the last resort for the addresses that clients could not reach here.
+    pub(crate) fn withhold_unreachable(&self, lists: &mut Lists, settings: &Settings) {
+        let is_withheld =
+            |address: &IpAddr| self.routes.withholds(*address) || !self.local.is_reachable(*address);
+        let withheld: Vec<IpAddr> =
+            lists.offers.iter().chain(&lists.failed).copied().filter(is_withheld).collect();
+        if withheld.is_empty() || settings.plants.has(Plant::UnreachableAddressIsKept) {
+            return;
+        }
+        lists.offers.retain(|address| !is_withheld(address));
+        lists.failed.retain(|address| !is_withheld(address));
+        lists.refused.extend(withheld);
+    }
+
+    pub(crate) fn routes_finished(&mut self, cx: &mut Context<'_>, failures: &[RouteFailure]) -> Changed {
+        Changed::OFFERS.when(self.routes.finished(cx, failures))
+    }
+
+    /// Offers again what has been withheld long enough.
+    pub(crate) fn poll_withheld_routes(&mut self, now: Instant, peers: &Peers) -> Changed {
+        let holder_fails_too = |address| {
+            let mut peers = peers.iter().map(|(_, peer)| peer);
+            peers.any(|peer| peer.up && peer.serves(address) && peer.lists.refused.contains(&address))
+        };
+        Changed::OFFERS.when(self.routes.poll_withheld(now, holder_fails_too))
+    }
+}
+
+/// Why clients could not reach an address on the node with these details.
+pub(crate) fn unreachable(config: &AddressConfig, details: &Details) -> Option<Obstacle> {
+    let mut links = config.links.iter().map(|link| &link.interfaces).chain([&config.interfaces]);
+    match links.find_map(|names| link_problem(names, details)) {
+        Some((interface, problem)) => Some(Obstacle::Unreachable { interface, problem }),
+        None => details.unrouted.contains(&config.address).then_some(Obstacle::RoutesFailed),
+    }
+}
+
+/// One of these interfaces with its problem, if none of them works.
+pub(crate) fn link_problem(names: &[String], details: &Details) -> Option<(String, String)> {
+    let interfaces = details.interfaces.iter().filter(|one| names.contains(&one.name));
+    let best = interfaces.max_by_key(|one| (one.up, one.problem.is_none()))?;
+    let problem = if best.up { best.problem.clone()? } else { NO_LINK.into() };
+    Some((best.name.clone(), problem))
+}

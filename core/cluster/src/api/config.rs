@@ -1,0 +1,501 @@
+//! What `standin.toml` says, as a typed value, and what else a node knows when it starts.
+//!
+//! Options that only concern the host (key file, metrics address, status group) stay with the driver.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::fmt;
+use core::net::IpAddr;
+use core::ops::RangeInclusive;
+
+use standin_base::host::FileError;
+use standin_base::time::Duration;
+use standin_leases::Plants;
+use standin_leases::addresses::placement::Preference;
+use standin_leases::timing::Timing;
+
+use super::claim_types::ClaimOptions;
+use super::host_name::HostName;
+use super::probe::{FileProbe, HttpProbe, ProgramProbe};
+
+/// The default port, TCP and UDP, on which nodes reach each other.
+pub const PORT: u16 = 4379;
+
+/// The most addresses that a node may have, and so the most heartbeat paths between two nodes.
+pub const PATHS_MAX: usize = 4;
+
+/// The range of priorities, to which scores are clamped too, as in VRRP.
+pub const SCORES: RangeInclusive<u8> = 1..=254;
+
+/// The priority of a node that [`AddressConfig::priority`] does not name.
+pub const PRIORITY_DEFAULT: u8 = 100;
+
+/// A cluster's configuration; the same on all its nodes. [`Default`] has the manual's defaults, and no nodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct Config {
+    /// The nodes, each by its first address, which is its identity.
+    pub nodes: Vec<IpAddr>,
+    /// The other addresses of the nodes that have several: one for each additional heartbeat path.
+    pub additional_addresses: BTreeMap<IpAddr, Vec<IpAddr>>,
+    /// The names of the nodes that have one, for messages.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub names: BTreeMap<IpAddr, HostName>,
+    /// Nodes that vote, but serve no address and run no check.
+    pub witnesses: Vec<IpAddr>,
+    /// The port of all nodes; none for the default.
+    pub port: Option<u16>,
+    /// How soon a silent node counts as lost.
+    pub timing: TimingProfile,
+    /// What keeps addresses off the network after a lease has ended; none for the best that the host has.
+    pub fence: Option<Fence>,
+    /// The floating addresses, in the order of the file.
+    pub addresses: Vec<AddressConfig>,
+    /// Whether addresses fail back to preferred nodes, and are rebalanced, when a node returns.
+    pub return_home: bool,
+    /// How long a node must be healthy before addresses fail back to it.
+    pub return_home_after: Duration,
+    /// Whether connections are tracked, and their clients reset when an address moves.
+    pub reset_clients: bool,
+    /// The health checks.
+    pub checks: Vec<CheckConfig>,
+    /// The commands that run when something happens to this node.
+    pub hooks: HookConfig,
+    /// The options of the addresses' claims.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub claims: ClaimOptions,
+    /// The path of the file, for messages.
+    pub file: String,
+    /// A digest of each section of the file, by name. Nodes compare theirs.
+    pub sections: BTreeMap<String, String>,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self {
+            nodes: Vec::new(),
+            additional_addresses: BTreeMap::new(),
+            names: BTreeMap::new(),
+            witnesses: Vec::new(),
+            port: None,
+            timing: TimingProfile::Normal,
+            fence: None,
+            addresses: Vec::new(),
+            return_home: false,
+            return_home_after: Duration::from_secs(40),
+            reset_clients: true,
+            checks: Vec::new(),
+            hooks: HookConfig::default(),
+            claims: ClaimOptions::default(),
+            file: String::new(),
+            sections: BTreeMap::new(),
+        }
+    }
+}
+
+impl Config {
+    /// The heartbeat paths between two nodes, as an address of each: first with first, second with second, and so on.
+    pub fn paths_between(&self, one: IpAddr, other: IpAddr) -> impl Iterator<Item = (IpAddr, IpAddr)> {
+        let additional = |node| self.additional_addresses.get(&node).into_iter().flatten().copied();
+        [(one, other)].into_iter().chain(additional(one).zip(additional(other))).take(PATHS_MAX)
+    }
+
+    /// The addresses that a node may serve: none for a witness.
+    #[must_use]
+    pub fn addresses_of(&self, node: IpAddr) -> &[AddressConfig] {
+        if self.witnesses.contains(&node) { &[] } else { &self.addresses }
+    }
+
+    /// The checks that a node runs: none for a witness.
+    #[must_use]
+    pub fn checks_of(&self, node: IpAddr) -> &[CheckConfig] {
+        if self.witnesses.contains(&node) { &[] } else { &self.checks }
+    }
+
+    /// The lease timing of a node that uses `fence`. A witness too must know how long others need to remove their
+    /// addresses.
+    #[must_use]
+    pub fn lease_timing(&self, node: IpAddr, fence: Fence) -> Timing {
+        self.lease_timing_of(self.timing, node, fence)
+    }
+
+    /// The same with another value of the option `timing`.
+    pub(crate) fn lease_timing_of(&self, profile: TimingProfile, node: IpAddr, fence: Fence) -> Timing {
+        let timing =
+            profile.timing().waiting_for(self.addresses.len()).with_addresses(self.addresses_of(node).len());
+        match fence {
+            Fence::Packets => timing.with_packet_fence(),
+            Fence::Guard => timing,
+            Fence::Kernel => timing.with_kernel_fence(),
+        }
+    }
+
+    /// The changes that take effect only after a restart, a line each, for a node that started with this option `fence`.
+    #[must_use]
+    pub fn needs_restart(&self, fence_at_start: Option<Fence>) -> Vec<String> {
+        (self.fence != fence_at_start)
+            .then(|| "changing `fence` requires a restart".into())
+            .into_iter()
+            .collect()
+    }
+
+    /// The same for a node that started with these options `fence` and `port`.
+    #[must_use]
+    pub fn needs_restart_since(&self, fence: Option<Fence>, port: Option<u16>) -> Vec<String> {
+        let mut changes = self.needs_restart(fence);
+        changes.extend((self.port != port).then(|| "changing `port` requires a restart of all nodes".into()));
+        changes
+    }
+
+    pub(crate) fn preferences(&self) -> Vec<Preference> {
+        let preference = |one: &AddressConfig| Preference {
+            address: one.address,
+            nodes: one.prefer.clone(),
+            group: one.group.clone(),
+        };
+        self.addresses.iter().map(preference).collect()
+    }
+
+    /// An address and the others of its group.
+    pub(crate) fn group_of(&self, address: IpAddr) -> Vec<IpAddr> {
+        let group =
+            self.addresses.iter().find(|one| one.address == address).and_then(|one| one.group.as_ref());
+        let belongs =
+            |one: &&AddressConfig| one.address == address || group.is_some() && one.group.as_ref() == group;
+        self.addresses.iter().filter(belongs).map(|one| one.address).collect()
+    }
+}
+
+/// How soon a silent node counts as lost.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
+#[non_exhaustive]
+pub enum TimingProfile {
+    /// [`Timing::NORMAL`].
+    #[default]
+    Normal,
+    /// [`Timing::FAST`].
+    Fast,
+    /// [`Timing::for_failover`]: the failover time to aim for.
+    Failover(Duration),
+}
+
+impl TimingProfile {
+    /// Its intervals, with the guard as the fence.
+    #[must_use]
+    pub const fn timing(self) -> Timing {
+        match self {
+            Self::Normal => Timing::NORMAL,
+            Self::Fast => Timing::FAST,
+            Self::Failover(time) => Timing::for_failover(time),
+        }
+    }
+}
+
+/// As a value of the option `timing`: `normal`, `fast`, `100ms` or `2s`.
+impl fmt::Display for TimingProfile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Normal => f.write_str("normal"),
+            Self::Fast => f.write_str("fast"),
+            Self::Failover(time) if time.0.is_multiple_of(1_000_000) => write!(f, "{}s", time.as_secs()),
+            Self::Failover(time) => write!(f, "{}ms", time.0 / 1_000),
+        }
+    }
+}
+
+/// What keeps addresses off the network after a lease has ended, even if the daemon hangs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
+#[non_exhaustive]
+pub enum Fence {
+    /// The kernel drops their packets.
+    Packets,
+    /// The guard process removes them.
+    Guard,
+    /// They have a lifetime in the kernel, and the guard process removes them too.
+    Kernel,
+}
+
+impl Fence {
+    /// Its name as a value of the option `fence`.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Packets => "packets",
+            Self::Guard => "guard",
+            Self::Kernel => "kernel",
+        }
+    }
+
+    /// The longest stall that costs a node with this fence and timing neither its lease nor its addresses.
+    #[must_use]
+    pub fn tolerated_stall(self, timing: &Timing) -> Duration {
+        /// Address lifetimes may end after 0.75 s, and are renewed at least every 0.25 s.
+        const LIFETIME_STALL: Duration = Duration::from_millis(500);
+        match self {
+            Self::Packets | Self::Guard => timing.tolerated_stall(),
+            Self::Kernel => timing.tolerated_stall().min(LIFETIME_STALL),
+        }
+    }
+}
+
+/// One floating address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct AddressConfig {
+    /// The address.
+    pub address: IpAddr,
+    /// Its prefix length.
+    pub prefix: u8,
+    /// The interfaces that it may be on.
+    pub interfaces: Vec<String>,
+    /// The nodes that it prefers, the best first.
+    pub prefer: Vec<IpAddr>,
+    /// Addresses of one group are served by one node.
+    pub group: Option<String>,
+    /// Routes that follow the address, in the syntax of `ip route`.
+    pub routes: Vec<String>,
+    /// Rules that follow the address, in the syntax of `ip rule`.
+    pub rules: Vec<String>,
+    /// The links of an address that is on several at once; otherwise empty. `interfaces`, `routes` and `rules` then
+    /// hold those of all links.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub links: Vec<LinkConfig>,
+    /// The checks that must be up on its node. Like the next three fields, this applies to its whole group.
+    pub checks: Vec<String>,
+    /// The base of each node's score. The eligible node with the highest score serves the address.
+    pub priority: BTreeMap<IpAddr, u8>,
+    /// What checks add to a node's score: a positive weight while the check is up, a negative one while it is down.
+    pub weights: BTreeMap<String, i16>,
+    /// Whether a node with a higher score takes the address from an eligible holder.
+    pub preempt: bool,
+    /// The command that makes a provider route the address to this host. It gets a [`ClaimAction`](crate::ClaimAction).
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub claim: Option<ProgramProbe>,
+}
+
+impl AddressConfig {
+    /// An address without preference, group, routes, rules or checks of its own.
+    #[must_use]
+    pub const fn new(address: IpAddr, prefix: u8, interfaces: Vec<String>) -> Self {
+        Self {
+            address,
+            prefix,
+            interfaces,
+            prefer: Vec::new(),
+            group: None,
+            routes: Vec::new(),
+            rules: Vec::new(),
+            links: Vec::new(),
+            checks: Vec::new(),
+            priority: BTreeMap::new(),
+            weights: BTreeMap::new(),
+            preempt: true,
+            claim: None,
+        }
+    }
+
+    /// Puts the address on the link of `other` too, as a router has `fe80::1` on each of its networks.
+    pub fn add_link(&mut self, other: Self) {
+        let link = |Self { interfaces, routes, rules, .. }| LinkConfig { interfaces, routes, rules };
+        if self.links.is_empty() {
+            self.links.push(link(self.clone()));
+        }
+        self.interfaces.extend_from_slice(&other.interfaces);
+        self.routes.extend_from_slice(&other.routes);
+        self.rules.extend_from_slice(&other.rules);
+        self.claim = self.claim.take().or_else(|| other.claim.clone());
+        self.links.push(link(other));
+    }
+}
+
+/// One of several links that an address is on at once.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct LinkConfig {
+    /// The interfaces on this link; the address is on one of them.
+    pub interfaces: Vec<String>,
+    /// The routes that belong to this link.
+    pub routes: Vec<String>,
+    /// The rules that belong to this link.
+    pub rules: Vec<String>,
+}
+
+/// One health check.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct CheckConfig {
+    /// Unique among the checks.
+    pub name: String,
+    /// What is checked.
+    pub probe: Probe,
+    /// While the check is down the node still serves what no other node can (`if-down = "serve-last"`).
+    pub serve_last: bool,
+    /// The time from one start to the next.
+    pub every: Duration,
+    /// After this a run is killed, and counts as failed.
+    pub timeout: Duration,
+    /// Consecutive failures after which the check is down.
+    pub down_after: u32,
+    /// Consecutive successes after which it is up again.
+    pub up_after: u32,
+    /// A run that fails counts as a success, and the reverse.
+    pub invert: bool,
+    /// When it is a problem that the check is down, if an address names it.
+    pub alarm: Alarm,
+}
+
+impl CheckConfig {
+    /// A check with the manual's defaults.
+    #[must_use]
+    pub const fn new(name: String, probe: Probe) -> Self {
+        let (every, timeout) = (Duration::from_secs(1), Duration::from_secs(3));
+        let (invert, alarm) = (false, Alarm::AllDown);
+        Self { name, probe, serve_last: false, every, timeout, down_after: 2, up_after: 2, invert, alarm }
+    }
+}
+
+/// When a check that an address names is reported as a problem.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
+#[non_exhaustive]
+pub enum Alarm {
+    /// While it is up on no node.
+    #[default]
+    AllDown,
+    /// While it is down on any node.
+    AnyDown,
+    /// Never.
+    Never,
+}
+
+impl Alarm {
+    /// Each with its name as a value of the option `alarm`.
+    pub const NAMES: [(&'static str, Self); 3] =
+        [("all-down", Self::AllDown), ("any-down", Self::AnyDown), ("never", Self::Never)];
+}
+
+/// What a health check tests.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum Probe {
+    /// A shell command exits with 0.
+    Command(String),
+    /// A process of this name runs in the daemon's network namespace.
+    Process(String),
+    /// A process of this name runs in any network namespace.
+    ProcessAnywhere(String),
+    /// A command with its own user or argument list exits with 0.
+    Program(ProgramProbe),
+    /// A web server answers as expected.
+    Http(Box<HttpProbe>),
+    /// This server, `host:port`, accepts a TCP connection.
+    Tcp(String),
+    /// A file exists, or contains a number within bounds.
+    File(FileProbe),
+}
+
+impl Probe {
+    /// Whether the host reports the exit of what this probe has found, without waiting for the next run.
+    #[must_use]
+    pub const fn watches_process(&self) -> bool {
+        matches!(self, Self::Process(_) | Self::ProcessAnywhere(_))
+    }
+}
+
+/// The shell commands of the section `[commands]`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct HookConfig {
+    /// Runs when this node has acquired an address.
+    pub address_up: Option<String>,
+    /// Runs when this node has released an address.
+    pub address_down: Option<String>,
+    /// Runs when the daemon has started.
+    pub start: Option<String>,
+    /// Runs when this node has become eligible for addresses.
+    pub fit: Option<String>,
+    /// Runs when it has become ineligible.
+    pub unfit: Option<String>,
+    /// Runs when a majority has confirmed that the lease of another node has ended, unless that node was stopped gracefully.
+    pub node_lost: Option<String>,
+    /// After this a command is killed.
+    pub timeout: Duration,
+}
+
+impl Default for HookConfig {
+    fn default() -> Self {
+        let timeout = Duration::from_secs(10);
+        Self {
+            address_up: None,
+            address_down: None,
+            start: None,
+            fit: None,
+            unfit: None,
+            node_lost: None,
+            timeout,
+        }
+    }
+}
+
+/// What a node knows when it starts.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct Startup {
+    /// This node's own address.
+    pub address: IpAddr,
+    /// The configuration.
+    pub config: Config,
+    /// The port of all nodes.
+    pub port: u16,
+    /// The node starts drained, as after a package upgrade.
+    pub drained: bool,
+    /// That drain ends by itself after this time.
+    pub drained_for: Option<Duration>,
+    /// What [`Job::StoreDrain`](crate::Job::StoreDrain) has stored.
+    pub drain_persists: bool,
+    /// What [`Job::StorePauseVersion`](crate::Job::StorePauseVersion) has stored, or 0.
+    pub pause_version: u64,
+    /// What [`Job::StoreGrantLimit`](crate::Job::StoreGrantLimit) has stored; zero if nothing, and
+    /// [`Timing::FAILOVER_MAX`] if it cannot be read.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub grant_limit: Duration,
+    /// The last holder of each address, with its number at that time, according to the stored history of moves.
+    pub last_holders: BTreeMap<IpAddr, Option<(u32, IpAddr)>>,
+    /// The content of the file that [`Job::WriteSerial`](crate::Job::WriteSerial) writes.
+    pub stored_serial: Result<Vec<u8>, FileError>,
+    /// A bug planted in the leases, to test the simulator's checkers.
+    pub plants: Plants,
+}
+
+impl Startup {
+    /// An ordinary start of the node with this address.
+    #[must_use]
+    pub fn new(address: IpAddr, config: Config) -> Self {
+        let (last_holders, plants) = Default::default();
+        let port = config.port.unwrap_or(PORT);
+        Self {
+            address,
+            config,
+            port,
+            drained: false,
+            drained_for: None,
+            drain_persists: false,
+            pause_version: 0,
+            grant_limit: Duration::ZERO,
+            last_holders,
+            stored_serial: Err(FileError::Missing),
+            plants,
+        }
+    }
+}

@@ -1,0 +1,349 @@
+//! The sans-IO interface of the cluster machine: its jobs, their results, the host's facts and the operator's orders.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::fmt;
+use core::net::{IpAddr, SocketAddr};
+
+use standin_base::host;
+use standin_base::host::{AddressError, FileError, Placed};
+use standin_base::time::Duration;
+
+use super::claim_types::ClaimAction;
+use super::config::{Config, Probe};
+use super::control::{Request, RequestId, Response};
+use super::probe::ProgramProbe;
+use super::status::{KeyStatus, OtherHolder};
+
+pub use standin_leases::addresses::history::MoveStage;
+
+/// Work for the host. Jobs that name no result may be answered with [`Done::Finished`], or not at all.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum Job {
+    /// Read the stored node list: [`Done::Read`].
+    ReadNodeList,
+    /// Replace the stored node list atomically and durably: [`Done::Written`].
+    WriteNodeList(String),
+    /// Replace the [stored serial](crate::Startup::stored_serial) atomically and durably: [`Done::Written`].
+    WriteSerial(String),
+    /// Attach the packet fence, closed: [`Done::PacketFence`]. Later changes are reported as [`Fact::PacketFence`].
+    AttachPacketFence {
+        /// The interfaces that floating addresses may be on.
+        interfaces: Vec<String>,
+    },
+    /// Read and validate the configuration file: [`Done::Config`]. Nothing changes yet.
+    LoadConfig,
+    /// The configuration that was loaded last is active: apply the options that only concern the host.
+    ActivateConfig,
+    /// Add an address to an interface: [`Done::Address`]. The kernel's report comes first.
+    AddAddress(Placed),
+    /// Remove an address from an interface, with every prefix, and destroy its connections: [`Done::Address`].
+    /// If they were being watched that ends, and the destroyed ones are reported as opened before the result.
+    RemoveAddress(Placed),
+    /// Remove an address from an interface while this node serves it on another: [`Done::Address`]. Its connections stay,
+    /// but for those that are bound to that link.
+    RemoveCopy(Placed),
+    /// Announce an address to its neighbours, once: [`Done::AnnouncementDropped`] if it does not leave the host.
+    Announce {
+        /// The interface that it is on.
+        interface: String,
+        /// The address.
+        address: IpAddr,
+    },
+    /// Send a bare TCP ACK for each connection, so that its client notices that it is gone.
+    Tickle {
+        /// The interface that their floating address is on.
+        interface: String,
+        /// Connections to one floating address.
+        connections: Vec<Connection>,
+    },
+    /// Report the TCP connections of an address as [`Fact::Connections`]: the present ones, and every change.
+    WatchConnections(Placed),
+    /// Stop reporting the connections of an address.
+    UnwatchConnections(IpAddr),
+    /// Destroy the connections of an address, which resets their clients if the address is still here. A
+    /// [`Job::RemoveAddress`] waits for that briefly.
+    CloseConnections(Placed),
+    /// Make these the only routes and rules that the daemon has installed: [`Done::Routes`].
+    SyncRoutes(Vec<RouteSet>),
+    /// Run a health check once: [`Done::Command`]. After finding a process the host watches it for
+    /// [`Fact::ProcessExited`].
+    Check {
+        /// The check's name.
+        name: String,
+        /// What to test.
+        probe: Probe,
+        /// When to kill it.
+        timeout: Duration,
+    },
+    /// Run a hook with `/bin/sh -c`: [`Done::Command`].
+    Hook {
+        /// The option that configures it, such as `address-up`.
+        name: String,
+        /// The command.
+        command: String,
+        /// Variables to add to its environment.
+        environment: Vec<(String, String)>,
+        /// When to kill it.
+        timeout: Duration,
+    },
+    /// Call the claim of an address: [`Done::Command`]. Cancelling the job must kill the command and its children.
+    Claim {
+        /// The address.
+        address: IpAddr,
+        /// Its name is the command's last argument.
+        action: ClaimAction,
+        /// The command.
+        command: ProgramProbe,
+        /// Variables to add to its environment.
+        environment: Vec<(String, String)>,
+        /// When to kill it.
+        timeout: Duration,
+    },
+    /// Ask by ARP and neighbour discovery which other hosts answer for these addresses: [`Done::Holders`], in about a
+    /// second. No neighbour's table changes.
+    FindHolders(Vec<Placed>),
+    /// Append to the stored history of moves.
+    RecordMoves(Vec<MoveRecord>),
+    /// Store durably whether the next daemon starts drained: [`Done::Written`].
+    StoreDrain(bool),
+    /// Store the version of the last `pause` or `resume` atomically and durably: [`Done::Written`].
+    StorePauseVersion(u64),
+    /// Store atomically and durably the longest timing for which this node gives grants: [`Done::Written`].
+    StoreGrantLimit(Duration),
+    /// Answer an [`Order::Request`].
+    Respond(RequestId, Response),
+    /// Take the bytes of another node's [`Order::Relay`].
+    Relayed {
+        /// That node.
+        from: IpAddr,
+        /// Not validated in any way.
+        bytes: Vec<u8>,
+    },
+}
+
+/// The result of a [`Job`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum Done {
+    /// The content of a file.
+    Read(Result<Vec<u8>, FileError>),
+    /// Whether a file is durable.
+    Written(Result<(), FileError>),
+    /// Whether the packet fence is effective, or why not.
+    PacketFence(Result<(), String>),
+    /// The configuration, or one line for each error.
+    Config(Result<Box<Config>, Vec<String>>),
+    /// Whether an address was added or removed.
+    Address(Result<(), AddressError>),
+    /// Each route or rule that could not be installed.
+    Routes(Vec<RouteFailure>),
+    /// How a check or hook ended, and the last line that it printed, shortened and without control characters.
+    Command(CommandEnd, String),
+    /// The host's own kernel has dropped an announcement of this address.
+    AnnouncementDropped(IpAddr),
+    /// The other hosts that answer, one for each such address; or why they could not be asked.
+    Holders(Result<Vec<OtherHolder>, String>),
+    /// A job without a result has ended.
+    Finished,
+}
+
+/// How a check or hook ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum CommandEnd {
+    /// It exited with this status; 0 is success.
+    Exited(u8),
+    /// It was ended by this signal.
+    Signalled(i32),
+    /// It was killed at its timeout.
+    TimedOut,
+    /// It could not be started, for this reason.
+    NotStarted(String),
+    /// The process that a check looks for does not run.
+    NoProcess,
+    /// A built-in check got a negative answer, such as a refused connection or a wrong status.
+    Failed(String),
+}
+
+impl CommandEnd {
+    /// Why the command counts as failed, followed by its `output`; none for a success.
+    pub(crate) fn failure(&self, output: &str) -> Option<String> {
+        match self {
+            Self::Exited(0) => None,
+            _ if output.is_empty() => Some(alloc::format!("{self}")),
+            Self::Exited(_)
+            | Self::Signalled(_)
+            | Self::TimedOut
+            | Self::NotStarted(_)
+            | Self::NoProcess
+            | Self::Failed(_) => Some(alloc::format!("{self}: {output}")),
+        }
+    }
+}
+
+impl fmt::Display for CommandEnd {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Exited(status) => write!(f, "exited with status {status}"),
+            Self::Signalled(signal) => write!(f, "ended by signal {signal}"),
+            Self::TimedOut => f.write_str("timed out"),
+            Self::NotStarted(why) => write!(f, "cannot be run: {why}"),
+            Self::NoProcess => f.write_str("no such process is running"),
+            Self::Failed(why) => f.write_str(why),
+        }
+    }
+}
+
+/// What the host observes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum Fact {
+    /// An interface, an address or the clock has changed. The initial state is reported before any job's result.
+    Host(host::Fact),
+    /// The process that the check of this name last found has exited.
+    ProcessExited(String),
+    /// The TCP connections of a watched address have changed. A long report is split, since heartbeats wait for it.
+    Connections {
+        /// The floating address.
+        address: IpAddr,
+        /// The new connections.
+        opened: Vec<Connection>,
+        /// Those that have ended.
+        closed: Vec<Connection>,
+    },
+    /// Something has happened that may have removed a route or rule.
+    RoutesChanged,
+    /// All configured interfaces that clients cannot reach although they may have a carrier, such as a bridge without
+    /// its uplink. Each has a reason that follows its name in a sentence: `is a port of br0`.
+    InterfaceProblems(BTreeMap<String, String>),
+    /// All other devices that currently answer for addresses of this node.
+    OtherHolders(Vec<OtherHolder>),
+    /// Another host has just answered for a [provisional address](crate::Cluster::provisional_addresses). That is
+    /// reported at once, and [`Fact::OtherHolders`] only when it lasts.
+    ProvisionalClaimed,
+    /// What is known of the cluster key here and on other nodes.
+    Key(KeyStatus),
+    /// So many log lines have been dropped since the start, because the log was not read or could not be written.
+    LogLinesDropped(u64),
+    /// The packet fence has failed for this reason and cannot be repaired, or is effective again.
+    PacketFence(Result<(), String>),
+}
+
+/// What the operator asks for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum Order {
+    /// Hand addresses over, then exit (SIGTERM). A second one ends the handover.
+    Stop,
+    /// Reload the configuration file (SIGHUP).
+    Reload,
+    /// Use this configuration from now on, without reading a file.
+    Configure(Box<Config>),
+    /// A request of the control protocol. It is answered by exactly one [`Job::Respond`], unless the daemon exits first.
+    Request(RequestId, Request),
+    /// Send bytes to another node's driver, which gets them as [`Job::Relayed`]. They are dropped if there is no stream to
+    /// that node, or if it runs an earlier release.
+    Relay {
+        /// The node.
+        to: IpAddr,
+        /// The machine does not read them.
+        bytes: Vec<u8>,
+    },
+}
+
+/// A TCP connection to a floating address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct Connection {
+    /// The floating address and the service's port.
+    pub server: SocketAddr,
+    /// The client's end.
+    pub client: SocketAddr,
+}
+
+impl Connection {
+    /// The connection between these two ends.
+    #[must_use]
+    pub const fn new(server: SocketAddr, client: SocketAddr) -> Self {
+        Self { server, client }
+    }
+}
+
+/// The routes and rules of one address that this node holds.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct RouteSet {
+    /// The address.
+    pub address: IpAddr,
+    /// The interface that it is on.
+    pub interface: String,
+    /// Its [`routes`](crate::AddressConfig::routes).
+    pub routes: Vec<String>,
+    /// Its [`rules`](crate::AddressConfig::rules).
+    pub rules: Vec<String>,
+    /// The value of `$STANDIN_METRIC`, if one of the routes uses it.
+    pub metric: Option<u32>,
+}
+
+/// A route or rule that could not be installed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct RouteFailure {
+    /// The address that needs it; none if the whole job has failed.
+    pub address: Option<IpAddr>,
+    /// Which one, and why.
+    pub problem: String,
+}
+
+impl RouteFailure {
+    /// A `problem` with a route or rule of `address`, or with all.
+    #[must_use]
+    pub const fn new(address: Option<IpAddr>, problem: String) -> Self {
+        Self { address, problem }
+    }
+}
+
+/// One entry in the history of moves.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct MoveRecord {
+    /// When the move began, in microseconds since 1970.
+    pub unix_micros: i64,
+    /// The address.
+    pub address: IpAddr,
+    /// The number of the node that held it.
+    pub from: Option<u32>,
+    /// The number of the node that holds it now; the same as `from` after a repair, or an outage without a move.
+    pub to: Option<u32>,
+    /// The address of the node `from`. Unlike its number, that never means another host.
+    pub from_address: Option<IpAddr>,
+    /// The same for the node `to`.
+    pub to_address: Option<IpAddr>,
+    /// The reason in words.
+    pub why: String,
+    /// The reason as the label `cause` of the metric that counts moves.
+    pub cause: String,
+    /// The downtime that has ended with this entry, if this node knows it.
+    pub downtime: Option<Duration>,
+    /// The downtime is an upper bound.
+    pub at_most: bool,
+    /// Whether the entry is provisional, or settles one that was.
+    pub stage: MoveStage,
+    /// It counts as a move.
+    pub is_move: bool,
+    /// It counts as an outage: no other node took the address over.
+    pub is_outage: bool,
+}

@@ -1,0 +1,15 @@
+//! The public types: configuration, jobs and facts, control requests, status and log events.
+
+pub(crate) mod claim_types;
+pub(crate) mod config;
+pub(crate) mod control;
+pub(crate) mod host;
+pub(crate) mod host_name;
+pub(crate) mod node_flags;
+pub(crate) mod notice;
+pub(crate) mod probe;
+pub(crate) mod problem_counts;
+mod problems;
+mod scenario_settings;
+pub(crate) mod status;
+pub(crate) mod timing_status;

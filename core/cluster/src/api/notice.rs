@@ -1,0 +1,343 @@
+//! The cluster machine's events. Each row of the table is a log line, a trace line and a coverage mark: its name and
+//! level, its variant, in brackets the fields that go into a trace's hash, and its text.
+//!
+//! Names are part of the released interface. New rows go last, because a row's position is hashed too.
+//! Write a row's comment for operators, with the remedy of a warning: it becomes a row of `docs/reference/log-events.md`.
+
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+use core::net::{IpAddr, SocketAddr};
+
+use standin_base::bytes::DecodeError;
+use standin_base::host::FileError;
+use standin_base::kinds::{notices, words};
+use standin_base::machine::{Level, Noticed as _, Why};
+use standin_base::time::Duration;
+use standin_leases::lists::digest;
+
+use super::config::Fence;
+use super::node_flags::{FlagsCause, NodeFlags};
+use super::status::rounded_up;
+
+notices! {
+    /// An event of the cluster machine. `node` is a node's number, and `at` its address.
+    #[derive(Clone, Debug, PartialEq)]
+    #[cfg_attr(feature = "serde", derive(serde::Serialize))]
+    #[expect(missing_docs, reason = "each variant's text shows what its fields are")]
+    #[non_exhaustive]
+    pub enum Notice;
+
+    /// The daemon has started.
+    "listening" Info Listening { node: u32, address: IpAddr } [node, address] => "on {address}";
+    /// The daemon cannot start, and exits. The line gives the reason.
+    "start-refused" Warn StartRefused(reason: String) [reason] => "{reason}";
+    /// Which fence this node uses from now on, and why that is not the packet fence. It is a warning if the file
+    /// asks for a fence, or the node has started with another.
+    "fence" Info FenceChosen { fence: Fence, packets_failed: Option<String>, required: bool } [fence] =>
+        "{}{}", describe(*fence), packets_failed.as_ref().map(|why| format!("; packets cannot be dropped: {why}")).unwrap_or_default();
+    /// This node's checks have all run once, or it is exiting.
+    "runstate" Info RunState { to: &'static str } [to] =>
+        "this node {}", if *to == "Running" { "is ready" } else { "is shutting down" };
+    /// Heartbeats of a node have begun to arrive.
+    "node-connected" Info NodeUp { node: u32, at: IpAddr, up: u32, all: u32 } [node] =>
+        "node {at}; {up} of {all} nodes connected";
+    /// A node's heartbeats have stopped without a graceful shutdown. Its addresses fail over. Check that host, then the
+    /// network between the nodes.
+    "node-dead" Warn NodeDown { node: u32, at: IpAddr, up: u32, all: u32 } [node] =>
+        "node {at} has stopped sending heartbeats; {up} of {all} nodes connected";
+    /// No TCP connection to a node can be opened. Start its daemon, or open TCP port 4379.
+    "node-unreachable" Warn NodeUnreachable { node: u32, at: SocketAddr, since: Duration, why: Why } [node, why] =>
+        "no connection to {at} for {}s: {why}", since.as_secs();
+    /// A host that is not a node tried to connect. If it should be a node, compare `nodes` on both hosts.
+    "stranger-refused" Warn StrangerRefused { from: IpAddr } [from] => "{from} is not a node of this cluster";
+    /// Data from a node could not be decoded, so the connection was closed. Check what runs on port 4379 of that host.
+    "frame-refused" Warn FrameRefused { node: u32, at: IpAddr, error: DecodeError } [node] => "node {at}: {error}";
+    /// A node's health or maintenance state has changed.
+    "flags-changed" Info FlagsChanged { node: u32, at: IpAddr, from: NodeFlags, to: NodeFlags, cause: FlagsCause }
+        [node, from, to] => "node {at} {}", to.describe();
+    /// The leader has changed.
+    "leader" Info LeaderChanged { from: Option<u32>, to: Option<u32>, at: Option<IpAddr> } [from, to] =>
+        "{}", at.map_or_else(|| "there is no leader".into(), |at| format!("node {at} is now the leader"));
+    /// This node has a lease.
+    "lease-taken" Info LeaseAcquired [] => "this node has a lease";
+    /// No majority answered in time, so this node stopped serving its addresses. Check the network and the other nodes.
+    /// On a busy host, check what is using the CPU.
+    "lease-lost" Warn LeaseLost [] => "quorum lost, no majority of nodes is reachable: this node stops serving";
+    /// This node has been elected leader.
+    "leases-led" Info Elected [] => "this node now assigns the addresses";
+    /// A majority has confirmed that a node's lease has expired, so its addresses fail over.
+    "lease-ended" Warn LeaseEnded { node: u32, at: IpAddr } [node] =>
+        "the lease of node {at} has ended: its addresses fail over";
+    /// A node's heartbeats arrive by TCP only, where one lost packet can delay them long enough to cause a failover.
+    /// Open UDP port 4379 between all nodes.
+    "heartbeats-missing" Warn HeartbeatsMissing { node: u32, at: SocketAddr } [node] =>
+        "heartbeats of node {} arrive by TCP only, which can delay them: open UDP port {} between all nodes", at.ip(), at.port();
+    /// A node's clock rate differs from this node's by more than the 1 % that leases tolerate, so split brain is
+    /// possible. Check that host's clock source, and whether its virtual machine is being paused.
+    "clock-apart" Warn ClockApart { node: u32, at: IpAddr, millionths: i32 } [node, millionths.cast_unsigned()] =>
+        "the clock of node {at} runs {}.{} % {}: leases allow for 1 %, so split brain is possible",
+        millionths.unsigned_abs() / 10_000,
+        millionths.unsigned_abs() / 1_000 % 10,
+        if *millionths < 0 { "slower than this node's, or has stalled" } else { "faster than this node's" };
+    /// A node runs an incompatible release. Upgrade the remaining nodes.
+    "obsolete-version" Warn ObsoleteVersion { at: IpAddr } [at] =>
+        "node {at} runs release 0.2.0, which this release cannot work with: only one side serves addresses. \
+         Upgrade all remaining nodes now";
+    /// This node is waiting, because nodes with a different node list serve the addresses. Make the file the same on
+    /// all hosts, and reload it.
+    "served-elsewhere" Warn ServedElsewhere { at: IpAddr } [at] =>
+        "{at} uses another node list, and serves the addresses: this node waits until both agree";
+    /// The cluster has committed another list of nodes.
+    "nodes-reloaded" Info NodesChanged { count: u32, added: u32, removed: u32 } [count, added, removed] =>
+        "{count} nodes: {added} added, {removed} removed";
+    /// A change of `nodes` is blocked by a node whose file lists different nodes. Update the file on that host, then
+    /// run `standin reload` there.
+    "nodes-wait" Warn NodesWait { at: IpAddr } [at] =>
+        "the change of `nodes` waits for {at}, whose file names other nodes (expected the same `nodes` in all \
+         files, and a reload on each node)";
+    /// The node list cannot be written to `/var/lib/standin/nodes`. The node retries every second, and accepts no
+    /// change of `nodes` until it succeeds. Check whether that directory is full or read-only.
+    "nodes-not-kept" Warn NodesNotStored { error: FileError } [error] =>
+        "the node list cannot be written: {error}; retrying every second. Meanwhile this node agrees to no change of `nodes`";
+    /// The other nodes' files no longer list this host, so it serves nothing. Stop its daemon, or add the node again.
+    "left-cluster" Warn LeftCluster [] => "the other nodes continue without this one: their files do not name it";
+    /// An interface for floating addresses is down, has no carrier or does not exist. Check the cable, the switch port
+    /// and `ip link`.
+    "link-down" Warn LinkDown { interface: String } [interface] => "{interface} is down or has no carrier";
+    /// An interface for floating addresses is up again.
+    "link-up" Info LinkUp { interface: String } [interface] => "{interface}";
+    /// This node is adding an address.
+    "taking" Info Acquiring { address: IpAddr, interface: String } [address, interface] => "{address} on {interface}";
+    /// This node holds an address.
+    "taken" Info Acquired { address: IpAddr, interface: String } [address, interface] => "{address} on {interface}";
+    /// The kernel refused to add an address, so another node gets it. Check the interface with `ip address`.
+    "take-failed" Warn AcquireFailed { address: IpAddr } [address] => "{address} could not be added to an interface";
+    /// This node starts to announce an address.
+    "announcing" Debug Announcing { address: IpAddr } [address] => "{address}";
+    /// An address is moving between interfaces of this host.
+    "updating" Info Relocating { address: IpAddr, from: String, to: String } [address, from, to] => "{address} {from} to {to}";
+    /// An address has moved between interfaces of this host.
+    "updated" Info Relocated { address: IpAddr, to: String } [address, to] => "{address} on {to}";
+    /// An address vanished from this host, and is being added again. If it repeats, look for another program that
+    /// manages addresses.
+    "address-wrong" Warn AddressMissing { address: IpAddr } [address] => "{address} is missing";
+    /// This node is removing an address.
+    "releasing" Info Releasing { address: IpAddr } [address] => "{address}";
+    /// This node no longer holds an address.
+    "released" Info Released { address: IpAddr } [address] => "{address}";
+    /// Addresses have moved. The line has the reason and the downtime, and is a warning if no node serves them now.
+    "moved" Info Moved { addresses: Vec<IpAddr>, from: Option<u32>, to: Option<u32>,
+        from_address: Option<IpAddr>, to_address: Option<IpAddr>, unserved: Duration, why: String, text: String }
+        [addresses, from, to] => "{text}";
+    /// A route or rule cannot be installed. It is retried every second. Check its gateway and interface.
+    "route-failed" Warn RouteFailed { problem: String } [problem] => "{problem}; retrying every second";
+    /// A health check is up.
+    "check-up" Info CheckUp { check: String } [check] => "check {check} is up";
+    /// A health check failed `down-after` times in a row, or on its first run. The line has the exit status and the
+    /// last line of output. Repair the service.
+    "check-down" Warn CheckDown { check: String, failure: String } [check] => "check {check} is down: {failure}";
+    /// A hook from `[commands]` failed, or was dropped because 64 were already queued. The address is not affected. Run
+    /// the command by hand, with `STANDIN_ADDRESS` set.
+    "hook-failed" Warn HookFailed { hook: String, address: Option<IpAddr>, failure: String } [hook] =>
+        "the command {hook} failed{}: {failure}", address.map(|address| format!(" for {address}")).unwrap_or_default();
+    /// A new configuration is active.
+    "reloaded" Info Reloaded { file: String } [] => "{file}";
+    /// A reload has changed the addresses.
+    "addresses-reloaded" Info AddressesReloaded { added: u32, removed: u32 } [added, removed] =>
+        "{added} added, {removed} removed";
+    /// A changed option takes effect only after a restart. Restart one node at a time.
+    "restart-needed" Warn RestartNeeded { change: String } [change] => "{change}";
+    /// The file has errors, which the preceding lines list, or could not be read within 10 s. The previous
+    /// configuration stays active. Correct the file, then run `standin reload`.
+    "reload-failed" Warn ReloadFailed { errors: Vec<String> } [] =>
+        "keeping the previous configuration: {}", errors.first().map_or("", String::as_str);
+    /// This node was told to stop.
+    "stopping" Info Stopping [] => "on request";
+    /// This node hands its addresses over before it exits.
+    "leaving" Info HandingOver { held: u32 } [held] => "handing {held} addresses over before exiting";
+    /// During a graceful shutdown, no other node acquired the addresses in time. Run `standin status` on another node.
+    "left-late" Warn HandoverTimedOut { held: u32 } [held] => "no other node took {held} addresses in time";
+    /// The host was suspended.
+    "woke" Info Woke { slept: Duration } [slept] => "after {slept}";
+    /// A write of `/var/lib/standin/nodes` has not ended for 10 s. Addresses are not affected. Check that disk.
+    "disk-stalled" Warn DiskStalled { since: Duration } [since] =>
+        "the disk has not stored the node list for {since}; addresses are not affected, but this node agrees to no change \
+         of `nodes` meanwhile";
+    /// This host's kernel keeps dropping its announcements of an address, so it leaves the address to other nodes. Look
+    /// for a filter on outgoing packets, or a second daemon.
+    "announcements-dropped" Warn AnnouncementsDropped { address: IpAddr, interface: String } [address, interface] =>
+        "this host drops its own announcements of {address} on {interface}: leaving the address to other nodes";
+    /// One of several heartbeat paths to a node is silent, until `path-up`. Another still works. Check the link and the
+    /// firewall between the two addresses in the line.
+    "path-down" Warn PathDown { node: u32, at: IpAddr, local: IpAddr, remote: IpAddr } [node, remote] =>
+        "no heartbeats of node {at} arrive from {remote} at {local}; another path still works";
+    /// A heartbeat path works again.
+    "path-up" Info PathUp { node: u32, at: IpAddr, local: IpAddr, remote: IpAddr } [node, remote] =>
+        "heartbeats of node {at} arrive from {remote} at {local} again";
+    /// This node has several addresses, and cannot listen on one. It retries every second. Add the address to its
+    /// interface, or stop the program that uses port 4379 there.
+    "listen-failed" Warn ListenFailed { on: SocketAddr, why: Why } [why] =>
+        "cannot listen on {on}: {why}; retrying every second";
+    /// The routes or rules of an address still fail after a second, so this node leaves the address to others. Repair
+    /// what `route-failed` names, then run `standin reload`.
+    "routes-missing" Warn RoutesMissing { address: IpAddr } [address] =>
+        "{address} lacks routes or rules on this host: leaving the address to other nodes";
+    /// An interface is a bridge or bond without a working uplink, or a port of one, so this node leaves its addresses
+    /// to others. Check the uplink that the line names. For a port, name the bridge or bond in `interface`.
+    "interface-unreachable" Warn InterfaceUnreachable { interface: String, problem: String } [interface] =>
+        "{interface} {problem}: leaving its addresses to other nodes";
+    /// Clients can reach an interface again.
+    "interface-reachable" Info InterfaceReachable { interface: String } [interface] => "{interface}";
+    /// Another program has added a floating address to an interface that the file does not name for it. The daemon
+    /// removes it. Stop that program from adding it. kube-proxy in IPVS mode does so for a Service's external IPs.
+    "stray-address" Warn StrayAddress { address: IpAddr, interface: String } [address, interface] =>
+        "removing {address} from {interface}, where another program has added it: this host would answer for it \
+         without a lease";
+    /// This node begins to reset the clients of an address's earlier holder.
+    "resetting-clients" Info ResettingClients { address: IpAddr, count: u32 } [address, count] =>
+        "{count} earlier connections to {address}";
+    /// There are more TCP connections than a node keeps. The others are not reset at a failover. Spread the clients
+    /// over more addresses and hosts.
+    "too-many-connections" Warn TooManyConnections { limit: u32 } [limit] =>
+        "some clients will not be reset at a failover: each node tracks at most {limit} connections";
+    /// A check that addresses name is down on this node, which is no problem while it is up on another.
+    "address-check-down" Info AddressCheckDown { check: String, failure: String } [check] =>
+        "check {check} is down on this node: {failure}";
+    /// A check that addresses name has been up on no node for 5 s. `standin status` shows why it fails on each node.
+    /// Repair the service.
+    "check-down-everywhere" Warn CheckDownEverywhere { check: String } [check] => "check {check} is up on no node";
+    /// A node has exited after a graceful shutdown.
+    "node-stopped" Info NodeStopped { node: u32, at: IpAddr, up: u32, all: u32 } [node] =>
+        "node {at} has shut down; {up} of {all} nodes connected";
+    /// Another node uses a file that differs in the named sections. Make the files identical, then run `standin reload`
+    /// on both.
+    "config-differs" Warn ConfigDiffers { at: IpAddr, sections: Vec<String> } [at] =>
+        "node {at} uses a different standin.toml from this host ({}): make the files identical, then run `standin reload` \
+         on both", sections.join(", ");
+    /// Addresses were down, and are served by the same node as before.
+    "outage" Info Outage { addresses: Vec<IpAddr>, at: IpAddr, unserved: Duration, why: String, text: String }
+        [addresses, at] => "{text}";
+    /// For two seconds this node has had no quorum, or no heartbeats from a node that others still reach. The addresses
+    /// are down unless a node out of its reach serves them. Run `standin status` on another host.
+    "holder-unknown" Warn HolderUnknown { addresses: Vec<IpAddr>, why: String, text: String } [addresses] => "{text}";
+    /// This node has learnt who serves addresses, and knows of no move.
+    "holder-known" Info HolderKnown { addresses: Vec<IpAddr>, at: IpAddr, text: String } [addresses, at] => "{text}";
+    /// This node begins to claim an address at its provider.
+    "claiming" Info Claiming { address: IpAddr } [address] => "{address}";
+    /// The provider has confirmed that it routes an address to this host, which now serves it.
+    "claimed" Info Claimed { address: IpAddr, took: Duration } [address] =>
+        "{address}: verified after {} ms", took.0.div_ceil(1_000);
+    /// The provider no longer routes an address to its holder, which takes it again. After a move this is a former
+    /// holder's late call. Otherwise find what else assigns the address.
+    "claim-lost" Warn ClaimLost { address: IpAddr } [address] =>
+        "the provider no longer routes {address} to this host: taking it again";
+    /// A call of an address's `claim` was refused, or gave no answer. It is logged once, and the call is retried. The
+    /// line has the command's last output. Check its credentials and the provider's API.
+    "claim-failed" Warn ClaimFailed { address: IpAddr, problem: String } [address] => "{address}: {problem}";
+    /// This node has failed to claim an address three times, so it leaves the address and its group to others. Repair
+    /// what the line names, then run `standin reload`.
+    "claim-refused" Warn ClaimRefused { address: IpAddr, problem: String } [address] =>
+        "{address} cannot be claimed for this host ({problem}): leaving the address to other nodes";
+    /// A running `take` has been killed, because this node has lost the address or the claim has changed.
+    "claim-cancelled" Info ClaimCancelled { address: IpAddr } [address] => "{address}: killed a running `take`";
+    /// Automatic moves are paused.
+    "paused" Info Paused { at: Option<IpAddr>, seconds: Option<u32> } [seconds] =>
+        "checks and failback move no addresses {}{}",
+        seconds.map_or_else(|| "until `standin resume`".into(), |seconds| format!("for {}", rounded_up(seconds))),
+        at.map(|at| format!("; requested on node {at}")).unwrap_or_default();
+    /// The pause has ended.
+    "resumed" Info Resumed { at: Option<IpAddr> } [] =>
+        "the pause is over: checks and failback move addresses again{}",
+        at.map(|at| format!("; requested on node {at}")).unwrap_or_default();
+    /// This node has started drained, because of `drain --persist`.
+    "drain-persists" Info DrainPersists [] => "this node stays drained until `standin undrain`";
+    /// A persistent drain, its end, or the number of a pause cannot be stored. The command is in effect, but a restart
+    /// may undo it. Check whether `/var/lib/standin` is full or read-only, then repeat the command.
+    "state-not-stored" Warn StateNotStored { file: &'static str, error: FileError } [file, error] =>
+        "cannot update /var/lib/standin/{file}: {error}";
+    /// An operator has run `standin force-quorum` on this host. Start the lost hosts while they can reach this one, or
+    /// remove them from `nodes`.
+    "quorum-forced" Warn QuorumForced { voters: Vec<IpAddr>, probed: bool } [voters] =>
+        "an operator has forced a quorum{}, and the only voters are {}; lost nodes that form a majority and cannot reach \
+         them would serve the addresses too", if *probed { "" } else { " without asking the network" }, listed(voters);
+    /// This node uses a forced node list, until every lost node has rejoined or was removed.
+    "forced-quorum-joined" Warn ForcedQuorumJoined { voters: Vec<IpAddr> } [voters] =>
+        "this node follows a forced quorum, whose voters are {}", listed(voters);
+    /// All nodes that a forced quorum left out have rejoined, or were removed.
+    "forced-quorum-ended" Info ForcedQuorumEnded [] => "every lost node has rejoined or was removed";
+    /// A majority knows the serial number under which this node has acquired these addresses.
+    "serial" Debug SerialIssued { addresses: Vec<IpAddr>, serial: u64 } [addresses, serial] =>
+        "{serial} for {}", match &addresses[..] { [one] => one.to_string(), all => format!("{} addresses", all.len()) };
+    /// The stored serial is damaged or unreadable, so the node continues with the others' value. Check the disk.
+    "serial-not-read" Warn SerialNotRead { problem: String } [] =>
+        "cannot use /var/lib/standin/serial: {problem}; continuing with the value that the other nodes know";
+    /// `/var/lib/standin/serial` cannot be written. The node retries every second. Failover is not affected. Repair the
+    /// disk before you restart nodes.
+    "serial-not-stored" Warn SerialNotStored { error: FileError } [error] =>
+        "cannot write /var/lib/standin/serial: {error}; serial numbers may repeat after a restart of most nodes";
+    /// The serial has passed a multiple of 2^24, which matters with FRR on the hosts. With FRR, `standin move` each
+    /// address once.
+    "metric-carried" Warn MetricCarried { serial: u64 } [serial] =>
+        "at serial {serial} the low 24 bits of STANDIN_METRIC start over: where FRR on the hosts makes them the MED, the \
+         next failover of each address waits for BGP's hold time";
+    /// `STANDIN_METRIC` has reached its minimum. Stop all nodes, remove `/var/lib/standin/serial` on each, and start
+    /// them.
+    "metric-exhausted" Warn MetricExhausted { serial: u64 } [serial] =>
+        "at serial {serial} STANDIN_METRIC no longer falls: stop all nodes, remove /var/lib/standin/serial on each, and \
+         start them again";
+    /// The lease has ended, and an address stays in the kernel behind the packet fence in case it is assigned here again.
+    "address-fenced" Info AddressFenced { address: IpAddr } [address] => "{address} is fenced, and will be removed unless it is assigned here again";
+    /// A node's guard process reports that its daemon has died. Its addresses fail over at once. Read that host's log
+    /// to see why it ended.
+    "daemon-died" Warn DaemonDied { node: u32, at: IpAddr } [node] => "the daemon of node {at} has died, as its guard reports";
+    /// `/var/lib/standin/grant-limit` cannot be written, so the cluster cannot use its long `timing`. The node retries
+    /// every second. Check whether that directory is full or read-only.
+    "grant-limit-not-stored" Warn GrantLimitNotStored { error: FileError } [error] =>
+        "the grant limit cannot be written: {error}; retrying every second. Meanwhile the cluster uses a shorter `timing`";
+}
+
+words! {
+    number: u64 => [*number];
+    number: u32 => [(*number).into()];
+    number: Option<u32> => [number.map_or(u64::MAX, u64::from)];
+    span: Duration => [span.0];
+    flags: NodeFlags => [flags.bits().into()];
+    address: IpAddr => [address_hash(*address)];
+    all: Vec<IpAddr> => [all.iter().fold(0, |sum: u64, one| sum.rotate_left(7) ^ address_hash(*one))];
+    text: str => [digest(text.as_bytes())];
+    variant: Why | FileError | Fence => [*variant as u64];
+}
+
+impl Notice {
+    /// The level for the log, where it depends on the fields.
+    #[must_use]
+    pub fn severity(&self) -> Level {
+        let is_worse = matches!(
+            self,
+            Self::Moved { to: None, .. } | Self::FenceChosen { packets_failed: Some(_), required: true, .. }
+        );
+        let is_error = matches!(self, Self::StartRefused(_) | Self::ReloadFailed { .. });
+        match (is_error, is_worse) {
+            (true, _) => Level::Error,
+            (_, true) => Level::Warn,
+            _ => self.level(),
+        }
+    }
+}
+
+const fn describe(fence: Fence) -> &'static str {
+    match fence {
+        Fence::Packets => "the kernel drops packets of addresses without a lease (packets)",
+        Fence::Guard => "the guard process removes addresses (guard)",
+        Fence::Kernel => "addresses have a lifetime in the kernel (kernel)",
+    }
+}
+
+fn listed(nodes: &[IpAddr]) -> String {
+    nodes.iter().map(IpAddr::to_string).collect::<Vec<_>>().join(", ")
+}
+
+fn address_hash(address: IpAddr) -> u64 {
+    digest(address.to_string().as_bytes())
+}

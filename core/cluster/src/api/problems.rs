@@ -1,0 +1,240 @@
+//! The one list of problems that `standin status`, the metric `standin_problem` and the alert rules share.
+//!
+//! A row is a problem's kind, its variant and its text. A test fails unless each kind has an alert rule in
+//! `docs/reference/metrics-alerts.yml` and a row in `docs/reference/metrics.md`. Kinds are part of the released interface.
+
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::kinds::problems;
+
+use super::status::{NodeName, rounded_up, summarise};
+
+/// Earlier daemons do not name the port in their warnings.
+#[cfg(feature = "serde")]
+const fn default_port() -> u16 {
+    super::config::PORT
+}
+
+problems! {
+    /// What keeps a node from serving addresses, or some of them.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+    #[cfg_attr(feature = "serde", serde(tag = "kind", rename_all = "kebab-case"))]
+    #[non_exhaustive]
+    pub enum Problem {
+        /// No heartbeat arrives from it.
+        "lost" Lost => "lost: it does not answer";
+        /// It is connected, but does not answer requests (CTDB's protocol only).
+        "no_answer" NoAnswer => "connected, but not responding";
+        /// Its heartbeats name another list of nodes.
+        "other_node_list" OtherNodeList => "its `nodes` differ from this host's, in content or order";
+        /// It runs release 0.2.0, which this release cannot work with.
+        "obsolete_version" ObsoleteVersion => "runs release 0.2.0: upgrade it (see the manual on upgrades)";
+        /// Its checks have not all run yet.
+        "starting" Starting => "still starting";
+        /// It is handing its addresses over before it exits.
+        "shutting_down" ShuttingDown => "shutting down";
+        /// A check is down, or no interface has a link.
+        "unhealthy" Unhealthy {
+            /// Which, and what the check printed, if that is known.
+            reason: Option<String>,
+        } => "unhealthy{}", reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+        /// An operator has drained it.
+        "drained" Drained {
+            /// When that ends by itself.
+            seconds_left: Option<u32>,
+        } => "drained{}", seconds_left.map(|left| format!(" for {} more", rounded_up(left))).unwrap_or_default();
+        /// It was stopped with `ctdb stop`.
+        "stopped" Stopped => "stopped by hand (undo with `ctdb continue`)";
+        /// It was banned.
+        "banned" Banned => "temporarily banned, see its log";
+        /// It has no lease.
+        "no_majority" NoMajority => "cannot reach a majority";
+        /// Its configuration has fewer addresses than the cluster.
+        "fewer_addresses" FewerAddresses => "its file lacks addresses that other nodes have";
+    }
+
+    /// A problem that belongs to no single node or address. Its text includes the remedy.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+    #[cfg_attr(feature = "serde", serde(tag = "kind", rename_all = "kebab-case"))]
+    #[non_exhaustive]
+    pub enum Warning {
+        /// Heartbeats arrive by TCP only.
+        "udp_blocked" UdpBlocked {
+            /// Their sender.
+            from: NodeName,
+            /// Their receiver.
+            to: NodeName,
+            /// The port of the nodes.
+            #[cfg_attr(feature = "serde", serde(default = "default_port"))]
+            port: u16,
+        } => "heartbeats of node {from} do not arrive at node {to}: open UDP port {port} between them";
+        /// One of several heartbeat paths between two nodes is down, in one direction or both.
+        "path_down" PathDown {
+            /// The two nodes.
+            nodes: [NodeName; 2],
+            /// Their addresses on that path.
+            addresses: [IpAddr; 2],
+            /// The port of the nodes.
+            #[cfg_attr(feature = "serde", serde(default = "default_port"))]
+            port: u16,
+        } => "the heartbeat path between {} and {} is down; nodes {} and {} still have another: check its link, \
+              and that UDP port {port} is open", addresses[0], addresses[1], nodes[0], nodes[1];
+        /// Another device answers for a floating address.
+        "other_holder" OtherHolder {
+            /// The address.
+            address: IpAddr,
+            /// The device's hardware address.
+            mac: String,
+            /// The node that serves the address.
+            node: NodeName,
+        } => "another device, {mac}, answers for {address}, which node {node} serves: find it, and remove the address there";
+        /// The cluster has not committed the `nodes` of this node's file.
+        "nodes_pending" NodesPending => "the `nodes` of standin.toml are not active yet: run `standin reload` on every host that \
+            has the file";
+        /// The addresses of a group are on several nodes.
+        "group_split" GroupSplit {
+            /// The group.
+            group: String,
+            /// The nodes.
+            nodes: Vec<NodeName>,
+        } => "the addresses of group {group} are on several nodes, {}: one of these cannot serve all of them, see its log",
+            nodes.iter().map(NodeName::to_string).collect::<Vec<_>>().join(" and ");
+        /// Another node's configuration differs from this node's.
+        "config_differs" ConfigDiffers {
+            /// That node.
+            node: NodeName,
+            /// The sections that differ.
+            sections: Vec<String>,
+        } => "node {node} uses a different standin.toml from this host ({}): make the files identical, then run \
+            `standin reload` on both",
+            sections.join(", ");
+        /// This node's configuration on disk differs from the active one, in more than comments and layout. The driver
+        /// adds this to a status, since the machine reads no files.
+        "not_reloaded" NotReloaded {
+            /// The first file that was changed, added or removed.
+            file: String,
+            /// Whether the configuration on disk can be read, and has no errors.
+            valid: bool,
+        } => "{file} has changed on this host and was not reloaded: {}",
+            if *valid { "run `standin reload`" } else { "a reload would fail, and `standin check` shows why" };
+        /// A node that is being added has no vote yet.
+        "not_voting" NotVoting {
+            /// That node.
+            node: NodeName,
+            /// The two voters are still a pair, of which each serves alone during a partition.
+            pair: bool,
+        } => "node {node} has no vote yet: it gets one once it runs and a majority has stored the node list{}",
+            if *pair { "; until then a partition between the other two causes split brain" } else { "" };
+        /// A node cannot write the node list.
+        "node_list_not_stored" NodeListNotStored {
+            /// That node.
+            node: NodeName,
+        } => "node {node} cannot write /var/lib/standin/nodes, which blocks changes of `nodes`: see its log, and \
+            free space there";
+        /// An operator has forced a quorum, and not all lost nodes have rejoined or been removed.
+        "quorum_forced" QuorumForced {
+            /// Those nodes.
+            without: Vec<NodeName>,
+            /// Those of them that are down are a majority of the earlier voters.
+            split_brain_possible: bool,
+        } => "the quorum was forced without {} {}: start the lost hosts within reach of this one, or remove them from \
+            `nodes` and keep them off{}",
+            if without.len() == 1 { "node" } else { "nodes" },
+            without.iter().map(NodeName::to_string).collect::<Vec<_>>().join(", "),
+            if *split_brain_possible {
+                ". If they form a majority and cannot reach the survivors, they serve the addresses too (split brain)"
+            } else {
+                ""
+            };
+        /// A node's own kernel has dropped its announcements lately, so it serves these addresses only if no other can.
+        "announcements_dropped" AnnouncementsDropped {
+            /// That node.
+            node: NodeName,
+            /// The addresses.
+            addresses: Vec<IpAddr>,
+        } => "node {node} drops its own announcements of {}: look there for a filter on outgoing packets, or a second daemon",
+            summarise(addresses.iter().copied()).unwrap_or_default();
+        /// A node could not install routes or rules lately, so it serves these addresses only if no other can.
+        "routes_failed" RoutesFailed {
+            /// That node.
+            node: NodeName,
+            /// The addresses.
+            addresses: Vec<IpAddr>,
+            /// What failed for the first of them, and why.
+            problem: String,
+        } => "node {node} cannot install the routes and rules of {} ({problem}): repair that, then run `standin reload` there",
+            summarise(addresses.iter().copied()).unwrap_or_default();
+        /// The calls of claims fail on a node, or it leaves addresses to others because they did.
+        "claim_failing" ClaimFailing {
+            /// That node.
+            node: NodeName,
+            /// The addresses.
+            addresses: Vec<IpAddr>,
+            /// What failed for the first of them, and why.
+            problem: String,
+        } => "the claim of {} fails on node {node} ({problem}): repair that, then run `standin reload` there",
+            summarise(addresses.iter().copied()).unwrap_or_default();
+        /// Clients cannot reach an interface of a node, so it serves addresses there only if no other node can.
+        "interface_unreachable" InterfaceUnreachable {
+            /// That node.
+            node: NodeName,
+            /// The interface.
+            interface: String,
+            /// Why, in words that follow the interface's name.
+            problem: String,
+        } => "on node {node}, {interface} {problem}: clients may not reach an address there";
+        /// An operator has paused the moves that checks, failback and rebalancing cause.
+        "paused" Paused {
+            /// The node on which that was requested, unless it has left the cluster.
+            by: Option<NodeName>,
+            /// How long ago.
+            seconds_since: u32,
+            /// When it ends by itself.
+            seconds_left: Option<u32>,
+        } => "the cluster was paused{} {} ago: checks and failback move no addresses {}until `standin resume`",
+            by.as_ref().map(|node| format!(" from node {node}")).unwrap_or_default(), rounded_up(*seconds_since),
+            seconds_left.map(|left| format!("for {} more, or ", rounded_up(left))).unwrap_or_default();
+        /// A node whose timing is a duration has measured a longer stall or round trip than that tolerates.
+        "timing_too_short" TimingTooShort {
+            /// That node.
+            node: NodeName,
+            /// Whether it is a stall of the last minute, or else the round trip to another node.
+            stall: bool,
+            /// Its length.
+            measured_ms: u32,
+            /// What the timing tolerates.
+            tolerated_ms: u32,
+        } => "node {node} has measured a {} of {measured_ms} ms, and its `timing` tolerates {tolerated_ms} ms: \
+            choose a longer one, or addresses may move needlessly", if *stall { "stall" } else { "round trip" };
+        /// This node uses a shorter timing than its file has, because not all voters give such long grants.
+        "timing_pending" TimingPending {
+            /// The timing in the file.
+            configured_ms: u32,
+            /// The timing in use.
+            active_ms: u32,
+        } => "this node uses a `timing` of {active_ms} ms instead of {configured_ms} ms: every node needs this release, \
+            that timing, and a writable /var/lib/standin";
+        /// A check that addresses name is up on no node.
+        "check_down_everywhere" CheckDownEverywhere {
+            /// The check.
+            check: String,
+            /// The addresses that require or weigh it.
+            addresses: Vec<IpAddr>,
+        } => "check {check}, used by {}, is up on no node: repair the service that it tests",
+            summarise(addresses.iter().copied()).unwrap_or_default();
+        /// A check that addresses name, and that has `alarm = "any-down"`, is down on a node.
+        "check_down" CheckDown {
+            /// The check.
+            check: String,
+            /// That node.
+            node: NodeName,
+            /// Why its last run has failed, if that is known.
+            failure: Option<String>,
+        } => "check {check} is down on node {node}{}", failure.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
+    }
+}

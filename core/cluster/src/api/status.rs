@@ -1,0 +1,429 @@
+//! The state of a cluster as one node sees it. `standin status`, `watch`, the metrics and systemd's status line are all
+//! views of this one value.
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+use core::fmt;
+use core::net::IpAddr;
+
+use super::claim_types::ClaimStatus;
+use super::config::Fence;
+use super::host_name::HostName;
+use super::timing_status::TimingStatus;
+
+pub use super::problems::{Problem, Warning};
+
+/// A snapshot of the cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
+#[non_exhaustive]
+pub struct Status {
+    /// The number of the node that took the snapshot.
+    pub this_node: u32,
+    /// The number of the leader.
+    pub leader: Option<u32>,
+    /// Whether this node has a lease from a majority; none under CTDB's rules, which need no majority.
+    pub majority: Option<bool>,
+    /// Whether no node has a majority, as far as this one can tell, so that a quorum could be forced.
+    pub quorum_lost: bool,
+    /// Whether this node may serve without hearing its only fellow voter; none if the daemon does not say.
+    pub pair: Option<bool>,
+    /// All nodes, by number.
+    pub nodes: Vec<NodeStatus>,
+    /// All floating addresses that any reachable node knows, in ascending order.
+    pub addresses: Vec<AddressStatus>,
+    /// Problems that belong to no single node or address.
+    pub warnings: Vec<Warning>,
+    /// The path of this node's configuration file.
+    pub config_file: Option<String>,
+    /// The fence that this node uses.
+    pub fence: Option<Fence>,
+    /// The option `fence` as it was when this node started.
+    pub configured_fence: Option<Fence>,
+    /// The option `port` as it was when this node started.
+    pub configured_port: Option<u16>,
+    /// What this node knows of the cluster key.
+    pub key: Option<KeyStatus>,
+    /// How many log lines this node has dropped since it started.
+    pub log_lines_dropped: u64,
+    /// What this node's timing tolerates, and what it has measured.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Option::is_none"))]
+    pub timing: Option<TimingStatus>,
+    /// The edit of [`Warning::NotReloaded`] is valid and less than a minute old, so its reload is probably under way.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "core::ops::Not::not"))]
+    pub reload_expected: bool,
+}
+
+/// One node. Of a node that is down only its identity, `witness`, `votes`, `problems` and `paths` are known.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct NodeStatus {
+    /// Its number, which stays the same while other nodes come and go.
+    pub number: u32,
+    /// Its own address.
+    pub address: IpAddr,
+    /// Its name, if the configuration gives it one.
+    #[cfg_attr(feature = "serde", serde(rename = "name", default, skip_serializing_if = "Option::is_none"))]
+    pub host_name: Option<HostName>,
+    /// Whether its heartbeats arrive.
+    pub up: bool,
+    /// Whether it only votes.
+    pub witness: bool,
+    /// Whether it counts towards a majority. A node that is being added does not yet.
+    pub votes: bool,
+    /// Whether the checks that count for the whole node pass, and one of its interfaces has a link.
+    pub healthy: Option<bool>,
+    /// What keeps it from serving addresses.
+    pub problems: Vec<Problem>,
+    /// Its health checks.
+    pub checks: Vec<CheckStatus>,
+    /// The interfaces that its floating addresses may be on.
+    pub interfaces: Vec<InterfaceStatus>,
+    /// The fence that it relies on now.
+    pub fence: Option<Fence>,
+    /// Why it relies on the guard although it would use the packet fence.
+    pub fence_fallback: Option<String>,
+    /// The heartbeat paths to it from the node that took the snapshot; empty unless there are several.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub paths: Vec<PathStatus>,
+    /// Whether its next daemon starts drained.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "core::ops::Not::not"))]
+    pub drain_persists: bool,
+}
+
+impl NodeStatus {
+    /// A node that is down, for no stated reason.
+    #[must_use]
+    pub const fn new(number: u32, address: IpAddr) -> Self {
+        Self {
+            number,
+            address,
+            host_name: None,
+            up: false,
+            witness: false,
+            votes: true,
+            healthy: None,
+            problems: Vec::new(),
+            checks: Vec::new(),
+            interfaces: Vec::new(),
+            fence: None,
+            fence_fallback: None,
+            paths: Vec::new(),
+            drain_persists: false,
+        }
+    }
+
+    /// Whether it is up and answers.
+    #[must_use]
+    pub fn answers(&self) -> bool {
+        self.up && !self.problems.contains(&Problem::NoAnswer)
+    }
+
+    /// Whether it is drained, and if so in how many seconds that ends by itself.
+    #[must_use]
+    pub fn drained(&self) -> Option<Option<u32>> {
+        self.problems.iter().find_map(|problem| {
+            let Problem::Drained { seconds_left } = problem else { return None };
+            Some(*seconds_left)
+        })
+    }
+
+    /// Its number, address and name.
+    #[must_use]
+    pub const fn name(&self) -> NodeName {
+        NodeName { number: self.number, address: self.address, host_name: self.host_name }
+    }
+}
+
+/// A node's identity. Prints as `web3 (10.0.0.3)`, or as `2 (10.0.0.3)` without a name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct NodeName {
+    /// Its number.
+    pub number: u32,
+    /// Its own address.
+    pub address: IpAddr,
+    /// Its name, if the configuration gives it one.
+    #[cfg_attr(feature = "serde", serde(rename = "name", default, skip_serializing_if = "Option::is_none"))]
+    pub host_name: Option<HostName>,
+}
+
+impl fmt::Display for NodeName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.host_name {
+            Some(name) => write!(f, "{name} ({})", self.address),
+            None => write!(f, "{} ({})", self.number, self.address),
+        }
+    }
+}
+
+/// One floating address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct AddressStatus {
+    /// The address.
+    pub address: IpAddr,
+    /// The node whose kernel has it, and whose claim is verified if it has one; none if it is not served.
+    pub node: Option<u32>,
+    /// The serial number under which that node serves it. It rises with every move.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub serial: Option<u64>,
+    /// An operator has moved it there: it stays until that node is lost or cannot serve it.
+    pub moved_by_hand: bool,
+    /// The nodes that could serve it now.
+    pub eligible: Vec<u32>,
+    /// The nodes that would serve it if no other could.
+    pub last_resort: Vec<u32>,
+    /// The checks that must be up on its node.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
+    pub checks: Vec<String>,
+    /// The healthy nodes on which one of those is down, such as the replicas for the address of a primary.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
+    pub standby: Vec<u32>,
+    /// The nodes' scores, if it has priorities or weights.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
+    pub scores: Vec<Score>,
+    /// The state of its claim, if it has one.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub claim: Option<ClaimStatus>,
+}
+
+/// How much a node is preferred for an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct Score {
+    /// The node's number.
+    pub node: u32,
+    /// Its priority plus the weights of its checks.
+    pub score: u8,
+}
+
+impl AddressStatus {
+    /// An address that no node serves, or could.
+    #[must_use]
+    pub const fn new(address: IpAddr) -> Self {
+        Self {
+            address,
+            node: None,
+            serial: None,
+            moved_by_hand: false,
+            eligible: Vec::new(),
+            last_resort: Vec::new(),
+            checks: Vec::new(),
+            standby: Vec::new(),
+            scores: Vec::new(),
+            claim: None,
+        }
+    }
+
+    /// The node that serves it, or is claiming it.
+    #[must_use]
+    pub fn assigned_to(&self) -> Option<u32> {
+        self.node.or_else(|| self.claim.as_ref()?.node)
+    }
+}
+
+/// The state of one health check.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
+#[non_exhaustive]
+pub struct CheckStatus {
+    /// Its name.
+    pub name: String,
+    /// Whether it is up; unknown until its first run has ended.
+    pub up: Option<bool>,
+    /// While it is down the node still serves what no other can.
+    pub serves_last: bool,
+    /// Consecutive failures, counted up to `down-after`.
+    pub failures: u32,
+    /// Consecutive successes, counted up to `up-after`.
+    pub successes: u32,
+    /// Why the last run failed, and the last line that it printed; empty after a success.
+    pub failure: String,
+    /// Addresses name it, so it counts for those and not for the node.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "core::ops::Not::not"))]
+    pub for_addresses: bool,
+}
+
+impl CheckStatus {
+    /// Whether it counts for the whole node, and is down.
+    #[must_use]
+    pub fn makes_unhealthy(&self) -> bool {
+        self.up == Some(false) && !self.for_addresses
+    }
+}
+
+/// An interface that floating addresses may be on.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
+#[non_exhaustive]
+pub struct InterfaceStatus {
+    /// Its name.
+    pub name: String,
+    /// Whether it exists, is up and has a carrier.
+    pub up: bool,
+    /// Why clients cannot reach it although it is up, such as `is a port of br0`.
+    pub problem: Option<String>,
+}
+
+/// One of several heartbeat paths to another node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct PathStatus {
+    /// This node's address on the path.
+    pub local: IpAddr,
+    /// The other node's.
+    pub remote: IpAddr,
+    /// Whether heartbeats pass in both directions.
+    pub up: bool,
+}
+
+/// Another device that answers for an address of this node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct OtherHolder {
+    /// The floating address.
+    pub address: IpAddr,
+    /// The device's hardware address.
+    pub mac: String,
+}
+
+impl OtherHolder {
+    /// The device `mac` answers for `address`.
+    #[must_use]
+    pub const fn new(address: IpAddr, mac: String) -> Self {
+        Self { address, mac }
+    }
+}
+
+/// What a node knows of the cluster key.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
+#[non_exhaustive]
+pub struct KeyStatus {
+    /// The path of this node's key file, if it has a key.
+    pub file: Option<String>,
+    /// Whether nodes without a key are accepted too.
+    pub accept_without_key: bool,
+    /// The key of each other node that has been heard.
+    pub peers: BTreeMap<IpAddr, PeerKey>,
+}
+
+/// Which key another node uses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
+#[non_exhaustive]
+pub enum PeerKey {
+    /// The one that this node uses.
+    This,
+    /// One that this node only accepts.
+    Older,
+    /// One that this node does not know.
+    Other,
+    /// None.
+    None,
+}
+
+impl Status {
+    /// The node with this number.
+    #[must_use]
+    pub fn node(&self, number: u32) -> Option<&NodeStatus> {
+        self.nodes.iter().find(|node| node.number == number)
+    }
+
+    /// The state of an address.
+    #[must_use]
+    pub fn address(&self, address: IpAddr) -> Option<&AddressStatus> {
+        self.addresses.binary_search_by_key(&address, |one| one.address).ok().map(|at| &self.addresses[at])
+    }
+
+    /// The number of the node that serves an address.
+    #[must_use]
+    pub fn holder(&self, address: IpAddr) -> Option<u32> {
+        self.address(address)?.node
+    }
+
+    /// The addresses that a node serves.
+    pub fn served_by(&self, node: u32) -> impl Iterator<Item = IpAddr> {
+        self.addresses.iter().filter(move |one| one.node == Some(node)).map(|one| one.address)
+    }
+
+    /// The addresses that no node serves.
+    pub fn unserved(&self) -> impl Iterator<Item = IpAddr> {
+        self.addresses.iter().filter(|one| one.node.is_none()).map(|one| one.address)
+    }
+
+    /// The addresses that a node serves or claims, and that no other node could serve.
+    pub fn only_on(&self, node: u32) -> impl Iterator<Item = IpAddr> {
+        let has_other = move |one: &AddressStatus| {
+            one.eligible.iter().chain(&one.last_resort).any(|other| *other != node)
+        };
+        self.addresses
+            .iter()
+            .filter(move |one| one.assigned_to() == Some(node) && !has_other(one))
+            .map(|one| one.address)
+    }
+
+    /// Whether all addresses are served, and there is no problem or warning other than an expected reload.
+    #[must_use]
+    pub fn is_healthy(&self) -> bool {
+        self.majority != Some(false)
+            && self.unserved().next().is_none()
+            && self
+                .warnings
+                .iter()
+                .all(|one| self.reload_expected && matches!(one, Warning::NotReloaded { .. }))
+            && self.nodes.iter().all(|node| node.problems.is_empty())
+    }
+
+    /// What would be down if one more node were lost, a sentence each.
+    #[must_use]
+    pub fn risks(&self) -> Vec<String> {
+        let mut risks = Vec::new();
+        let voters = || self.nodes.iter().filter(|node| node.votes);
+        let (up, all) = (voters().filter(|node| node.answers()).count(), voters().count());
+        if self.majority == Some(true) && all > 2 && up == all / 2 + 1 {
+            risks.push(format!("{up} of {all} nodes are up: if one more is lost, no address is served"));
+        }
+        // With one serving node by design, having no second is no news.
+        if self.nodes.iter().filter(|node| !node.witness).count() >= 2 {
+            for node in &self.nodes {
+                // A standby node takes over once its check is up, as a replica does after its promotion.
+                let has_standby = |one: &AddressStatus| one.standby.iter().any(|other| *other != node.number);
+                let alone =
+                    self.only_on(node.number).filter(|one| !self.address(*one).is_some_and(has_standby));
+                let addresses = summarise(alone);
+                risks.extend(addresses.map(|all| format!("only node {} can serve {all} now", node.name())));
+            }
+        }
+        risks
+    }
+}
+
+/// `192.0.2.10 and 2 more`; none without an address.
+#[must_use]
+pub fn summarise(mut addresses: impl Iterator<Item = IpAddr>) -> Option<String> {
+    let first = addresses.next()?;
+    Some(match addresses.count() {
+        0 => first.to_string(),
+        more => format!("{first} and {more} more"),
+    })
+}
+
+/// So many seconds as `45 s`, `9 min` or `3 h`, rounded up.
+#[must_use]
+pub fn rounded_up(seconds: u32) -> String {
+    match seconds {
+        0..=90 => format!("{seconds} s"),
+        91..=5400 => format!("{} min", seconds.div_ceil(60)),
+        _ => format!("{} h", seconds.div_ceil(3600)),
+    }
+}

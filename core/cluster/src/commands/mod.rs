@@ -1,0 +1,133 @@
+//! Operators' commands that wait for something: those forwarded to another node, `move`, `force-quorum` and `reload`.
+
+mod force_quorum;
+mod manual_move;
+mod move_refusals;
+mod reload;
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::time::{Duration, Instant};
+use standin_leases::Member;
+
+use self::force_quorum::Forcing;
+use self::reload::Reloads;
+use crate::addresses::Addresses;
+use crate::api::control::{Request, RequestId};
+use crate::api::status::summarise;
+use crate::context::Context;
+use crate::report::Overview;
+use crate::settings::Settings;
+use crate::transport::Transport;
+use crate::transport::peers::Peers;
+use crate::transport::replies::{Requester, WAITING_MAX};
+use crate::transport::streams::Release;
+use crate::transport::wire::{Command, Message};
+
+/// How long another node may take to answer.
+const FORWARD_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The requests that have not been answered yet.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Commands {
+    last_id: u64,
+    /// By the id sent along: the client, the node that was asked, the timeout and the deadline.
+    forwarded: BTreeMap<u64, (RequestId, IpAddr, Duration, Instant)>,
+    /// Moves to this node, with their deadlines.
+    moves: Vec<(IpAddr, Requester, Instant)>,
+    forcing: Forcing,
+    reloads: Reloads,
+}
+
+impl Commands {
+    /// Sends a command to the node that it concerns. The client waits for the result.
+    pub(crate) fn forward(
+        &mut self,
+        cx: &mut Context<'_>,
+        (client, node, command): (RequestId, u32, Command),
+        settings: &Settings,
+        peers: &Peers,
+        transport: &mut Transport,
+        addresses: &Addresses,
+    ) -> Result<(), String> {
+        let (to, peer) = peers.by_member(Member(node)).ok_or_else(|| format!("there is no node {node}"))?;
+        let id = self.last_id + 1;
+        let timeout = FORWARD_TIMEOUT
+            + if let Command::MoveHere { address } = command {
+                addresses.claim_time(address, settings)
+            } else {
+                Duration::ZERO
+            };
+        let problem = match transport.streams().release(to) {
+            _ if !peer.up => "is lost",
+            Release::Previous => "runs the previous release: run the command there",
+            _ if self.forwarded.len() >= WAITING_MAX => "has too many requests waiting",
+            _ if !transport.send(cx, to, &Message::Command { id, command }) => {
+                "has no TCP connection with this node"
+            }
+            Release::Current | Release::Unknown => {
+                self.last_id = id;
+                self.forwarded.insert(id, (client, to, timeout, cx.now + timeout));
+                return Ok(());
+            }
+        };
+        Err(format!("node {node} ({to}) {problem}"))
+    }
+
+    pub(crate) fn result_received(
+        &mut self,
+        cx: &mut Context<'_>,
+        from: IpAddr,
+        id: u64,
+        error: Option<String>,
+        transport: &mut Transport,
+    ) {
+        if let Some(&(client, ..)) = self.forwarded.get(&id).filter(|(_, asked, ..)| *asked == from) {
+            self.forwarded.remove(&id);
+            transport.reply(cx, Requester::Client(client), error.map_or(Ok(()), Err));
+        }
+    }
+
+    /// Refuses the forwarded requests whose time is over.
+    pub(crate) fn poll_forwarded(&mut self, cx: &mut Context<'_>, peers: &Peers, transport: &mut Transport) {
+        let now = cx.now;
+        let is_lost = |node: IpAddr| peers.get(node).is_none_or(|peer| !peer.up);
+        let late = self.forwarded.extract_if(.., |_, (_, asked, _, until)| now >= *until || is_lost(*asked));
+        let late: Vec<_> = late.collect();
+        for (_, (client, asked, timeout, deadline)) in late {
+            let reason = match now >= deadline {
+                true => format!("node {asked} has not answered within {timeout}"),
+                false => format!("node {asked} was lost before it answered"),
+            };
+            transport.reply(cx, Requester::Client(client), Err(reason));
+        }
+    }
+}
+
+/// Refuses what this node can already tell is wrong.
+#[expect(clippy::wildcard_enum_match_arm, reason = "the others are judged where they are carried out")]
+pub(crate) fn check_request(
+    now: Instant,
+    request: &Request,
+    overview: &Overview<'_>,
+    transport: &Transport,
+) -> Result<(), String> {
+    match *request {
+        Request::Drain { node, force: false, .. } | Request::DrainPersistently { node, force: false } => {
+            let last = summarise(overview.status(now, transport).only_on(node));
+            last.map_or(Ok(()), |last| Err(format!("no other node can serve {last} now")))
+        }
+        // Without a quorum a node that seems lost may well be running.
+        Request::Move { node, .. }
+            if overview.peers.by_member(Member(node)).is_none_or(|(_, peer)| !peer.up) =>
+        {
+            overview.quorum.check_has_quorum(overview.peers)
+        }
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,65 @@
+//! Why an operator cannot move an address to this node, in words.
+
+use alloc::format;
+use alloc::string::String;
+use core::net::IpAddr;
+
+use standin_base::time::Instant;
+use standin_leases::addresses::reason::Obstacle;
+
+use crate::addresses::reachability::unreachable;
+use crate::report::Overview;
+
+/// Whether the leader would give this node an address, with its group.
+pub(super) fn check_can_serve(now: Instant, address: IpAddr, overview: &Overview<'_>) -> Result<(), String> {
+    // An address that no node offers does not hold its group back.
+    let is_offered = |one: &IpAddr| overview.peers.iter().any(|(_, peer)| peer.lists.offers.contains(one));
+    let of_group = || {
+        let mut others = overview.settings.config.group_of(address).into_iter().filter(is_offered);
+        others.find_map(|one| {
+            Some(format!("cannot serve {one} of the same group: {}", hindrance(one, overview)?))
+        })
+    };
+    let (leases, me) = (overview.quorum.leases(), overview.quorum.me());
+    let stays = overview.quorum.membership().list().get(me).is_some_and(|entry| entry.stays);
+    let problem = match overview.own_problems(now).first() {
+        _ if overview.settings.config.addresses.iter().all(|one| one.address != address) => {
+            Some("does not have this address in its configuration".into())
+        }
+        _ if overview.addresses.local().configured(address).is_none() => {
+            Some("is a witness, and serves no addresses".into())
+        }
+        _ if !stays => Some("is being removed from the cluster".into()),
+        _ if !leases.voters().contains(&me) => Some("is still being added to the cluster".into()),
+        Some(problem) => Some(format!("cannot serve it: {problem}")),
+        None => {
+            let of_address = || hindrance(address, overview).map(|why| format!("cannot serve it: {why}"));
+            overview.addresses.claim_refusal(address, overview.settings).or_else(of_address).or_else(of_group)
+        }
+    };
+    problem.map_or(Ok(()), |problem| Err(format!("node {} {problem}", overview.settings.endpoint.ip())))
+}
+
+/// Why this node does not offer an address, although it is healthy.
+fn hindrance(address: IpAddr, overview: &Overview<'_>) -> Option<String> {
+    let (view, (details, _)) = (overview.own_view(), overview.own.details());
+    if view.lists.offers.contains(&address) {
+        return None;
+    }
+    let config = overview.addresses.local().configured(address)?;
+    let no_link =
+        || view.without_link(Some(&config.interfaces)).map(|down| format!("no link on {}", down.join(", ")));
+    let cut_off = || {
+        let Obstacle::Unreachable { interface, problem } = unreachable(config, details)? else {
+            return Some(format!("its routes or rules have failed: {}", details.route_problem));
+        };
+        Some(format!("{interface} {problem}"))
+    };
+    let otherwise = match () {
+        () if details.unannounced.contains(&address) => "its kernel drops the announcements",
+        () if view.lists.refused.contains(&address) => "it has recently failed to acquire it, see its log",
+        () => "a check of the address has not run yet",
+    };
+    let reason = overview.failing_check(&view, address).or_else(no_link).or_else(cut_off);
+    Some(reason.unwrap_or_else(|| otherwise.into()))
+}

@@ -1,0 +1,250 @@
+//! Health checks: when each runs, how its results are counted, and what they mean for the node.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use standin_base::machine::JobId;
+use standin_base::time::Instant;
+
+use crate::api::config::{Alarm, CheckConfig};
+use crate::api::host::{CommandEnd, Job};
+use crate::api::notice::Notice;
+use crate::api::status::CheckStatus;
+use crate::context::{Context, Purpose};
+use crate::transport::wire::FailedCheck;
+
+/// What the checks that no address names say of a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Health {
+    /// Not all have run since the daemon started.
+    Starting,
+    Healthy,
+    /// Only checks with `serve-last` are down.
+    Degraded,
+    Unhealthy,
+}
+
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Check {
+    config: CheckConfig,
+    status: CheckStatus,
+    running: Option<JobId>,
+    next_start: Instant,
+    times: Times,
+}
+
+/// What tells how long a failure went undetected.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Times {
+    /// When the last run began.
+    started: Instant,
+    /// When the service was last known to work.
+    passed: Instant,
+    failure: Option<FailedCheck>,
+}
+
+/// The checks of this node, in the order of the file.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Checks {
+    all: Vec<Check>,
+    /// Every check has run once. A check that a reload adds later counts as up until its first result.
+    started: bool,
+    due: Option<Instant>,
+}
+
+impl Checks {
+    /// Runs these checks from now on. An unchanged check keeps its schedule; a changed one restarts and keeps its state.
+    pub(crate) fn configure(
+        &mut self,
+        cx: &mut Context<'_>,
+        configs: &[CheckConfig],
+        for_addresses: impl Fn(&str) -> bool,
+    ) {
+        let mut before = core::mem::take(&mut self.all);
+        for config in configs {
+            let known = before.iter().position(|check| check.config.name == config.name);
+            let mut check = match known {
+                Some(at) if before[at].config == *config => before.swap_remove(at),
+                _ => {
+                    let status = known.map(|at| before[at].status.clone()).unwrap_or_default();
+                    let status =
+                        CheckStatus { name: config.name.clone(), serves_last: config.serve_last, ..status };
+                    let times = known.map(|at| before[at].times.clone()).unwrap_or_default();
+                    Check { config: config.clone(), status, running: None, next_start: cx.now, times }
+                }
+            };
+            check.status.for_addresses = for_addresses(&config.name);
+            self.all.push(check);
+        }
+        before.into_iter().filter_map(|check| check.running).for_each(|job| cx.cancel(job));
+        self.schedule(cx);
+    }
+
+    /// Kills the checks that are running, and starts no more.
+    pub(crate) fn stop(&mut self, cx: &mut Context<'_>) {
+        for check in &mut self.all {
+            check.running.take().into_iter().for_each(|job| cx.cancel(job));
+            check.next_start = Instant::NEVER;
+        }
+        self.due = None;
+    }
+
+    /// Starts the checks that are due.
+    pub(crate) fn poll(&mut self, cx: &mut Context<'_>) {
+        if self.due.is_some_and(|due| cx.now >= due) {
+            self.schedule(cx);
+        }
+    }
+
+    pub(crate) const fn next_deadline(&self) -> Option<Instant> {
+        self.due
+    }
+
+    fn schedule(&mut self, cx: &mut Context<'_>) {
+        for Check { config, running, next_start, times, .. } in &mut self.all {
+            if running.is_none() && cx.now >= *next_start {
+                let CheckConfig { name, probe, timeout, .. } = config.clone();
+                *running = Some(cx.start(Purpose::Check(name.clone()), Job::Check { name, probe, timeout }));
+                (times.started, *next_start) = (cx.now, cx.now + config.every);
+            }
+        }
+        let idle =
+            self.all.iter().filter(|check| check.running.is_none() && check.next_start != Instant::NEVER);
+        self.due = idle.map(|check| check.next_start).min();
+        self.started |= self.all.iter().all(|check| check.status.up.is_some());
+    }
+
+    /// The process that a check watches has exited: the check runs at once.
+    pub(crate) fn process_exited(&mut self, cx: &mut Context<'_>, name: &str) {
+        let is_meant = |check: &&mut Check| check.config.name == name && check.next_start != Instant::NEVER;
+        if let Some(check) = self.all.iter_mut().find(is_meant) {
+            check.next_start = cx.now;
+            if check.status.failures == 0 {
+                check.times.passed = cx.now;
+            }
+            self.schedule(cx);
+        }
+    }
+
+    /// Counts the result of a run. Returns whether the check's status has changed.
+    pub(crate) fn finished(
+        &mut self,
+        cx: &mut Context<'_>,
+        name: &str,
+        end: &CommandEnd,
+        output: &str,
+    ) -> bool {
+        let Some(check) = self.all.iter_mut().find(|check| check.config.name == name) else { return false };
+        let before = check.status.clone();
+        check.running = None;
+        // A check that cannot be run has no result to invert.
+        let inverts = check.config.invert && !matches!(end, CommandEnd::NotStarted(_));
+        let failure = match end.failure(output) {
+            None if inverts => Some("it succeeds, and has `invert`".into()),
+            failure => failure.filter(|_| !inverts),
+        };
+        count(&mut check.status, &check.config, failure);
+        let times = &mut check.times;
+        if check.status.failures == 0 {
+            times.passed = times.passed.max(times.started);
+        } else if (before.up, check.status.up) == (Some(true), Some(false)) {
+            times.failure = Some(FailedCheck { name: name.into(), passed: times.passed.0, down: cx.now.0 });
+        }
+        let changed = check.status != before;
+        if check.status.up != before.up {
+            let may_be_down = check.status.for_addresses && check.config.alarm != Alarm::AnyDown;
+            let CheckStatus { name: check, up, failure, .. } = check.status.clone();
+            cx.notice(if up == Some(true) {
+                Notice::CheckUp { check }
+            } else if may_be_down {
+                Notice::AddressCheckDown { check, failure }
+            } else {
+                Notice::CheckDown { check, failure }
+            });
+        }
+        self.schedule(cx);
+        changed
+    }
+
+    pub(crate) fn statuses(&self) -> impl Iterator<Item = &CheckStatus> {
+        self.all.iter().map(|check| &check.status)
+    }
+
+    /// The last failure of each check that has gone down since the daemon started.
+    pub(crate) fn last_failures(&self) -> impl Iterator<Item = &FailedCheck> {
+        self.all.iter().filter_map(|check| check.times.failure.as_ref())
+    }
+
+    /// The state of a check; none before its first result.
+    pub(crate) fn is_up(&self, name: &str) -> Option<bool> {
+        self.statuses().find(|status| status.name == name)?.up
+    }
+
+    pub(crate) fn health(&self) -> Health {
+        let down = self.statuses().filter(|status| status.makes_unhealthy());
+        match down.map(|status| status.serves_last).min() {
+            _ if !self.started => Health::Starting,
+            None => Health::Healthy,
+            Some(true) => Health::Degraded,
+            Some(false) => Health::Unhealthy,
+        }
+    }
+}
+
+/// Counts one result. The first result decides alone.
+fn count(status: &mut CheckStatus, config: &CheckConfig, failure: Option<String>) {
+    let passed = failure.is_none();
+    let (streak, other, needed) = match passed {
+        true => (&mut status.successes, &mut status.failures, config.up_after),
+        false => (&mut status.failures, &mut status.successes, config.down_after),
+    };
+    (*streak, *other) = (streak.saturating_add(1).min(needed), 0);
+    if status.up.is_none() || *streak == needed {
+        status.up = Some(passed);
+    }
+    status.failure = failure.unwrap_or_default();
+}
+
+/// The check that makes a node unhealthy, in words. One that takes all addresses away comes before one with `serve-last`.
+pub(crate) fn describe_failure(checks: &[CheckStatus]) -> Option<String> {
+    let down = checks.iter().filter(|check| check.makes_unhealthy());
+    let CheckStatus { name, serves_last, successes, failure, .. } =
+        down.min_by_key(|check| check.serves_last)?;
+    let effect = if *serves_last { ", so this node serves only what no other can" } else { "" };
+    Some(match successes {
+        0 => format!("check {name} is down{effect}: {failure}"),
+        _ => format!("check {name} is down{effect}: it is recovering, successes in a row: {successes}"),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::config::Probe;
+
+    #[test]
+    fn a_check_changes_state_after_consecutive_results_and_its_first_result_decides_alone() {
+        let config =
+            CheckConfig { down_after: 3, ..CheckConfig::new("web".into(), Probe::Command("true".into())) };
+        for (results, up) in [
+            ("+", true),
+            ("-", false),
+            ("+--", true),
+            ("+---", false),
+            ("+--+--", true),
+            ("+---+", false),
+            ("+---+-++", true),
+            ("-++", true),
+        ] {
+            let mut status = CheckStatus::default();
+            results
+                .chars()
+                .for_each(|result| count(&mut status, &config, (result == '-').then(|| "failed".into())));
+            assert_eq!(status.up, Some(up), "{results}");
+        }
+    }
+}

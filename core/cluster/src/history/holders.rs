@@ -1,0 +1,299 @@
+//! Who serves each address, judged from reports that may be late or outdated.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::sorted::difference;
+use standin_base::time::{Duration, Instant};
+use standin_leases::addresses::history::{Evidence, History};
+use standin_leases::addresses::reason::{Obstacle, Reason};
+use standin_leases::lists::Lists;
+use standin_leases::{Member, Plant};
+
+use super::Moves;
+use super::records::log_and_store;
+use crate::context::Context;
+use crate::quorum::Quorum;
+use crate::quorum::timing::Pace;
+use crate::report::Overview;
+use crate::transport::Transport;
+use crate::transport::peers::{Peer, Peers, is_served};
+
+/// A node reports why it has released an address with the same heartbeat, or in details that follow at once.
+const REPORT_DELAY: Duration = Duration::from_millis(500);
+
+/// The node at one moment, as the history sees it.
+struct Observer<'a> {
+    overview: &'a Overview<'a>,
+    manual: &'a BTreeMap<IpAddr, (Member, Instant)>,
+    now: Instant,
+}
+
+impl Evidence for Observer<'_> {
+    fn obstacle(&self, node: Member, address: IpAddr) -> Option<Obstacle> {
+        // During a pause it is the operator who moves an address off a host whose checks fail.
+        let is_by_hand = |obstacle: &Obstacle| {
+            matches!(obstacle, Obstacle::Unhealthy { .. } | Obstacle::CheckDown { .. })
+                && self.overview.maintenance.is_paused()
+                && self.manual_move(address).is_some()
+        };
+        self.overview.obstacle(self.now, node, address).filter(|obstacle| !is_by_hand(obstacle))
+    }
+
+    /// A manual move counts while its node still asks for the address.
+    fn manual_move(&self, address: IpAddr) -> Option<(Member, Instant)> {
+        self.manual.get(&address).copied().filter(|(to, _)| match self.overview.peers.by_member(*to) {
+            Some((_, peer)) => peer.lists.wants.contains(&address),
+            None => self.overview.own.is_pinned(address),
+        })
+    }
+
+    fn failback_delay(&self) -> Duration {
+        self.overview.settings.config.return_home_after
+    }
+
+    fn sees_all(&self) -> bool {
+        self.overview.sees_all_nodes()
+    }
+
+    fn report_delay(&self) -> Duration {
+        REPORT_DELAY
+    }
+
+    fn may_be_claimed(&self, address: IpAddr) -> bool {
+        self.overview.may_be_claimed(address)
+    }
+}
+
+impl Moves {
+    /// Why an address has just arrived here, or left.
+    pub(crate) fn hook_reason(
+        &self,
+        now: Instant,
+        address: IpAddr,
+        up: bool,
+        overview: &Overview<'_>,
+    ) -> String {
+        let observer = Observer { overview, manual: &self.manual, now };
+        let reason = self.history.reason_now(now, (overview.quorum.me(), address), up, &observer);
+        self.describe(&reason, overview.settings, overview.host)
+    }
+
+    /// Why this node has become eligible for addresses, or ineligible.
+    pub(crate) fn fitness_reason(&self, now: Instant, fit: bool, overview: &Overview<'_>) -> String {
+        let me = overview.quorum.me();
+        let any = overview.settings.config.addresses_of(overview.settings.endpoint.ip()).first();
+        let reason = match any.map(|one| overview.obstacle(now, me, one.address)) {
+            _ if fit => Reason::Failback(me),
+            Some(obstacle) => Reason::Ineligible(me, obstacle.unwrap_or(Obstacle::NoQuorum)),
+            None => Reason::Reloaded,
+        };
+        self.describe(&reason, overview.settings, overview.host)
+    }
+
+    /// This node has acquired an address that no other can hold at the same time.
+    pub(crate) fn acquired_exclusively(
+        &mut self,
+        now: Instant,
+        address: IpAddr,
+        quorum: &Quorum,
+        pace: &Pace,
+    ) {
+        if let Some((holder, at)) = self.arrivals.get_mut(&address)
+            && *holder == quorum.me()
+        {
+            // The assignment may have overtaken a heartbeat in which the previous holder still claims the address.
+            *at = now + pace.timing().heartbeat;
+        }
+    }
+
+    /// Reports of a peer are missing between these two, so the one `before` may have been delayed.
+    pub(crate) fn report_overtaken(
+        &mut self,
+        now: Instant,
+        peer: Member,
+        before: &Lists,
+        after: &Lists,
+        overview: &Overview<'_>,
+    ) {
+        self.with_history(now, overview, |history, evidence| {
+            for address in difference(&before.holds, after.served()) {
+                history.retract(now, (*address, peer), evidence);
+            }
+        });
+    }
+
+    /// A peer has begun or ceased to serve an address.
+    pub(crate) fn peer_holding_changed(
+        &mut self,
+        now: Instant,
+        (peer, address): (Member, IpAddr),
+        before: &Lists,
+        after: &Lists,
+        overview: &Overview<'_>,
+        transport: &Transport,
+    ) {
+        let is_first_report = before.holds.is_empty() && before.offers.is_empty() && before.failed.is_empty();
+        let is_up = overview.peers.by_member(peer).is_some_and(|(_, peer)| peer.up);
+        let is_found = is_first_report && is_served(after, address);
+        self.outages.set_found(address, is_found);
+        if is_found && self.arrivals.get(&address).is_some_and(|(last, _)| *last != peer) {
+            self.contested.insert((address, peer));
+        } else {
+            self.contested.remove(&(address, peer));
+        }
+        let is_local = overview.addresses.local().holds(address);
+        if !is_local && overview.quorum.leases().lease_end().is_some() {
+            self.observe_holder(now, address, overview, transport);
+        } else if !is_local && !is_served(after, address) && self.history.holder(address) == Some(peer) {
+            // Without a lease this node cannot know who serves, only that it has lost sight of the holder.
+            self.with_history(now, overview, |history, evidence| {
+                history.observe(now, (address, None), false, evidence);
+            });
+        }
+        if is_up && !is_served(after, address) {
+            self.history.confirm_release(address, peer);
+        }
+    }
+
+    /// A peer that was last `heard` then is in a new incarnation: its lease has lapsed, or its daemon has `restarted`.
+    pub(crate) fn peer_lease_ended(
+        &mut self,
+        now: Instant,
+        peer: Member,
+        heard: Instant,
+        restarted: bool,
+        overview: &Overview<'_>,
+    ) {
+        let (ended, cause) = match restarted {
+            true => (heard, Obstacle::Lost { heard: Some(heard) }),
+            false => (now.min(heard + overview.pace.timing().lease), Obstacle::NoQuorum),
+        };
+        let held = self.with_history(now, overview, |history, evidence| {
+            history.lease_ended(now, peer, (ended, &cause), evidence)
+        });
+        self.unconfirmed.extend(held);
+    }
+
+    pub(crate) fn observe_all_holders(
+        &mut self,
+        now: Instant,
+        overview: &Overview<'_>,
+        transport: &Transport,
+    ) {
+        let addresses: Vec<IpAddr> =
+            overview.settings.config.addresses.iter().map(|one| one.address).collect();
+        addresses.into_iter().for_each(|address| self.observe_holder(now, address, overview, transport));
+    }
+
+    pub(crate) fn observe_holder(
+        &mut self,
+        now: Instant,
+        address: IpAddr,
+        overview: &Overview<'_>,
+        transport: &Transport,
+    ) {
+        let is_claiming =
+            overview.addresses.local().holds(address) && overview.addresses.claims().is_unverified(address);
+        let is_local = overview.addresses.local().holds(address) && !is_claiming;
+        let is_credulous = overview.settings.plants.has(Plant::OutdatedReportIsAMove);
+        let last = self.arrivals.get(&address).copied().filter(|_| !is_credulous);
+        // What a peer has reported is outdated once its lease has ended, or another node has acquired the address.
+        let serves = |peer: &&Peer| {
+            peer.serves(address)
+                && (is_credulous || !overview.quorum.leases().is_revoked(peer.member, peer.incarnation()))
+                && last.is_none_or(|(holder, at)| holder == peer.member || peer.heard >= Some(at.min(now)))
+        };
+        let claims = overview.peers.iter().map(|(_, peer)| peer).filter(serves);
+        // The last holder keeps it for as long as it says so: another's claim may be an old one that has arrived late.
+        let rank = |peer: &&Peer| (last.is_some_and(|(holder, _)| holder == peer.member), peer.heard);
+        let peer = || claims.max_by_key(rank).map(|peer| peer.member);
+        let holder = is_local.then_some(overview.quorum.me()).or_else(peer).filter(|_| !is_claiming);
+        let doubted = self.doubted.remove(&address).filter(|(peer, _)| Some(*peer) == holder);
+        let arrived = doubted.map_or(now, |(_, since)| since);
+        if let Some(holder) = holder.filter(|holder| {
+            !is_credulous
+                && self.may_be_gone(now, *holder, address, overview.peers, transport, overview.quorum)
+        }) {
+            self.unconfirmed.insert(address);
+            // Outdated lists tell no time.
+            if overview.peers.by_member(holder).is_some_and(|(_, peer)| !peer.lists_outdated) {
+                self.doubted.insert(address, (holder, arrived));
+            }
+            return;
+        }
+        if let Some(holder) = holder.filter(|holder| is_local || last.is_none_or(|(last, _)| last != *holder))
+        {
+            self.arrivals.insert(address, (holder, now));
+        }
+        self.with_history(now, overview, |history, evidence| {
+            history.observe(arrived, (address, holder), is_local, evidence);
+        });
+        if !is_local {
+            self.history.confirm_release(address, overview.quorum.me());
+            if let Some(since) = self.outages.take_lapse(now, address) {
+                self.history.backdate(address, overview.quorum.me(), (since, &Obstacle::NoQuorum));
+            }
+        }
+    }
+
+    /// Whether a peer is known only from a few heartbeats, which may have arrived after its exit. It runs if it accepts a
+    /// stream, or outlasts the timeout. A stream does not confirm a contested claim: the next daemon may have accepted it.
+    /// Nor are lists believed that the peer has replaced.
+    fn may_be_gone(
+        &self,
+        now: Instant,
+        member: Member,
+        address: IpAddr,
+        peers: &Peers,
+        transport: &Transport,
+        quorum: &Quorum,
+    ) -> bool {
+        peers.by_member(member).is_some_and(|(at, peer)| {
+            let is_new = now.since(peer.up_since) < quorum.leases().peer_timeout().times(2);
+            let is_confirmed =
+                transport.streams().is_open(at) && !self.contested.contains(&(address, member));
+            is_new && !is_confirmed || peer.lists_outdated
+        })
+    }
+
+    /// Looks again at the claims that were in doubt.
+    pub(crate) fn confirm_holders(&mut self, now: Instant, overview: &Overview<'_>, transport: &Transport) {
+        let addresses = core::mem::take(&mut self.unconfirmed);
+        if overview.quorum.leases().lease_end().is_some() {
+            addresses.into_iter().for_each(|address| self.observe_holder(now, address, overview, transport));
+        } else {
+            self.doubted.clear();
+        }
+    }
+
+    fn with_history<R>(
+        &mut self,
+        now: Instant,
+        overview: &Overview<'_>,
+        work: impl FnOnce(&mut History, &dyn Evidence) -> R,
+    ) -> R {
+        work(&mut self.history, &Observer { overview, manual: &self.manual, now })
+    }
+
+    /// Logs and stores the moves that have completed; with `hurry` also those that have only just arrived.
+    pub(crate) fn record_moves(&mut self, cx: &mut Context<'_>, hurry: bool, overview: &Overview<'_>) {
+        if !self.history.has_moves() {
+            return;
+        }
+        let now = cx.now;
+        let mut moves =
+            self.with_history(now, overview, |history, evidence| history.take_complete(now, hurry, evidence));
+        if moves.iter().any(|one| one.to.is_none()) {
+            // An address that a reload has removed is not down, and a removed node does not follow any.
+            let configured: BTreeSet<IpAddr> =
+                overview.settings.config.addresses.iter().map(|one| one.address).collect();
+            let is_member = !overview.quorum.membership().is_removed();
+            moves.retain(|one| one.to.is_some() || is_member && configured.contains(&one.address));
+        }
+        let entries: Vec<_> = moves.into_iter().map(|one| self.interpret(now, one, overview)).collect();
+        log_and_store(cx, entries, overview.settings, overview.host);
+    }
+}

@@ -1,0 +1,174 @@
+//! The history of moves. `holders` finds out who serves each address, `outages` what a move meant for the clients, and
+//! `records` logs and stores the result.
+
+mod holders;
+mod outages;
+mod records;
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::String;
+use core::net::IpAddr;
+
+use standin_base::sorted::{SortedMap, SortedSet};
+use standin_base::time::{Duration, Instant};
+use standin_leases::Member;
+use standin_leases::addresses::history::{History, Move, MoveStage};
+use standin_leases::addresses::reason::Reason;
+use standin_leases::lists::{CheckResults, Lists};
+use standin_leases::node_list::NodeList;
+
+use self::outages::Outages;
+use crate::api::config::Config;
+use crate::host_facts::HostFacts;
+use crate::settings::Settings;
+
+/// The history numbers the hosts that have left the cluster from here, since others may get their numbers.
+const DEPARTED: u32 = 1 << 31;
+
+/// The history of moves, and the operators' part in it.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Moves {
+    history: History,
+    /// The hosts that the history names: the number that each last had, and its address.
+    hosts: SortedMap<Member, (u32, IpAddr)>,
+    outages: Outages,
+    /// Where an operator last moved each address, and when this node learnt of it.
+    manual: BTreeMap<IpAddr, (Member, Instant)>,
+    /// The last holder of each address, and until when others' claims may predate that.
+    arrivals: BTreeMap<IpAddr, (Member, Instant)>,
+    /// The addresses that a peer claims which may no longer run, or whose report may be outdated.
+    unconfirmed: BTreeSet<IpAddr>,
+    /// For those: the peer, and since when it claims the address.
+    doubted: BTreeMap<IpAddr, (Member, Instant)>,
+    /// The peers that claimed an address in their first report, although another node was last seen with it.
+    contested: BTreeSet<(IpAddr, Member)>,
+}
+
+impl Moves {
+    pub(crate) fn resume(holders: &BTreeMap<IpAddr, Option<(u32, IpAddr)>>) -> Self {
+        let hosts: SortedSet<(u32, IpAddr)> = holders.values().flatten().copied().collect();
+        let hosts: SortedMap<_, _> = (DEPARTED..).map(Member).zip(hosts).collect();
+        let member = |host| hosts.iter().find(|(_, known)| **known == host).map(|(member, _)| *member);
+        let holders = holders.iter().map(|(address, holder)| (*address, holder.and_then(member))).collect();
+        Self { history: History::resume(holders), hosts, ..Self::default() }
+    }
+
+    /// Follows the hosts to their numbers in a new list.
+    pub(crate) fn renumber(&mut self, list: &NodeList) {
+        let listed = list.iter().map(|(member, entry)| (member, (member.0, entry.address)));
+        let mut numbers = SortedMap::new();
+        for (unused, (before, host)) in
+            (DEPARTED..).zip(core::mem::replace(&mut self.hosts, listed.collect()))
+        {
+            let member = list.find(host.1).unwrap_or(Member(unused));
+            self.hosts.entry(member).or_insert(host);
+            numbers.insert(before, member);
+        }
+        let new = |member: Member| numbers.get(&member).copied().unwrap_or(member);
+        self.history.renumber(new);
+        for (member, _) in self.manual.values_mut().chain(self.arrivals.values_mut()) {
+            *member = new(*member);
+        }
+        let contested = self.contested.iter().map(|(address, peer)| (*address, new(*peer)));
+        self.contested = contested.filter(|(_, peer)| peer.0 < DEPARTED).collect();
+    }
+
+    /// The number and the address of a host that the history names.
+    pub(crate) fn host(&self, member: Member) -> Option<(u32, IpAddr)> {
+        self.hosts.get(&member).copied()
+    }
+
+    pub(crate) fn node_eligible(&mut self, now: Instant, node: Member) {
+        self.history.node_eligible(now, node);
+    }
+
+    /// A node on which a check of an address has come up may have become eligible for that.
+    pub(crate) fn checks_changed(
+        &mut self,
+        now: Instant,
+        node: Member,
+        before: &CheckResults,
+        after: &CheckResults,
+    ) {
+        if after.iter().any(|(check, up)| *up && before.get(check) == Some(&false)) {
+            self.node_eligible(now, node);
+        }
+    }
+
+    pub(crate) fn reloaded(&mut self, now: Instant, config: &Config) {
+        self.history.reloaded(now);
+        self.outages.keep_only(&config.addresses.iter().map(|one| one.address).collect());
+    }
+
+    pub(crate) fn manual_move(&mut self, now: Instant, address: IpAddr, to: Member) {
+        self.manual.insert(address, (to, now));
+    }
+
+    /// A node has restored an address, or moved it `from` one of its interfaces `to` another.
+    pub(crate) fn repaired(
+        &mut self,
+        now: Instant,
+        (node, address): (Member, IpAddr),
+        (from, to): (String, String),
+        downtime: Duration,
+    ) {
+        let began = Instant(now.0.saturating_sub(downtime.0));
+        self.history.push(Move {
+            began,
+            address,
+            from: Some(node),
+            to: Some(node),
+            downtime,
+            reason: repair(from, to),
+            stage: MoveStage::Final,
+        });
+    }
+
+    /// Notes the manual moves and the recovered checks in a peer's new lists.
+    pub(crate) fn peer_reported(&mut self, now: Instant, peer: Member, before: &Lists, after: &Lists) {
+        for address in after.wants.iter().filter(|address| !before.wants.contains(*address)) {
+            self.manual_move(now, *address, peer);
+        }
+        self.checks_changed(now, peer, &before.checks, &after.checks);
+    }
+
+    pub(crate) fn describe(&self, reason: &Reason, settings: &Settings, host: &HostFacts) -> String {
+        reason.describe(&|member| self.name_of(member, settings), &|at| {
+            let millis = host.unix_micros(at).div_euclid(1_000).rem_euclid(86_400_000);
+            format!(
+                "{:02}:{:02}:{:02}.{:03}",
+                millis / 3_600_000,
+                millis / 60_000 % 60,
+                millis / 1_000 % 60,
+                millis % 1_000
+            )
+        })
+    }
+
+    fn name_of(&self, member: Member, settings: &Settings) -> String {
+        let Some((_, address)) = self.host(member) else { return format!("node {}", member.0) };
+        settings.name_at(address)
+    }
+}
+
+pub(crate) fn repair(from: String, to: String) -> Reason {
+    if from == to { Reason::Restored { interface: to } } else { Reason::OtherInterface { from, to } }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn contested_claims_of_a_removed_node_are_forgotten() {
+        let host = |number| IpAddr::from([10, 0, 0, number]);
+        let address = IpAddr::from([192, 0, 2, 1]);
+        let mut moves = Moves::default();
+        moves.renumber(&NodeList::from_config(&[host(1), host(2), host(3)]));
+        moves.contested = [(address, Member(1)), (address, Member(2))].into();
+        moves.renumber(&NodeList::from_config(&[host(1), host(3)]));
+        assert_eq!(moves.contested, [(address, Member(1))].into());
+    }
+}

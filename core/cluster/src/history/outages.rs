@@ -1,0 +1,341 @@
+//! What a move meant for the clients: since when the address was down, and whether this node can know that.
+//!
+//! Downtime begins with the failure, not with its detection: when the holder was last heard, when its check last passed, or
+//! when the quorum was lost. A node that was cut off claims no downtime, since other nodes may have served meanwhile.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::time::{Duration, Instant};
+use standin_leases::addresses::history::{Move, MoveStage};
+use standin_leases::addresses::reason::{Obstacle, Reason};
+
+use super::Moves;
+use super::records::{Downtime, Entry, Event};
+use crate::addresses::Addresses;
+use crate::quorum::{Changes, Quorum};
+use crate::report::Overview;
+use crate::settings::Settings;
+use crate::transport::peers::Peers;
+use crate::transport::wire::FailedCheck;
+
+/// If this node was without a lease for no longer than this, it has missed nothing that matters.
+const BRIEF: Duration = Duration::from_secs(1);
+/// Nodes learn of each other's changes within this time.
+const REPORTED_WITHIN: Duration = Duration::from_millis(500);
+/// An address that leaves within this time after a check went down has not been kept there on purpose.
+const PROMPT: Duration = Duration::from_secs(5);
+
+/// What is remembered to tell how long addresses were down.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Outages {
+    /// The addresses that are recorded as not served.
+    ongoing: BTreeMap<IpAddr, Ongoing>,
+    /// When the last entry of each address ended. The next cannot begin earlier.
+    recorded_until: BTreeMap<IpAddr, Instant>,
+    /// The addresses that their holder had in its first report, so that this node has not seen them arrive.
+    found: BTreeSet<IpAddr>,
+    gap: Option<Gap>,
+    /// The addresses that this node held when its lease last ended, and has not removed yet; with that time.
+    lapsed: BTreeMap<IpAddr, Instant>,
+}
+
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Ongoing {
+    since: Instant,
+    downtime: Downtime,
+    holder: Option<IpAddr>,
+    cause: String,
+}
+
+/// The last time that this node was without a quorum.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Gap {
+    since: Instant,
+    /// Never while it lasts.
+    until: Instant,
+    /// The incarnation of each peer that had a lease at its beginning. A lease that ends takes its incarnation along.
+    leases: Vec<(IpAddr, u64)>,
+}
+
+/// How much this node has seen of a move.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Sight {
+    Full,
+    /// No node has had a quorum since then, so none has served.
+    NoQuorum(Instant),
+    /// This node lost its quorum then, and regained it at once.
+    Lapsed(Instant),
+    /// This node lost its quorum then, and the others went on without it.
+    CutOff(Instant),
+    /// This node had a quorum, but did not hear a node that others heard.
+    Partial,
+}
+
+impl Outages {
+    pub(super) fn set_found(&mut self, address: IpAddr, is_found: bool) {
+        if is_found {
+            self.found.insert(address);
+        } else {
+            self.found.remove(&address);
+        }
+    }
+
+    /// This node has removed an address. Returns when its lease ended, if that is why: the next may have begun already.
+    pub(super) fn take_lapse(&mut self, now: Instant, address: IpAddr) -> Option<Instant> {
+        let is_recent = self.gap.as_ref().is_some_and(|gap| now.since(gap.until) < PROMPT);
+        self.lapsed.remove(&address).filter(|_| is_recent)
+    }
+
+    /// Forgets the addresses that are no longer configured.
+    pub(super) fn keep_only(&mut self, addresses: &BTreeSet<IpAddr>) {
+        self.ongoing.retain(|address, _| addresses.contains(address));
+        self.recorded_until.retain(|address, _| addresses.contains(address));
+    }
+}
+
+impl Moves {
+    /// Notes when this node is without a quorum.
+    pub(crate) fn follow_quorum_gap(
+        &mut self,
+        now: Instant,
+        changes: Changes,
+        peers: &Peers,
+        addresses: &Addresses,
+    ) {
+        let Outages { gap, lapsed, .. } = &mut self.outages;
+        if let Some(since) = changes.ended {
+            *lapsed = addresses.local().held().map(|place| (place.address, since)).collect();
+            // A quorum that was too short for any move to be recorded does not end a gap.
+            if let Some(gap) = gap.as_mut().filter(|gap| since.since(gap.until) < BRIEF) {
+                gap.until = Instant::NEVER;
+            } else {
+                let leased = peers.iter().filter(|(_, peer)| peer.leased);
+                let leases = leased.map(|(at, peer)| (at, peer.incarnation())).collect();
+                *gap = Some(Gap { since, until: Instant::NEVER, leases });
+            }
+        }
+        if let Some(gap) = gap.as_mut().filter(|_| changes.acquired) {
+            gap.until = now;
+        }
+    }
+
+    /// Adds to a move what this node knows of its downtime and its cause.
+    pub(super) fn interpret(&mut self, now: Instant, one: Move, overview: &Overview<'_>) -> Entry {
+        let Move { began, address, from, to, downtime, ref reason, stage } = one;
+        let mut entry = Entry {
+            address,
+            from: from.and_then(|from| self.host(from)),
+            to: to.and_then(|to| self.host(to)),
+            began,
+            down_since: began,
+            ended: began + downtime,
+            downtime: Downtime::Measured,
+            why: self.describe(reason, overview.settings, overview.host),
+            cause: reason.label().into(),
+            stage,
+            event: if from == to { Event::Outage } else { Event::Moved },
+            is_move: to.is_some() && from != to,
+            is_outage: to.is_none() || from == to,
+        };
+        if matches!(reason, Reason::Restored { .. } | Reason::OtherInterface { .. }) {
+            return Entry { event: Event::Moved, is_move: true, is_outage: false, ..entry };
+        }
+        if *reason == Reason::Reclaimed && stage == MoveStage::Final {
+            return Entry { event: Event::Moved, is_move: true, ..entry };
+        }
+        if stage == MoveStage::Provisional {
+            return self.provisional_entry(entry, overview.peers, overview.quorum);
+        }
+        let outages = &mut self.outages;
+        let is_found = outages.found.contains(&address) && !overview.addresses.local().holds(address);
+        let ongoing = outages.ongoing.remove(&address).filter(|_| from.is_none());
+        let earliest = outages.recorded_until.insert(address, entry.ended).unwrap_or(Instant::START);
+        if let Some(to) =
+            to.filter(|_| stage == MoveStage::Withdrawn || from.is_none() && is_found && ongoing.is_none())
+        {
+            let why =
+                format!("{} was serving it when this node reached it", self.name_of(to, overview.settings));
+            let (event, downtime) = (Event::HolderKnown, Downtime::Unknown);
+            return Entry { why, event, downtime, is_move: false, is_outage: false, ..entry };
+        }
+        if let Some(Ongoing { since, downtime, holder, cause }) = ongoing {
+            entry.is_move = holder != entry.to.map(|(_, to)| to);
+            (entry.down_since, entry.downtime, entry.cause) = (since, downtime, cause);
+        } else if from.is_none() || *reason == Reason::Unobserved {
+            entry.downtime = Downtime::Unknown;
+        }
+        if *reason == Reason::Unobserved && !entry.is_move {
+            entry.why = "the daemon on this node was not running".into();
+            entry.is_outage = to.is_none();
+        }
+        name_rejection(now, &mut entry, reason, overview);
+        if let Some(passed) = last_passed(&entry, reason, overview) {
+            (entry.down_since, entry.downtime) =
+                (passed.max(earliest).min(began), Downtime::SinceCheckPassed);
+        }
+        let sight = self.sight(&entry, earliest, is_found, overview.peers);
+        apply_sight(&mut entry, reason, sight, overview.settings, overview.peers, overview.quorum);
+        if from.is_some() {
+            entry.began = entry.down_since;
+        }
+        if to.is_none() {
+            let (holder, cause) = (entry.from.map(|(_, from)| from), entry.cause.clone());
+            let ongoing = Ongoing { since: entry.down_since, downtime: entry.downtime, holder, cause };
+            self.outages.ongoing.insert(address, ongoing);
+            entry.downtime = Downtime::Unknown;
+        }
+        entry
+    }
+
+    fn provisional_entry(&self, entry: Entry, peers: &Peers, quorum: &Quorum) -> Entry {
+        let (up, all) = peers.counts();
+        let why = match quorum.leases().lease_end() {
+            None => format!("this node lost the quorum, and reaches {up} of {all} nodes"),
+            Some(_) => "this node cannot reach a node that others can".into(),
+        };
+        let gap = self.outages.gap.as_ref().filter(|gap| gap.until == Instant::NEVER);
+        let began = gap.map_or(entry.began, |gap| gap.since.min(entry.began));
+        Entry {
+            why,
+            began,
+            event: Event::HolderUnknown,
+            downtime: Downtime::Unknown,
+            is_outage: false,
+            ..entry
+        }
+    }
+
+    /// `earliest`: when the previous entry of the address ended.
+    fn sight(&self, entry: &Entry, earliest: Instant, is_found: bool, peers: &Peers) -> Sight {
+        let gap = self.outages.gap.as_ref().filter(|gap| gap.since <= entry.ended && earliest < gap.until);
+        let others = if entry.stage == MoveStage::Resolved { Sight::Partial } else { Sight::Full };
+        let Some(Gap { since, until, leases }) = gap else { return others };
+        let has_kept = |(at, incarnation): &(IpAddr, u64)| {
+            peers.get(*at).is_some_and(|peer| peer.leased && peer.incarnation() == *incarnation)
+        };
+        let (is_brief, later) = (until.since(*since) <= BRIEF, entry.down_since.since(*until));
+        let since = earliest.max(*since);
+        match leases.iter().any(has_kept) || is_found && !is_brief {
+            _ if later >= REPORTED_WITHIN => others,
+            false => Sight::NoQuorum(since),
+            true if later > Duration::ZERO && !is_found => others,
+            true if is_brief => Sight::Lapsed(since),
+            true => Sight::CutOff(since),
+        }
+    }
+}
+
+/// A node that seems lost may be running, and be ignored.
+fn name_rejection(now: Instant, entry: &mut Entry, reason: &Reason, overview: &Overview<'_>) {
+    let (Reason::Ineligible(_, Obstacle::Lost { .. }), Some((_, at))) = (reason, entry.from) else {
+        return;
+    };
+    let Some(peer) = overview.peers.get(at).filter(|peer| !peer.up) else { return };
+    let differs = match &overview.host.key {
+        Some(key) if key.rejects(at) => "cluster key",
+        _ if peer.has_other_list(now) => "node list",
+        _ => return,
+    };
+    entry.why =
+        format!("{} was rejected: its {differs} differs from this node's", overview.settings.name_at(at));
+    entry.cause = "rejected".into();
+}
+
+/// When the service last worked whose failing check has moved an address.
+fn last_passed(entry: &Entry, reason: &Reason, overview: &Overview<'_>) -> Option<Instant> {
+    let (Reason::Ineligible(_, obstacle), Some((_, at))) = (reason, entry.from) else { return None };
+    let peer = overview.peers.get(at);
+    let details = match peer {
+        Some(peer) => &peer.details.as_ref()?.0,
+        None if at == overview.settings.endpoint.ip() => overview.own.details().0,
+        None => return None,
+    };
+    let time = |micros| peer.map_or(Some(Instant(micros)), |peer| peer.local_time(micros));
+    let passed = |FailedCheck { name, passed, down }: &FailedCheck| {
+        let is_required = if matches!(obstacle, Obstacle::CheckDown { .. }) {
+            overview.health.criteria().group_of(entry.address)?.required.contains(name)
+        } else {
+            matches!(obstacle, Obstacle::Unhealthy { .. }) && !overview.health.criteria().names(name)
+        };
+        let is_weighed = matches!(obstacle, Obstacle::LowerScore { down, .. } if down.contains(name));
+        let (status, down) = (details.checks.iter().find(|check| check.name == *name)?, time(*down)?);
+        let is_fatal = is_required && status.up == Some(false) && !status.serves_last;
+        let is_cause = is_fatal || (is_required || is_weighed) && entry.began.since(down) < PROMPT;
+        time(*passed).filter(|_| is_cause && down <= entry.began + REPORTED_WITHIN)
+    };
+    details.failed_checks.iter().filter_map(passed).min()
+}
+
+fn apply_sight(
+    entry: &mut Entry,
+    reason: &Reason,
+    sight: Sight,
+    settings: &Settings,
+    peers: &Peers,
+    quorum: &Quorum,
+) {
+    let from = entry.from.map(|(_, from)| from);
+    let was_local = from == Some(settings.endpoint.ip());
+    let peer = from.and_then(|from| peers.get(from));
+    let seemed_lost = matches!(reason, Reason::Ineligible(_, Obstacle::Lost { .. }));
+    let is_lost = seemed_lost && peer.is_some_and(|peer| !peer.up);
+    let is_cause_known = match sight {
+        Sight::Full | Sight::NoQuorum(_) => true,
+        Sight::Lapsed(_) => is_lost || !seemed_lost,
+        Sight::CutOff(_) | Sight::Partial => is_lost || peer.is_none(),
+    };
+    if !is_cause_known {
+        let limit = if sight == Sight::Partial { "could not reach all nodes" } else { "had no quorum" };
+        let what = if entry.is_move { "moved" } else { "was released" };
+        (entry.why, entry.cause) = (format!("{what} while this node {limit}"), "unknown".into());
+    }
+    match sight {
+        Sight::NoQuorum(since) if from.is_some() => {
+            entry.down_since = entry.down_since.min(since);
+            // One or two nodes need no quorum.
+            if quorum.leases().voters().len() > 2 {
+                entry.is_outage = true;
+                let detail = if seemed_lost { format!(", and {}", entry.why) } else { String::new() };
+                (entry.why, entry.cause) =
+                    (format!("the cluster had no quorum{detail}"), "no_majority".into());
+            }
+        }
+        Sight::Lapsed(since) | Sight::CutOff(since) if was_local => {
+            entry.down_since = entry.down_since.min(since);
+        }
+        Sight::Full | Sight::NoQuorum(_) | Sight::Lapsed(_) | Sight::CutOff(_) | Sight::Partial => {}
+    }
+    match sight {
+        Sight::Lapsed(_) if entry.downtime == Downtime::Measured => entry.downtime = Downtime::AtMost,
+        Sight::CutOff(_) | Sight::Partial => {
+            entry.downtime = Downtime::Unknown;
+            entry.is_outage &= entry.to.is_none();
+        }
+        Sight::Full | Sight::NoQuorum(_) | Sight::Lapsed(_) => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::second;
+
+    #[test]
+    fn a_brief_quorum_does_not_end_a_gap() {
+        for (lost_again, since) in [(20, 10), (22, 22)] {
+            let (mut moves, peers, addresses) = (Moves::default(), Peers::for_test(), Addresses::for_test());
+            for (now, acquired) in [(10, false), (20, true), (lost_again, false)] {
+                let changes = Changes { ended: (!acquired).then(|| second(now)), acquired, any: true };
+                moves.follow_quorum_gap(second(now), changes, &peers, &addresses);
+            }
+            assert_eq!(moves.outages.gap.unwrap().since, second(since));
+        }
+    }
+}

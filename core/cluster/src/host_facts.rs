@@ -1,0 +1,53 @@
+//! What the host has reported of its clock, its key, its fence and its neighbours.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use standin_base::host;
+use standin_base::time::Instant;
+
+use crate::api::host::Fact;
+use crate::api::notice::Notice;
+use crate::api::status::{KeyStatus, OtherHolder};
+use crate::changes::Changed;
+use crate::context::Context;
+
+/// What the host has reported beside its interfaces and addresses.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct HostFacts {
+    /// Add this to the monotonic clock for microseconds since 1970.
+    pub(crate) time_of_day: i64,
+    pub(crate) other_holders: Vec<OtherHolder>,
+    pub(crate) key: Option<KeyStatus>,
+    pub(crate) log_lines_dropped: u64,
+    /// Why the packet fence is not effective.
+    pub(crate) fence_failure: Option<String>,
+}
+
+impl HostFacts {
+    /// Takes in a fact, if it is of a kind that is kept here.
+    pub(crate) fn note(&mut self, cx: &mut Context<'_>, fact: Fact) -> Changed {
+        let changed =
+            Changed::STATE.when(matches!(fact, Fact::OtherHolders(_) | Fact::Key(_) | Fact::PacketFence(_)));
+        match fact {
+            Fact::Host(host::Fact::TimeOfDay { offset }) => self.time_of_day = offset,
+            Fact::Host(host::Fact::Woke { slept }) => cx.notice(Notice::Woke { slept }),
+            Fact::OtherHolders(all) => self.other_holders = all,
+            Fact::Key(key) => self.key = Some(key),
+            Fact::LogLinesDropped(lines) => self.log_lines_dropped = lines,
+            Fact::PacketFence(state) => self.fence_failure = state.err(),
+            Fact::Host(_)
+            | Fact::InterfaceProblems(_)
+            | Fact::ProcessExited(_)
+            | Fact::RoutesChanged
+            | Fact::Connections { .. }
+            | Fact::ProvisionalClaimed => {}
+        }
+        changed
+    }
+
+    pub(crate) const fn unix_micros(&self, at: Instant) -> i64 {
+        self.time_of_day.saturating_add_unsigned(at.0)
+    }
+}

@@ -1,0 +1,258 @@
+//! Starts the node, and routes each input to the part that it concerns.
+
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::machine::Input;
+use standin_base::time::Instant;
+use standin_leases::node_list::NodeList;
+
+use super::{Clock, Node};
+use crate::Cluster;
+use crate::addresses::Addresses;
+use crate::addresses::local::LocalAddresses;
+use crate::api::config::{Fence, Startup};
+use crate::api::host::{Done, Fact, Order};
+use crate::api::notice::Notice;
+use crate::changes::ChangeTracker;
+use crate::clients::Clients;
+use crate::commands::Commands;
+use crate::context::{Context, Purpose};
+use crate::health::HealthChecks;
+use crate::history::Moves;
+use crate::hooks::{Hooks, NodeEvent};
+use crate::host_facts::HostFacts;
+use crate::maintenance::MaintenanceState;
+use crate::placement::assignment::Assignment;
+use crate::placement::offers::OwnReport;
+use crate::quorum::timing::Pace;
+use crate::quorum::{Joining, Quorum};
+use crate::report::Alerts;
+use crate::settings::Settings;
+use crate::shutdown::Shutdown;
+use crate::transport::Transport;
+use crate::transport::listeners::Listeners;
+use crate::transport::peers::Peers;
+use crate::transport::wire::Message;
+
+impl Node {
+    /// Joins the cluster, knowing these `facts` of the host. None if this node is neither in the stored list nor in the file.
+    pub(crate) fn start(
+        cx: &mut Context<'_>,
+        startup: &Startup,
+        fence: Fence,
+        stored: Option<NodeList>,
+        facts: Vec<Fact>,
+        listeners: Listeners,
+    ) -> Option<Self> {
+        let (now, own, config) = (cx.now, startup.address, &startup.config);
+        let (mut host, mut local) = (HostFacts::default(), LocalAddresses::default());
+        let mut changes = ChangeTracker::default();
+        for fact in facts {
+            if let Some(fact) = local.take_fact(cx, fact) {
+                changes.record(host.note(cx, fact));
+            }
+        }
+        let pace = Pace::new(startup, fence);
+        let timing = *pace.timing();
+        let incarnation = host.time_of_day.saturating_add_unsigned(now.0).unsigned_abs();
+        let had_stored_list = stored.is_some();
+        let joining =
+            Joining { own, file: &config.nodes, stored, timing, incarnation, plants: startup.plants };
+        let quorum = Quorum::new(now, joining)?;
+        let addresses = Addresses::new(cx, startup, local, had_stored_list, quorum.leases().voters().len());
+        let mut node = Self {
+            settings: Settings::new(startup),
+            host,
+            clock: Clock {
+                last_input: now,
+                last_housekeeping: now,
+                peer_timeout: Instant::NEVER,
+                grace_ends: now,
+            },
+            changes,
+            peers: Peers::default(),
+            transport: Transport::new(listeners, startup.port, incarnation),
+            quorum,
+            pace,
+            health: HealthChecks::default(),
+            addresses,
+            clients: Clients::new(own, incarnation),
+            maintenance: MaintenanceState::new(startup),
+            assignment: Assignment::default(),
+            own: OwnReport::new(now),
+            alerts: Alerts::default(),
+            moves: Moves::resume(&startup.last_holders),
+            commands: Commands::default(),
+            hooks: Hooks::default(),
+            shutdown: Shutdown::Running,
+        };
+        node.join(cx, startup);
+        Some(node)
+    }
+
+    fn join(&mut self, cx: &mut Context<'_>, startup: &Startup) {
+        cx.notice(Notice::Listening { node: self.quorum.me().0, address: startup.address });
+        self.maintenance.start_drained(cx, startup);
+        self.changes.record(self.pace.follow_packet_fence(
+            cx,
+            &self.settings,
+            &self.host,
+            &self.peers,
+            &mut self.quorum,
+        ));
+        self.changes.record(self.pace.follow_timing(cx, &self.settings, &self.peers, &mut self.quorum));
+        self.apply_config(cx);
+        // What an earlier run has left must go before this node reports that it has nothing.
+        let left: Vec<IpAddr> = self
+            .addresses
+            .local()
+            .guarded()
+            .filter(|address| self.addresses.local().may_be_here(*address))
+            .collect();
+        self.quorum.leases_mut().release_leftovers(&left);
+        self.hooks.node_event(
+            cx,
+            &self.settings.config.hooks,
+            NodeEvent::Start,
+            "the daemon has started".into(),
+        );
+        self.follow_node_list(cx);
+        self.settle(cx);
+    }
+
+    /// Runs one input and settles its consequences; nothing once the node has exited.
+    pub(crate) fn turn<R>(
+        &mut self,
+        cx: &mut Context<'_>,
+        input: impl FnOnce(&mut Self, &mut Context<'_>) -> R,
+    ) -> Option<R> {
+        if self.shutdown.has_exited() {
+            return None;
+        }
+        let due = self.quorum.leases().heartbeat_due().max(self.clock.last_input);
+        self.pace.record_stall(cx.now, cx.now.since(due));
+        if cx.now.since(core::mem::replace(&mut self.clock.last_input, cx.now))
+            > self.pace.timing().heartbeat.times(2)
+        {
+            self.clock.grace_ends = cx.now + self.pace.timing().heartbeat.times(2);
+        }
+        self.transport.clear_tunneled();
+        let result = input(self, cx);
+        self.settle(cx);
+        Some(result)
+    }
+
+    pub(crate) fn input(&mut self, cx: &mut Context<'_>, input: Input<'_, Cluster>) {
+        match input {
+            Input::Wake | Input::Port(_, Ok(_)) => {}
+            Input::Port(port, Err(why)) => self.transport.listen_failed(cx, port, why),
+            Input::Link(link, input) => {
+                let mut events = Vec::new();
+                self.transport.link_input(cx, link, input, &mut events);
+                events.into_iter().for_each(|event| self.stream_event(cx, event));
+            }
+            Input::Job(_, Done::AnnouncementDropped(address)) => {
+                self.addresses.announcement_dropped(cx, address, &self.settings, &self.quorum);
+            }
+            Input::Job(job, done) => {
+                if let Some(purpose) = cx.jobs.finish(job) {
+                    self.job_finished(cx, purpose, done);
+                }
+            }
+            Input::Fact(Fact::ProcessExited(check)) => self.health.process_exited(cx, &check),
+            Input::Fact(Fact::Connections { address, opened, closed }) => {
+                self.clients.connections_changed(cx, address, (&opened, &closed), &mut self.transport);
+            }
+            Input::Fact(Fact::ProvisionalClaimed) => self.addresses.partner_answered(cx),
+            Input::Fact(Fact::RoutesChanged) => self.addresses.mark_routes(),
+            Input::Fact(fact @ (Fact::Host(_) | Fact::InterfaceProblems(_) | Fact::LogLinesDropped(_))) => {
+                self.note_fact(cx, fact);
+            }
+            Input::Fact(fact @ (Fact::OtherHolders(_) | Fact::Key(_))) => {
+                if let Fact::OtherHolders(now) = &fact {
+                    self.addresses.other_holders_changed(cx, now, &self.host);
+                }
+                self.note_fact(cx, fact);
+            }
+            Input::Fact(fact @ Fact::PacketFence(_)) => {
+                self.note_fact(cx, fact);
+                self.changes.record(self.pace.follow_packet_fence(
+                    cx,
+                    &self.settings,
+                    &self.host,
+                    &self.peers,
+                    &mut self.quorum,
+                ));
+            }
+            Input::Order(Order::Stop) => self.stop(cx),
+            Input::Order(Order::Reload) => self.commands.request_reload(cx, None),
+            Input::Order(Order::Configure(config)) => self.reconfigure(cx, *config),
+            Input::Order(Order::Relay { to, bytes }) => {
+                _ = self.transport.send(cx, to, &Message::Relay { bytes });
+            }
+            Input::Order(Order::Request(id, request)) => self.request(cx, id, request),
+        }
+    }
+
+    fn note_fact(&mut self, cx: &mut Context<'_>, fact: Fact) {
+        if let Some(fact) = self.addresses.take_fact(cx, fact) {
+            self.changes.record(self.host.note(cx, fact));
+        }
+    }
+
+    fn job_finished(&mut self, cx: &mut Context<'_>, purpose: Purpose, done: Done) {
+        match (purpose, done) {
+            (Purpose::WriteNodeList(name), Done::Written(result)) => {
+                self.changes.record(self.quorum.list_stored(cx, name, result));
+            }
+            (Purpose::WriteSerial, Done::Written(result)) => self.addresses.serial_stored(cx, result),
+            (Purpose::LoadConfig, Done::Config(result)) => self.config_loaded(cx, result),
+            (Purpose::FindHolders(request), Done::Holders(found)) => self.decide_force(cx, request, found),
+            (Purpose::AddAddress(address), Done::Address(result)) => {
+                self.addresses.job_finished(cx, address, true, result);
+            }
+            (Purpose::RemoveAddress(address), Done::Address(result)) => {
+                self.clients.removal_finished(address, result.is_ok());
+                self.addresses.job_finished(cx, address, false, result);
+            }
+            (Purpose::RemoveCopy(address), Done::Address(result)) => {
+                self.addresses.job_finished(cx, address, false, result);
+            }
+            (Purpose::StoreDrain, Done::Written(result)) => self
+                .changes
+                .record(self.maintenance.drain_stored(cx, result, &mut self.transport, &mut self.quorum)),
+            (Purpose::StorePauseVersion, Done::Written(result)) => {
+                self.maintenance.pause_version_stored(cx, result);
+            }
+            (Purpose::StoreGrantLimit, Done::Written(result)) => {
+                self.changes.record(self.pace.limit_stored(
+                    cx,
+                    result,
+                    &self.settings,
+                    &self.peers,
+                    &mut self.quorum,
+                ));
+            }
+            (Purpose::Routes, Done::Routes(failures)) => {
+                self.changes.record(self.addresses.routes_finished(cx, &failures));
+            }
+            (Purpose::Hook(address), Done::Command(end, output)) => {
+                self.hooks.finished(cx, address, end.failure(&output));
+            }
+            (Purpose::Claim(address), Done::Command(end, line)) => {
+                self.addresses.claim_finished(
+                    cx,
+                    address,
+                    (&end, &line),
+                    self.assignment.cluster_started(),
+                    &self.settings,
+                );
+            }
+            (Purpose::Check(name), Done::Command(end, output)) => {
+                self.changes.record(self.health.check_finished(cx, &name, &end, &output));
+            }
+            (purpose, done) => panic!("the driver has answered a job for {purpose:?} with {done:?}"),
+        }
+    }
+}

@@ -1,0 +1,239 @@
+//! Routes the datagrams and stream messages of other nodes.
+
+use core::net::{IpAddr, SocketAddr};
+
+use standin_base::machine::Datagram;
+use standin_base::time::Duration;
+use standin_leases::Input;
+use standin_leases::membership::Advertisement;
+use standin_leases::message::{Envelope, Message, Report, VERSION};
+
+use super::Node;
+use super::sending::PROBE;
+use crate::api::host::Job;
+use crate::api::notice::Notice;
+use crate::context::Context;
+use crate::transport::datagram::Counter;
+use crate::transport::heartbeat::{Advertised, Trailer, advertisement};
+use crate::transport::replies::Requester;
+use crate::transport::streams::{Event, Release};
+use crate::transport::{datagram, wire};
+
+impl Node {
+    pub(super) fn stream_event(&mut self, cx: &mut Context<'_>, event: Event) {
+        let number =
+            |at| self.peers.get(self.transport.paths().node_at(at)).map_or(u32::MAX, |peer| peer.member.0);
+        match event {
+            Event::Ready(peer) => {
+                self.transport.send(cx, peer, &self.details_message(cx.now));
+                self.clients.share_registered(cx, peer, &mut self.transport, &self.addresses);
+                self.clients.share_clients(cx, peer, &self.settings, &self.peers, &mut self.transport);
+                self.addresses.share_serials(cx, peer, &mut self.transport);
+            }
+            Event::Received(remote, message) => self.message_received(cx, remote, message),
+            Event::Undecodable(at, error) => cx.notice(Notice::FrameRefused { node: number(at), at, error }),
+            Event::Unreachable(at, since, why) => {
+                let (node, at) = (number(at), SocketAddr::new(at, self.settings.endpoint.port()));
+                self.alerts.defer_unreachable(cx.now, at, since, why, &self.peers, &self.transport);
+                cx.notice(Notice::NodeUnreachable { node, at, since, why });
+            }
+        }
+    }
+
+    fn message_received(&mut self, cx: &mut Context<'_>, remote: IpAddr, message: wire::Message) {
+        let from = self.transport.paths().node_at(remote);
+        match message {
+            wire::Message::Details { details } => {
+                self.changes.record(self.peers.details_received(cx.now, from, *details));
+                self.alerts.compare_file_of(cx, from, &self.settings, &self.peers);
+            }
+            wire::Message::Lease { misses_udp, datagram } => {
+                self.lease_by_stream(cx, remote, misses_udp, &datagram);
+            }
+            wire::Message::Command { id, command } => self.execute(cx, Requester::Peer(from, id), command),
+            wire::Message::CommandResult { id, error } => {
+                self.commands.result_received(cx, from, id, error, &mut self.transport);
+            }
+            wire::Message::Connections { open, connections } => {
+                for connection in connections {
+                    self.clients.track_connection(connection, open, &self.addresses);
+                }
+            }
+            wire::Message::Clients { list, replace, opened, closed } => {
+                self.clients.clients_received(cx, (from, list), replace, (opened, closed), &self.addresses);
+            }
+            wire::Message::ClientsOffered { list, digest } => {
+                self.clients.clients_offered(cx, from, list, digest, &mut self.transport, &self.addresses);
+            }
+            wire::Message::ClientsWanted { list } => {
+                self.clients.clients_wanted(cx, from, list, &mut self.transport);
+            }
+            wire::Message::ClientsReset { list } => {
+                self.clients.clients_reset(cx, from, list, &mut self.transport);
+            }
+            wire::Message::Repaired { address, from: before, to, downtime } => {
+                if let Some(peer) = self.peers.get(from) {
+                    self.moves.repaired(cx.now, (peer.member, address), (before, to), Duration(downtime));
+                }
+            }
+            wire::Message::Serials { serials } => {
+                self.changes.record(self.peers.serials_received(from, serials));
+            }
+            wire::Message::Tunnel { bytes } => self.transport.tunnel_received(from, bytes),
+            wire::Message::Relay { bytes } => _ = cx.run(Job::Relayed { from, bytes }),
+            // The streams have unwrapped it, and no node sends one within another.
+            wire::Message::Copy { .. } => {}
+        }
+    }
+
+    pub(crate) fn lease_by_udp(&mut self, cx: &mut Context<'_>, Datagram { peer, bytes }: &Datagram) {
+        let Some((said, counter, fields)) = datagram::open(bytes) else { return };
+        let (remote, from) = (peer.ip(), self.transport.paths().node_at(peer.ip()));
+        self.changes.record(self.peers.heard_by_udp(cx.now, from));
+        self.changes.record(self.transport.path_delivered(cx, from, remote, &self.peers));
+        if !self.transport.is_ignored(remote, false, bytes, &self.settings) {
+            self.lease_received(cx, from, said, counter, fields);
+        }
+    }
+
+    /// `remote` is the sender's address on the stream's path.
+    pub(crate) fn lease_by_stream(
+        &mut self,
+        cx: &mut Context<'_>,
+        remote: IpAddr,
+        misses_udp: bool,
+        bytes: &[u8],
+    ) {
+        let from = self.transport.paths().node_at(remote);
+        let (Some((said, counter, fields)), Some(peer)) = (datagram::open(bytes), self.peers.get(from))
+        else {
+            return;
+        };
+        let is_stream_only = peer.path.stream_needed(cx.now, self.pace.timing().lease) == Some(true);
+        self.changes.record(self.peers.heard_by_stream(cx, self.settings.socket_of(from), misses_udp));
+        // While another path carries datagrams, a stream does not make up for those that this one loses.
+        if is_stream_only {
+            self.changes.record(self.transport.path_delivered(cx, from, remote, &self.peers));
+        }
+        if !self.transport.is_ignored(remote, true, bytes, &self.settings) {
+            self.lease_received(cx, from, said, counter, fields);
+        }
+    }
+
+    fn lease_received(
+        &mut self,
+        cx: &mut Context<'_>,
+        from: IpAddr,
+        said: Envelope,
+        counter: Option<Counter>,
+        fields: &[u8],
+    ) {
+        let is_known = self.peers.get(from).is_some() || self.settings.config.nodes.contains(&from);
+        self.addresses.counter_received(cx.now, counter.filter(|_| is_known));
+        let trailer = Trailer::of(fields);
+        if said.version != VERSION {
+            return self.obsolete_message(cx, from, &said);
+        }
+        let says = if let Message::Heartbeat { report, .. } = &said.message {
+            self.transport.set_release(
+                cx.now,
+                from,
+                if trailer.is_some() { Release::Current } else { Release::Previous },
+            );
+            advertisement(report.word, trailer)
+        } else {
+            Advertisement::default()
+        };
+        let is_complete = self.quorum.membership_message(cx.now, from, &said, says);
+        // The message may have made this node use another list.
+        self.apply_lease_effects(cx);
+        let peer = self.peers.current_version_heard(cx.now, from);
+        if is_complete {
+            return;
+        }
+        if peer != Some(said.from) || said.voters != self.quorum.list_name() {
+            return self.other_list_message(cx, from, &said);
+        }
+        if let Some((of, incarnation)) = said.message.as_death_notice() {
+            self.quorum.input(cx.now, Input::Heard(said.from, said.message));
+            if self.peers.peer_died(cx, of, incarnation, self.quorum.leases()) {
+                self.poll_peers(cx);
+            }
+            return;
+        }
+        let heartbeat = if let Message::Heartbeat { number, asks, report, .. } = &said.message {
+            Some((*number, *asks, report.clone()))
+        } else {
+            None
+        };
+        if let Message::Answer { number, life, .. } = said.message
+            && life == self.quorum.leases().incarnation()
+        {
+            self.peers.measure_round_trip(cx.now, from, number, self.quorum.leases());
+            self.addresses.heartbeat_answered(said.from, number, counter, self.quorum.leases());
+        }
+        self.peers.stop_field_received(&said.message, fields);
+        let revoked = if let Message::Gone { of, life, .. } = said.message { Some((of, life)) } else { None };
+        self.quorum.input(cx.now, Input::Heard(said.from, said.message));
+        if let Some((of, incarnation)) = revoked {
+            self.revocation_seen(cx, of, incarnation);
+        }
+        if let Some((number, requested, mut report)) = heartbeat {
+            let changed = self.maintenance.pause_heard(
+                cx,
+                from,
+                Trailer::tagged(fields),
+                &self.settings,
+                &self.peers,
+                &mut self.quorum,
+            );
+            self.follow_pause(changed);
+            // The leases may have the sender's lists from another message.
+            let known =
+                self.quorum.leases().report_of(said.from).filter(|known| known.digest == report.digest);
+            report.lists = report.lists.or_else(|| known?.lists.clone());
+            self.heartbeat_received(cx, from, number, &report, trailer);
+            if self.peers.get(from).is_some_and(|peer| peer.is_newest((report.life, number)))
+                && self.peers.timing_heard(from, requested, Advertised::of(Trailer::tagged(fields)))
+            {
+                self.changes.record(self.pace.follow_timing(
+                    cx,
+                    &self.settings,
+                    &self.peers,
+                    &mut self.quorum,
+                ));
+            }
+        }
+    }
+
+    /// Handles a message from a node that uses another list, and may not be a peer.
+    fn other_list_message(&mut self, cx: &mut Context<'_>, from: IpAddr, said: &Envelope) {
+        self.changes.record(self.peers.other_list_heard(cx.now, from));
+        let member = self.peers.get(from).map(|peer| peer.member);
+        if let Message::Heartbeat { report: Report { lists: Some(lists), .. }, .. } = &said.message
+            && self.addresses.belongs_to_another_cluster(lists)
+        {
+            return;
+        }
+        let prevail = self.quorum.membership().prevails_over(cx.now, from, said.voters);
+        if let Some(reply) = self.quorum.foreign_message(cx, (from, member), &said.message, prevail) {
+            self.send_lease_to(cx, from, &reply);
+        }
+    }
+
+    /// Handles a message of release 0.2.0. This node grants such a peer nothing, and stands back while it serves.
+    fn obsolete_message(&mut self, cx: &mut Context<'_>, from: IpAddr, said: &Envelope) {
+        let is_heartbeat = matches!(said.message, Message::Heartbeat { .. });
+        let is_probe = is_heartbeat && said.voters == PROBE;
+        if is_probe || !self.peers.obsolete_version_heard(cx.now, from) {
+            return;
+        }
+        if is_heartbeat {
+            // No list of nodes changes while a node runs that could not follow.
+            self.quorum.record_heartbeat(cx.now, from, 0);
+        }
+        if is_heartbeat || matches!(said.message, Message::ServedElsewhere { .. }) {
+            self.quorum.foreign_message(cx, (from, None), &said.message, false);
+        }
+    }
+}

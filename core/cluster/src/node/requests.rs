@@ -1,0 +1,220 @@
+//! Routes operators' requests, and passes a reloaded configuration to the parts.
+
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_leases::Member;
+
+use super::Node;
+use crate::api::config::Config;
+use crate::api::control::{Request, RequestId, Response};
+use crate::api::host::Job;
+use crate::api::notice::Notice;
+use crate::api::status::OtherHolder;
+use crate::changes::Changed;
+use crate::commands::check_request;
+use crate::context::Context;
+use crate::maintenance::pause::Phase;
+use crate::transport::replies::{Requester, respond};
+use crate::transport::wire::Command;
+
+impl Node {
+    pub(super) fn request(&mut self, cx: &mut Context<'_>, id: RequestId, request: Request) {
+        if let Err(reason) = check_request(cx.now, &request, &overview!(self), &self.transport) {
+            return self.transport.reply(cx, Requester::Client(id), Err(reason));
+        }
+        let (node, command) = match request {
+            Request::Status => {
+                return respond(cx, id, Response::Status { status: Box::new(self.status(cx.now)) });
+            }
+            Request::Reload => return self.commands.request_reload(cx, Some(id)),
+            Request::ForceQuorum { dry_run, no_probe } => {
+                return self.commands.force_requested(cx, id, dry_run, !no_probe, &overview!(self));
+            }
+            Request::Connections { address } => {
+                return respond(
+                    cx,
+                    id,
+                    Response::Connections { connections: self.clients.registered(address) },
+                );
+            }
+            Request::AddConnection(connection) | Request::RemoveConnection(connection) => {
+                let open = matches!(request, Request::AddConnection(_));
+                return self.clients.register_connection(
+                    cx,
+                    id,
+                    connection,
+                    open,
+                    &mut self.transport,
+                    &self.addresses,
+                );
+            }
+            Request::Pause { seconds } => return self.pause(cx, id, Phase::Paused, seconds),
+            Request::Resume => return self.pause(cx, id, Phase::Ended, None),
+            Request::Drain { node, state, seconds, .. } => (node, Command::Drain { state, seconds }),
+            Request::DrainPersistently { node, .. } => (node, Command::DrainPersistently),
+            Request::Undrain { node, state } => (node, Command::Undrain { state }),
+            Request::Move { address, node } => (node, Command::MoveHere { address: address.to_canonical() }),
+        };
+        if Member(node) == self.quorum.me() {
+            self.execute(cx, Requester::Client(id), command);
+        } else if let Err(reason) = self.commands.forward(
+            cx,
+            (id, node, command),
+            &self.settings,
+            &self.peers,
+            &mut self.transport,
+            &self.addresses,
+        ) {
+            self.transport.reply(cx, Requester::Client(id), Err(reason));
+        }
+    }
+
+    /// Carries out a command that concerns this node.
+    pub(super) fn execute(&mut self, cx: &mut Context<'_>, requester: Requester, command: Command) {
+        if let Command::MoveHere { address } = command {
+            self.move_here(cx, requester, address);
+        } else {
+            self.changes.record(self.maintenance.change_drain(
+                cx,
+                requester,
+                command,
+                &self.peers,
+                &mut self.transport,
+            ));
+        }
+    }
+
+    fn move_here(&mut self, cx: &mut Context<'_>, requester: Requester, address: IpAddr) {
+        let group = match self.commands.accept_move(cx.now, requester, address, &overview!(self)) {
+            Ok(group) => group,
+            Err(reason) => return self.transport.reply(cx, requester, Err(reason)),
+        };
+        for member_of_group in group {
+            self.own.pin(member_of_group);
+            self.moves.manual_move(cx.now, member_of_group, self.quorum.me());
+        }
+        if self.addresses.local().serves(address) {
+            self.commands.move_arrived(cx, address, &self.settings, &mut self.transport, &self.addresses);
+        }
+    }
+
+    fn pause(&mut self, cx: &mut Context<'_>, client: RequestId, phase: Phase, seconds: Option<u32>) {
+        let changed = self.maintenance.request_pause(
+            cx,
+            (client, phase, seconds),
+            &self.host,
+            &self.peers,
+            &mut self.transport,
+            &mut self.quorum,
+        );
+        self.follow_pause(changed);
+    }
+
+    /// Has the addresses placed again if the pause has changed.
+    pub(super) fn follow_pause(&mut self, changed: Changed) {
+        if changed != Changed::NOTHING {
+            self.assignment.set_paused(self.maintenance.is_paused());
+            self.changes.record(changed);
+        }
+    }
+
+    /// Goes on with the requests that wait, and refuses those whose time is over.
+    pub(super) fn poll_commands(&mut self, cx: &mut Context<'_>) {
+        for address in self.commands.poll_moves(cx, &overview!(self), &mut self.transport) {
+            self.own.unpin(address);
+        }
+        self.commands.poll_forwarded(cx, &self.peers, &mut self.transport);
+        self.maintenance.poll_stored_drain(cx, &mut self.transport);
+        if let Some(error) = self.commands.poll_reload(cx, &self.settings) {
+            self.config_loaded(cx, Err([error].into()));
+        }
+        while let Some(id) = self.commands.next_force(cx, &overview!(self)) {
+            self.decide_force(cx, id, Ok(Vec::new()));
+        }
+    }
+
+    /// Answers a `force-quorum`, knowing who else answers for the addresses.
+    pub(super) fn decide_force(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: RequestId,
+        holders: Result<Vec<OtherHolder>, String>,
+    ) {
+        let Some(decision) = self.commands.judge_force(cx.now, id, holders, &overview!(self)) else { return };
+        if decision.forces {
+            self.addresses.quorum_forced();
+            self.commands.force(cx, decision.probed, &self.host, &mut self.quorum);
+            // No heartbeat may carry the new term under the old list's name.
+            self.apply_lease_effects(cx);
+        }
+        respond(cx, id, decision.response);
+    }
+
+    pub(super) fn config_loaded(&mut self, cx: &mut Context<'_>, result: Result<Box<Config>, Vec<String>>) {
+        let (mut errors, mut needs_restart) = (Vec::new(), Vec::new());
+        match result {
+            Ok(config) => {
+                cx.run(Job::ActivateConfig);
+                cx.notice(Notice::Reloaded { file: config.file.clone() });
+                needs_restart =
+                    config.needs_restart_since(self.settings.configured_fence, self.settings.configured_port);
+                needs_restart
+                    .iter()
+                    .for_each(|change| cx.notice(Notice::RestartNeeded { change: change.clone() }));
+                self.reconfigure(cx, *config);
+            }
+            Err(lines) => {
+                errors = lines;
+                cx.notice(Notice::ReloadFailed { errors: errors.clone() });
+            }
+        }
+        self.commands.finish_reload(cx, &errors, &needs_restart);
+    }
+
+    /// Uses this configuration from now on. Its `nodes` take effect when the cluster commits them.
+    pub(super) fn reconfigure(&mut self, cx: &mut Context<'_>, config: Config) {
+        let before = core::mem::replace(&mut self.settings.config, config);
+        let (added, removed) = self.apply_config(cx);
+        if !before.additional_addresses.is_empty() || !self.settings.config.additional_addresses.is_empty() {
+            self.transport.update_paths(cx, &self.settings, self.quorum.membership(), &self.peers);
+        }
+        if added + removed > 0 {
+            cx.notice(Notice::AddressesReloaded { added, removed });
+        }
+        if (&before.addresses, before.return_home)
+            != (&self.settings.config.addresses, self.settings.config.return_home)
+        {
+            self.moves.reloaded(cx.now, &self.settings.config);
+        }
+        self.alerts.compare_files(cx, &self.settings, &self.peers);
+        self.changes.record(self.pace.follow_timing(cx, &self.settings, &self.peers, &mut self.quorum));
+        self.clients.reconfigure_resets(
+            cx,
+            &self.settings,
+            &self.peers,
+            &mut self.transport,
+            &self.addresses,
+        );
+        if before.hooks.address_up != self.settings.config.hooks.address_up {
+            let local = self.addresses.local();
+            for place in local.held().filter(|place| local.configured(place.address).is_some()) {
+                let serial = self.addresses.serials().current(place.address);
+                self.hooks.address_event(cx, &self.settings.config.hooks, (place, true, serial), || {
+                    "the configuration was reloaded".into()
+                });
+            }
+        }
+    }
+
+    /// Passes each part its share of the configuration. Returns how many addresses were added and removed.
+    pub(super) fn apply_config(&mut self, cx: &mut Context<'_>) -> (u32, u32) {
+        self.health.configure(cx, self.shutdown.is_releasing(), &self.settings);
+        self.assignment.configure(&self.settings.config, self.health.criteria());
+        let (counts, changed) = self.addresses.configure(cx, &self.settings);
+        self.changes.record(changed);
+        counts
+    }
+}

@@ -1,0 +1,158 @@
+//! Carries out what the leases ask for. Their messages travel as datagrams, and by TCP too where those do not pass.
+
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::machine::Datagram;
+use standin_base::time::Instant;
+use standin_leases::message::{Message, Report};
+use standin_leases::{Effect, Plant};
+
+use super::Node;
+use crate::context::Context;
+use crate::transport::datagram;
+use crate::transport::peers::Peer;
+
+/// The list name in a probe for release 0.2.0; no real list has it.
+pub(super) const PROBE: u64 = 0;
+
+/// A longer datagram may need IP fragments, which some networks drop: IPv4's 576 bytes, without headers and encryption.
+const UNFRAGMENTED_MAX: usize = 460;
+
+impl Node {
+    /// Carries out what the leases and the membership have asked for, and follows a new list of nodes.
+    pub(super) fn apply_lease_effects(&mut self, cx: &mut Context<'_>) {
+        if !self.quorum.has_effects() {
+            return self.follow_node_list(cx);
+        }
+        let mut effects = self.quorum.take_effects();
+        for effect in effects.drain(..) {
+            match effect {
+                Effect::Send(to, message) => self.send_lease(cx, &message, |_, peer| peer.member == to),
+                Effect::SendAll(message) => {
+                    self.send_lease(cx, &message, |_, _| true);
+                    if let Message::Gone { of, life, .. } = message
+                        && message.as_death_notice().is_none()
+                    {
+                        self.revocation_seen(cx, of, life);
+                    } else if let Message::Heartbeat { number, .. } = message {
+                        self.addresses.heartbeat_sent(number);
+                    }
+                }
+                Effect::Tell(to, message) => self.send_lease_to(cx, to, &message),
+                Effect::PutOn(address) => self.addresses.assigned(address),
+                Effect::TakeOff(address) => {
+                    self.own.unpin(address);
+                    self.addresses.unassigned(address);
+                }
+                Effect::Keep(list) => self.quorum.store_list(cx, &list),
+                // The driver reads the end of the lease after each input.
+                Effect::HoldUntil(_) => {}
+            }
+        }
+        self.quorum.recycle_effects(effects);
+        self.follow_node_list(cx);
+    }
+
+    /// Sends a lease message to the peers that `to` selects.
+    fn send_lease(&self, cx: &mut Context<'_>, message: &Message, to: impl Fn(IpAddr, &Peer) -> bool) {
+        // A heartbeat goes without its lists, which may be long, to each peer that knows them.
+        let short = message.without_lists();
+        let mut whole = None;
+        // A node that misses the last heartbeats of a graceful stop would run `node-lost`.
+        let must_arrive = self.own.state().stopping
+            && self.settings.config.hooks.node_lost.is_some()
+            && matches!(message, Message::Heartbeat { .. });
+        for (address, peer) in self.peers.iter().filter(|(address, peer)| to(*address, peer)) {
+            let datagram = match &short {
+                None if self.quorum.leases().voters().contains(&peer.member) => self.encode(cx.now, message),
+                None => self.encode(cx.now, &self.with_lists(message)),
+                Some((digest, short)) if self.quorum.leases().knows_lists(cx.now, peer.member, *digest) => {
+                    self.encode(cx.now, short)
+                }
+                Some(_) => whole.get_or_insert_with(|| self.encode(cx.now, message)).clone(),
+            };
+            let is_long =
+                datagram.len() > UNFRAGMENTED_MAX && !self.settings.plants.has(Plant::LongMessagesByUdpOnly);
+            let by_stream = (is_long || must_arrive).then_some(false);
+            if let Some(misses_udp) = self.stream_needed(cx.now, address).or(by_stream) {
+                self.transport.streams().send_lease(cx, address, misses_udp, datagram.clone());
+            }
+            self.transport.send_datagram(cx, address, datagram, &self.settings);
+            if !peer.speaks_current_version(cx.now) && self.quorum.leases().voters().len() == 2 {
+                self.probe(cx, address, message);
+            }
+        }
+    }
+
+    /// The leases omit a heartbeat's lists once all voters know them. A node without a vote needs them for its status.
+    fn with_lists(&self, message: &Message) -> Message {
+        let mut message = message.clone();
+        if let Message::Heartbeat { report, .. } = &mut message {
+            report.lists = Some(self.quorum.leases().lists());
+        }
+        message
+    }
+
+    /// Sends a lease message to a host, whether it is a peer or not.
+    pub(super) fn send_lease_to(&self, cx: &mut Context<'_>, to: IpAddr, message: &Message) {
+        if self.peers.get(to).is_some() {
+            self.send_lease(cx, message, |address, _| address == to);
+        } else {
+            self.transport.send_datagram(cx, to, self.encode(cx.now, message), &self.settings);
+        }
+    }
+
+    fn encode(&self, now: Instant, message: &Message) -> Vec<u8> {
+        let mut bytes = Vec::with_capacity(320);
+        message.encode(self.quorum.me(), self.quorum.list_name(), &mut bytes);
+        datagram::put_counter(&mut bytes, self.addresses.serials().counter());
+        if matches!(message, Message::Heartbeat { .. }) {
+            let founded = self.quorum.membership().advertisement().founded;
+            let mut trailer = Vec::with_capacity(u8::MAX.into());
+            trailer.extend(self.own.state().trailer(now, founded));
+            self.maintenance.advertise_pause(now, &mut trailer);
+            self.pace.advertised_limit().put(&mut trailer);
+            datagram::finish(&mut bytes, &trailer);
+        } else if let Some(field) = self.peers.stop_field(message) {
+            datagram::finish(&mut bytes, &field);
+        } else {
+            datagram::finish(&mut bytes, &[]);
+        }
+        bytes
+    }
+
+    /// In a pair, release 0.2.0 serves without leases and sends no heartbeats. But it replies to one of its own version
+    /// that it serves, and releases what the sender holds.
+    fn probe(&self, cx: &mut Context<'_>, to: IpAddr, message: &Message) {
+        if let &Message::Heartbeat { number, asks, term, ref report, shuns } = message {
+            let report = Report { lists: Some(self.quorum.leases().lists()), ..report.clone() };
+            let mut bytes = Vec::new();
+            Message::Heartbeat { number, asks, term, report, shuns }.encode_version_1(
+                self.quorum.me(),
+                PROBE,
+                &mut bytes,
+            );
+            cx.out.send_datagram(self.settings.socket_of(to), bytes);
+        }
+    }
+
+    pub(crate) fn stream_needed(&self, now: Instant, peer: IpAddr) -> Option<bool> {
+        self.peers
+            .get(peer)?
+            .path
+            .stream_needed(now, self.pace.timing().lease)
+            .filter(|_| self.transport.streams().is_open(peer))
+    }
+
+    pub(crate) fn death_notice(&self) -> Vec<Datagram> {
+        let mut bytes = Vec::new();
+        self.quorum.leases().death_notice().encode(self.quorum.me(), self.quorum.list_name(), &mut bytes);
+        datagram::finish(&mut bytes, &[]);
+        self.transport.to_all_paths(&bytes, &self.settings, &self.peers)
+    }
+
+    pub(crate) const fn death_notice_revision(&self) -> u64 {
+        self.quorum.leases().incarnation().wrapping_add(self.transport.paths_revision() << 40)
+    }
+}

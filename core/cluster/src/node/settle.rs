@@ -1,0 +1,223 @@
+//! What follows every input: timers, this node's report, and the steps of a shutdown.
+
+use alloc::vec::Vec;
+
+use standin_base::time::Duration;
+
+use super::Node;
+use crate::api::notice::Notice;
+use crate::context::Context;
+use crate::hooks::NodeEvent;
+use crate::placement::offers::OfferInputs;
+use crate::shutdown::Shutdown;
+
+/// What is not urgent is checked at most this often. Heartbeats cause an input at least every 100 ms.
+const HOUSEKEEPING_EVERY: Duration = Duration::from_millis(50);
+
+impl Node {
+    /// Carries out what follows from an input, and what has become due.
+    pub(super) fn settle(&mut self, cx: &mut Context<'_>) {
+        self.health.poll(cx);
+        self.addresses.poll_retries(cx.now);
+        self.changes.record(self.addresses.poll_withheld_routes(cx.now, &self.peers));
+        self.changes.record(self.maintenance.poll_drains(cx.now));
+        let changed = self.maintenance.poll_pause(cx, &self.peers, &mut self.transport, &mut self.quorum);
+        self.follow_pause(changed);
+        self.transport.poll_listeners(cx);
+        let mut events = Vec::new();
+        self.transport.poll_streams(cx, &mut events);
+        events.into_iter().for_each(|event| self.stream_event(cx, event));
+        if cx.now.since(self.clock.last_housekeeping) >= HOUSEKEEPING_EVERY
+            || cx.now >= self.clock.peer_timeout
+        {
+            self.clock.last_housekeeping = cx.now;
+            self.poll_peers(cx);
+            self.changes.record(self.pace.poll_timing(cx, &self.settings, &self.peers, &mut self.quorum));
+            self.poll_commands(cx);
+            self.alerts.poll_check_alarms(cx, &overview!(self));
+            self.alerts.poll_deferred_warnings(
+                cx,
+                &self.settings,
+                &self.peers,
+                &self.transport,
+                &mut self.quorum,
+                &self.own,
+            );
+            self.quorum.poll_list_write(cx);
+            self.own.poll_ready(cx.now, &self.quorum);
+            self.moves.confirm_holders(cx.now, &overview!(self), &self.transport);
+            self.moves.record_moves(cx, false, &overview!(self));
+        }
+        // The second pass sends what the first has changed: an assignment, an offer, a finished move.
+        for _ in 0..2 {
+            self.report_self(cx);
+            let before = self.progress();
+            // The lease is checked against the clock before any address is added or announced.
+            self.quorum.poll(cx.now);
+            self.pace.follow_keeping(self.shutdown.has_begun(), &self.host, &mut self.quorum);
+            if self.quorum.poll_membership(cx, &self.settings.config.nodes) {
+                self.alerts.nodes_wait(cx.now);
+            }
+            self.apply_lease_effects(cx);
+            self.assignment.poll(cx.now, &self.settings.config, self.health.criteria(), &mut self.quorum);
+            self.apply_lease_effects(cx);
+            self.lease_changes(cx);
+            self.reconcile(cx);
+            self.poll_serials_and_claims(cx);
+            self.poll_shutdown(cx);
+            let is_due = self.has_news() || cx.now >= self.quorum.leases().next_deadline();
+            if !is_due && self.progress() == before && !self.shutdown.has_begun() {
+                break;
+            }
+        }
+        self.addresses.poll_announcements(cx, &self.host, &self.quorum);
+        self.clients.poll_resets(
+            cx,
+            &self.settings,
+            &self.peers,
+            &mut self.transport,
+            &self.quorum,
+            &self.addresses,
+        );
+        self.addresses.poll_routes(cx);
+    }
+
+    /// Changes whenever one part has something new for another.
+    fn progress(&self) -> ([u64; 4], bool) {
+        let leases = self.quorum.leases();
+        let revisions = [
+            self.changes.revision(),
+            self.addresses.local().offers_revision(),
+            leases.changes(),
+            leases.offers_changed(),
+        ];
+        (revisions, self.assignment.cluster_started())
+    }
+
+    /// Follows the beginning and the end of the lease.
+    fn lease_changes(&mut self, cx: &mut Context<'_>) {
+        let changes = self.quorum.log_changes(cx);
+        self.changes.record(changes.changed());
+        self.moves.follow_quorum_gap(cx.now, changes, &self.peers, &self.addresses);
+        if changes.acquired {
+            self.addresses.block_leftovers(&self.quorum);
+            self.moves.observe_all_holders(cx.now, &overview!(self), &self.transport);
+        }
+        self.follow_fitness(cx);
+    }
+
+    /// Runs the hook `fit` or `unfit` when this node becomes eligible for addresses, or ineligible.
+    fn follow_fitness(&mut self, cx: &mut Context<'_>) {
+        if let Some(fit) = self.own.update_fitness(cx.now, &self.quorum) {
+            let (event, reason) = (
+                if fit { NodeEvent::Fit } else { NodeEvent::Unfit },
+                self.moves.fitness_reason(cx.now, fit, &overview!(self)),
+            );
+            self.hooks.node_event(cx, &self.settings.config.hooks, event, reason);
+        }
+    }
+
+    /// Brings up to date what this node reports, if any input of that has changed.
+    fn report_self(&mut self, cx: &mut Context<'_>) {
+        let changed = self.changes.take_unreported();
+        if self.own.is_state_due(changed, self.assignment.cluster_started(), &self.addresses) {
+            self.update_state(cx);
+        }
+        if self.own.take_offers_due(changed, self.changes.revision(), &self.quorum, &self.addresses) {
+            self.changes.record(self.own.report_offers(
+                cx.now,
+                &mut self.quorum,
+                OfferInputs {
+                    settings: &self.settings,
+                    peers: &self.peers,
+                    health: &self.health,
+                    addresses: &self.addresses,
+                    maintenance: &self.maintenance,
+                    shutdown: &self.shutdown,
+                },
+            ));
+        }
+        if self.own.are_details_due(cx.now) {
+            self.send_details(cx);
+        }
+    }
+
+    fn update_state(&mut self, cx: &mut Context<'_>) {
+        let state = overview!(self).own_state(self.assignment.cluster_started(), self.shutdown.has_begun());
+        if state.flags.is_empty() && !self.own.state().flags.is_empty() {
+            self.moves.node_eligible(cx.now, self.quorum.me());
+        }
+        self.changes.record(self.own.report_state(
+            cx,
+            state,
+            &self.settings,
+            &mut self.quorum,
+            &self.maintenance,
+        ));
+        let before = self.own.update_eligibility(&self.health, &self.addresses, &self.maintenance);
+        self.moves.checks_changed(cx.now, self.quorum.me(), &before, self.own.results());
+        let details = overview!(self).details(cx.now, &self.transport);
+        if self.own.update_details(cx.now, details) {
+            self.send_details(cx);
+        }
+    }
+
+    fn send_details(&mut self, cx: &mut Context<'_>) {
+        self.own.details_were_sent(cx.now);
+        self.transport.broadcast(cx, &self.details_message(cx.now));
+    }
+
+    /// Begins the shutdown. A second order ends the handover.
+    pub(super) fn stop(&mut self, cx: &mut Context<'_>) {
+        if self.shutdown.is_releasing() {
+            return;
+        }
+        cx.notice(Notice::Stopping);
+        if self.shutdown.has_begun() {
+            return self.release_all(cx);
+        }
+        self.changes.record(self.shutdown.begin_handover(cx, &self.quorum));
+    }
+
+    /// Takes the next step of a shutdown, if what it waits for has happened.
+    fn poll_shutdown(&mut self, cx: &mut Context<'_>) {
+        match self.shutdown {
+            Shutdown::Running | Shutdown::Exited => {}
+            Shutdown::HandingOver { .. } => {
+                let has_claim = |address| self.addresses.claims().is_configured(address);
+                if self.shutdown.poll_handover(cx, has_claim, &self.settings, &self.peers, &self.quorum) {
+                    self.release_all(cx);
+                }
+            }
+            Shutdown::Releasing { .. } => {
+                let is_late = self.shutdown.is_release_late(cx.now, !self.hooks.is_idle());
+                self.addresses.poll_routes(cx);
+                let is_idle = self.hooks.is_idle()
+                    && self.addresses.routes().is_idle()
+                    && self.addresses.claims().is_idle();
+                if is_late || self.addresses.local().is_empty() && is_idle {
+                    self.addresses.abandon_claims(cx);
+                    self.hooks.abandon(cx);
+                    self.moves.record_moves(cx, true, &overview!(self));
+                    self.resign(cx);
+                    let last_heartbeat = self.quorum.leases().spaced_heartbeat(cx.now).unwrap_or(cx.now);
+                    self.shutdown.linger(last_heartbeat);
+                }
+            }
+            Shutdown::Lingering { .. } => self.shutdown.poll_exit(cx),
+        }
+    }
+
+    fn release_all(&mut self, cx: &mut Context<'_>) {
+        self.changes.record(self.shutdown.begin_release(cx));
+        self.health.stop(cx);
+        self.addresses.mark_all();
+        self.resign(cx);
+    }
+
+    /// If this node leads, another is elected at once.
+    fn resign(&mut self, cx: &mut Context<'_>) {
+        self.quorum.resign();
+        self.apply_lease_effects(cx);
+    }
+}

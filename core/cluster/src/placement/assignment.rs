@@ -1,0 +1,158 @@
+//! The leader's part: when addresses are placed again, and by which policy.
+
+use alloc::collections::BTreeMap;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::time::Instant;
+use standin_leases::addresses::failback::Failback;
+use standin_leases::addresses::placement::{Policy, Preference, manual_moves};
+use standin_leases::addresses::spread::Algorithm;
+use standin_leases::message::Report;
+use standin_leases::{Leases, Member};
+
+use super::paused_placement::PausedPlacement;
+use crate::api::config::Config;
+use crate::health::criteria::{Criteria, Ranking};
+use crate::quorum::Quorum;
+use crate::transport::heartbeat::NodeState;
+
+/// The placement policy, and the inputs of the last placement.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Assignment {
+    preferences: Vec<Preference>,
+    failback: Failback,
+    /// The revision of all offers, and the number of stable nodes; none if placement is due.
+    placed: Option<(u64, usize)>,
+    paused: Option<PausedPlacement>,
+}
+
+impl Assignment {
+    pub(crate) fn configure(&mut self, config: &Config, criteria: &Criteria) {
+        self.failback.distinguish(criteria.by_required_checks());
+        self.preferences = config.preferences();
+        self.invalidate();
+    }
+
+    /// Has the addresses placed again, if this node leads.
+    pub(crate) const fn invalidate(&mut self) {
+        self.placed = None;
+    }
+
+    pub(crate) fn set_paused(&mut self, is_paused: bool) {
+        self.paused = is_paused.then(|| self.paused.take().unwrap_or_default());
+        self.invalidate();
+    }
+
+    pub(crate) const fn cluster_started(&self) -> bool {
+        self.failback.has_started()
+    }
+
+    /// Another node reports that the cluster's start-up is over.
+    pub(crate) const fn set_cluster_started(&mut self) {
+        self.failback.set_started();
+    }
+
+    /// Tracks the cluster's start-up. If this node leads, places the addresses whenever an input of that has changed.
+    pub(crate) fn poll(&mut self, now: Instant, config: &Config, criteria: &Criteria, quorum: &mut Quorum) {
+        let (leases, membership, effects) = quorum.for_placement();
+        if !self.failback.has_started() && leases.lease_end().is_some() {
+            self.failback.poll_startup(now, leases.all_report(now, has_arrived));
+        }
+        if !leases.leads() {
+            self.failback.forget_nodes();
+            self.paused.iter_mut().for_each(PausedPlacement::forget);
+            return self.invalidate();
+        }
+        let inputs = (leases.offers_changed(), self.failback.stable_nodes(now, config.return_home_after));
+        if !leases.all_use_leases(now) || self.placed.replace(inputs) == Some(inputs) {
+            return;
+        }
+        let (mut reports, list) = (leases.reports(now), membership.list());
+        claim_kept_addresses(&mut reports, leases);
+        for (member, report) in &mut reports {
+            if list.get(*member).is_some_and(|entry| !entry.stays) {
+                report.offer_as_last_resort(|_, _| true);
+            }
+            withdraw_superseded_moves(report);
+        }
+        if membership.is_pair() {
+            resolve_claims(&mut reports, |address| leases.partner_keeps(address));
+        }
+        let (offered, manual) = (reports.clone(), manual_moves(&reports));
+        self.failback.hold_back(now, config.return_home_after, &mut reports);
+        let ranking = Ranking {
+            offered: &offered,
+            manual: &manual,
+            address_of: &|member| list.get(member).map(|entry| entry.address),
+            starting: !self.failback.has_started(),
+        };
+        criteria.rank(&mut reports, &ranking);
+        if let Some(paused) = &mut self.paused {
+            let stays = |member| list.get(member).is_some_and(|entry| entry.stays);
+            paused.pin_to_holders(config, &mut reports, &ranking, stays);
+        }
+        let policy = Policy {
+            preferences: &self.preferences,
+            manual: &manual,
+            numbers: list.iter().last().map_or(0, |(Member(last), _)| last as usize + 1),
+            number_of: &|address| list.find(address),
+            algorithm: Algorithm::Lcp2,
+            takeover: true,
+            failback: config.return_home || !self.failback.has_started(),
+        };
+        let goal = policy.place(&reports);
+        self.paused.iter_mut().for_each(|paused| paused.placed(&goal, &offered));
+        leases.assign(now, goal, effects);
+    }
+}
+
+/// Whether a node has come as far as the start-up waits for: it has a lease, and offers something, unless it is a witness
+/// or only the checks of addresses keep it from that.
+fn has_arrived(report: &Report) -> bool {
+    let (state, lists) = (NodeState::decode(report.word, None), report.lists());
+    let is_standby = state.flags.is_empty() && !lists.checks.is_empty();
+    report.leased && (state.witness || is_standby || !lists.offers.is_empty())
+}
+
+/// A node that has kept addresses during a lapse counts as their holder, unless another has got them since.
+fn claim_kept_addresses(reports: &mut [(Member, Report)], leases: &Leases) {
+    if !reports.iter().any(|(_, report)| report.is_resuming()) {
+        return;
+    }
+    let reported = reports.iter().map(|(member, report)| (*member, &report.lists().holds));
+    let all = reported.chain(leases.holders());
+    let mut holders: BTreeMap<IpAddr, Member> =
+        all.flat_map(|(member, held)| held.iter().map(move |address| (*address, member))).collect();
+    for (member, report) in reports.iter_mut().filter(|(_, report)| report.is_resuming()) {
+        if let Some(lists) = report.lists.as_mut().map(Arc::make_mut) {
+            let is_free = |address: &IpAddr| *holders.entry(*address).or_insert(*member) == *member;
+            lists.holds = lists.leaving.iter().copied().filter(is_free).collect();
+        }
+    }
+}
+
+/// Where both nodes of a pair hold an address after a partition, only one claim counts: the partner's if
+/// `partner_keeps` it, else that of the leader, whose report is the last.
+fn resolve_claims(reports: &mut [(Member, Report)], partner_keeps: impl Fn(IpAddr) -> bool) {
+    if let [(_, Report { lists: Some(partner), .. }), (_, Report { lists: Some(own), .. })] = reports
+        && partner.holds.iter().any(|address| own.holds.contains(address))
+    {
+        Arc::make_mut(own)
+            .holds
+            .retain(|address| !(partner.holds.contains(address) && partner_keeps(*address)));
+        Arc::make_mut(partner).holds.retain(|address| !own.holds.contains(address));
+    }
+}
+
+/// A node that is releasing an address may still report the manual move that once brought it there.
+fn withdraw_superseded_moves(report: &mut Report) {
+    if let Some(lists) =
+        report.lists.as_mut().filter(|lists| !lists.wants.is_empty() && !lists.leaving.is_empty())
+    {
+        let lists = Arc::make_mut(lists);
+        lists.wants.retain(|address| !lists.leaving.contains(address));
+    }
+}

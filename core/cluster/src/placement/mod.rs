@@ -1,0 +1,6 @@
+//! Which node gets which address: each node makes its `offers`, and the leader computes the `assignment` from them.
+
+pub(crate) mod assignment;
+pub(crate) mod offers;
+mod paused_placement;
+pub(crate) mod plan;

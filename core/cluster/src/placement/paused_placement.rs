@@ -1,0 +1,107 @@
+//! The leader's placement during a pause: an address stays with its holder for as long as that lists it, whatever scores,
+//! preferences and balance say. Addresses without such a holder are placed as usual.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::sync::Arc;
+use core::net::IpAddr;
+
+use standin_leases::Member;
+use standin_leases::message::{Lists, Report};
+
+use crate::api::config::Config;
+use crate::health::criteria::Ranking;
+
+/// The moves that are under way.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct PausedPlacement {
+    /// Addresses that have left a node for another. If an assignment in flight brings one back, the move goes on:
+    /// otherwise releases and assignments could chase each other.
+    leaving: BTreeSet<(Member, IpAddr)>,
+}
+
+impl PausedPlacement {
+    /// This node does not lead.
+    pub(super) fn forget(&mut self) {
+        self.leaving.clear();
+    }
+
+    /// Leaves each address that stays in the offers of its holder only.
+    pub(super) fn pin_to_holders(
+        &mut self,
+        config: &Config,
+        reports: &mut [(Member, Report)],
+        ranking: &Ranking<'_>,
+        stays: impl Fn(Member) -> bool,
+    ) {
+        let keepers = self.keepers(config, ranking, stays);
+        for (member, report) in reports {
+            let Some(Lists { offers, failed, refused, .. }) = report.lists.as_mut().map(Arc::make_mut) else {
+                continue;
+            };
+            for list in [&mut *offers, failed, refused] {
+                list.retain(|address| !keepers.contains_key(address));
+            }
+            offers.extend(
+                keepers.iter().filter(|(_, keeper)| **keeper == *member).map(|(address, _)| *address),
+            );
+        }
+    }
+
+    /// Forgets the moves that have arrived, or that the new `goal` has called off.
+    pub(super) fn placed(&mut self, goal: &BTreeMap<IpAddr, Member>, reports: &[(Member, Report)]) {
+        let holds = |node: &Member, address: &IpAddr| {
+            lists_of(reports, *node).is_some_and(|lists| lists.holds.contains(address))
+        };
+        self.leaving
+            .retain(|(from, address)| goal.get(address).is_some_and(|to| to != from && !holds(to, address)));
+    }
+
+    /// The addresses that stay, each with its node. A group stays as a whole, or not at all.
+    fn keepers(
+        &mut self,
+        config: &Config,
+        Ranking { offered, manual, .. }: &Ranking<'_>,
+        stays: impl Fn(Member) -> bool,
+    ) -> BTreeMap<IpAddr, Member> {
+        let can_keep = |lists: &Lists, address: &IpAddr| {
+            lists.offers.contains(address) || lists.failed.contains(address)
+        };
+        // Every address that is held; with none if it may move.
+        let mut held: BTreeMap<IpAddr, Option<Member>> = BTreeMap::new();
+        for (member, report) in offered.iter().filter(|(_, report)| report.leased) {
+            let lists = report.lists();
+            self.leaving.extend(lists.leaving.iter().map(|address| (*member, *address)));
+            for address in &lists.holds {
+                let is_moved =
+                    manual.get(address).is_some_and(|to| to != member && lists_of(offered, *to).is_some());
+                let is_leaving = self.leaving.contains(&(*member, *address));
+                let keeps = can_keep(lists, address) && stays(*member) && !is_moved && !is_leaving;
+                agree(&mut held, *address, keeps.then_some(*member));
+            }
+        }
+        let grouped = || config.addresses.iter().filter_map(|one| Some((one.group.as_ref()?, one.address)));
+        let mut groups: BTreeMap<&String, Option<Member>> = BTreeMap::new();
+        for (group, keeper) in grouped().filter_map(|(group, address)| Some((group, *held.get(&address)?))) {
+            agree(&mut groups, group, keeper);
+        }
+        for (group, address) in grouped() {
+            let offers_it =
+                |node: &Member| lists_of(offered, *node).is_some_and(|lists| can_keep(lists, &address));
+            held.insert(address, groups.get(group).copied().flatten().filter(offers_it));
+        }
+        held.into_iter().filter_map(|(address, keeper)| Some((address, keeper?))).collect()
+    }
+}
+
+/// Notes a keeper; none remains if two differ.
+fn agree<K: Ord>(keepers: &mut BTreeMap<K, Option<Member>>, of: K, keeper: Option<Member>) {
+    let known = keepers.entry(of).or_insert(keeper);
+    *known = keeper.filter(|_| *known == keeper);
+}
+
+/// The lists of a node that has a lease.
+fn lists_of(reports: &[(Member, Report)], node: Member) -> Option<&Lists> {
+    reports.iter().find(|(member, report)| *member == node && report.leased).map(|(_, report)| report.lists())
+}

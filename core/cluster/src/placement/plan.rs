@@ -1,0 +1,167 @@
+//! A dry run of the leader's placement, for `standin plan`.
+
+use alloc::collections::BTreeMap;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_leases::Member;
+use standin_leases::addresses::placement::{Policy, manual_moves};
+use standin_leases::addresses::spread::Algorithm;
+use standin_leases::message::{Lists, Report};
+
+use crate::api::config::Config;
+use crate::api::status::{CheckStatus, NodeStatus, Problem, Status};
+use crate::health::criteria::{Criteria, Ranking};
+
+/// The node that would serve each address of `config` if all nodes of a cluster in this state switched to it at once.
+///
+/// Nodes are named by their addresses. A node that is not running yet gets none, and a healthy node is assumed to have
+/// an interface for an address that is new to it. A new check is assumed to be up.
+#[must_use]
+pub fn plan(config: &Config, status: &Status) -> BTreeMap<IpAddr, Option<IpAddr>> {
+    let running = |address: &IpAddr| status.nodes.iter().find(|node| node.address == *address && node.up);
+    let criteria = Criteria::of(config);
+    let mut reports: Vec<_> = (0..)
+        .map(Member)
+        .zip(&config.nodes)
+        .filter_map(|(member, address)| Some((member, report(config, &criteria, status, running(address)?))))
+        .collect();
+    let (offered, manual) = (reports.clone(), manual_moves(&reports));
+    let address_of = |Member(number)| config.nodes.get(number as usize).copied();
+    let ranking = Ranking { offered: &offered, manual: &manual, address_of: &address_of, starting: false };
+    criteria.rank(&mut reports, &ranking);
+    let policy = Policy {
+        preferences: &config.preferences(),
+        manual: &manual,
+        numbers: config.nodes.len(),
+        number_of: &|address| {
+            (0..).map(Member).zip(&config.nodes).find(|(_, node)| **node == address).map(|(at, _)| at)
+        },
+        algorithm: Algorithm::Lcp2,
+        takeover: true,
+        failback: config.return_home,
+    };
+    let placed = policy.place(&reports);
+    let holder = |address| address_of(*placed.get(&address)?);
+    config.addresses.iter().map(|one| (one.address, holder(one.address))).collect()
+}
+
+/// What a node would report to the leader under `config`.
+fn report(config: &Config, criteria: &Criteria, status: &Status, node: &NodeStatus) -> Report {
+    let lacks_addresses = node.witness || node.problems.contains(&Problem::FewerAddresses);
+    // The file may turn a check of the host into one of addresses, or the reverse.
+    let is_down = |name: &str| node.checks.iter().any(|check| check.name == name && check.up == Some(false));
+    let of_host = config.checks.iter().filter(|check| !criteria.names(&check.name) && is_down(&check.name));
+    let at_most_last_resort = of_host.map(|check| check.serve_last).min();
+    let recovers = at_most_last_resort.is_none() && node.checks.iter().any(CheckStatus::makes_unhealthy);
+    let is_eligible = node.problems.iter().all(|problem| {
+        *problem == Problem::FewerAddresses || recovers && matches!(problem, Problem::Unhealthy { .. })
+    });
+    let serves_last = status.addresses.iter().any(|one| one.last_resort.contains(&node.number));
+    let [mut holds, mut wants, mut offers, mut failed] = [const { Vec::new() }; 4];
+    for address in config.addresses_of(node.address).iter().map(|one| one.address) {
+        let known = status.address(address);
+        if let Some(held) = known.filter(|one| one.assigned_to() == Some(node.number)) {
+            holds.push(address);
+            wants.extend(held.moved_by_hand.then_some(address));
+        }
+        match known {
+            _ if at_most_last_resort == Some(false) => {}
+            _ if recovers && is_eligible => offers.push(address),
+            Some(one) if one.standby.contains(&node.number) => offers.push(address),
+            Some(one) if one.eligible.contains(&node.number) => offers.push(address),
+            Some(one) if one.last_resort.contains(&node.number) => failed.push(address),
+            Some(_) if !lacks_addresses => {}
+            _ if is_eligible => offers.push(address),
+            _ => failed.extend(serves_last.then_some(address)),
+        }
+    }
+    if at_most_last_resort.is_some() {
+        failed.append(&mut offers);
+    }
+    let [holds, wants, offers, failed] =
+        [holds, wants, offers, failed].map(|list| list.into_iter().collect());
+    let checks = criteria.results(|name| Some(!is_down(name)));
+    let mut lists = Lists { holds, wants, offers, failed, checks, ..Lists::default() };
+    criteria.restrict(&mut lists, |_| true);
+    Report { leased: true, lists: Some(Arc::new(lists)), ..Report::default() }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec;
+
+    use super::*;
+    use crate::api::config::{AddressConfig, CheckConfig, Probe};
+    use crate::api::status::AddressStatus;
+
+    fn node(number: u8) -> IpAddr {
+        [10, 0, 0, number].into()
+    }
+
+    fn floating(number: u8) -> IpAddr {
+        [192, 0, 2, number].into()
+    }
+
+    /// Three healthy nodes, each with the floating address of its number.
+    fn cluster() -> (Config, Status) {
+        let (mut config, mut status) = (Config::default(), Status::default());
+        for number in 0..3 {
+            config.nodes.push(node(number));
+            config.addresses.push(AddressConfig::new(floating(number), 24, Vec::new()));
+            status.nodes.push(NodeStatus { up: true, ..NodeStatus::new(number.into(), node(number)) });
+            let (node, eligible) = (Some(number.into()), vec![0, 1, 2]);
+            status.addresses.push(AddressStatus { node, eligible, ..AddressStatus::new(floating(number)) });
+        }
+        (config, status)
+    }
+
+    #[test]
+    fn an_address_fails_back_only_with_return_home_and_unless_it_was_moved_by_hand() {
+        let (mut config, mut status) = cluster();
+        config.nodes.reverse();
+        config.addresses[0].prefer = vec![node(1)];
+        assert!(plan(&config, &status).into_values().eq([0, 1, 2].map(|number| Some(node(number)))));
+        config.return_home = true;
+        assert_eq!(plan(&config, &status)[&floating(0)], Some(node(1)));
+        status.addresses[0].moved_by_hand = true;
+        assert_eq!(plan(&config, &status)[&floating(0)], Some(node(0)));
+    }
+
+    #[test]
+    fn a_check_of_the_host_that_an_address_names_counts_only_for_that() {
+        let (mut config, mut status) = cluster();
+        config.checks.push(CheckConfig::new("primary".into(), Probe::Process("postgres".into())));
+        for node in &mut status.nodes {
+            let up = node.number == 2;
+            node.checks.push(CheckStatus { name: "primary".into(), up: Some(up), ..CheckStatus::default() });
+            node.problems.extend((!up).then_some(Problem::Unhealthy { reason: None }));
+        }
+        status.addresses.iter_mut().for_each(|one| (one.node, one.eligible) = (Some(2), vec![2]));
+        config.addresses[0].checks.push("primary".into());
+        config.addresses[1].priority.insert(node(1), 101);
+        assert!(plan(&config, &status).into_values().eq([2, 1, 2].map(|number| Some(node(number)))));
+    }
+
+    #[test]
+    fn witnesses_and_nodes_that_are_not_running_get_nothing() {
+        let (mut config, status) = cluster();
+        (config.nodes[0], config.witnesses) = (node(9), vec![node(1)]);
+        config.addresses.push(AddressConfig::new(floating(3), 24, Vec::new()));
+        assert!(plan(&config, &status).into_values().eq([Some(node(2)); 4]));
+    }
+
+    #[test]
+    fn a_node_that_serves_last_gets_addresses_only_if_no_other_can() {
+        let (mut config, mut status) = cluster();
+        status.nodes[0].problems.push(Problem::Unhealthy { reason: None });
+        for one in &mut status.addresses {
+            (one.eligible, one.last_resort) = (vec![1, 2], vec![0]);
+        }
+        config.addresses.push(AddressConfig::new(floating(3), 24, Vec::new()));
+        assert!(plan(&config, &status).into_values().all(|to| to.is_some_and(|to| to != node(0))));
+        config.witnesses = vec![node(1), node(2)];
+        assert!(plan(&config, &status).into_values().eq([Some(node(0)); 4]));
+    }
+}

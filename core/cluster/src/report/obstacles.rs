@@ -1,0 +1,140 @@
+//! What keeps a node from serving an address.
+
+use alloc::format;
+use alloc::string::String;
+use core::net::IpAddr;
+
+use standin_base::time::Instant;
+use standin_leases::Member;
+use standin_leases::addresses::reason::Obstacle;
+use standin_leases::lists::Lists;
+use standin_leases::timing::peer_silence;
+
+use super::Overview;
+use super::view::View;
+use crate::addresses::reachability::unreachable;
+use crate::api::control::Maintenance;
+use crate::api::node_flags::NodeFlags;
+use crate::health::criteria::result_of;
+use crate::transport::heartbeat::NodeState;
+use crate::transport::wire::ClaimFailure;
+
+impl Overview<'_> {
+    /// What keeps a node from serving an address.
+    pub(crate) fn obstacle(&self, now: Instant, member: Member, address: IpAddr) -> Option<Obstacle> {
+        let view = match self.peers.by_member(member) {
+            None if member == self.quorum.me() => self.own_view(),
+            None => return Some(Obstacle::Removed),
+            Some((_, peer))
+                if !peer.state.stopping
+                    && (peer.is_dead()
+                        || peer.heard.is_none_or(|at| {
+                            now.since(at) >= peer_silence(self.pace.timing().lease, peer.requested)
+                        })) =>
+            {
+                return Some(Obstacle::Lost { heard: peer.heard });
+            }
+            Some((at, peer)) => View::of_peer(at, peer),
+        };
+        let NodeState { flags, stopping, .. } = view.state;
+        let config = self.settings.config.addresses_of(view.name.address);
+        let interfaces = self
+            .addresses
+            .local()
+            .configured(address)
+            .or_else(|| config.iter().find(|one| one.address == address));
+        let unreachable = interfaces.zip(view.details()).and_then(|(one, details)| unreachable(one, details));
+        let no_link = view.without_link(interfaces.map(|one| &one.interfaces[..]));
+        let failing = self.failing_check(&view, address);
+        let claim = self.claim_obstacle(&view, address);
+        Some(match no_link {
+            _ if stopping => Obstacle::ShuttingDown,
+            _ if self.quorum.membership().list().get(member).is_some_and(|entry| !entry.stays) => {
+                Obstacle::Removed
+            }
+            _ if !view.leased => Obstacle::NoQuorum,
+            _ if flags.is_in(Maintenance::Banned) => Obstacle::Banned,
+            _ if flags.is_in(Maintenance::Stopped) => Obstacle::Stopped,
+            _ if flags.is_in(Maintenance::Drained) => {
+                let from = view.details().and_then(|details| details.drained_from);
+                Obstacle::Drained { from: from.and_then(|from| self.quorum.membership().list().find(from)) }
+            }
+            Some(interfaces) => Obstacle::NoLink { interfaces },
+            None if flags.contains(NodeFlags::UNHEALTHY) => {
+                Obstacle::Unhealthy { check: view.failed_check() }
+            }
+            None if failing.is_some() => Obstacle::CheckDown { check: failing? },
+            None if view.details().is_some_and(|details| details.unannounced.contains(&address)) => {
+                Obstacle::AnnouncementsDropped
+            }
+            None if view.lists.refused.contains(&address) => {
+                unreachable.or(claim).unwrap_or(Obstacle::KernelRefused)
+            }
+            None if view.lists.offers.contains(&address) => {
+                return self.lower_score(&view, address).or(claim);
+            }
+            // An address that a reload has removed is no longer offered either.
+            None if interfaces.is_none() => return None,
+            None => Obstacle::Unknown,
+        })
+    }
+
+    /// The required check that keeps an address from a node, in words.
+    pub(crate) fn failing_check(&self, view: &View<'_>, address: IpAddr) -> Option<String> {
+        let check = self.health.criteria().group_of(address)?.failing(&view.lists.checks)?;
+        let failure = view.failure_of(check).map(|failure| format!(": {failure}"));
+        Some(format!("check {check} is down{}", failure.unwrap_or_default()))
+    }
+
+    /// Whether another node takes an address from this one by its score.
+    fn lower_score(&self, view: &View<'_>, address: IpAddr) -> Option<Obstacle> {
+        let group =
+            self.health.criteria().group_of(address).filter(|group| group.has_scores() && group.preempt)?;
+        let score = |view: &View<'_>| group.score(view.name.address, &view.lists.checks);
+        let mut others = self.views();
+        others.retain(|other| other.leased && other.lists.offers.contains(&address));
+        if others.iter().any(|other| other.lists.wants.contains(&address)) {
+            return None;
+        }
+        let best = others.iter().max_by_key(|other| score(other))?;
+        let (own, highest) = (score(view)?, score(best)?);
+        let result = |view: &View<'_>, check| result_of(&view.lists.checks, check);
+        let down = group.weights.keys().filter(|check| result(view, check) < result(best, check));
+        (own < highest).then(|| Obstacle::LowerScore {
+            score: own,
+            best: (Member(best.name.number), highest),
+            down: down.cloned().collect(),
+        })
+    }
+
+    /// Whether a node has an address with a claim that is not verified.
+    pub(super) fn is_claiming(&self, view: &View<'_>, address: IpAddr) -> bool {
+        if view.name.number == self.quorum.me().0 {
+            self.addresses.claims().holds(address) && self.addresses.claims().is_unverified(address)
+        } else {
+            self.addresses.claims().is_configured(address) && view.lists.coming.contains(&address)
+        }
+    }
+
+    /// Whether an address has a claim, and some node has it or could try.
+    pub(crate) fn may_be_claimed(&self, address: IpAddr) -> bool {
+        let tries = |view: &View<'_>| {
+            let Lists { holds, offers, failed, refused, .. } = &*view.lists;
+            view.leased && [holds, offers, failed, refused].iter().any(|list| list.contains(&address))
+        };
+        self.addresses.claims().is_configured(address) && self.views().iter().any(tries)
+    }
+
+    /// What its claim has to do with a node not serving an address.
+    fn claim_obstacle(&self, view: &View<'_>, address: IpAddr) -> Option<Obstacle> {
+        let mut withheld =
+            view.details().into_iter().flat_map(|it| &it.claims).filter(|it| it.withheld).peekable();
+        let group = withheld.peek().map(|_| self.settings.config.group_of(address)).unwrap_or_default();
+        match withheld.find(|it| group.contains(&it.address)) {
+            Some(ClaimFailure { address, problem, .. }) => {
+                Some(Obstacle::ClaimRefused { address: *address, problem: problem.clone() })
+            }
+            None => self.is_claiming(view, address).then_some(Obstacle::Unclaimed),
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! The state and the details that this node sends to its peers.
+
+use standin_base::time::{Duration, Instant};
+use standin_leases::membership::nodes_digest;
+
+use super::Overview;
+use crate::api::node_flags::NodeFlags;
+use crate::health::checks::Health;
+use crate::transport::Transport;
+use crate::transport::heartbeat::NodeState;
+use crate::transport::wire::Details;
+
+impl Overview<'_> {
+    /// This node's state, as its heartbeats are to report it.
+    pub(crate) fn own_state(&self, cluster_started: bool, stopping: bool) -> NodeState {
+        let (health, mut flags) = (self.health.checks().health(), self.maintenance.drains().flags());
+        flags.set(NodeFlags::UNHEALTHY, health != Health::Healthy || self.addresses.local().has_no_link());
+        NodeState {
+            flags,
+            cluster_started,
+            witness: self.addresses.local().configured_count() == 0,
+            file: nodes_digest(&self.settings.config.nodes),
+            starting: health == Health::Starting,
+            stopping,
+            storage_failed: self.quorum.membership().advertisement().storage_failed,
+            drain_persists: self.maintenance.drain_persists(),
+        }
+    }
+
+    pub(crate) fn details(&self, now: Instant, transport: &Transport) -> Details {
+        Details {
+            checks: self.health.checks().statuses().cloned().collect(),
+            failed_checks: self.health.checks().last_failures().cloned().collect(),
+            interfaces: self.addresses.local().interfaces(),
+            addresses: self.addresses.local().configured_count() as u32,
+            sections: self.settings.config.sections.clone(),
+            drain_left: self.maintenance.drains().drain_left(now).map(Duration::as_micros),
+            drained_from: self.maintenance.drains().drained_from(),
+            udp_blocked: self
+                .peers
+                .iter()
+                .filter(|(_, peer)| peer.path.udp_blocked)
+                .map(|(at, _)| at)
+                .collect(),
+            other_holders: self.host.other_holders.clone(),
+            fence: Some(self.pace.fence()),
+            fence_fallback: self.pace.fallback_reason(self.host, self.settings).map(Into::into),
+            unannounced: self.addresses.local().unannounced().collect(),
+            silent_paths: transport.silent_paths(self.peers),
+            claims: self.addresses.claims().failures(),
+            timing_misfit: self.pace.misfit(),
+            unrouted: self.addresses.routes().withheld().map(|(address, _)| address).collect(),
+            route_problem: self
+                .addresses
+                .routes()
+                .withheld()
+                .next()
+                .map(|(_, why)| why.into())
+                .unwrap_or_default(),
+        }
+    }
+}

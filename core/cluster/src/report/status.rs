@@ -1,0 +1,152 @@
+//! The state of every node as this one knows it, and the [`Status`] that follows from it.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::time::Instant;
+use standin_leases::Member;
+
+use super::Overview;
+use super::view::View;
+use crate::api::claim_types::{ClaimState, ClaimStatus};
+use crate::api::status::{AddressStatus, NodeName, NodeStatus, Problem, Score, Status};
+use crate::transport::Transport;
+
+impl Overview<'_> {
+    pub(crate) fn status(&self, now: Instant, transport: &Transport) -> Status {
+        let views = self.views();
+        let addresses = self.address_statuses(&views);
+        // Files with as many addresses, but other ones, only differ.
+        let count =
+            |view: &View<'_>| view.details().map_or(addresses.len(), |details| details.addresses as usize);
+        let most = views.iter().map(count).max().unwrap_or_default().min(addresses.len());
+        let mut nodes: Vec<NodeStatus> = views.iter().map(|view| view.status(now, most)).collect();
+        for (address, peer) in self.peers.iter().filter(|(_, peer)| !peer.up) {
+            let problem = match peer.has_other_list(now) {
+                _ if peer.excluded => Problem::ObsoleteVersion,
+                true => Problem::OtherNodeList,
+                false => Problem::Lost,
+            };
+            let (witness, problems) = (self.settings.config.witnesses.contains(&address), [problem].into());
+            nodes.push(NodeStatus { witness, problems, ..NodeStatus::new(peer.member.0, address) });
+        }
+        nodes.sort_by_key(|node| node.number);
+        for node in &mut nodes {
+            node.host_name = self.settings.config.names.get(&node.address).copied();
+            // In a cluster without addresses every node reports that it has none to serve.
+            node.witness &= !addresses.is_empty() || self.settings.config.witnesses.contains(&node.address);
+            node.votes = self.quorum.leases().voters().contains(&Member(node.number));
+        }
+        let leader = self.quorum.leader().map(|leader| leader.0);
+        let mut status = Status {
+            this_node: self.quorum.me().0,
+            leader: leader.filter(|leader| views.iter().any(|view| view.name.number == *leader)),
+            majority: Some(self.quorum.leases().lease_end().is_some()),
+            quorum_lost: false,
+            pair: Some(self.quorum.membership().is_pair()),
+            nodes,
+            addresses,
+            warnings: Vec::new(),
+            config_file: Some(self.settings.config.file.clone()),
+            fence: Some(self.pace.fence()),
+            configured_fence: self.settings.configured_fence,
+            configured_port: self.settings.configured_port,
+            key: self.host.key.clone(),
+            log_lines_dropped: self.host.log_lines_dropped,
+            timing: Some(self.pace.timing_status(self.peers)),
+            reload_expected: false,
+        };
+        status.warnings = self.warnings(&status, &views);
+        status.warnings.extend(self.timing_warnings(&views));
+        status.warnings.extend(self.maintenance.pause_warning(now, &status));
+        self.add_forced_quorum(now, &mut status);
+        transport.add_paths(
+            &mut status,
+            views.iter().filter_map(|view| Some((view.name.address, view.details()?))),
+            self.settings,
+        );
+        status
+    }
+
+    fn address_statuses(&self, views: &[View<'_>]) -> Vec<AddressStatus> {
+        let mut all: BTreeMap<IpAddr, AddressStatus> = self
+            .settings
+            .config
+            .addresses
+            .iter()
+            .map(|one| (one.address, AddressStatus::new(one.address)))
+            .collect();
+        for View { name: NodeName { number, .. }, leased, lists, .. } in views {
+            let mut update = |address: &IpAddr, change: &dyn Fn(&mut AddressStatus)| {
+                change(all.entry(*address).or_insert_with(|| AddressStatus::new(*address)));
+            };
+            let serve = |one: &mut AddressStatus| {
+                (one.node, one.moved_by_hand) = (Some(*number), lists.wants.contains(&one.address));
+            };
+            if *number == self.quorum.me().0 {
+                let served =
+                    self.addresses.local().held().filter(|place| self.addresses.serves(place.address));
+                served.for_each(|place| update(&place.address, &serve));
+            } else {
+                let served = lists.holds.iter().filter(|address| !lists.coming.contains(*address));
+                served.for_each(|address| update(address, &serve));
+            }
+            if *leased {
+                lists.offers.iter().for_each(|address| update(address, &|one| one.eligible.push(*number)));
+                lists.failed.iter().for_each(|address| update(address, &|one| one.last_resort.push(*number)));
+            }
+        }
+        all.values_mut().for_each(|one| self.add_criteria(one, views));
+        all.values_mut().for_each(|one| self.add_claim(one, views));
+        all.values_mut().for_each(|one| one.serial = self.serial_of(one));
+        all.into_values().collect()
+    }
+
+    /// Adds an address's required checks, the nodes that only those keep from it, and the scores.
+    fn add_criteria(&self, status: &mut AddressStatus, views: &[View<'_>]) {
+        let Some(group) = self.health.criteria().group_of(status.address) else { return };
+        status.checks = group.required.iter().cloned().collect();
+        for View { name, leased, state, lists, .. } in views.iter().filter(|view| !view.state.witness) {
+            if *leased && state.flags.is_empty() && !state.stopping && group.failing(&lists.checks).is_some()
+            {
+                status.standby.push(name.number);
+            }
+            let score = group.score(name.address, &lists.checks).filter(|_| group.has_scores());
+            status.scores.extend(score.map(|score| Score { node: name.number, score }));
+        }
+    }
+
+    /// Adds the state of an address's claim, if it has one.
+    fn add_claim(&self, status: &mut AddressStatus, views: &[View<'_>]) {
+        let address = status.address;
+        if !self.addresses.claims().is_configured(address) {
+            return;
+        }
+        let holders = views.iter().filter(|view| match status.node {
+            Some(node) => view.name.number == node,
+            None => self.is_claiming(view, address),
+        });
+        // Both nodes of a pair may be claiming it. This node knows its own kernel; a slow partner may not have added it yet.
+        let holder = holders.min_by_key(|view| view.name.number != self.quorum.me().0);
+        let failures = holder.and_then(View::details).map(|details| &details.claims[..]).unwrap_or_default();
+        let problem = failures.iter().find(|it| it.address == address).map(|it| it.problem.clone());
+        let state = match holder {
+            None => ClaimState::Unassigned,
+            Some(_) if status.node.is_some() => ClaimState::Verified,
+            Some(_) if problem.is_some() => ClaimState::Failing,
+            Some(_) => ClaimState::Claiming,
+        };
+        status.claim = Some(ClaimStatus { state, node: holder.map(|view| view.name.number), problem });
+    }
+
+    /// The serial under which an address is held, if its holder has reported one.
+    fn serial_of(&self, status: &AddressStatus) -> Option<u64> {
+        match Member(status.assigned_to()?) {
+            me if me == self.quorum.me() => {
+                self.addresses.serials().last(status.address).map(|serial| serial.0)
+            }
+            other => self.peers.by_member(other)?.1.serials.get(&status.address).copied(),
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! The warnings of `standin status`.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use standin_base::time::Instant;
+
+use super::Overview;
+use super::check_alarms::passes_nowhere;
+use super::log_levels::differing_sections;
+use super::view::View;
+use crate::addresses::reachability::link_problem;
+use crate::api::config::Alarm;
+use crate::api::status::{InterfaceStatus, NodeName, Status, Warning};
+use crate::api::timing_status::Misfit;
+use crate::health::criteria::result_of;
+use crate::transport::wire::Details;
+
+impl Overview<'_> {
+    pub(super) fn warnings(&self, status: &Status, views: &[View<'_>]) -> Vec<Warning> {
+        let mut warnings = self.check_warnings(views);
+        for (node, details) in views.iter().filter_map(|view| Some((view.name, view.details()?))) {
+            let blocked = views.iter().filter(|from| details.udp_blocked.contains(&from.name.address));
+            warnings.extend(blocked.map(|from| Warning::UdpBlocked {
+                from: from.name,
+                to: node,
+                port: self.settings.endpoint.port(),
+            }));
+            let others = details.other_holders.iter();
+            warnings.extend(others.map(|other| Warning::OtherHolder {
+                address: other.address,
+                mac: other.mac.clone(),
+                node,
+            }));
+            if !details.unannounced.is_empty() {
+                warnings.push(Warning::AnnouncementsDropped { node, addresses: details.unannounced.clone() });
+            }
+            warnings.extend(self.reachability_warnings(node, details));
+            warnings.extend(claim_warning(node, details));
+            let sections = differing_sections(&self.settings.config, details);
+            if !sections.is_empty() {
+                warnings.push(Warning::ConfigDiffers { node, sections });
+            }
+        }
+        let nodes = &self.settings.config.nodes;
+        if status.nodes.len() != nodes.len() || !status.nodes.iter().all(|node| nodes.contains(&node.address))
+        {
+            warnings.push(Warning::NodesPending);
+        }
+        let joining = status.nodes.iter().filter(|node| !node.votes && nodes.contains(&node.address));
+        let pair = self.quorum.membership().is_pair();
+        if !self.quorum.membership().is_removed() {
+            warnings.extend(joining.map(|node| Warning::NotVoting { node: node.name(), pair }));
+        }
+        let failing = views.iter().filter(|view| view.state.storage_failed);
+        warnings.extend(failing.map(|view| Warning::NodeListNotStored { node: view.name }));
+        let mut groups: BTreeMap<&String, BTreeSet<u32>> = BTreeMap::new();
+        for (group, address) in
+            self.settings.config.addresses.iter().filter_map(|one| Some((one.group.as_ref()?, one.address)))
+        {
+            groups.entry(group).or_default().extend(status.holder(address));
+        }
+        for (group, holders) in groups.into_iter().filter(|(_, holders)| holders.len() > 1) {
+            let nodes = holders.into_iter().filter_map(|number| Some(status.node(number)?.name())).collect();
+            warnings.push(Warning::GroupSplit { group: group.clone(), nodes });
+        }
+        warnings
+    }
+
+    fn check_warnings(&self, views: &[View<'_>]) -> Vec<Warning> {
+        let mut warnings = Vec::new();
+        for check in self.checks_with(Alarm::AllDown).filter(|check| passes_nowhere(views, check)) {
+            let addresses = self.health.criteria().addresses_with(check);
+            warnings.push(Warning::CheckDownEverywhere { check: check.clone(), addresses });
+        }
+        for check in self.checks_with(Alarm::AnyDown) {
+            let down = views.iter().filter(|view| result_of(&view.lists.checks, check) == Some(false));
+            warnings.extend(down.map(|view| Warning::CheckDown {
+                check: check.clone(),
+                node: view.name,
+                failure: view.failure_of(check).map(Into::into),
+            }));
+        }
+        warnings
+    }
+
+    /// What a node's details say about its routes and interfaces.
+    fn reachability_warnings(&self, node: NodeName, details: &Details) -> Vec<Warning> {
+        let problem = |one: &InterfaceStatus| Some((one.name.clone(), one.problem.clone()?));
+        let mut problems: BTreeSet<_> = details.interfaces.iter().filter_map(problem).collect();
+        // An address is served without one of several links, so nothing else would show that.
+        let links = self.settings.config.addresses.iter().flat_map(|one| &one.links);
+        problems.extend(links.filter_map(|link| link_problem(&link.interfaces, details)));
+        let warning = |(interface, problem)| Warning::InterfaceUnreachable { node, interface, problem };
+        let mut warnings: Vec<Warning> = problems.into_iter().map(warning).collect();
+        if !details.unrouted.is_empty() {
+            let (addresses, problem) = (details.unrouted.clone(), details.route_problem.clone());
+            warnings.push(Warning::RoutesFailed { node, addresses, problem });
+        }
+        warnings
+    }
+
+    pub(super) fn timing_warnings(&self, views: &[View<'_>]) -> Vec<Warning> {
+        let too_short = |view: &View<'_>| {
+            let Misfit { stall, measured_ms, tolerated_ms } = view.details()?.timing_misfit?;
+            Some(Warning::TimingTooShort { node: view.name, stall, measured_ms, tolerated_ms })
+        };
+        let mut warnings: Vec<Warning> = views.iter().filter_map(too_short).collect();
+        warnings.extend(self.pace.pending_warning(self.quorum));
+        warnings
+    }
+
+    /// Adds to a status that the quorum is lost, or was forced. Either replaces the warnings that it explains.
+    pub(super) fn add_forced_quorum(&self, now: Instant, status: &mut Status) {
+        let (membership, list) = (self.quorum.membership(), self.quorum.membership().list());
+        status.quorum_lost = membership.force_refusal(now, self.quorum.leases()).is_none();
+        let lost: Vec<_> = list.lost().filter_map(|member| status.node(member.0)).collect();
+        let down: Vec<_> = lost.iter().filter(|node| !node.up).map(|node| node.name()).collect();
+        let forced = (!lost.is_empty() && !membership.is_removed()).then(|| Warning::QuorumForced {
+            without: lost.iter().map(|node| node.name()).collect(),
+            split_brain_possible: list.is_earlier_majority(down.len()),
+        });
+        let quorum_lost = status.quorum_lost;
+        status.warnings.retain(|warning| {
+            !(quorum_lost && *warning == Warning::NodesPending
+                || matches!(warning, Warning::NotVoting { node, .. } if down.contains(node)))
+        });
+        status.warnings.extend(forced);
+    }
+}
+
+/// What a node's details say about its claims.
+fn claim_warning(node: NodeName, details: &Details) -> Option<Warning> {
+    let problem = details.claims.first()?.problem.clone();
+    Some(Warning::ClaimFailing {
+        node,
+        addresses: details.claims.iter().map(|it| it.address).collect(),
+        problem,
+    })
+}

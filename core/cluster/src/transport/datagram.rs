@@ -1,0 +1,122 @@
+//! The end of every lease datagram: the serial counter, optional fields, their length, a checksum and a magic.
+//!
+//! UDP's own checksum is weak, and offloads and middleboxes may recompute it over damaged bytes. Earlier releases ignore
+//! what follows a lease message, and append nothing.
+
+use alloc::vec::Vec;
+
+use standin_leases::message::{Envelope, Message, VERSION};
+
+const MAGIC: [u8; 4] = *b"STDN";
+
+/// Follows the counter, which is a u64 and a u8 that is 1 while its sender is recovering it.
+const COUNTER_MAGIC: [u8; 4] = *b"SERL";
+
+/// Appends the serial counter to a message.
+pub(crate) fn put_counter(datagram: &mut Vec<u8>, counter: Counter) {
+    datagram.extend(counter.highest.to_le_bytes());
+    datagram.push(counter.is_recovering.into());
+    datagram.extend(COUNTER_MAGIC);
+}
+
+fn counter_after(message: &[u8]) -> Option<Counter> {
+    let (flags, rest) = message.strip_suffix(&COUNTER_MAGIC)?.split_last()?;
+    Some(Counter { highest: u64::from_le_bytes(*rest.last_chunk()?), is_recovering: flags & 1 != 0 })
+}
+
+/// Ends a datagram with these fields, of at most 255 bytes.
+pub(crate) fn finish(datagram: &mut Vec<u8>, fields: &[u8]) {
+    datagram.extend(fields);
+    datagram.push(fields.len() as u8);
+    datagram.extend(checksum(datagram));
+    datagram.extend(MAGIC);
+}
+
+/// The message of a datagram and what follows it; none if it is damaged. An earlier release sends only the message.
+pub(crate) fn open(datagram: &[u8]) -> Option<(Envelope, Option<Counter>, &[u8])> {
+    let checked = datagram.strip_suffix(&MAGIC).and_then(<[u8]>::split_last_chunk);
+    if let Some((covered, _)) = checked.filter(|(covered, sum)| checksum(covered) == **sum) {
+        let (length, rest) = covered.split_last()?;
+        let (message, fields) = rest.split_at(rest.len().checked_sub(usize::from(*length))?);
+        return Some((Message::decode(message).ok()?, counter_after(message), fields));
+    }
+    let envelope = Message::decode(datagram).ok()?;
+    if envelope.version == VERSION {
+        // Bytes after the message are what is left of a damaged end.
+        let mut exact = Vec::with_capacity(datagram.len());
+        envelope.message.encode(envelope.from, envelope.voters, &mut exact);
+        return (exact == datagram).then_some((envelope, None, &[]));
+    }
+    Some((envelope, None, &[]))
+}
+
+/// Appends a tagged field, of at most 255 bytes.
+pub(crate) fn put_field(fields: &mut Vec<u8>, tag: u8, value: &[u8]) {
+    fields.extend([tag, value.len() as u8]);
+    fields.extend(value);
+}
+
+/// The first of some tagged fields that has this tag.
+pub(crate) fn field(mut fields: &[u8], tag: u8) -> Option<&[u8]> {
+    loop {
+        let ([found, length], rest) = fields.split_first_chunk()?;
+        let value;
+        (value, fields) = rest.split_at_checked(usize::from(*length))?;
+        if *found == tag {
+            return Some(value);
+        }
+    }
+}
+
+/// Eight bytes at a time: every datagram passes through this twice.
+fn checksum(bytes: &[u8]) -> [u8; 4] {
+    let add = |sum: u64, word: &[u8; 8]| {
+        (sum ^ u64::from_le_bytes(*word)).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29)
+    };
+    let (words, rest) = bytes.as_chunks();
+    let mut last = [0; 8];
+    last[..rest.len()].copy_from_slice(rest);
+    let sum = add(words.iter().fold(bytes.len() as u64, add), &last);
+    ((sum >> 32 ^ sum) as u32).to_le_bytes()
+}
+
+/// What a lease datagram says about the serial counter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Counter {
+    pub(crate) highest: u64,
+    /// The sender has just started, and may have known a higher value before.
+    pub(crate) is_recovering: bool,
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use standin_leases::Member;
+
+    use super::*;
+
+    fn message() -> Vec<u8> {
+        let mut bytes = Vec::new();
+        Message::Over { life: 7 }.encode(Member(1), 9, &mut bytes);
+        bytes
+    }
+
+    #[test]
+    fn a_datagram_of_an_earlier_release_has_no_fields() {
+        let bytes = message();
+        assert_eq!(open(&bytes), Some((Message::decode(&bytes).expect("a message"), None, &[][..])));
+    }
+
+    proptest! {
+        #[test]
+        fn a_damaged_datagram_is_dropped(fields: Vec<u8>, highest: u64, is_recovering: bool, at: usize, flip in 1_u8..) {
+            let (mut bytes, counter) = (message(), Counter { highest, is_recovering });
+            put_counter(&mut bytes, counter);
+            finish(&mut bytes, &fields);
+            prop_assert_eq!(open(&bytes).map(|(_, counter, fields)| (counter, fields)), Some((Some(counter), &fields[..])));
+            let at = at % bytes.len();
+            bytes[at] ^= flip;
+            prop_assert_eq!(open(&bytes), None);
+        }
+    }
+}

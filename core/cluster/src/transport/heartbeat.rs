@@ -1,0 +1,133 @@
+//! What the cluster machine adds to a lease heartbeat: the report's free 64-bit field, and a trailer.
+//!
+//! Earlier releases send no trailer, so it also tells the releases apart.
+
+use standin_base::time::{Duration, Instant};
+use standin_leases::membership::Advertisement;
+
+use crate::api::node_flags::NodeFlags;
+
+/// What a node reports of itself in every heartbeat.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct NodeState {
+    pub(crate) flags: NodeFlags,
+    /// The cluster's start-up is over.
+    pub(crate) cluster_started: bool,
+    /// The node has no address to serve.
+    pub(crate) witness: bool,
+    /// A digest of the `nodes` in its file, in 30 bits.
+    pub(crate) file: u32,
+    /// Its checks have not all run yet. Travels in the trailer.
+    pub(crate) starting: bool,
+    /// It is about to exit. Travels in the trailer.
+    pub(crate) stopping: bool,
+    /// It cannot write the node list. Travels in the trailer.
+    pub(crate) storage_failed: bool,
+    /// Its next daemon starts drained. Travels in the trailer.
+    pub(crate) drain_persists: bool,
+}
+
+impl NodeState {
+    /// The report's free field.
+    pub(crate) fn word(&self) -> u64 {
+        u64::from(self.flags.bits())
+            | u64::from(self.cluster_started) << 32
+            | u64::from(self.witness) << 33
+            | u64::from(self.file) << 34
+    }
+
+    pub(crate) fn decode(word: u64, trailer: Option<Trailer>) -> Self {
+        let bit = |at: u8| trailer.is_some_and(|trailer| trailer.bits >> at & 1 != 0);
+        Self {
+            flags: NodeFlags::from_bits_truncate(word as u32),
+            cluster_started: word >> 32 & 1 != 0,
+            witness: word >> 33 & 1 != 0,
+            file: (word >> 34) as u32,
+            starting: bit(0),
+            stopping: bit(1),
+            storage_failed: bit(2),
+            drain_persists: bit(3),
+        }
+    }
+
+    /// The trailer: u64 clock, u8 bits, u64 `founded`. [Tagged fields](Trailer::tagged) may follow.
+    pub(crate) fn trailer(&self, now: Instant, founded: u64) -> [u8; 17] {
+        let mut fields = [0; 17];
+        fields[..8].copy_from_slice(&now.0.to_le_bytes());
+        fields[8] = u8::from(self.starting)
+            | u8::from(self.stopping) << 1
+            | u8::from(self.storage_failed) << 2
+            | u8::from(self.drain_persists) << 3;
+        fields[9..].copy_from_slice(&founded.to_le_bytes());
+        fields
+    }
+}
+
+/// What a heartbeat with this free field and trailer says to the membership.
+pub(crate) fn advertisement(word: u64, trailer: Option<Trailer>) -> Advertisement {
+    let NodeState { file: configured, storage_failed, .. } = NodeState::decode(word, trailer);
+    let mut advertisement = Advertisement::default();
+    advertisement.configured = configured;
+    advertisement.upgraded = trailer.is_some();
+    advertisement.storage_failed = storage_failed;
+    advertisement.founded = trailer.map_or(0, |trailer| trailer.founded);
+    advertisement
+}
+
+/// The fields after a heartbeat.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Trailer {
+    /// The sender's monotonic clock, in microseconds.
+    pub(crate) clock: u64,
+    bits: u8,
+    /// When the sender's cluster was founded.
+    founded: u64,
+}
+
+impl Trailer {
+    /// The tagged fields after the fixed ones.
+    pub(crate) fn tagged(fields: &[u8]) -> &[u8] {
+        fields.get(17..).unwrap_or_default()
+    }
+
+    /// Decodes the fields after a heartbeat; none if an earlier release sent it.
+    pub(crate) fn of(fields: &[u8]) -> Option<Self> {
+        let (clock, fields) = fields.split_first_chunk()?;
+        let (bits, fields) = fields.split_first()?;
+        Some(Self {
+            clock: u64::from_le_bytes(*clock),
+            bits: *bits,
+            founded: u64::from_le_bytes(*fields.first_chunk()?),
+        })
+    }
+}
+
+/// What a node's heartbeats say of its limit for long grants.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Advertised {
+    /// Other nodes may use timings up to this.
+    pub(crate) offered: Duration,
+    /// It may have given grants for timings up to this.
+    pub(crate) granted: Duration,
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn a_state_survives_the_heartbeat(flags: u32, bits: [bool; 6], file in 0_u32..1 << 30, clock: u64) {
+            let [cluster_started, witness, starting, stopping, storage_failed, drain_persists] = bits;
+            let flags = NodeFlags::from_bits_truncate(flags);
+            let state = NodeState { flags, cluster_started, witness, file, starting, stopping, storage_failed, drain_persists };
+            let trailer = Trailer::of(&state.trailer(Instant(clock), !clock));
+            prop_assert_eq!(trailer.map(|trailer| (trailer.clock, trailer.founded)), Some((clock, !clock)));
+            prop_assert_eq!(NodeState::decode(state.word(), trailer), state);
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! How messages and silence change what is known of a peer.
+
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::net::{IpAddr, SocketAddr};
+
+use standin_base::time::{Duration, Instant};
+use standin_leases::lists::Lists;
+use standin_leases::message::Report;
+use standin_leases::timing::peer_silence;
+use standin_leases::{Leases, Member};
+
+use super::heartbeat::{Advertised, Trailer};
+use super::peers::{Peer, Peers, Update};
+use super::wire::{AddressSerial, Details};
+use crate::api::notice::Notice;
+use crate::changes::Changed;
+use crate::context::Context;
+
+/// What [`Peers::find_silent`] has found.
+pub(crate) struct Silence {
+    /// The peers that are down now, each with whether it has stopped gracefully, and its last lists.
+    pub(crate) lost: Vec<(IpAddr, Member, bool, Arc<Lists>)>,
+    pub(crate) exclusions_changed: bool,
+    /// When the next peer counts as lost unless it is heard again.
+    pub(crate) next_timeout: Instant,
+    pub(crate) changed: Changed,
+}
+
+impl Peers {
+    /// Takes in a heartbeat, unless it is outdated.
+    pub(crate) fn accept_heartbeat(
+        &mut self,
+        now: Instant,
+        at: IpAddr,
+        number: u64,
+        report: &Report,
+        trailer: Option<Trailer>,
+    ) -> Option<(&Peer, Update, Changed)> {
+        let peer = self.get_mut(at)?;
+        let update = peer.heartbeat(now, number, report, trailer)?;
+        let is_news = update.returned
+            || update.lease_changed
+            || update.state_before != peer.state
+            || update.lists_before.is_some();
+        Some((peer, update, Changed::STATUS.when(is_news)))
+    }
+
+    pub(crate) fn details_received(&mut self, now: Instant, from: IpAddr, details: Details) -> Changed {
+        let Some(peer) = self.get_mut(from) else { return Changed::NOTHING };
+        peer.details = Some((details, now));
+        Changed::STATUS
+    }
+
+    pub(crate) fn serials_received(&mut self, from: IpAddr, serials: Vec<AddressSerial>) -> Changed {
+        let Some(peer) = self.get_mut(from) else { return Changed::NOTHING };
+        peer.serials = serials.into_iter().map(|one| (one.address, one.serial)).collect();
+        Changed::STATUS
+    }
+
+    pub(crate) fn heard_by_udp(&mut self, now: Instant, from: IpAddr) -> Changed {
+        Changed::STATE.when(self.get_mut(from).is_some_and(|peer| peer.path.by_udp(now)))
+    }
+
+    pub(crate) fn heard_by_stream(
+        &mut self,
+        cx: &mut Context<'_>,
+        at: SocketAddr,
+        misses_udp: bool,
+    ) -> Changed {
+        let Some(peer) = self.get_mut(at.ip()) else { return Changed::NOTHING };
+        let is_newly_blocked = peer.path.by_stream(cx.now, misses_udp);
+        if is_newly_blocked {
+            cx.notice(Notice::HeartbeatsMissing { node: peer.member.0, at });
+        }
+        Changed::STATE.when(is_newly_blocked)
+    }
+
+    /// Returns the sender's number, if it is a peer.
+    pub(crate) fn current_version_heard(&mut self, now: Instant, from: IpAddr) -> Option<Member> {
+        self.get_mut(from).map(|peer| {
+            peer.current_version = Some(now);
+            peer.member
+        })
+    }
+
+    /// Returns whether the message counts.
+    pub(crate) fn obsolete_version_heard(&mut self, now: Instant, from: IpAddr) -> bool {
+        self.get_mut(from).is_some_and(|peer| peer.obsolete_message(now))
+    }
+
+    pub(crate) fn other_list_heard(&mut self, now: Instant, from: IpAddr) -> Changed {
+        let Some(peer) = self.get_mut(from) else { return Changed::NOTHING };
+        let is_news = !peer.has_other_list(now);
+        peer.other_list = Some(now);
+        Changed::STATUS.when(is_news)
+    }
+
+    /// Takes in the grant length and the limit of a peer's newest heartbeat. Returns whether the limit has changed.
+    pub(crate) fn timing_heard(&mut self, from: IpAddr, requested: Duration, limit: Advertised) -> bool {
+        let Some(peer) = self.get_mut(from) else { return false };
+        peer.requested = requested;
+        core::mem::replace(&mut peer.grant_limit, limit) != limit
+    }
+
+    /// A peer has granted the heartbeat with this number.
+    pub(crate) fn measure_round_trip(&mut self, now: Instant, from: IpAddr, number: u64, leases: &Leases) {
+        if let Some((peer, sent)) = self.get_mut(from).zip(leases.heartbeat_sent_at(number)) {
+            peer.round_trip.record(now.since(sent));
+        }
+    }
+
+    /// Returns whether the leases have accepted a death notice, and it is news.
+    pub(crate) fn peer_died(
+        &mut self,
+        cx: &mut Context<'_>,
+        of: Member,
+        incarnation: u64,
+        leases: &Leases,
+    ) -> bool {
+        let Some((at, peer)) = self.iter_mut().find(|(_, peer)| peer.member == of) else { return false };
+        let is_news = leases.is_dead(of, incarnation) && peer.died(cx.now, incarnation);
+        if is_news {
+            cx.notice(Notice::DaemonDied { node: of.0, at });
+        }
+        is_news
+    }
+
+    /// Marks silent peers as down, none before `grace_ends`, and excludes those of an obsolete release.
+    pub(crate) fn find_silent(
+        &mut self,
+        cx: &mut Context<'_>,
+        grace_ends: Instant,
+        leases: &Leases,
+    ) -> Silence {
+        let (now, timeout) = (cx.now, leases.peer_timeout());
+        let (mut lost, mut exclusions_changed) = (Vec::new(), false);
+        let mut next_timeout = Instant::NEVER;
+        for (at, peer) in self.iter_mut() {
+            let timeout = peer_silence(timeout, peer.requested);
+            match peer.heard.filter(|_| peer.up).map(|heard| (heard + timeout).max(grace_ends)) {
+                Some(deadline) if now >= deadline || peer.is_dead() => {
+                    lost.push((at, peer.member, peer.has_stopped(), peer.lose()));
+                }
+                Some(deadline) => next_timeout = next_timeout.min(deadline),
+                None => {}
+            }
+            if peer.excluded != peer.is_obsolete(now) {
+                (peer.excluded, exclusions_changed) = (!peer.excluded, true);
+                if peer.excluded {
+                    cx.notice(Notice::ObsoleteVersion { at });
+                }
+            }
+        }
+        let changed = Changed::STATUS.when(exclusions_changed || !lost.is_empty());
+        Silence { lost, exclusions_changed, next_timeout, changed }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{host, second};
+
+    #[test]
+    fn another_node_list_changes_the_status_once() {
+        let mut peers = Peers::for_test();
+        assert_eq!(peers.other_list_heard(second(1), host(2)), Changed::STATUS);
+        assert_eq!(peers.other_list_heard(second(1), host(2)), Changed::NOTHING);
+    }
+
+    #[test]
+    fn details_count_only_from_a_peer() {
+        let mut peers = Peers::for_test();
+        assert_eq!(peers.details_received(second(1), host(9), Details::default()), Changed::NOTHING);
+        assert_eq!(peers.details_received(second(1), host(2), Details::default()), Changed::STATUS);
+    }
+}

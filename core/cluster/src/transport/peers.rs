@@ -1,0 +1,374 @@
+//! What this node knows of the others from their heartbeats and details: who is up, in which state, holding what.
+
+use alloc::collections::BTreeMap;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::sorted::SortedMap;
+use standin_base::time::{Duration, Instant};
+use standin_leases::Member;
+use standin_leases::clock_rate::ClockRate;
+use standin_leases::message::{Lists, Report};
+use standin_leases::node_list::NodeList;
+
+use super::heartbeat::{Advertised, NodeState, Trailer};
+use super::round_trip::RoundTrip;
+use super::wire::Details;
+
+/// For how long a sign of another node list, an obsolete release or missing datagrams counts.
+const RECENT: Duration = Duration::from_secs(1);
+/// Heartbeats that arrive only by TCP for this long are logged.
+const UDP_BLOCKED_AFTER: Duration = Duration::from_secs(3);
+
+/// A heartbeat that took this much longer than the one before has waited in a queue.
+const LATE: Duration = Duration::from_millis(150);
+/// Queued heartbeats arrive together. If later ones seem late too, the sender's clock has stood still.
+const BURST: Duration = Duration::from_millis(50);
+
+/// Incarnations that are closer than this are of one process: each starts at the time of day in microseconds, and counts up.
+const INCARNATIONS_APART: u64 = 1_000;
+
+/// Another node of the list.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Peer {
+    pub(crate) member: Member,
+    /// Its heartbeats arrive, and name this node's list.
+    pub(crate) up: bool,
+    /// When the first of those arrived.
+    pub(crate) up_since: Instant,
+    /// When the last of those arrived.
+    pub(crate) heard: Option<Instant>,
+    /// The incarnation and number of the newest.
+    newest: (u64, u64),
+    /// When it was sent, by the sender's clock.
+    sent: u64,
+    /// When the first late heartbeat arrived since the peer went down.
+    late_since: Option<Instant>,
+    pub(crate) leased: bool,
+    pub(crate) state: NodeState,
+    /// What it holds and offers; empty while it is down.
+    #[cfg_attr(feature = "serde", serde(with = "standin_leases::serde_as::lists"))]
+    pub(crate) lists: Arc<Lists>,
+    /// The last lists that it has sent, and their digest. It leaves them out of its heartbeats once they are known.
+    #[cfg_attr(feature = "serde", serde(with = "standin_leases::serde_as::lists"))]
+    sent_lists: Arc<Lists>,
+    digest: u64,
+    /// `lists` was emptied when the peer went down.
+    stale_lists: bool,
+    /// `lists` may be outdated: its last heartbeat names others, which have not arrived.
+    pub(crate) lists_outdated: bool,
+    /// Its last details, and when they arrived.
+    pub(crate) details: Option<(Details, Instant)>,
+    /// When a heartbeat that names another list last arrived.
+    pub(crate) other_list: Option<Instant>,
+    /// When a message of the current protocol version last arrived.
+    pub(crate) current_version: Option<Instant>,
+    /// When the first and the last of a run of messages of the obsolete version arrived.
+    obsolete: Option<(Instant, Instant)>,
+    /// It has been logged as obsolete, and has no streams.
+    pub(crate) excluded: bool,
+    pub(crate) path: Path,
+    clock: ClockRate,
+    pub(crate) loss: Loss,
+    /// The serials of its addresses, as last reported.
+    pub(crate) serials: BTreeMap<IpAddr, u64>,
+    /// The grant length that it requests.
+    pub(crate) requested: Duration,
+    pub(crate) grant_limit: Advertised,
+    pub(crate) round_trip: RoundTrip,
+    /// The last incarnation whose death notice has arrived.
+    dead: Option<u64>,
+}
+
+/// The incarnations of a peer that decide whether its loss is reported; 0 for none.
+#[derive(Clone, Copy, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Loss {
+    /// The last one that was heard with a lease.
+    pub(crate) leased: u64,
+    /// The last one that has begun a graceful stop.
+    pub(crate) stopped: u64,
+    reported: u64,
+}
+
+impl Loss {
+    /// The lease has ended. Returns whether that is still to be reported.
+    pub(crate) fn take(&mut self) -> bool {
+        let is_news = self.leased > self.stopped.max(self.reported);
+        self.reported = self.reported.max(self.leased);
+        is_news
+    }
+}
+
+/// How a heartbeat has changed a peer.
+#[derive(Debug)]
+pub(crate) struct Update {
+    /// It was down, or is in a new incarnation.
+    pub(crate) returned: bool,
+    pub(crate) was_up: bool,
+    /// Its daemon has restarted too quickly to count as down.
+    pub(crate) restarted: bool,
+    /// It was down, and this daemon has not been heard before.
+    pub(crate) is_first: bool,
+    pub(crate) state_before: NodeState,
+    /// Its previous lists, if they are others now.
+    pub(crate) lists_before: Option<Arc<Lists>>,
+    pub(crate) lease_changed: bool,
+    /// By how many millionths its clock runs fast, the first time that this is too much.
+    pub(crate) clock_apart: Option<i32>,
+}
+
+impl Peer {
+    /// Takes in a heartbeat; none if a newer one is known.
+    pub(crate) fn heartbeat(
+        &mut self,
+        now: Instant,
+        number: u64,
+        report: &Report,
+        trailer: Option<Trailer>,
+    ) -> Option<Update> {
+        if self.dead == Some(report.life) {
+            return None;
+        }
+        // After a silence an earlier incarnation counts too: its clock may have been set back before it restarted.
+        let is_same_process = self.newest.0.abs_diff(report.life) < INCARNATIONS_APART;
+        if (self.up || is_same_process) && (report.life, number) <= self.newest {
+            return None;
+        }
+        if !self.up && report.life == self.newest.0 && self.is_outdated(now, trailer) {
+            return None;
+        }
+        (self.sent, self.late_since) = (trailer.map_or(0, |trailer| trailer.clock), None);
+        let returned = !self.up || report.life != self.newest.0;
+        // Heartbeats are numbered from the start of the process, whose clock the trailer has.
+        let restarted = self.up && number < self.newest.1;
+        if restarted || !self.up {
+            self.clock = ClockRate::default();
+        }
+        if !self.up {
+            self.up_since = now;
+        }
+        let new = report.lists.as_ref().filter(|_| report.digest != self.digest);
+        if let Some(lists) = new {
+            (self.sent_lists, self.digest) = (Arc::clone(lists), report.digest);
+        }
+        let is_news = new.is_some() || self.stale_lists && report.digest == self.digest;
+        self.stale_lists &= !is_news;
+        self.lists_outdated = report.digest != self.digest;
+        let lists_before = is_news.then(|| core::mem::replace(&mut self.lists, Arc::clone(&self.sent_lists)));
+        if trailer.is_none() && returned {
+            self.details = None;
+        }
+        (self.heard, self.newest) = (Some(now), (report.life, number));
+        Some(Update {
+            returned,
+            restarted,
+            is_first: !self.up && !is_same_process,
+            was_up: core::mem::replace(&mut self.up, true),
+            state_before: core::mem::replace(&mut self.state, NodeState::decode(report.word, trailer)),
+            lists_before,
+            lease_changed: core::mem::replace(&mut self.leased, report.leased) != report.leased,
+            clock_apart: trailer.and_then(|trailer| self.clock.heard(now, trailer.clock)),
+        })
+    }
+
+    /// Whether a heartbeat was held up by TCP or a queue while the peer counted as down: its sender may be gone.
+    fn is_outdated(&mut self, now: Instant, trailer: Option<Trailer>) -> bool {
+        let Some((heard, trailer)) = self.heard.zip(trailer) else { return false };
+        let late = now.since(heard).0.saturating_sub(trailer.clock.saturating_sub(self.sent));
+        late > LATE.0 && now.since(*self.late_since.get_or_insert(now)) < BURST
+    }
+
+    /// Takes in a death notice. Returns whether that is news of the incarnation that is up, which has served until now.
+    pub(super) fn died(&mut self, now: Instant, incarnation: u64) -> bool {
+        let is_news = self.dead.replace(incarnation) != Some(incarnation) && self.up && self.is_dead();
+        if is_news {
+            self.heard = Some(now);
+        }
+        is_news
+    }
+
+    /// Whether its guard has reported the death of its last known incarnation.
+    pub(crate) fn is_dead(&self) -> bool {
+        self.dead == Some(self.newest.0)
+    }
+
+    /// Whether the heartbeat with this incarnation and number is the newest that was taken in.
+    pub(crate) fn is_newest(&self, heartbeat: (u64, u64)) -> bool {
+        self.newest == heartbeat
+    }
+
+    /// The incarnation that its lists are from.
+    pub(crate) const fn incarnation(&self) -> u64 {
+        self.newest.0
+    }
+
+    /// A recent reading of the peer's clock as one of this node's.
+    pub(crate) fn local_time(&self, micros: u64) -> Option<Instant> {
+        Some(Instant(self.heard?.0.saturating_add(micros).saturating_sub(self.sent)))
+    }
+
+    /// Whether its last known incarnation has announced a graceful shutdown, to this node or to another.
+    pub(crate) const fn has_stopped(&self) -> bool {
+        self.state.stopping || self.loss.stopped > 0 && self.loss.stopped >= self.incarnation()
+    }
+
+    /// Marks the peer as down, and returns what it held.
+    pub(super) fn lose(&mut self) -> Arc<Lists> {
+        (self.up, self.leased, self.stale_lists) = (false, false, true);
+        self.path.stream_only_since = None;
+        core::mem::take(&mut self.lists)
+    }
+
+    /// Whether the peer's kernel has an address, by its last heartbeat.
+    pub(crate) fn serves(&self, address: IpAddr) -> bool {
+        is_served(&self.lists, address)
+    }
+
+    pub(crate) fn has_other_list(&self, now: Instant) -> bool {
+        is_recent(now, self.other_list)
+    }
+
+    pub(crate) fn speaks_current_version(&self, now: Instant) -> bool {
+        is_recent(now, self.current_version)
+    }
+
+    /// A message of the obsolete version has arrived. Returns whether the peer speaks no other: the previous release sends
+    /// both until it has heard from us.
+    pub(crate) fn obsolete_message(&mut self, now: Instant) -> bool {
+        if self.speaks_current_version(now) {
+            return false;
+        }
+        let run = self.obsolete.filter(|(_, last)| is_recent(now, Some(*last)));
+        self.obsolete = Some((run.map_or(now, |(first, _)| first), now));
+        true
+    }
+
+    /// Whether only the obsolete version has arrived for a while, until recently.
+    pub(crate) fn is_obsolete(&self, now: Instant) -> bool {
+        !self.up
+            && self
+                .obsolete
+                .is_some_and(|(first, last)| last.since(first) >= RECENT && is_recent(now, Some(last)))
+    }
+}
+
+/// Whether a node's kernel has an address, by its lists.
+pub(crate) fn is_served(lists: &Lists, address: IpAddr) -> bool {
+    lists.holds.contains(&address) && !lists.coming.contains(&address)
+}
+
+fn is_recent(now: Instant, at: Option<Instant>) -> bool {
+    at.is_some_and(|at| now.since(at) < RECENT)
+}
+
+/// Whether datagrams pass between this node and a peer.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Path {
+    last_udp: Instant,
+    /// When the peer last said that it receives no datagrams from us.
+    missed: Option<Instant>,
+    /// Since when lease messages arrive by TCP only.
+    stream_only_since: Option<Instant>,
+    last_stream: Instant,
+    /// That has lasted, and has been logged.
+    pub(crate) udp_blocked: bool,
+}
+
+impl Path {
+    /// A datagram has arrived. Returns whether UDP had counted as blocked.
+    pub(super) fn by_udp(&mut self, now: Instant) -> bool {
+        (self.last_udp, self.stream_only_since) = (now, None);
+        core::mem::take(&mut self.udp_blocked)
+    }
+
+    /// A lease message has arrived by TCP. Returns whether UDP counts as blocked from now on.
+    pub(crate) fn by_stream(&mut self, now: Instant, misses_udp: bool) -> bool {
+        self.missed = misses_udp.then_some(now);
+        // After a stall of either node nothing has arrived at all, which says nothing about UDP.
+        if !is_recent(now, Some(core::mem::replace(&mut self.last_stream, now))) {
+            self.stream_only_since = None;
+        }
+        let blocked = now.since(*self.stream_only_since.get_or_insert(now)) >= UDP_BLOCKED_AFTER;
+        blocked && !core::mem::replace(&mut self.udp_blocked, true)
+    }
+
+    /// Whether lease messages must go by TCP too, and if so whether this node is the one that misses datagrams. That
+    /// begins before a `lease` ends for want of them.
+    pub(crate) fn stream_needed(&self, now: Instant, lease: Duration) -> Option<bool> {
+        let misses = now.since(self.last_udp).times(2) >= lease;
+        (misses || is_recent(now, self.missed)).then_some(misses)
+    }
+}
+
+/// The other nodes of the list that this node uses.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Peers(SortedMap<IpAddr, Peer>);
+
+impl Peers {
+    /// Follows a list; none if this node has been removed. Returns how many peers were added, and those that were removed.
+    pub(crate) fn follow(&mut self, now: Instant, own: IpAddr, list: Option<&NodeList>) -> (u32, Vec<Peer>) {
+        let mut before = core::mem::take(&mut self.0);
+        let mut added = 0;
+        for (member, entry) in
+            list.iter().flat_map(|list| list.iter()).filter(|(_, entry)| entry.address != own)
+        {
+            let peer = before.remove(&entry.address).unwrap_or_else(|| {
+                added += 1;
+                Peer { path: Path { last_udp: now, ..Path::default() }, ..Peer::default() }
+            });
+            self.0.insert(entry.address, Peer { member, ..peer });
+        }
+        (added, before.into_iter().map(|(_, peer)| peer).collect())
+    }
+
+    pub(crate) fn get(&self, address: IpAddr) -> Option<&Peer> {
+        self.0.get(&address)
+    }
+
+    pub(super) fn get_mut(&mut self, address: IpAddr) -> Option<&mut Peer> {
+        self.0.get_mut(&address)
+    }
+
+    pub(crate) fn by_member(&self, member: Member) -> Option<(IpAddr, &Peer)> {
+        self.iter().find(|(_, peer)| peer.member == member)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (IpAddr, &Peer)> {
+        self.0.iter().map(|(address, peer)| (*address, peer))
+    }
+
+    pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = (IpAddr, &mut Peer)> {
+        self.0.iter_mut().map(|(address, peer)| (*address, peer))
+    }
+
+    /// How many nodes are up, and how many there are, both with this one.
+    pub(crate) fn counts(&self) -> (u32, u32) {
+        (self.0.values().filter(|peer| peer.up).count() as u32 + 1, self.0.len() as u32 + 1)
+    }
+
+    /// Whether a peer with a lease offers an address, if only as a degraded node.
+    pub(crate) fn can_take(&self, address: IpAddr) -> bool {
+        let offers = |lists: &Lists| lists.offers.contains(&address) || lists.failed.contains(&address);
+        self.0.values().any(|peer| peer.leased && !peer.state.stopping && offers(&peer.lists))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn udp_counts_as_blocked_after_seconds_of_heartbeats_by_tcp_but_not_after_a_stall() {
+        let blocked_at = |tenths: &[u64]| {
+            let mut path = Path::default();
+            tenths.iter().copied().find(|at| path.by_stream(Instant(at * 100_000), false))
+        };
+        assert_eq!(blocked_at(&(10..60).collect::<Vec<_>>()), Some(40));
+        assert_eq!(blocked_at(&[10, 60, 61]), None);
+    }
+}

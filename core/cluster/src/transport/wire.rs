@@ -1,0 +1,534 @@
+//! The messages on the stream from one node to another.
+//!
+//! A frame is the magic, a u32 length of the whole frame, a u8 kind and the message's fields, little-endian. Frames of
+//! an unknown kind and bytes after the last field are ignored, so later releases can add both.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::{IpAddr, SocketAddr};
+
+use standin_base::bytes::layout::{Form, layouts, numbers, variants};
+use standin_base::bytes::{DecodeError, Framing, Reader, Writer};
+
+use crate::api::config::Fence;
+use crate::api::control::Maintenance;
+use crate::api::host::Connection;
+use crate::api::status::{CheckStatus, InterfaceStatus, OtherHolder};
+use crate::api::timing_status::Misfit;
+
+pub(crate) const MAGIC: [u8; 4] = *b"STDN";
+
+/// How the stream is cut into frames.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Frames;
+
+impl Framing for Frames {
+    const HEAD: usize = 8;
+    const CEILING: usize = 4 << 20;
+
+    fn frame_length(head: &[u8]) -> Result<usize, DecodeError> {
+        let mut from = Reader::new(head);
+        let magic = from.u32_le()?;
+        if magic.to_le_bytes() != MAGIC {
+            return Err(DecodeError::BadValue { field: "magic", value: magic.into() });
+        }
+        Ok(from.u32_le()? as usize)
+    }
+}
+
+/// What a node reports of itself beyond its heartbeats. Sent when a stream opens, and after each change.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Details {
+    pub(crate) checks: Vec<CheckStatus>,
+    pub(crate) interfaces: Vec<InterfaceStatus>,
+    /// How many addresses its configuration has.
+    pub(crate) addresses: u32,
+    pub(crate) sections: BTreeMap<String, String>,
+    /// When its drain ends, in microseconds from the sending of this message.
+    pub(crate) drain_left: Option<u64>,
+    /// The other node from which it was drained.
+    pub(crate) drained_from: Option<IpAddr>,
+    /// The nodes whose heartbeats reach it by TCP only.
+    pub(crate) udp_blocked: Vec<IpAddr>,
+    pub(crate) other_holders: Vec<OtherHolder>,
+    /// The fence that it relies on, and why that is not the packet fence.
+    pub(crate) fence: Option<Fence>,
+    pub(crate) fence_fallback: Option<String>,
+    /// The addresses that it withholds because its kernel has dropped their announcements.
+    pub(crate) unannounced: Vec<IpAddr>,
+    pub(crate) silent_paths: Vec<SilentPath>,
+    /// The addresses that it withholds because their routes or rules have failed, and why for the first.
+    pub(crate) unrouted: Vec<IpAddr>,
+    pub(crate) route_problem: String,
+    pub(crate) failed_checks: Vec<FailedCheck>,
+    pub(crate) claims: Vec<ClaimFailure>,
+    pub(crate) timing_misfit: Option<Misfit>,
+}
+
+/// An address whose claim fails on the reporting node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct ClaimFailure {
+    pub(crate) address: IpAddr,
+    /// The node leaves it to others.
+    pub(crate) withheld: bool,
+    pub(crate) problem: String,
+}
+
+/// The last time that a check went down, in microseconds by the clock in the reporting node's heartbeats.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct FailedCheck {
+    pub(crate) name: String,
+    /// When its service was last known to work.
+    pub(crate) passed: u64,
+    /// When it counted as down.
+    pub(crate) down: u64,
+}
+
+/// A path on which nothing of `node` arrives, although another works. `local` is the reporting node's end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct SilentPath {
+    pub(crate) node: IpAddr,
+    pub(crate) local: IpAddr,
+    pub(crate) remote: IpAddr,
+}
+
+/// The serial under which a node holds an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct AddressSerial {
+    pub(crate) address: IpAddr,
+    pub(crate) serial: u64,
+}
+
+/// An operator's request, as the node that carries it out gets it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Command {
+    Drain { state: Maintenance, seconds: Option<u32> },
+    Undrain { state: Maintenance },
+    MoveHere { address: IpAddr },
+    DrainPersistently,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Message {
+    Details {
+        details: Box<Details>,
+    },
+    /// A lease datagram, where UDP does not pass. `misses_udp`: the sender receives no datagrams from the receiver.
+    Lease {
+        misses_udp: bool,
+        datagram: Vec<u8>,
+    },
+    Command {
+        id: u64,
+        command: Command,
+    },
+    /// Answers the command with this id.
+    CommandResult {
+        id: u64,
+        error: Option<String>,
+    },
+    /// Connections have been registered, or closed.
+    Connections {
+        open: bool,
+        connections: Vec<Connection>,
+    },
+    /// Changes of a list of connections. With `replace` the receiver empties its copy first.
+    Clients {
+        list: ListId,
+        replace: bool,
+        opened: Vec<Client>,
+        closed: Vec<Client>,
+    },
+    /// The sender has a copy of a list whose address the receiver serves.
+    ClientsOffered {
+        list: ListId,
+        digest: u64,
+    },
+    /// Requests an offered list.
+    ClientsWanted {
+        list: ListId,
+    },
+    /// A list is no longer needed.
+    ClientsReset {
+        list: ListId,
+    },
+    /// The sender has restored an address, or moved it between its interfaces, after so many microseconds.
+    Repaired {
+        address: IpAddr,
+        from: String,
+        to: String,
+        downtime: u64,
+    },
+    /// The serials of all addresses of the sender.
+    Serials {
+        serials: Vec<AddressSerial>,
+    },
+    /// Bytes between adapters that wrap the machine.
+    Tunnel {
+        bytes: Vec<u8>,
+    },
+    /// Bytes between the drivers of two nodes.
+    Relay {
+        bytes: Vec<u8>,
+    },
+    /// The frame of a message that is sent on several paths. `number` grows with each message of one `run` of the daemon.
+    Copy {
+        run: u64,
+        number: u64,
+        frame: Vec<u8>,
+    },
+}
+
+impl Message {
+    /// Appends the message's frame.
+    pub(crate) fn encode(&self, bytes: &mut Vec<u8>) {
+        let mut out = Writer::new(bytes);
+        out.bytes(&MAGIC);
+        out.u32_le(0);
+        OnStream.put(&mut out, self);
+        out.patch_count_le(MAGIC.len(), out.position());
+    }
+
+    /// Decodes a whole frame; none if a later release has defined it.
+    pub(crate) fn decode(frame: &[u8]) -> Result<Option<Self>, DecodeError> {
+        let mut from = Reader::new(frame);
+        from.skip(Frames::HEAD)?;
+        match OnStream.take(&mut from) {
+            Err(DecodeError::BadValue { field: "variant", .. }) => Ok(None),
+            decoded => decoded.map(Some),
+        }
+    }
+}
+
+/// The form of all values on the stream. Each takes at least one byte.
+struct OnStream;
+
+layouts! {
+    counted in OnStream;
+    Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
+        fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks
+        + timing_misfit }
+    ClaimFailure { address, withheld, problem }
+    Misfit { stall, measured_ms, tolerated_ms }
+    SilentPath { node, local, remote }
+    FailedCheck { name, passed, down }
+    CheckStatus { name, up, serves_last, failures, successes, failure; for_addresses }
+    InterfaceStatus { name, up, problem }
+    OtherHolder { address, mac }
+    AddressSerial { address, serial }
+    Connection { server, client }
+    ListId { address, node, serial }
+    Client { address, port, server_port }
+}
+
+variants! {
+    impl OnStream for Message by "variant" as u8, fields OnStream;
+    1 => Details { details };
+    2 => Lease { misses_udp, datagram };
+    3 => Command { id, command };
+    4 => CommandResult { id, error };
+    5 => Connections { open, connections };
+    6 => Repaired { address, from, to, downtime };
+    7 => Tunnel { bytes };
+    8 => Copy { run, number, frame };
+    9 => Clients { list, replace, opened, closed };
+    10 => ClientsOffered { list, digest };
+    11 => ClientsWanted { list };
+    12 => ClientsReset { list };
+    40 => Serials { serials };
+    100 => Relay { bytes };
+}
+
+variants! {
+    impl OnStream for Command by "variant" as u8, fields OnStream;
+    1 => Drain { state, seconds };
+    2 => Undrain { state };
+    3 => MoveHere { address };
+    10 => DrainPersistently {};
+}
+
+variants! {
+    impl OnStream for Fence by "variant" as u8, fields OnStream;
+    1 => Packets {};
+    2 => Guard {};
+    3 => Kernel {};
+}
+
+variants! {
+    impl OnStream for Maintenance by "variant" as u8, fields OnStream;
+    1 => Drained {};
+    2 => Stopped {};
+    3 => Banned {};
+}
+
+numbers! { in OnStream; u8: u8, u16: u16_le, u32: u32_le, u64: u64_le }
+
+impl Form<bool> for OnStream {
+    fn put(&self, out: &mut Writer<'_>, value: &bool) {
+        out.u8((*value).into());
+    }
+
+    fn take(&self, from: &mut Reader<'_>) -> Result<bool, DecodeError> {
+        Ok(from.u8()? != 0)
+    }
+}
+
+/// A peer's text ends up in logs and terminals: control characters are replaced.
+impl Form<String> for OnStream {
+    fn put(&self, out: &mut Writer<'_>, text: &String) {
+        out.count_le(text.len());
+        out.bytes(text.as_bytes());
+    }
+
+    fn take(&self, from: &mut Reader<'_>) -> Result<String, DecodeError> {
+        Ok(String::from_utf8_lossy(from.counted_le()?).replace(char::is_control, "\u{fffd}"))
+    }
+}
+
+impl Form<IpAddr> for OnStream {
+    fn put(&self, out: &mut Writer<'_>, address: &IpAddr) {
+        out.u8(address.is_ipv6().into());
+        match address {
+            IpAddr::V4(address) => out.bytes(&address.octets()),
+            IpAddr::V6(address) => out.bytes(&address.octets()),
+        }
+    }
+
+    fn take(&self, from: &mut Reader<'_>) -> Result<IpAddr, DecodeError> {
+        Ok(if from.u8()? == 0 { (*from.array::<4>()?).into() } else { (*from.array::<16>()?).into() })
+    }
+}
+
+impl Form<SocketAddr> for OnStream {
+    fn put(&self, out: &mut Writer<'_>, end: &SocketAddr) {
+        self.put(out, &end.ip());
+        out.u16_le(end.port());
+    }
+
+    fn take(&self, from: &mut Reader<'_>) -> Result<SocketAddr, DecodeError> {
+        Ok(SocketAddr::new(self.take(from)?, from.u16_le()?))
+    }
+}
+
+impl Form<Box<Details>> for OnStream {
+    fn put(&self, out: &mut Writer<'_>, details: &Box<Details>) {
+        self.put(out, &**details);
+    }
+
+    fn take(&self, from: &mut Reader<'_>) -> Result<Box<Details>, DecodeError> {
+        Form::<Details>::take(self, from).map(Box::new)
+    }
+}
+
+impl<T> Form<Option<T>> for OnStream
+where
+    Self: Form<T>,
+{
+    fn put(&self, out: &mut Writer<'_>, value: &Option<T>) {
+        out.u8(value.is_some().into());
+        value.iter().for_each(|value| self.put(out, value));
+    }
+
+    fn take(&self, from: &mut Reader<'_>) -> Result<Option<T>, DecodeError> {
+        (from.u8()? != 0).then(|| self.take(from)).transpose()
+    }
+}
+
+impl<T> Form<Vec<T>> for OnStream
+where
+    Self: Form<T>,
+{
+    fn put(&self, out: &mut Writer<'_>, values: &Vec<T>) {
+        out.count_le(values.len());
+        values.iter().for_each(|value| self.put(out, value));
+    }
+
+    fn take(&self, from: &mut Reader<'_>) -> Result<Vec<T>, DecodeError> {
+        (0..from.u32_le()?).map(|_| Form::<T>::take(self, from)).collect()
+    }
+}
+
+impl Form<BTreeMap<String, String>> for OnStream {
+    fn put(&self, out: &mut Writer<'_>, map: &BTreeMap<String, String>) {
+        out.count_le(map.len());
+        map.iter().flat_map(<[_; 2]>::from).for_each(|text| self.put(out, text));
+    }
+
+    fn take(&self, from: &mut Reader<'_>) -> Result<BTreeMap<String, String>, DecodeError> {
+        (0..from.u32_le()?).map(|_| Ok((self.take(from)?, self.take(from)?))).collect()
+    }
+}
+
+/// Names the connections that one node has had while it held an address once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct ListId {
+    pub(crate) address: IpAddr,
+    pub(crate) node: IpAddr,
+    /// Unique for that node, also across restarts.
+    pub(crate) serial: u64,
+}
+
+/// A [`Connection`] without its floating address, in a third of the memory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Client {
+    pub(crate) port: u16,
+    pub(crate) server_port: u16,
+    pub(crate) address: IpAddr,
+}
+
+impl Client {
+    pub(crate) const fn of(Connection { server, client }: &Connection) -> Self {
+        Self { port: client.port(), server_port: server.port(), address: client.ip() }
+    }
+
+    pub(crate) const fn connection_to(self, server: IpAddr) -> Connection {
+        Connection::new(SocketAddr::new(server, self.server_port), SocketAddr::new(self.address, self.port))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn frame(message: &Message) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        message.encode(&mut bytes);
+        bytes
+    }
+
+    fn samples() -> Vec<Message> {
+        let (address, text) = (IpAddr::from([192, 0, 2, 10]), || String::from("wéb"));
+        let details = Details {
+            checks: [CheckStatus { name: text(), up: Some(false), failures: 2, ..CheckStatus::default() }]
+                .into(),
+            interfaces: [InterfaceStatus { name: text(), up: true, problem: Some(text()) }].into(),
+            addresses: 3,
+            sections: [(text(), text())].into(),
+            drain_left: Some(7),
+            drained_from: "fd00::1".parse().ok(),
+            udp_blocked: [address].into(),
+            other_holders: [OtherHolder::new(address, text())].into(),
+            fence: Some(Fence::Guard),
+            fence_fallback: Some(text()),
+            unannounced: [address].into(),
+            silent_paths: [SilentPath { node: address, local: address, remote: address }].into(),
+            unrouted: [address].into(),
+            route_problem: text(),
+            failed_checks: [FailedCheck { name: text(), passed: 1, down: 2 }].into(),
+            claims: [ClaimFailure { address, withheld: true, problem: text() }].into(),
+            timing_misfit: Some(Misfit { stall: true, measured_ms: 40, tolerated_ms: 13 }),
+        };
+        let end = SocketAddr::new(address, 445);
+        let (list, client) =
+            (ListId { address, node: address, serial: 7 }, Client::of(&Connection::new(end, end)));
+        Vec::from([
+            Message::Clients { list, replace: true, opened: [client].into(), closed: [client].into() },
+            Message::ClientsOffered { list, digest: 8 },
+            Message::ClientsWanted { list },
+            Message::ClientsReset { list },
+            Message::Details { details: details.into() },
+            Message::Lease { misses_udp: true, datagram: [1, 2].into() },
+            Message::Command {
+                id: 1,
+                command: Command::Drain { state: Maintenance::Banned, seconds: Some(9) },
+            },
+            Message::Command { id: 2, command: Command::MoveHere { address } },
+            Message::Command { id: 3, command: Command::DrainPersistently },
+            Message::CommandResult { id: 2, error: Some(text()) },
+            Message::Connections { open: true, connections: [Connection::new(end, end)].into() },
+            Message::Repaired { address, from: text(), to: text(), downtime: 5 },
+            Message::Serials { serials: [AddressSerial { address, serial: 6 }].into() },
+            Message::Tunnel { bytes: [0].into() },
+            Message::Copy { run: 3, number: 4, frame: [0].into() },
+            Message::Command { id: 4, command: Command::Undrain { state: Maintenance::Stopped } },
+            Message::Relay { bytes: [5, 6].into() },
+        ])
+    }
+
+    /// The frames of `samples`, as the codec of release 0.3.0 writes them.
+    const RELEASED: [&str; 17] = [
+        "5354444e42000000091200000000c000020a00c000020a070000000000000001010000000900000000c000020abd01bd\
+         01010000000900000000c000020abd01bd01",
+        "5354444e270000000a1200000000c000020a00c000020a07000000000000000800000000000000",
+        "5354444e1f0000000b1200000000c000020a00c000020a0700000000000000",
+        "5354444e1f0000000c1200000000c000020a00c000020a0700000000000000",
+        "5354444e17010000010a01000001000000170000000400000077c3a96201000002000000000000000000000001000000\
+         120000000400000077c3a96201010400000077c3a96203000000010000000400000077c3a9620400000077c3a9620107\
+         000000000000000101fd0000000000000000000000000000010100000000c000020a010000000d00000000c000020a04\
+         00000077c3a9620102010400000077c3a9620100000000c000020a010000000f00000000c000020a00c000020a00c000\
+         020a0100000000c000020a0400000077c3a962010000000e00000000c000020a010400000077c3a96201000000180000\
+         000400000077c3a96201000000000000000200000000000000010900000001280000000d000000",
+        "5354444e100000000201020000000102",
+        "5354444e1800000003010000000000000001030109000000",
+        "5354444e170000000302000000000000000300c000020a",
+        "5354444e120000000303000000000000000a",
+        "5354444e1a000000040200000000000000010400000077c3a962",
+        "5354444e200000000501010000000e00000000c000020abd0100c000020abd01",
+        "5354444e260000000600c000020a0400000077c3a9620400000077c3a9620500000000000000",
+        "5354444e1e00000028010000000d00000000c000020a0600000000000000",
+        "5354444e0e000000070100000000",
+        "5354444e1e00000008030000000000000004000000000000000100000000",
+        "5354444e130000000304000000000000000202",
+        "5354444e0f00000064020000000506",
+    ];
+
+    #[test]
+    fn messages_have_their_released_bytes() {
+        assert_eq!(samples().len(), RELEASED.len());
+        for (message, hex) in samples().into_iter().zip(RELEASED) {
+            let byte = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
+            let bytes: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect();
+            assert_eq!(frame(&message), bytes, "{message:?}");
+            assert_eq!(Message::decode(&bytes), Ok(Some(message)));
+        }
+    }
+
+    #[test]
+    fn messages_round_trip_and_may_grow() {
+        for message in samples() {
+            let bytes = frame(&message);
+            assert_eq!(Frames::frame_length(&bytes[..Frames::HEAD]), Ok(bytes.len()));
+            assert_eq!(Message::decode(&[&bytes[..], &[9, 9]].concat()), Ok(Some(message)));
+        }
+        assert_eq!(Message::decode(b"STDN\x09\0\0\0\xf0"), Ok(None));
+    }
+
+    #[test]
+    fn details_of_an_earlier_release_end_before_the_timing() {
+        let message = Message::Details { details: Details::default().into() };
+        let mut bytes = frame(&message);
+        bytes.pop();
+        // The lengths of the frame and of the record.
+        bytes[4] -= 1;
+        bytes[Frames::HEAD + 1] -= 1;
+        assert_eq!(Message::decode(&bytes), Ok(Some(message)));
+    }
+
+    #[test]
+    fn a_peers_text_has_no_control_characters() {
+        let result = |text: &str| Message::CommandResult { id: 1, error: Some(text.into()) };
+        assert_eq!(Message::decode(&frame(&result("a\x1b[2J"))), Ok(Some(result("a\u{fffd}[2J"))));
+    }
+
+    proptest! {
+        #[test]
+        fn a_damaged_frame_is_an_error_or_a_message_that_round_trips(sample in 0..samples().len(), at: usize, byte: u8) {
+            let mut bytes = frame(&samples()[sample]);
+            let at = at % bytes.len();
+            bytes[at] = byte;
+            if let Ok(Some(message)) = Message::decode(&bytes) {
+                prop_assert_eq!(Message::decode(&frame(&message)), Ok(Some(message)));
+            }
+        }
+    }
+}
